@@ -121,7 +121,8 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const { listener, access, tokens, endpoint } = orRefuse(await openApi(setup));
   const { port } = listener;
   const clock = new SteadyClock(metaDirectory);
-  const state = newState(agentFacts(setup, port, clock), rows);
+  const isolators = workingIsolators(setup);
+  const state = newState(agentFacts(setup, { port, isolators }, clock), rows);
   orRefuse(claimWorkDirectory(metaDirectory, thisMachine(state.facts.ip)));
   orRefuse(reconfigure(metaDirectory, state.facts.agentInfo, config.reconfigurationPolicy));
   log(`agent ${rows.agent[0]?.id ?? "(new)"} at ${work.path}, ${describeAgent(config, port)}`);
@@ -135,7 +136,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const view: AgentView = {
     ...parts,
     inputs: new ContainerInputs(parts.containers, parts.inputs),
-    isolators: workingIsolators(setup),
+    isolators,
     version: versionFacts(MESOS_VERSION, buildFacts),
     collector: upkeep.collector,
     verbosity: new Verbosity(),

@@ -1,8 +1,9 @@
 /** Builds the parts of an agent from its configuration. Errors are sentences for the operator. */
 
 import { randomUUID } from "node:crypto";
-import { realpathSync } from "node:fs";
+import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
+import { UNPRIVILEGED_USER } from "../worker/protocol/isolation.ts";
 import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
 import { renderResources } from "../worker/resources/render.ts";
 import { ok, type Result } from "../worker/std/result.ts";
@@ -12,12 +13,14 @@ import { takePort } from "./api/port.ts";
 import { reportIsolation } from "./containerizer/cgroups/space/host-facts.ts";
 import { type ComposingContainerizer, composeContainerizers } from "./containerizer/composing.ts";
 import type { ContainerizerOptions, GpuDevice } from "./containerizer/containerizer.ts";
-import type { Isolator } from "./containerizer/isolators.ts";
+import { ignoreErrors } from "./containerizer/host/files.ts";
+import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
+import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { agentCapabilities } from "./core/registration.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
 import { discoverGpus } from "./discovery/gpus.ts";
 import { readMachine, withDiscovered } from "./discovery/machine.ts";
-import type { Config } from "./options/config.ts";
+import { type Config, UNIT } from "./options/config.ts";
 import { describeChoice } from "./options/containers.ts";
 import type { Outward } from "./outward/outward.ts";
 import { ContainerSpecs } from "./shell/container-specs.ts";
@@ -72,6 +75,7 @@ function containerizerOptions({ config, work, gpus, log, counters }: Setup): Con
     runtimeDirectory: work.runtimeDirectory,
     cgroupRoot: "rimrock",
     hiddenDirectory: work.path,
+    ownFiles: config.tasks.ownFiles,
     isolation: config.isolation.isolation,
     allowedCapabilities: config.isolation.allowedCapabilities,
     seccomp: config.isolation.seccomp,
@@ -86,6 +90,8 @@ function containerizerOptions({ config, work, gpus, log, counters }: Setup): Con
 
 export function makeContainerizer(setup: Setup): Promise<Result<ComposingContainerizer, string>> {
   const { config, work, outward } = setup;
+  // Tasks cannot write to the unit's drop-in directory, but could create it if it were missing.
+  if (existsSync(UNIT)) ignoreErrors(() => mkdirSync(`${UNIT}.d`));
   const images = {
     storeDirectory: imageStore(setup),
     owner: realpathSync(work.path),
@@ -146,7 +152,25 @@ export function makePoster(
   return ok(poster);
 }
 
-export function agentFacts({ config, gpus }: Setup, port: number, clock: SteadyClock): AgentFacts {
+/** A clause, if this agent cannot confine tenants. */
+function whyNotStrict({ config }: Setup, isolators: readonly Isolator[]): string | undefined {
+  if (process.geteuid?.() !== 0) return "it does not run as root";
+  if (config.executors.isTokenOptional) return "its API serves local callers without a token";
+  if (!accountToBecome(UNPRIVILEGED_USER).ok) return `there is no user '${UNPRIVILEGED_USER}'`;
+  if (!config.containerizers.includes("mesos")) return undefined;
+  if (config.containerizer !== "cgroups") return "it needs --containerizer cgroups";
+  const missing = STRICT_ISOLATORS.find((name) => !isolators.includes(name));
+  return missing && `it needs ${missing} in --isolation`;
+}
+
+export function agentFacts(
+  setup: Setup,
+  { port, isolators }: { readonly port: number; readonly isolators: readonly Isolator[] },
+  clock: SteadyClock,
+): AgentFacts {
+  const { config, gpus, log } = setup;
+  const unable = whyNotStrict(setup, isolators);
+  if (unable !== undefined) log(`a strict cluster runs no tenants' tasks on this agent: ${unable}`);
   const machine = readMachine(config.workDirectory, gpus.length);
   const resources = withDiscovered(config.resources, machine, config.defaultRole);
   return {
@@ -161,6 +185,7 @@ export function agentFacts({ config, gpus }: Setup, port: number, clock: SteadyC
     version: MESOS_VERSION,
     capabilities: agentCapabilities,
     limits: limitsOf(config),
+    enforcesStrictIsolation: unable === undefined,
     sessionId: randomUUID(),
     executorTimes: config.executors.times,
     hasMachineRestarted: clock.isFirstSinceBoot,

@@ -2,10 +2,10 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
 import { parseMounts } from "../containerizer/cgroups/hierarchy.ts";
 import { readFilter, whyNoFilters } from "../containerizer/cgroups/seccomp/filters.ts";
 import { reportIsolation, whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
-import { DEFAULT_CAPABILITIES } from "../containerizer/cgroups/space/privileges.ts";
 import type { SeccompOptions } from "../containerizer/containerizer.ts";
 import { errnoOf, readIfReadable } from "../containerizer/host/files.ts";
 import { captureProgram } from "../containerizer/host/programs.ts";

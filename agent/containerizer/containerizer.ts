@@ -10,6 +10,7 @@
  * 3. `wait` resolves when the command has ended *and* its leftover processes are killed. After
  *    `terminate` they get time to exit.
  */
+import type { Confinement } from "../../worker/protocol/isolation.ts";
 import type {
   CapabilityInfoCapability,
   ResourceStatistics,
@@ -184,6 +185,8 @@ export interface ContainerSpec {
   /** Kills it after this long even if no agent runs, unless `terminate` came first. Not Docker. */
   readonly killAfterMs?: number;
   readonly group?: ContainerGroup;
+  /** Set under strict isolation. A containerizer that cannot enforce it refuses the launch. */
+  readonly confinement?: Confinement | undefined;
   /** Default: the host's. */
   readonly hostname?: string;
   readonly volumes?: readonly VolumeMount[];
@@ -292,6 +295,7 @@ export type LaunchError =
   | { readonly code: "IMAGE_FAILED"; readonly image: string; readonly why: string }
   | { readonly code: "VOLUME_REFUSED"; readonly containerPath: string; readonly why: string }
   | { readonly code: "NOT_SUPPORTED"; readonly what: string; readonly why: string }
+  | { readonly code: "FORBIDDEN"; readonly why: string }
   | { readonly code: "CONTAINER_EXISTS"; readonly containerId: ContainerId }
   | { readonly code: "COMMAND_INVALID"; readonly why: string }
   | { readonly code: "SANDBOX_UNUSABLE"; readonly path: string; readonly errno: string }
@@ -404,6 +408,8 @@ export interface ContainerizerOptions {
   readonly cgroupRoot: string;
   /** The work directory, absolute. A container sees only its own part of it. */
   readonly hiddenDirectory?: string;
+  /** The agent's configuration, unit and program, which no container sees. Some may not exist. */
+  readonly ownFiles?: readonly string[];
   /** Default: everything that this host supports. */
   readonly isolation?: ReadonlySet<Isolator>;
   /** Default: capabilities that cannot harm the host. */
@@ -453,6 +459,8 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
       return `The volume at '${error.containerPath}' cannot be mounted: ${error.why}`;
     case "NOT_SUPPORTED":
       return `This agent cannot give the container ${error.what}: ${error.why}`;
+    case "FORBIDDEN":
+      return `The container is refused: ${error.why}`;
     case "SANDBOX_UNUSABLE":
       return `Failed to write to the sandbox ${error.path}: ${error.errno}`;
     case "USER_UNKNOWN":

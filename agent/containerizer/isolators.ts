@@ -46,6 +46,12 @@ export const NEEDS_MOUNTS: readonly Isolator[] = [
   ...(["namespaces/user", "linux/seccomp"] as const),
 ];
 
+/** Without one of these, an agent cannot enforce strict isolation. */
+export const STRICT_ISOLATORS: readonly Isolator[] = [
+  ...(["filesystem/linux", "namespaces/pid", "namespaces/ipc"] as const),
+  ...(["linux/capabilities", "linux/nnp"] as const),
+];
+
 /** Parses comma-separated names. The error reads on from the option's name. */
 export function parseIsolation(text: string): Result<ReadonlySet<Isolator>, string> {
   const chosen = new Set<Isolator>();

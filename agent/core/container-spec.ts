@@ -1,4 +1,5 @@
 /** Derives command, environment and limits from a task (semantics.md#commands). */
+import type { Confinement } from "../../worker/protocol/isolation.ts";
 import { traceEnvironment } from "../../worker/protocol/trace.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
@@ -14,7 +15,7 @@ import type {
 import { amountOf, amountWithoutVolumes } from "./amount.ts";
 import { dockerEnvironment, dockerPart } from "./docker-spec.ts";
 import { mesosContainerParts, terminalSize } from "./mesos-container.ts";
-import { imageParts } from "./mesos-image.ts";
+import { hasImage, imageParts } from "./mesos-image.ts";
 
 /** The facts about agent and sandbox that a container's spec needs. */
 export interface SpecFacts {
@@ -38,6 +39,7 @@ export interface SpecFacts {
   /** Persistent volumes that appear elsewhere. */
   readonly volumes?: readonly VolumeMount[];
   readonly traceparent?: string;
+  readonly confinement?: Confinement | undefined;
 }
 
 /** The PATH of a container that sets none. */
@@ -71,6 +73,7 @@ export function containerSpec(
     sandboxDirectory: facts.sandboxDirectory,
     limits: resourceLimits(task),
     ...(limit && { killAfterMs: Number(limit.nanoseconds) / 1e6 + WATCHDOG_DELAY_MS }),
+    ...(facts.confinement && { confinement: facts.confinement }),
     ...partsOf(task, environment, facts),
   };
 }
@@ -129,6 +132,8 @@ function taskEnvironment(
   const endpoint = `${facts.ip}:${facts.port}`;
   const environment: Record<string, string> = {
     PATH: DEFAULT_PATH,
+    // Its user's own home directory is read-only.
+    ...(facts.confinement && !hasImage(task.container) && { HOME: facts.sandboxDirectory }),
     ...facts.operatorEnvironment,
     ...traceEnvironment(facts),
     MESOS_FRAMEWORK_ID: framework.id?.value ?? "",

@@ -35,6 +35,7 @@ export interface AgentFacts {
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
   /** What it cannot run. */
   readonly limits?: AgentLimits;
+  readonly enforcesStrictIsolation?: boolean;
   /** Unique to this process. */
   readonly sessionId: string;
   readonly executorTimes: ExecutorTimes;

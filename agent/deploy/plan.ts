@@ -1,4 +1,5 @@
 /** Plans a deployment or an upgrade. Whatever can be refused is refused before the first step. */
+
 import { describeConfigErrors, readConfig } from "../../worker/config/config.ts";
 import { fail } from "../cli/toolkit/command.ts";
 import {
@@ -12,6 +13,7 @@ import {
 import { contextsAt, saveToken } from "./administrator.ts";
 import { bucketBindings, SOME_BUCKET_KEY } from "./bucket.ts";
 import { historySecrets } from "./history.ts";
+import { isolationSteps } from "./isolation.ts";
 import { nextCommands } from "./next-commands.ts";
 import { decideOpenness } from "./openness.ts";
 import { placeBindings } from "./place.ts";
@@ -71,6 +73,7 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
       run: () => resealAfterRotation(survey, ports, root.adminToken),
     });
   }
+  steps.push(...(await isolationSteps(survey, ports, root?.adminToken)));
   const warnIfOpen = async (): Promise<void> => {
     if (openness.warning) ports.warn(`\n${openness.warning}`);
   };

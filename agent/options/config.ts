@@ -4,10 +4,12 @@
  */
 
 import { homedir, hostname } from "node:os";
-import { isAbsolute, join } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
 import type { Resources } from "../../worker/resources/resource.ts";
 import { describeTextError, parseResourcesText } from "../../worker/resources/text.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { installedFolderOf } from "../containerizer/cgroups/space/host-facts.ts";
+import { realPath } from "../containerizer/cgroups/space/volumes.ts";
 import type { DockerOptions } from "../containerizer/containerizer.ts";
 import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
 import { outwardAddress } from "../discovery/machine.ts";
@@ -100,6 +102,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
       environment: given.value("executor-environment-variables") ?? {},
       frameworksHome: given.value("frameworks-home"),
       hadoopHome: given.value("hadoop-home"),
+      ownFiles: ownFilesOf(given),
     },
     dieWithParent: given.has("die-with-parent"),
     isSupervised: given.has("supervised"),
@@ -126,6 +129,22 @@ function readContainerOptions(given: GivenOptions, user: { readonly isRoot: bool
     allowVulnerable: given.has("docker-allow-vulnerable"),
   };
   return { containerizer: kind, containerizerReason: reason, containerizers, isolation, docker };
+}
+
+export const UNIT = "/etc/systemd/system/rimrock-agent.service";
+/** What the install script writes, besides the program. */
+const INSTALLED = ["/etc/rimrock", UNIT, `${UNIT}.d`, "/usr/local/bin/rimrock-agent"];
+
+/** The agent's configuration, unit and program. */
+function ownFilesOf(given: GivenOptions): readonly string[] {
+  const headers = given.text("header")?.split("\n") ?? [];
+  const programs = process.argv.slice(1, 2).map(realPath);
+  return [
+    ...INSTALLED,
+    ...programs.map((file) => installedFolderOf(file) ?? file),
+    ...[...given.files, ...headers.map((option) => option.slice(1))].map((path) => resolve(path)),
+    ...[given.text("docker-config") ?? ""].filter((text) => isAbsolute(text)),
+  ];
 }
 
 function readMaster(given: GivenOptions): URL | undefined {

@@ -41,10 +41,13 @@ export class GivenOptions {
   readonly mistakes: string[] = [];
   /** The subcommand, such as "check". */
   readonly command: string | undefined;
+  /** The files that options were read from. */
+  readonly files: readonly string[];
   readonly #given: Given;
   readonly #readFile: ReadFile;
 
-  constructor(command: string | undefined, given: Given, readFile: ReadFile) {
+  constructor(command: string | undefined, given: Given, readFile: ReadFile, files: string[]) {
+    this.files = files;
     this.command = command;
     this.#given = given;
     this.#readFile = readFile;
@@ -94,17 +97,20 @@ export function readOptions(sources: OptionSources): Result<GivenOptions, readon
     .filter(([name, { value }]) => isSwitch(name) && value !== "true" && value !== "false")
     .map(([, { value, label }]) => `${label} '${value}' is a switch; write true or false`);
   const all = new Map<string, Setting>();
+  const files = path ? [path.replace(/^file:\/\//, "")] : [];
   for (const [name, { value, label }] of written) {
     const content = contentOf(name, value, sources.readFile);
     if (!content.ok) {
       errors.push(`${label} ${value}: ${content.error}`);
       continue;
     }
+    if (content.value !== value && !specs[name]?.isPath) files.push(value.slice("file://".length));
     const repeated = /^\s*[[{]/.test(content.value) ? repeatedKey(content.value) : undefined;
     if (repeated === undefined) all.set(name, { value: content.value, label });
     else errors.push(`${label}: ${repeated}`);
   }
-  return errors.length > 0 ? err(errors) : ok(new GivenOptions(command, all, sources.readFile));
+  if (errors.length > 0) return err(errors);
+  return ok(new GivenOptions(command, all, sources.readFile, files));
 }
 
 /** As in Mesos, `file:///PATH` stands for the file's content. */

@@ -1,10 +1,8 @@
 /** The agent's options, each declared once with its help, its default and its parser. */
 
+import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
-import {
-  DEFAULT_CAPABILITIES,
-  parseCapabilities,
-} from "../containerizer/cgroups/space/privileges.ts";
+import { parseCapabilities } from "../containerizer/cgroups/space/privileges.ts";
 import { parseUserRange } from "../containerizer/cgroups/user-namespaces.ts";
 import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
 import { containerizers, mesosContainerizerKinds } from "../containerizer/index.ts";

@@ -3,6 +3,11 @@
  * lives, because checks, sessions and nested containers inherit from it.
  */
 import { randomUUID } from "node:crypto";
+import {
+  type Confinement,
+  confinementOf,
+  UNPRIVILEGED_USER,
+} from "../../worker/protocol/isolation.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert } from "../../worker/std/assert.ts";
 import {
@@ -19,6 +24,7 @@ import {
 } from "../core/container-spec.ts";
 import type { Launch } from "../core/effect.ts";
 import type { ContainerOwner } from "../core/facts.ts";
+import { hasImage } from "../core/mesos-image.ts";
 import type { AgentState } from "../core/state.ts";
 import { volumesOf } from "../core/volumes.ts";
 import { type SandboxPlace, sandboxPath, taskSandboxPath } from "./sandbox.ts";
@@ -61,7 +67,7 @@ export class ContainerSpecs {
   inside(owner: ContainerOwner, command: mesos.CommandInfo): ContainerSpec {
     const id = checkedContainerId(randomUUID());
     assert(id.ok, "a uuid is a container id");
-    const { environment, user: ownUser, sandboxDirectory, limits } = this.of(owner);
+    const { environment, user: ownUser, sandboxDirectory, limits, confinement } = this.of(owner);
     const user = command.user || ownUser;
     return {
       containerId: id.value,
@@ -71,6 +77,7 @@ export class ContainerSpecs {
       ...(user === undefined ? {} : { user }),
       sandboxDirectory,
       limits,
+      ...(confinement && { confinement }),
     };
   }
 
@@ -87,6 +94,7 @@ export class ContainerSpecs {
       sandboxDirectory: this.sandboxPath(launch),
       user: userOf(launch, taskDefaults),
       traceparent: launch.traceparent,
+      confinement: confinementFor(launch),
       ...this.#shared(launch),
     });
   }
@@ -132,7 +140,20 @@ export function userOf(
   { switchUser }: Pick<TaskDefaults, "switchUser">,
 ): string | undefined {
   const named = task?.command?.user || executor?.info.command?.user;
-  return named || (switchUser ? framework.user : undefined) || undefined;
+  const inherited = (switchUser && framework.user) || undefined;
+  // Many frameworks name root only because their scheduler runs as root.
+  const isReplaced =
+    (inherited ?? "root") === "root" &&
+    confinementFor({ task, executor }) !== undefined &&
+    !hasImage(task?.container);
+  return named || (isReplaced ? UNPRIVILEGED_USER : inherited);
+}
+
+export function confinementFor({
+  task,
+  executor,
+}: Omit<UserSource, "framework">): Confinement | undefined {
+  return confinementOf(task) ?? confinementOf(executor?.info);
 }
 
 /** `group`: the volumes of the task's executor, if the task is in a group. */
@@ -154,4 +175,6 @@ export interface TaskDefaults {
   readonly frameworksHome: string | undefined;
   /** The Hadoop client fetches the schemes that the agent cannot. Undefined: it is on the PATH. */
   readonly hadoopHome: string | undefined;
+  /** The agent's configuration, unit and program, which no task may fetch or mount. */
+  readonly ownFiles?: readonly string[];
 }

@@ -2,6 +2,7 @@
 
 import { closeSync, rmSync } from "node:fs";
 import { busyPortsText } from "../../worker/protocol/busy-ports.ts";
+import { UNPRIVILEGED_USER } from "../../worker/protocol/isolation.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
   type Account,
@@ -13,10 +14,11 @@ import {
   type Launched,
   type UserRange,
 } from "../containerizer/containerizer.ts";
+import { handOver } from "../containerizer/hand-over.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
 import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
-import { findUser, ownerOf } from "../containerizer/supervisor/users.ts";
+import { findUser, isUnprivileged, ownerOf } from "../containerizer/supervisor/users.ts";
 import { commandEnvironment } from "../core/container-spec.ts";
 import type { Launch } from "../core/effect.ts";
 import { hasImage, imageOf } from "../core/mesos-image.ts";
@@ -25,6 +27,7 @@ import type { Outward } from "../outward/outward.ts";
 import { busyPorts, hostPortsOf } from "./busy-ports.ts";
 import {
   type ContainerSpecs,
+  confinementFor,
   placeOf,
   type TaskDefaults,
   userOf,
@@ -181,7 +184,11 @@ export class Launcher {
     await findUser(userOf(launch, this.#options.taskDefaults));
     const uris = launch.task.command?.uris ?? [];
     // The user may exist only in the image.
-    const account = uris.length === 0 ? ok(undefined) : this.#ownerOf(launch);
+    const owner = uris.length === 0 ? ok(undefined) : this.#ownerOf(launch);
+    if (!owner.ok) return err(describeLaunchError(owner.error));
+    // A tenant is root only inside its image, and the fetcher works on the host.
+    const isLent = uris.length > 0 && confinementFor(launch) && !isUnprivileged(owner.value);
+    const account = isLent ? ownerOf(UNPRIVILEGED_USER, undefined) : owner;
     if (!account.ok) return err(describeLaunchError(account.error));
     // An earlier process may have left a partial fetch.
     const cleared = clear(this.#options.specs.sandboxPath(launch));
@@ -189,6 +196,8 @@ export class Launcher {
     if (!sandbox.ok) return sandbox;
     this.#linkLatest(launch);
     const directory = sandbox.value;
+    const lent = isLent ? await giveSandbox(directory, account.value) : ok(undefined);
+    if (!lent.ok) return lent;
     const fetched = await fetchUris({
       uris,
       directory,
@@ -200,6 +209,8 @@ export class Launcher {
       cache: this.#options.fetchCache,
       say: (line) => tellTask(directory, line, account.value),
     });
+    const returned = isLent && fetched.ok && (await giveSandbox(directory, owner.value));
+    if (returned && !returned.ok) return returned;
     if (fetched.ok) return await this.#fetchImage(launch, { directory, signal });
     if (!signal.aborted) tellTask(directory, fetched.error, account.value);
     const { containerId } = launch;
@@ -249,6 +260,18 @@ export class Launcher {
 
 function sentence(launched: Result<Launched, LaunchError>): Result<Launched, string> {
   return launched.ok ? launched : err(describeLaunchError(launched.error));
+}
+
+/** Undefined is root. */
+async function giveSandbox(
+  sandboxDirectory: string,
+  account: Account = { userId: 0, groupId: 0 },
+): Promise<Result<void, string>> {
+  try {
+    return ok(await handOver({ sandboxDirectory }, account));
+  } catch (cause) {
+    return err(`cannot change the owner of the sandbox ${sandboxDirectory}: ${errnoOf(cause)}`);
+  }
 }
 
 function clear(path: string): Result<void, string> {

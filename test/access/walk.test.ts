@@ -96,6 +96,7 @@ test(
       "GET /history/tasks",
       "GET /history/operations",
       "GET /series/resources",
+      "GET /isolation",
       "operator GET_MAINTENANCE_STATUS",
       "operator GET_MAINTENANCE_SCHEDULE",
       "agent GET_AGENT",

@@ -225,6 +225,8 @@ async function administration(checker: OpenApiChecker) {
   await secrets.remove("db/password");
   await acls.set({ view_flags: [{ principals: { values: ["p"] }, flags: { type: "NONE" } }] });
   await acls.get();
+  await operator.isolation.set({ mode: "trusted", allow: { host_paths: ["/srv:ro"] } });
+  await operator.isolation.get();
   await acls.check({ principal: "q", action: "view_flags" });
   await allocation.setPolicy("priority");
   await allocation.setPriorities([{ role: "web", priority: 2 }]);

@@ -41,14 +41,17 @@ export interface DockerDaemon {
   remove(): Promise<void>;
 }
 
-/** Starts a daemon with the image loaded. `flags`: extra dockerd flags. */
-export async function startDockerDaemon(flags: readonly string[] = []): Promise<DockerDaemon> {
+/** Starts a daemon with the image loaded. `flags`: extra dockerd flags; `through`: its prefix. */
+export async function startDockerDaemon(
+  flags: readonly string[] = [],
+  through: readonly string[] = [],
+): Promise<DockerDaemon> {
   const folder = mkdtempSync("/tmp/rimrock-docker-");
   const socketPath = join(folder, "sock");
   let daemon: ChildProcess | undefined;
   const call = callOf(socketPath);
   const start = async (): Promise<void> => {
-    daemon = spawnDaemon(folder, flags);
+    daemon = spawnDaemon(folder, flags, through);
     const deadlineMs = performance.now() + START_MS;
     for (;;) {
       const answers = await call("GET", "/_ping").then(
@@ -95,7 +98,11 @@ export async function startDockerDaemon(flags: readonly string[] = []): Promise<
   return { socketPath, files, call, save, start, stop, remove };
 }
 
-function spawnDaemon(folder: string, flags: readonly string[]): ChildProcess {
+function spawnDaemon(
+  folder: string,
+  flags: readonly string[],
+  through: readonly string[],
+): ChildProcess {
   const log = openSync(join(folder, "log"), "a");
   const own = [
     ...["--data-root", join(folder, "data"), "--exec-root", join(folder, "exec")],
@@ -106,7 +113,8 @@ function spawnDaemon(folder: string, flags: readonly string[]): ChildProcess {
     ...["--config-file", join(folder, "no-config.json"), "--iptables=false", "--ip-masq=false"],
   ];
   writeFileSync(join(folder, "no-config.json"), "{}");
-  const child = spawn("dockerd", [...own, ...flags], {
+  const [program = "", ...words] = [...through, "dockerd", ...own, ...flags];
+  const child = spawn(program, words, {
     stdio: ["ignore", log, log],
     detached: true,
     env: { ...process.env, PATH: `${process.env.PATH}:/usr/sbin:/sbin` },

@@ -152,6 +152,7 @@ export const mayImport = {
     "agent/options",
   ],
   "agent/check": [
+    "worker/protocol",
     "agent/containerizer",
     "agent/discovery",
     "agent/outward",

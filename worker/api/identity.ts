@@ -1,5 +1,6 @@
 /** Who a caller is. The edge verifies its proof, and the master checks that it is not revoked. */
 
+import type { Confinement } from "../protocol/isolation.ts";
 import type { Traced } from "../protocol/trace.ts";
 import { ANY_ROLE, checkRole } from "../resources/roles.ts";
 import { err, ok, type Result } from "../std/result.ts";
@@ -31,10 +32,19 @@ export interface Identity {
   readonly acls?: Acls | undefined;
   /** For a built-in framework, the master adds the usable secrets, unless all are. */
   readonly secrets?: readonly SecretGrant[] | undefined;
+  /** For a built-in framework, the master adds what binds tenants, if the cluster is strict. */
+  readonly strict?: Confinement | undefined;
+  /** Set for an operator as the author of a definition that a tenant has created. */
+  readonly actsForTenant?: true;
+}
+
+/** Strict isolation confines everyone but operators, so also anonymous callers. */
+export function isTenant({ kind, actsForTenant }: Identity): boolean {
+  return actsForTenant === true || (kind !== "admin" && kind !== "operator" && kind !== "mesos");
 }
 
 /** Who saved a definition of a built-in framework. Its tasks are launched in the trace, if any. */
-export type Author = Omit<Identity, "acls" | "secrets"> & Pick<Traced, "traceparent">;
+export type Author = Omit<Identity, "acls" | "secrets" | "strict"> & Pick<Traced, "traceparent">;
 
 export interface SecretGrant {
   readonly name: string;

@@ -10,6 +10,7 @@ import { type CallTable, NOT_SERVED } from "./call.ts";
 import { hookErrors } from "./hook-errors.ts";
 import {
   frameworkErrors,
+  isolationErrors,
   maintenanceErrors,
   operationErrors,
   policyErrors,
@@ -131,6 +132,8 @@ export const rimrockCalls = {
   GET_ACLS: { kind: "READ", permission: may("MANAGE_ACCESS") },
   SET_ACLS: change("set_acls", may("MANAGE_ACCESS"), aclErrors),
   CHECK_ACCESS: read("check_access", may("MANAGE_ACCESS"), aclErrors),
+  GET_ISOLATION: { kind: "READ", permission: sees("VIEW_AGENT") },
+  SET_ISOLATION: change("set_isolation", may("MANAGE_ACCESS"), isolationErrors),
   GET_SECRETS: { kind: "READ", permission: may("MANAGE_SECRETS") },
   SET_SECRET: change("set_secret", may("MANAGE_SECRETS"), secretErrors, credentialErrors),
   REMOVE_SECRET: change("remove_secret", may("MANAGE_SECRETS"), secretErrors),

@@ -202,6 +202,7 @@ export const masterEndpoints = {
   "/scheduler/*": chronos,
   "/acls/check/*": { calls: ["CHECK_ACCESS"] },
   "/acls/*": { calls: ["GET_ACLS", "SET_ACLS"] },
+  "/isolation/*": { methods: { GET: "GET_ISOLATION", PUT: "SET_ISOLATION" } },
   "/secrets/*": {
     calls: ["GET_SECRETS", "SET_SECRET", "REMOVE_SECRET", "GET_SEALED_SECRETS", "RESEAL_SECRETS"],
   },

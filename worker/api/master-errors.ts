@@ -73,6 +73,10 @@ export const policyErrors = withStatus(400, {
   },
 });
 
+export const isolationErrors = withStatus(400, {
+  ISOLATION_INVALID: ({ problem }: { problem: string }) => problem,
+});
+
 type Limit = Role & { kind: string; limit: number };
 type QuotaValue = Role & { part: "guarantees" | "limits"; kind: string; value: number };
 
@@ -280,6 +284,7 @@ export const callErrors = {
   ...frameworkErrors,
   ...roleErrors,
   ...policyErrors,
+  ...isolationErrors,
   ...quotaErrors,
   ...maintenanceErrors,
   ...serviceErrors,

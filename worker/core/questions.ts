@@ -7,6 +7,7 @@ import type { Identity } from "../api/identity.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { explainAccess, getAcls } from "./operator/rimrock/acls.ts";
 import { getTokens, whoami } from "./operator/rimrock/credentials.ts";
+import { getIsolation } from "./operator/rimrock/isolation.ts";
 import * as reads from "./operator/rimrock/reads.ts";
 import { getSealedSecrets, getSecrets } from "./operator/rimrock/secrets.ts";
 import { whatIfCall } from "./operator/rimrock/what-if/what-if.ts";
@@ -28,6 +29,7 @@ export const questions: Partial<Record<rimrock.CallType, Question>> = {
   GET_TOKENS: getTokens,
   GET_ACLS: getAcls,
   CHECK_ACCESS: explainAccess,
+  GET_ISOLATION: getIsolation,
   GET_POLICY: reads.getPolicy,
   GET_PRIORITIES: reads.getPriorities,
   GET_SECRETS: getSecrets,

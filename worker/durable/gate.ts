@@ -9,6 +9,7 @@ import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
 import { withAcls } from "../core/access/acls.ts";
 import { admitCaller, streamCountOf } from "../core/access/credentials.ts";
+import { strictIsolation } from "../core/facts/isolation.ts";
 import { permissionError } from "../core/operator/sight.ts";
 import type { RelayBatch } from "../core/relay/exchange.ts";
 import type { RelayReply } from "../core/state/effect.ts";
@@ -74,14 +75,16 @@ export class Gate {
   }
 
   /**
-   * For a request that a built-in framework answers. A change also gets the usable secrets, and so
+   * For a request that a built-in framework answers. A change also gets what it may use, and so
    * does a read of services, which shows the instances that have an old value.
    */
   admit(claimed: Principal, call: string, permission: Permission): Result<Principal, CallError> {
     const caller = this.enter(claimed, { call, permission });
     const readsServices = call === "READ_SERVICES" && caller.ok && caller.value.kind !== "agent";
     if (!caller.ok || (permission.kind !== "OBJECTS" && !readsServices)) return caller;
-    return ok({ ...caller.value, secrets: secretGrantsOf(this.#ports.state(), caller.value) });
+    const state = this.#ports.state();
+    const secrets = secretGrantsOf(state, caller.value);
+    return ok({ ...caller.value, secrets, strict: strictIsolation(state.tables) });
   }
 
   /** Audits the refusal if it concerns the caller, and not a mistake in the call. */

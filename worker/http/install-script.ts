@@ -282,7 +282,7 @@ uninstall() {
     [ ! -e "$root/$file" ] || do_it "remove $root/$file" rm -f "$root/$file"
   done
   [ "$dry_run" = yes ] || rm -f "$root"/opt/rimrock/candidate-*
-  for folder in opt/rimrock etc/rimrock; do
+  for folder in opt/rimrock etc/rimrock etc/systemd/system/$service.d; do
     [ "$dry_run" = yes ] || rmdir "$root/$folder" 2>/dev/null || true
   done
   if has_systemd && [ "$dry_run" = no ]; then systemctl daemon-reload; fi

@@ -69,6 +69,7 @@ function wordsOf(finding: Finding, agent: string, latest: rimrock.WhyGroup): Wor
       return agentWords(finding, agent);
     case "AGENT_NOT_MULTI_ROLE":
     case "AGENT_NOT_HIERARCHICAL":
+    case "AGENT_NOT_STRICT":
     case "FRAMEWORK_NOT_GPU_AWARE":
     case "FRAMEWORK_NOT_REGION_AWARE":
     case "CONSTRAINED":
@@ -188,6 +189,7 @@ function barrierWords(
   finding: Of<
     | "AGENT_NOT_MULTI_ROLE"
     | "AGENT_NOT_HIERARCHICAL"
+    | "AGENT_NOT_STRICT"
     | "FRAMEWORK_NOT_GPU_AWARE"
     | "FRAMEWORK_NOT_REGION_AWARE"
     | "CONSTRAINED"
@@ -203,6 +205,11 @@ function barrierWords(
       return {
         text: "The role is below another one, which the agent does not know of.",
         help: "Update the agent to one with the capability HIERARCHICAL_ROLE.",
+      };
+    case "AGENT_NOT_STRICT":
+      return {
+        text: "The agent cannot enforce strict isolation, so only operators may use it.",
+        help: "Upgrade it, and run it as root with --containerizer cgroups; its log says what it lacks.",
       };
     case "FRAMEWORK_NOT_GPU_AWARE":
       return {

@@ -17,6 +17,7 @@ export const AGENT_FEATURES = [
   "docker",
   "privileged",
   "relative_uris",
+  "strict_isolation",
 ] as const;
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
@@ -35,6 +36,7 @@ const PHRASES: { readonly [A in Ability]: string } = {
   any_image: "without Docker or image support (needs Docker, or --containerizer cgroups)",
   privileged: "without --docker-allow-privileged",
   relative_uris: "without --frameworks-home, which a relative URI needs",
+  strict_isolation: "unable to enforce strict isolation (see rimrock isolation show)",
 };
 
 const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;

@@ -69,6 +69,18 @@ export class Acls extends RouteGroup {
   }
 }
 
+/** `operator.isolation` */
+export class Isolation extends RouteGroup {
+  get(options: CallOptions = {}): Promise<rimrock.Isolation> {
+    return this.routes.call("GET /isolation", options);
+  }
+
+  /** Without `allow`, the allow list stays. Running tasks are not affected. */
+  set(setting: rimrock.SetIsolation, options: CallOptions = {}): Promise<void> {
+    return this.routes.call("PUT /isolation", options, setting);
+  }
+}
+
 /** `operator.issuers`: OpenID Connect issuers. Only the administrator may use it. */
 export class Issuers extends RouteGroup {
   list(options: CallOptions = {}): Promise<rimrock.Issuers> {

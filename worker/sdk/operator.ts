@@ -9,7 +9,7 @@ import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
-import { Acls, Issuers, Secrets, Sessions, Tokens } from "./access.ts";
+import { Acls, Isolation, Issuers, Secrets, Sessions, Tokens } from "./access.ts";
 import { Allocation, Backups, Clusters } from "./cluster.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
@@ -45,6 +45,7 @@ export class Operator extends UntypedCalls {
   readonly tokens: Tokens;
   readonly secrets: Secrets;
   readonly acls: Acls;
+  readonly isolation: Isolation;
   readonly issuers: Issuers;
   readonly sessions: Sessions;
   readonly clusters: Clusters;
@@ -71,6 +72,7 @@ export class Operator extends UntypedCalls {
     this.tokens = new Tokens(routes);
     this.secrets = new Secrets(routes);
     this.acls = new Acls(routes);
+    this.isolation = new Isolation(routes);
     this.issuers = new Issuers(routes);
     this.sessions = new Sessions(routes);
     this.clusters = new Clusters(routes);

@@ -1,6 +1,8 @@
 /** `rimrock cluster`: the clusters of a deployment, and the host names that lead to them. */
 
-import { printDone } from "../toolkit/change.ts";
+import { ISOLATION_MODES } from "../../../worker/protocol/isolation.ts";
+import { Operator } from "../../../worker/sdk/operator.ts";
+import { ask, canAsk, printDone } from "../toolkit/change.ts";
 import { clusterUrl } from "../toolkit/cluster-url.ts";
 import {
   type CommandContext,
@@ -10,6 +12,7 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
+import { modeOfAnswer, STRICT_PROPOSAL } from "../toolkit/isolation.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { timeOf, warn } from "../toolkit/print.ts";
@@ -17,8 +20,15 @@ import { timeOf, warn } from "../toolkit/print.ts";
 const create = defineCommand({
   name: "cluster create",
   summary: "Create a cluster in this deployment",
-  description: "Only the administrator can. Clusters share no machines, tokens or state.",
+  description: `Only the administrator can. Clusters share no machines, tokens or state. At a terminal, it
+proposes strict isolation unless --isolation is given.`,
   flags: {
+    isolation: {
+      kind: "text",
+      placeholder: "MODE",
+      help: "what tenants' tasks may do to a machine",
+      choices: ISOLATION_MODES,
+    },
     host: {
       kind: "texts",
       placeholder: "HOST",
@@ -27,10 +37,15 @@ const create = defineCommand({
   },
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock cluster create blue", "rimrock cluster create blue --host blue.example.com"],
-  run: async ({ host: hosts }, context) => {
+  run: async ({ host: hosts, isolation }, context) => {
     const name = oneOperand(context, "name one cluster");
     const url = clusterUrl(context.master.url, name);
     await context.operator.clusters.create({ name, hosts });
+    const mode =
+      isolation ??
+      (canAsk(context) ? modeOfAnswer(await ask(context, STRICT_PROPOSAL)) : undefined);
+    const created = new Operator({ master: url, transport: context.transport });
+    if (mode !== undefined) await created.isolation.set({ mode });
     const next = `add a machine with: rimrock token create --cluster ${name} --kind join`;
     return printDone(context, `${name} is at ${url}\n${next}`, { name, url, hosts });
   },

@@ -16,6 +16,7 @@ import { frameworkCommands } from "./framework.ts";
 import { help } from "./help.ts";
 import { historyCommands } from "./history/history.ts";
 import { hookCommands } from "./hook.ts";
+import { isolationCommands } from "./isolation.ts";
 import { issuerCommands } from "./issuer.ts";
 import { jobCommands } from "./job/index.ts";
 import { loginCommands } from "./login.ts";
@@ -66,6 +67,7 @@ export const commands: readonly Command[] = [
   ...loginCommands,
   ...tokenCommands,
   ...aclCommands,
+  ...isolationCommands,
   ...clusterCommands,
   ...backupCommands,
   databaseMigrate,

@@ -1,8 +1,10 @@
 /** `rimrock status`: what needs attention, and how full the cluster is. */
+
 import { survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
 import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { type CommandContext, defineCommand } from "../toolkit/command.ts";
+import { warnIfIsolationUnset } from "../toolkit/isolation.ts";
 import { watchFlag, watchOutput } from "../toolkit/list/watch.ts";
 import { alignColumns, paint, printable, printJson, warn } from "../toolkit/print.ts";
 
@@ -83,5 +85,6 @@ async function printStatus(
     `${[paint(terminal, "bold", verdictOf(found)), ...concerns, ...alignColumns([...counts, ...levels])].join("\n")}\n`,
   );
   for (const sentence of found.unchecked) warn(context, printable(sentence));
+  await warnIfIsolationUnset(context);
   return 0;
 }

@@ -20,6 +20,7 @@ import {
   orFail,
   someOperands,
 } from "../toolkit/command.ts";
+import { warnIfIsolationUnset } from "../toolkit/isolation.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { type Noun, onlyOne } from "../toolkit/names.ts";
@@ -97,6 +98,7 @@ token adds machines. Unless --lifetime is given, the token of an operator or vie
       lifetime_seconds: lifetimeSeconds(values.lifetime),
     };
     const { id, token, expires } = await context.operator.tokens.create(terms);
+    if (kind === "framework") await warnIfIsolationUnset(context);
     if (context.json) return printJson(context, { id, token, expires: timeOf(expires) ?? null });
     context.terminal.out(`${token}\n`);
     const lines = [

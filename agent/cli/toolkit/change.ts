@@ -50,12 +50,20 @@ export const yesFlag = {
 
 /** Asks for confirmation at a terminal, and ends the command on a no. Scripts are not asked. */
 export async function confirmOrFail(context: CommandContext, question: string): Promise<void> {
-  const { terminal, keyboard } = context;
   if (!canAsk(context)) return;
-  terminal.err(`${printable(question)} [y/N] `);
+  const answer = await ask(context, `${printable(question)} [y/N] `);
+  if (!/^\s*y(es)?\s*$/i.test(answer ?? "")) fail("nothing was done");
+}
+
+/** Undefined: the input has ended. */
+export async function ask(
+  { terminal, keyboard }: CommandContext,
+  prompt: string,
+): Promise<string | undefined> {
+  terminal.err(prompt);
   const answer = await firstLine(keyboard.bytes());
   if (answer === undefined) terminal.err("\n");
-  if (!/^\s*y(es)?\s*$/i.test(answer ?? "")) fail("nothing was done");
+  return answer;
 }
 
 /** Without a window, a script is reading the output, even if a user started it. */

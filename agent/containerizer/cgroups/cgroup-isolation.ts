@@ -7,6 +7,7 @@
 import { chmodSync, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname } from "node:path";
+import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -50,7 +51,7 @@ import {
   privilegesOf,
   type SpaceContext,
 } from "./space/new-space.ts";
-import { DEFAULT_CAPABILITIES } from "./space/privileges.ts";
+import { strictRefusalOf } from "./space/strict.ts";
 import { realPath } from "./space/volumes.ts";
 import { cgroupTotals } from "./totals.ts";
 import {
@@ -91,6 +92,7 @@ export class CgroupIsolation implements Isolation {
       facts: readHostFacts(options, hierarchy.version),
       runtimeDirectory,
       hidden: realPath(options.hiddenDirectory ?? runtimeDirectory),
+      ownFiles: options.ownFiles ?? [],
       seccomp: options.seccomp,
       allowedCapabilities: options.allowedCapabilities ?? DEFAULT_CAPABILITIES,
     };
@@ -122,6 +124,8 @@ export class CgroupIsolation implements Isolation {
   prepare(preparation: Preparation): Result<Entry, LaunchError> {
     const { spec, account, outer } = preparation;
     this.#present.add(spec.containerId);
+    const forbidden = strictRefusalOf(this.#space.facts, spec, account);
+    if (forbidden !== undefined) return err(forbidden);
     const made = outer === undefined ? this.#prepareOwn(preparation) : this.#prepareIn(outer, spec);
     if (!made.ok) return made;
     const { filter, users, groupProcess } = made.value;

@@ -5,6 +5,7 @@
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 import {
   type ContainerizerModule,
@@ -22,7 +23,6 @@ import { CgroupIsolation } from "./cgroup-isolation.ts";
 import { detectHierarchy, type Hierarchy } from "./hierarchy.ts";
 import { readFilter, whyNoFilters } from "./seccomp/filters.ts";
 import { describeReport, type IsolationReport, reportIsolation } from "./space/host-facts.ts";
-import { DEFAULT_CAPABILITIES } from "./space/privileges.ts";
 import { applyLimits, createCgroup, removeCgroup, removeEmptyParents } from "./tree.ts";
 
 const MEGABYTE = 1_048_576;

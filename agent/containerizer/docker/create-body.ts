@@ -27,10 +27,17 @@ const MEMORY_BYTES_MIN = 6 * 1_048_576;
  */
 const LOG_CONFIG = { Type: "local", Config: { "max-size": "64m", "max-file": "5" } };
 
+interface CreateFacts {
+  readonly owner: string;
+  readonly gpus: readonly GpuDevice[];
+  /** The mounts that hide the agent's files in the container's volumes. */
+  readonly covers?: readonly Json[];
+}
+
 export function createBody(
   spec: ContainerSpec,
   docker: DockerSpec,
-  { owner, gpus }: { readonly owner: string; readonly gpus: readonly GpuDevice[] },
+  { owner, gpus, covers = [] }: CreateFacts,
 ): Json {
   const { config, hostConfig, endpoint } = docker.overrides;
   const { network } = docker;
@@ -51,7 +58,11 @@ export function createBody(
     AttachStdin: false,
     OpenStdin: false,
     Tty: false,
-    HostConfig: { ...hostConfigOf(spec, docker, hostConfig), ...gpuRequest(gpus) },
+    HostConfig: {
+      ...hostConfigOf(spec, docker, covers),
+      ...(spec.confinement && strictConfig(hostConfig)),
+      ...gpuRequest(gpus),
+    },
     ...(network.mode === "user" && {
       NetworkingConfig: { EndpointsConfig: { [network.name]: endpoint } },
     }),
@@ -86,7 +97,13 @@ function boundsOf(limits: ResourceLimits): Json {
   };
 }
 
-function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, overrides: Json): Json {
+/** Docker's defaults include raw sockets, which would sniff the host's network, and mknod. */
+function strictConfig({ CapDrop }: Json): Json {
+  return { CapDrop: [...textsOf(CapDrop), "NET_RAW", "MKNOD"], SecurityOpt: ["no-new-privileges"] };
+}
+
+function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, covers: readonly Json[]): Json {
+  const overrides: Json = docker.overrides.hostConfig;
   const binds = docker.volumes.map((volume) => bindOf(volume, spec.sandboxDirectory));
   const named = docker.volumes.flatMap((volume) => mountOf(volume));
   const log = objectOf(overrides.LogConfig);
@@ -100,6 +117,7 @@ function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, overrides: Json):
       { Type: "bind", Source: spec.sandboxDirectory, Target: DOCKER_SANDBOX },
       ...named,
       ...ownMounts(spec),
+      ...covers,
     ],
     // Our log options do not apply to a driver that the task chose.
     LogConfig: log.Type === undefined ? mergedLog(log) : { Config: {}, ...log },

@@ -101,6 +101,7 @@ export class DockerContainerizer implements Containerizer {
       images: new Images(pull),
       config,
       allowPrivileged,
+      guard: { hidden: given.hiddenDirectory ?? runtimeDirectory, ownFiles: given.ownFiles ?? [] },
       gpus: gpuPool ?? new GpuPool(runtimeDirectory, gpus),
     };
   }

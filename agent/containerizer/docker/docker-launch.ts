@@ -36,6 +36,7 @@ import { createBody } from "./create-body.ts";
 import { type EngineCalls, isStatus, lacksImage } from "./engine-calls.ts";
 import type { DockerError } from "./errors.ts";
 import type { Execs } from "./execs.ts";
+import { guardMounts, type HostGuard } from "./host-mounts.ts";
 import type { Images } from "./images.ts";
 import { type Inspected, terminationOf } from "./inspected.ts";
 import type { LogPump } from "./log-pump.ts";
@@ -50,6 +51,7 @@ export interface LaunchTools {
   /** The operator's registry credentials. */
   readonly config: string | undefined;
   readonly allowPrivileged: boolean;
+  readonly guard: HostGuard;
 }
 
 /** Makes every check that needs no request to Docker. */
@@ -85,9 +87,11 @@ export async function makeAndStart(
 ): Promise<Result<Inspected, LaunchError>> {
   const { calls, records } = tools;
   const { containerId, sandboxDirectory } = spec;
+  const covers = guardMounts(spec, docker, tools.guard);
+  if (!covers.ok) return covers;
   const gpus = tools.gpus.take(containerId, docker.gpus);
   if (!gpus.ok) return gpus;
-  const body = createBody(spec, docker, { owner, gpus: gpus.value });
+  const body = createBody(spec, docker, { owner, gpus: gpus.value, covers: covers.value });
   const created = await create(container, body, { spec, docker }, tools);
   if (!created.ok) return created;
   const dockerId = created.value;

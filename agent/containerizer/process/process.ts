@@ -91,6 +91,7 @@ class ProcessIsolation implements Isolation {
 }
 
 function isolationAskedBy(spec: ContainerSpec): string | undefined {
+  if (spec.confinement !== undefined) return "strict isolation";
   const volume = spec.volumes?.find((each) => !isLinkable(each));
   if (volume !== undefined) return `the volume at '${volume.containerPath}'`;
   if (spec.image !== undefined) return `the image '${spec.image.name}'`;

@@ -132,7 +132,9 @@ function supervisorArgv({ kind, tools, record }: SupervisorStart): readonly stri
   const shell = [setsid, sh, "-s", "rimrock-command"];
   const become = signals.length === 0 ? shell : [env, ...signals, ...shell];
   const init = kind.hasInit ? "init" : "";
-  const script = ["-c", SUPERVISOR_SCRIPT, "rimrock-supervisor", record, init];
+  // A file that is open for writing in the container's copy of a mount keeps that copy writable.
+  const path = kind.seesMachine ? `/proc/self/fd/${MACHINE_DESCRIPTOR}${record}` : record;
+  const script = ["-c", SUPERVISOR_SCRIPT, "rimrock-supervisor", path, init];
   return [...kind.enter, leader, ...script, ...become];
 }
 

@@ -104,8 +104,17 @@ export function ownerOf(
 }
 
 /** The account that runs the command; undefined for the agent's. */
-export function accountOf({ user, root }: ContainerSpec): Result<Account | undefined, LaunchError> {
-  return root === undefined ? accountToBecome(user) : ok(root.account);
+export function accountOf(spec: ContainerSpec): Result<Account | undefined, LaunchError> {
+  if (spec.root !== undefined) return ok(spec.root.account);
+  const account = accountToBecome(spec.user);
+  if (spec.confinement === undefined || !account.ok || account.value === undefined) return account;
+  // Groups like docker and disk amount to root.
+  return ok({ ...account.value, supplementaryGroupIds: [] });
+}
+
+/** Undefined is the agent's own account. */
+export function isUnprivileged(account: Account | undefined): boolean {
+  return account !== undefined && account.userId !== 0 && account.groupId !== 0;
 }
 
 const ANSWER_MS = 10_000;

@@ -321,15 +321,15 @@ export class ClientContainers {
     const limits = limitsOf({});
     // If the parent is nested too, join the container that owns the namespaces.
     const inside = parent.container.inside ?? parent.container.id;
-    const users = this.#usersIn(outer);
-    return ok({ inside, environment, user, users, sandboxDirectory, limits });
+    const { users, confinement } = this.#outermost(outer);
+    return ok({ inside, environment, user, users, confinement, sandboxDirectory, limits });
   }
 
-  /** Nested containers use the id range of the outermost one. */
-  #usersIn(chain: ContainerChain): ParentContext["users"] {
-    const outermost = this.find(chain.slice(0, 1));
-    if (outermost === undefined || outermost.kind === "CLIENT") return this.#options.users;
-    return parentContextOf(outermost, this.#options).users;
+  /** Nested containers have the id range and the isolation of the outermost one. */
+  #outermost(chain: ContainerChain): Pick<ParentContext, "users" | "confinement"> {
+    const found = this.find(chain.slice(0, 1));
+    if (found === undefined || found.kind === "CLIENT") return { users: this.#options.users };
+    return parentContextOf(found, this.#options);
   }
 
   #isRunning(chain: ContainerChain): boolean {
@@ -385,7 +385,7 @@ export class ClientContainers {
 function launchFailed(error: LaunchError | string): ContainerCallError {
   if (typeof error === "string") return { code: "LAUNCH_FAILED", why: error, fault: "AGENT" };
   const ofClient = ["COMMAND_INVALID", "NOT_SUPPORTED", "VOLUME_REFUSED", "IMAGE_FAILED"];
-  ofClient.push("USER_UNKNOWN", "USER_SWITCH_FORBIDDEN");
+  ofClient.push("USER_UNKNOWN", "USER_SWITCH_FORBIDDEN", "FORBIDDEN");
   const isTooLong = error.code === "SPAWN_FAILED" && error.errno === "E2BIG";
   const fault = isTooLong || ofClient.includes(error.code) ? "CLIENT" : "AGENT";
   return { code: "LAUNCH_FAILED", why: describeLaunchError(error), fault };

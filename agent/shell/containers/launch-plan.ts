@@ -18,7 +18,7 @@ import {
 } from "../../containerizer/containerizer.ts";
 import { errnoOf, ignoreErrors } from "../../containerizer/host/files.ts";
 import { captureProgram } from "../../containerizer/host/programs.ts";
-import { findUser, ownerOf } from "../../containerizer/supervisor/users.ts";
+import { findUser, isUnprivileged, ownerOf } from "../../containerizer/supervisor/users.ts";
 import { amountOf } from "../../core/amount.ts";
 import { DEFAULT_PATH } from "../../core/container-spec.ts";
 import { imageParts } from "../../core/mesos-image.ts";
@@ -100,6 +100,13 @@ export async function planNested(
   await findUser(user);
   const account = isKnownLater ? ok(undefined) : ownerOf(user, around.users);
   if (!account.ok) return clientFails(describeLaunchError(account.error));
+  // The agent fetches on the host, into a directory that a running parent could swap.
+  const isSafe = around.inside === undefined && isUnprivileged(account.value);
+  if (around.confinement !== undefined && request.uris.length > 0 && !isSafe) {
+    return clientFails(
+      "strict isolation does not allow 'command.uris' here; download them in the command",
+    );
+  }
   const malformed = checkUris(request.uris, fetchPlaces);
   if (malformed !== undefined) return clientFails(malformed);
   const sandbox = makeNestedSandbox(around.sandboxDirectory, value, account.value);
@@ -147,7 +154,7 @@ function obstacle({ request, around }: LaunchFacts): string | undefined {
 
 function commonSpec({ id, request, around }: LaunchFacts) {
   const user = request.user ?? around.user;
-  const { inside, group, agentFolders = [] } = around;
+  const { inside, group, confinement, agentFolders = [] } = around;
   const { resources, limits, parts } = request;
   const volumes = [...(around.volumes ?? []), ...(parts.volumes ?? [])];
   const gpus = Math.ceil(amountOf(resources, "gpus"));
@@ -161,6 +168,7 @@ function commonSpec({ id, request, around }: LaunchFacts) {
     ...(gpus > 0 && { gpus }),
     ...(inside !== undefined && { inside }),
     ...(group !== undefined && { group }),
+    ...(confinement !== undefined && { confinement }),
     ...(user !== undefined && { user }),
     ...(request.terminal !== undefined && { terminal: request.terminal }),
   };

@@ -1,4 +1,5 @@
 /** The containers of tasks and executors, as parents of clients' containers. */
+import { type Confinement, confinementOf } from "../../../worker/protocol/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type {
   ContainerGroup,
@@ -29,6 +30,7 @@ export interface ParentContext {
   readonly users?: UserRange | undefined;
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
+  readonly confinement?: Confinement | undefined;
   /** The group to join if the parent has no process. */
   readonly group?: ContainerGroup;
   /** The persistent volumes of that group. */
@@ -100,6 +102,7 @@ export function parentContextOf(container: TaskContainer, options: ParentOptions
     user: userOf({ framework, executor: { info } }, taskDefaults),
     users,
     sandboxDirectory,
+    confinement: confinementOf(info),
     group: { id: row.containerId, sandboxDirectory },
     ...volumeMounts(workDirectory, volumesOf(info.resources)),
     limits: limitsOf({ resources: info.resources }),
@@ -107,8 +110,8 @@ export function parentContextOf(container: TaskContainer, options: ParentOptions
 }
 
 function insideOf(owner: ContainerOwner, { specs, users }: ParentOptions): ParentContext {
-  const { environment, user, sandboxDirectory, limits, docker } = specs.of(owner);
-  const around = { environment, user, sandboxDirectory, limits };
+  const { environment, user, sandboxDirectory, limits, docker, confinement } = specs.of(owner);
+  const around = { environment, user, sandboxDirectory, limits, confinement };
   return { inside: owner.containerId, users: docker === undefined ? users : undefined, ...around };
 }
 

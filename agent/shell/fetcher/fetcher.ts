@@ -12,6 +12,7 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account } from "../../containerizer/containerizer.ts";
 import { errnoOf, withFile } from "../../containerizer/host/files.ts";
 import { runProgram, SYSTEM_PATH } from "../../containerizer/host/programs.ts";
+import { findOwnFiles } from "../../containerizer/own-files.ts";
 import type { Outward } from "../../outward/outward.ts";
 import { proxyFor } from "../../outward/proxy.ts";
 import { makeFolders } from "../folders.ts";
@@ -188,21 +189,30 @@ async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {
     if (facts.size > limits.bytesMax) return err(`it has more than ${limits.bytesMax} bytes`);
   }
   await rm(path, { force: true });
-  const hidden = await realpath(request.workDirectory);
-  return await runProgram(["sh", "-c", COPY_SCRIPT, "sh", from, inside, hidden], request);
+  // Operators may keep files for tasks beside the configuration, so the script names its files.
+  const own = findOwnFiles(request.places?.ownFiles?.filter((it) => it !== "/etc/rimrock"));
+  const hidden = [await realpath(request.workDirectory), ...own.map((it) => it.path)];
+  return await runProgram(["sh", "-c", COPY_SCRIPT, "sh", from, inside, ...hidden], request);
 }
 
 /**
  * Checks the open file, not the path, whose symlinks could be swapped. Otherwise a task with the
- * agent's user could fetch the agent's private files. Arguments: source, target, work directory.
+ * agent's user could fetch the agent's private files. Arguments: source, target, hidden paths.
  */
 const COPY_SCRIPT = `exec <"$1"
 at=$(readlink /proc/self/fd/0) || exit 1
 case $at in
 /proc/*|/sys/*) echo "it is the kernel's" >&2; exit 1 ;;
-"$3"/*|/etc/rimrock/agent.*|/etc/rimrock/headers) echo "it is in the agent's own folder" >&2; exit 1 ;;
 esac
-exec cp -- /proc/self/fd/0 "$2"`;
+to=$2
+shift 2
+for own; do
+  case $at in
+  "$own"|"$own"/*|/etc/rimrock/agent.*|/etc/rimrock/headers)
+    echo "it is in the agent's own folder" >&2; exit 1 ;;
+  esac
+done
+exec cp -- /proc/self/fd/0 "$to"`;
 
 /** Replaces whatever is at the path, without following a symlink. */
 async function createFile(path: string, account: Account | undefined): Promise<FileHandle> {

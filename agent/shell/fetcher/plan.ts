@@ -21,6 +21,8 @@ export interface FetchPlaces {
   readonly frameworksHome: string | undefined;
   /** Absolute. */
   readonly hadoopHome: string | undefined;
+  /** These cannot be fetched by path. */
+  readonly ownFiles?: readonly string[];
 }
 
 export interface FetchPlan {

@@ -9,9 +9,9 @@ import { ADDRESS, Checkout, tokenIn } from "./checkout.ts";
 const outage = () => new Response("<html>", { status: 502 });
 
 describe("a first deployment", () => {
-  test("asks only for the place, and leaves a working login and three commands", async () => {
+  test("asks for the place and the isolation, and leaves a working login and three commands", async () => {
     const checkout = new Checkout();
-    const answers = ["", "mars", " EU "];
+    const answers = ["", "mars", " EU ", ""];
     checkout.ask = async () => answers.shift();
     const output = await checkout.run();
     expect(checkout.worker.bindings.filter(({ type }) => type === "secret_text")).toMatchObject([
@@ -22,6 +22,7 @@ describe("a first deployment", () => {
     expect(checkout.context).toMatchObject({ url: ADDRESS, token: tokenIn(output) });
     expect(checkout.context?.name).toMatch(/^admin@/);
     expect(await checkout.deployment.json("/whoami")).toMatchObject({ kind: "admin" });
+    expect(await checkout.deployment.json("/isolation")).toMatchObject({ mode: "strict" });
     const commands = output.match(/(?<=^ {2})(?:npx|curl|unset) .*/gm);
     expect(commands).toEqual(nextCommands(ADDRESS).map(({ command }) => command));
     expect(commands).toHaveLength(3);
@@ -81,7 +82,11 @@ describe("a first deployment", () => {
 
   test("keeps the secret of a run that finished while it waited for its answer", async () => {
     const checkout = new Checkout();
-    checkout.ask = () => checkout.run("--location oc").then(() => "eu");
+    checkout.ask = async (question) => {
+      if (!question.startsWith("Place")) return "";
+      checkout.ask = undefined;
+      return checkout.run("--location oc").then(() => "eu");
+    };
     expect(await checkout.run("", 1)).toContain("Another run");
     expect(checkout.platform.environment().RIMROCK_PLACE).toBe("oc");
   });

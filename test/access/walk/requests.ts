@@ -219,6 +219,7 @@ function accessRequests({ site }: Lab): Requests {
   const issuer = { name: "new", issuer: "https://issuer.example", audience: "a", rules };
   return {
     "/acls/check": [post({ principal: OWNER, action: "view_flags" })],
+    "/isolation": [get(), put({ mode: "trusted" })],
     "/acls": [get(), put({ view_flags: [] })],
     "/tokens": [get(), post({ kind: "operator", principal: "new" }), remove(`/${credential?.id}`)],
     "/credentials": [post({ credentials: [{ principal: "new", secret: "s" }] })],

@@ -249,9 +249,9 @@ export class FakeMaster {
   }
 }
 
-const FRAMEWORK: mesos.FrameworkInfo = { id: { value: "f1" }, user: "root", name: "f1" };
+export const FRAMEWORK: mesos.FrameworkInfo = { id: { value: "f1" }, user: "root", name: "f1" };
 
-function taskOf(taskId: string, command: string): mesos.TaskInfo {
+export function taskOf(taskId: string, command: string): mesos.TaskInfo {
   return {
     name: taskId,
     task_id: { value: taskId },

@@ -126,6 +126,7 @@ export class TestAgent {
       resolves_secrets: true,
       runs_several_checks: true,
       limits: this.limits,
+      enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,
       resources: this.resources,
       ...this.#inventory(),

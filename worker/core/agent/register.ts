@@ -203,7 +203,8 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     version: request.version,
     resolvesSecrets: request.resolves_secrets,
     runsSeveralChecks: request.runs_several_checks,
-    lacks: request.limits && lackedFeatures(request.limits),
+    enforcesStrictIsolation: request.enforces_strict_isolation,
+    lacks: request.limits && lackedFeatures({ ...request.limits, lacks_strict_isolation: false }),
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],
     total,
     sessionId: request.session_id as SessionId,
@@ -212,7 +213,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
 
 /** Whether outstanding offers still describe the agent. */
 function sameOffer(before: AgentRow, after: AgentFacts): boolean {
-  const facts = ["info", "attributes", "hostname", "ip"] as const;
+  const facts = ["info", "attributes", "hostname", "ip", "enforcesStrictIsolation"] as const;
   return (
     facts.every((fact) => before[fact] === after[fact]) &&
     equals(before.total, after.total) &&

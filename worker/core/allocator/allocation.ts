@@ -11,6 +11,7 @@ import { assert, defined } from "../../std/assert.ts";
 import type { Prng } from "../../std/prng.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
+import { strictIsolation } from "../facts/isolation.ts";
 import { constraintsOf } from "../facts/offer-constraints.ts";
 import { type Holder, holderOf, holdersIn } from "../facts/task.ts";
 import type { Filters } from "../state/filters.ts";
@@ -190,12 +191,13 @@ export class Allocation implements Allocator {
 
   /** Also refreshes active clients: capabilities, minimums and constraints can change. */
   #activate(engine: Engine, framework: FrameworkRow): void {
+    const isStrict = strictIsolation(this.#tables) !== undefined;
     for (const role of activeRoles(framework)) {
       const client = { frameworkId: framework.id, role };
       const wasActive = engine.sorter.activeSlotOf(client) !== undefined;
       const isConstrained = constraintsOf(framework)?.groups.has(role) === true;
       const slot = engine.activate(client, {
-        mismatches: mismatchBits((each) => each.client(framework, role)),
+        mismatches: mismatchBits((each) => each.client(framework, role, isStrict)),
         needsRules: isConstrained || minimumOf(framework, role) !== DEFAULT_MINIMUM,
       });
       if (wasActive) continue;

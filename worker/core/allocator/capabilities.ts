@@ -16,10 +16,11 @@ interface Mismatch {
   readonly reason:
     | "AGENT_NOT_MULTI_ROLE"
     | "AGENT_NOT_HIERARCHICAL"
+    | "AGENT_NOT_STRICT"
     | "FRAMEWORK_NOT_GPU_AWARE"
     | "FRAMEWORK_NOT_REGION_AWARE";
   agent(agent: AgentRow, master: MasterDomain): boolean;
-  client(framework: FrameworkRow, role: string): boolean;
+  client(framework: FrameworkRow, role: string, isStrict: boolean): boolean;
 }
 export type MismatchReason = Mismatch["reason"];
 
@@ -35,6 +36,11 @@ const mismatches: readonly Mismatch[] = [
     client: (_, role) => role.includes("/"),
   },
   {
+    reason: "AGENT_NOT_STRICT",
+    agent: ({ enforcesStrictIsolation }) => !enforcesStrictIsolation,
+    client: ({ isTenant }, _, isStrict) => isStrict && isTenant === true,
+  },
+  {
     reason: "FRAMEWORK_NOT_GPU_AWARE",
     agent: ({ total }) => total.some(({ name }) => name === "gpus"),
     client: (framework) => !hasCapability(framework, "GPU_RESOURCES"),
@@ -47,13 +53,15 @@ const mismatches: readonly Mismatch[] = [
 ];
 
 export function mismatchOf(
-  master: MasterDomain,
+  master: MasterDomain & { readonly isStrict?: boolean },
   framework: FrameworkRow,
   role: string,
   agent: AgentRow,
 ): MismatchReason | undefined {
-  return mismatches.find((each) => each.client(framework, role) && each.agent(agent, master))
-    ?.reason;
+  const { isStrict = false } = master;
+  return mismatches.find(
+    (each) => each.client(framework, role, isStrict) && each.agent(agent, master),
+  )?.reason;
 }
 
 /** The same table for the engine: one bit for each entry that `holds`. */

@@ -13,6 +13,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
 import { agentDomain } from "../facts/agent.ts";
+import { strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, failingText } from "../facts/offer-constraints.ts";
 import type { Filter } from "../state/filters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
@@ -65,15 +66,20 @@ const CALLS = {
 export type RefusingCall = (typeof CALLS)[keyof typeof CALLS];
 
 const capabilityRule: Rule = {
-  allow: ({ state, framework, role, agent }, resources) =>
-    mismatchOf(state.settings, framework, role, agent) ? undefined : resources,
-  explain({ state: { settings }, framework, role, agent }) {
-    const reason = defined(mismatchOf(settings, framework, role, agent), "there is a mismatch");
+  allow: (candidate, resources) => (mismatchIn(candidate) ? undefined : resources),
+  explain(candidate) {
+    const { agent, state } = candidate;
+    const reason = defined(mismatchIn(candidate), "there is a mismatch");
     if (reason !== "FRAMEWORK_NOT_REGION_AWARE") return { reason };
     const region = agentDomain(agent)?.fault_domain?.region.name ?? "";
-    return { reason, region, home_region: settings.domain?.fault_domain?.region.name ?? "" };
+    return { reason, region, home_region: state.settings.domain?.fault_domain?.region.name ?? "" };
   },
 };
+
+function mismatchIn({ state, framework, role, agent }: Candidate): MismatchReason | undefined {
+  const isStrict = strictIsolation(state.tables) !== undefined;
+  return mismatchOf({ domain: state.settings.domain, isStrict }, framework, role, agent);
+}
 
 const constraintRule: Rule = {
   allow({ framework, role, agent }, resources) {

@@ -1,6 +1,7 @@
 /** SUBSCRIBE (new, returning or failing over) and UPDATE_FRAMEWORK (semantics.md#subscribing). */
 
 import { mayAttempt } from "../../api/authorizer.ts";
+import { isTenant } from "../../api/identity.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok } from "../../std/result.ts";
@@ -91,10 +92,16 @@ function admit(turn: Turn, streamId: StreamId, call: scheduler.CallSubscribe): F
     seq: newSeq(state),
     id,
     ...frameworkFacts(info, call),
+    ...(isTenantStream(turn, streamId) && { isTenant: true }),
     registeredMs: nowMs,
     reregisteredMs: nowMs,
     connection: { state: "CONNECTED", streamId },
   });
+}
+
+/** A built-in framework serves tenants and operators, so each launch's author counts. */
+function isTenantStream({ principal }: Turn, streamId: StreamId): boolean {
+  return builtInOfStream(streamId) === undefined && isTenant(principal);
 }
 
 function newFrameworkId(turn: Turn): string {
@@ -122,7 +129,9 @@ function resubscribe(
     dropAllFilters(turn, known);
   }
   withdrawOffers(turn, known.id);
-  return replaceFacts(turn, known, call, {
+  const { isTenant: _, ...rest } = known;
+  const row: FrameworkRow = isTenantStream(turn, streamId) ? { ...rest, isTenant: true } : rest;
+  return replaceFacts(turn, row, call, {
     reregisteredMs: turn.nowMs,
     connection: { state: "CONNECTED", streamId },
   });

@@ -10,8 +10,9 @@ import { keepEncoded } from "../../protocol/wire/kept.ts";
 import { renderResources } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { Recent } from "../../std/recent.ts";
-import { agentAttributes, agentDomain, lacksOf, unavailabilityOf } from "../facts/agent.ts";
+import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.ts";
 import { frameworkInfo, hasCapability } from "../facts/framework.ts";
+import { lacksIn } from "../facts/isolation.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
@@ -43,7 +44,7 @@ export function offerToSend(
   framework: FrameworkRow,
   agent: AgentRow,
 ): mesos.Offer {
-  const message = withLimits(offerMessage(offer, framework, agent), framework, agent);
+  const message = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -55,9 +56,14 @@ export function offerToSend(
 }
 
 /** Names what the agent cannot run, if the framework asked for that. */
-function withLimits(offer: mesos.Offer, framework: FrameworkRow, agent: AgentRow): mesos.Offer {
+function withLimits(
+  { tables }: MasterState,
+  offer: mesos.Offer,
+  framework: FrameworkRow,
+  agent: AgentRow,
+): mesos.Offer {
   if (!formOf(framework).showsLimits) return offer;
-  const lacks = lacksOf(agent);
+  const lacks = lacksIn(tables, agent);
   if (lacks.length === 0) return offer;
   return {
     ...offer,

@@ -55,7 +55,17 @@ const auditedTables: {
     readonly whenDeleted: boolean;
   };
 } = {
-  cluster: { subject: () => "cluster", facts: ({ policy }) => ({ policy }), whenDeleted: false },
+  cluster: {
+    subject: () => "cluster",
+    facts: ({ policy, isolation }) => ({
+      policy,
+      isolation: isolation?.mode,
+      ...Object.fromEntries(
+        (isolation?.hostPaths ?? []).map((it) => [`host path ${it}`, "allowed"]),
+      ),
+    }),
+    whenDeleted: false,
+  },
   acl: {
     subject: () => "access lists",
     facts: ({ permissive, lists }) => {

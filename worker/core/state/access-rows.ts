@@ -3,10 +3,16 @@
 import type { Grant, PasswordHash } from "../../api/identity.ts";
 import type { Acls } from "../../api/rights/acls.ts";
 import type { AgentId } from "../../protocol/ids.ts";
+import type { Confinement, IsolationMode } from "../../protocol/isolation.ts";
 import type { Row } from "../../std/table.ts";
 
 /** The cluster's access lists: one row, or none. */
 export interface AclRow extends Row, Acls {}
+
+/** The allow list stays while the mode is trusted. */
+export interface IsolationSetting extends Confinement {
+  readonly mode: IsolationMode;
+}
 
 /** A token, a password or a machine's key. It is valid only while its row exists. */
 export interface CredentialRow extends Row, Grant {

@@ -23,7 +23,7 @@ import type { TaskUse } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
-import type { AclRow, CredentialRow } from "./access-rows.ts";
+import type { AclRow, CredentialRow, IsolationSetting } from "./access-rows.ts";
 import type { AgentConnection } from "./agent-connection.ts";
 import type { AgentService, DrainConfig } from "./agent-service.ts";
 import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
@@ -37,6 +37,8 @@ export interface ClusterRow extends Row {
   readonly createdMs: number;
   /** Name of the allocation policy. */
   readonly policy: string;
+  /** Absent until an operator sets it, which counts as trusted. */
+  readonly isolation?: IsolationSetting;
   /** The latest import or restore, each of which replaces `id`. */
   readonly renewal?: {
     readonly atMs: number;
@@ -71,6 +73,8 @@ export interface FrameworkRow extends Row {
   readonly suppressedRoles: readonly string[];
   readonly capabilities: readonly mesos.FrameworkInfoCapabilityType[];
   readonly principal?: string;
+  /** It has last subscribed without an operator's credentials, and is not built in. */
+  readonly isTenant?: true | undefined;
   readonly failoverTimeoutMs: number;
   /** OfferConstraints as wire JSON, known to be valid; absent = none. */
   readonly offerConstraints?: string;
@@ -129,6 +133,7 @@ export interface AgentRow extends Row {
   readonly resolvesSecrets?: boolean | undefined;
   /** It runs the checks in a task's `rimrock` field; agents of older releases do not. */
   readonly runsSeveralChecks?: boolean | undefined;
+  readonly enforcesStrictIsolation?: boolean | undefined;
   /** What else it cannot run; agents of older releases do not say. */
   readonly lacks?: readonly AgentFeature[] | undefined;
   /** The registered resources, as converted by offer operations since. */

@@ -5,6 +5,7 @@
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { ExecutorId, TaskId } from "../../protocol/ids.ts";
+import { confinementOf, withConfinement } from "../../protocol/isolation.ts";
 import { checkCommandsOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -14,6 +15,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { covers, notShared } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { frameworkInfo } from "../facts/framework.ts";
+import { confinementOfLaunch } from "../facts/isolation.ts";
 import { shownState } from "../facts/task.ts";
 import type { Pool } from "../offer/offer.ts";
 import { enqueueNumbered } from "../relay/commands.ts";
@@ -25,6 +27,7 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
 import { executorKey } from "../state/tables.ts";
 import { frameworkCaller, sendEvent, type Turn, timestamp } from "../state/turn.ts";
+import { confined, confinementRefusal } from "./confine.ts";
 import { overShares } from "./room.ts";
 import { secretUseOf } from "./secrets.ts";
 import {
@@ -62,8 +65,9 @@ export function launchTasks(
   pool: Pool,
 ): Pool {
   let left = pool;
+  const confinement = confinementOfLaunch(turn.state.tables, framework, turn.principal);
   for (const task of operation.launch?.task_infos ?? []) {
-    left = launchTask(turn, framework, task, left);
+    left = launchTask(turn, framework, confined(task, confinement), left);
   }
   return left;
 }
@@ -74,9 +78,8 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
     refuseTask(turn, framework, task, invalidTask(valid.error));
     return pool;
   }
-  const forbidden = forbiddenUser(turn, framework, task);
-  if (forbidden !== undefined) {
-    const message = userRefusal(forbidden);
+  const message = unauthorized(turn, framework, task, { pool });
+  if (message !== undefined) {
     const reason = "REASON_TASK_UNAUTHORIZED";
     refuseTask(turn, framework, task, { state: "TASK_ERROR", reason, message });
     return pool;
@@ -152,6 +155,21 @@ function executorOfTask(
 /** Shared volumes stay available to other tasks. */
 export function afterUse(left: Resources, used: Resources): Resources {
   return subtract(left, notShared(used));
+}
+
+/** The message of the TASK_ERROR, if the caller may not launch the task. */
+function unauthorized(
+  turn: Turn,
+  framework: FrameworkRow,
+  task: mesos.TaskInfo,
+  { pool, group }: { readonly pool: Pool; readonly group?: mesos.ExecutorInfo },
+): string | undefined {
+  const user = forbiddenUser(turn, framework, group ? { ...task, executor: group } : task);
+  if (user !== undefined) return userRefusal(user);
+  const confinement = confinementOfLaunch(turn.state.tables, framework, turn.principal);
+  const message = confinement && confinementRefusal(confinement, pool.agent, task, group);
+  if (message) auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: "RUN_TASK" });
+  return message;
 }
 
 /** Finds and audits a user of the task, its executor or its checks that the caller may not use. */
@@ -298,7 +316,10 @@ export function launchGroup(
   const { launch_group: asked } = operation;
   const tasks = asked?.task_group.tasks ?? [];
   if (asked === undefined || tasks.length === 0) return pool;
-  const group = validateGroup(turn, framework, asked, pool);
+  const to = confinementOfLaunch(turn.state.tables, framework, turn.principal);
+  const executor = to ? withConfinement(asked.executor, to) : asked.executor;
+  const task_group = { tasks: tasks.map((task) => confined(task, to)) };
+  const group = validateGroup(turn, framework, { executor, task_group }, pool);
   if (!group.ok) {
     for (const task of tasks) refuseTask(turn, framework, task, group.error);
     return pool;
@@ -326,9 +347,8 @@ function validateGroup(
     const problem = ids.has(id) ? "is named twice" : problemInGroup(task, info, pool.role);
     if (problem !== undefined) return fail(`Task '${id}' of the group ${problem}`);
     ids.add(id);
-    const forbidden = forbiddenUser(turn, framework, { ...task, executor: info });
-    if (forbidden !== undefined) {
-      const message = userRefusal(forbidden);
+    const message = unauthorized(turn, framework, task, { pool, group: info });
+    if (message !== undefined) {
       const reason = "REASON_TASK_GROUP_UNAUTHORIZED";
       return err({ state: "TASK_ERROR", reason, message });
     }
@@ -419,7 +439,10 @@ export function taskExecutor(
   const id = info.executor_id.value;
   const running = state.tables.executor.get(executorKey(pool.agent.id, framework.id, id));
   if (running === undefined) return ok({ info, resources, isNew: true });
-  if (sameExecutor(running, info, resources)) return ok({ info, resources, isNew: false });
+  const known = decodeStored("mesos.v1.ExecutorInfo", running.info);
+  if (confinementOf(info) && !confinementOf(known))
+    return err(`Executor '${id}' started without strict isolation; use another executor id`);
+  if (sameExecutor(running, known, info, resources)) return ok({ info, resources, isNew: false });
   return err(`Executor '${id}' runs on the agent already, and is not described in the same way`);
 }
 
@@ -448,11 +471,14 @@ export function addExecutor(
 
 function sameExecutor(
   running: ExecutorRow,
+  known: mesos.ExecutorInfo,
   executor: mesos.ExecutorInfo,
   resources: Resources,
 ): boolean {
   const facts = (info: mesos.ExecutorInfo): string =>
-    encodeJson("mesos.v1.ExecutorInfo", { ...info, resources: undefined });
-  const known = decodeStored("mesos.v1.ExecutorInfo", running.info);
+    encodeJson("mesos.v1.ExecutorInfo", {
+      ...withConfinement(info, undefined),
+      resources: undefined,
+    });
   return equals(running.resources, resources) && facts(known) === facts(executor);
 }

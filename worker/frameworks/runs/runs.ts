@@ -7,6 +7,7 @@ import { RUN_DEFAULTS, type RunDefinition, runStates } from "../../protocol/runs
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import { defaultRoleOf } from "../core/rights.ts";
+import { needsFor } from "../core/tenants.ts";
 import { Explainer } from "../fit/explainer.ts";
 import { fitOf } from "../fit/fit.ts";
 import { KnownSecrets } from "../fit/secrets.ts";
@@ -55,7 +56,8 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const names = secretsOf(definition);
     const sentence = (await KnownSecrets.read(c.env, names)).missing(names);
     if (sentence !== undefined) return { starts: "NEVER", sentence, agents: [] };
-    return fitOf(c.env, needsOf(definition), definition.instances ?? RUN_DEFAULTS.instances);
+    const needs = needsFor(c.env.caller, needsOf(definition));
+    return fitOf(c.env, needs, definition.instances ?? RUN_DEFAULTS.instances);
   },
   "GET /runs/:id": async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));

@@ -1,6 +1,7 @@
 /** From the fields of an accepted definition to a ContainerInfo. */
 
 import { type Ability, containerAbilities, uriAbilities } from "../../protocol/abilities.ts";
+import type { Confinable } from "../../protocol/isolation.ts";
 import type {
   Docker,
   LinuxInfo,
@@ -61,6 +62,11 @@ export function taskAbilities(
   how: { readonly isExecutor: boolean },
 ): readonly Ability[] {
   return [...containerAbilities(containerInfo(task, "", []), how), ...uriAbilities(task.fetch)];
+}
+
+/** What strict isolation checks of the task. */
+export function confinableOf(task: TaskFields): Confinable {
+  return { command: { user: task.user }, container: containerInfo(task, "", []) };
 }
 
 export function secretOf(declared: string, secrets: Secrets): mesos.Secret {

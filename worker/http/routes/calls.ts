@@ -32,6 +32,12 @@ export const callRoutes = {
   "PUT /policy": withBody((context, set_policy) =>
     changeRimrock(context, { type: "SET_POLICY", set_policy }),
   ),
+  "GET /isolation": withQuery({}, (context) =>
+    replyToRead(context, { type: "GET_ISOLATION" }, ({ isolation }) => isolation),
+  ),
+  "PUT /isolation": withBody((context, set_isolation) =>
+    changeRimrock(context, { type: "SET_ISOLATION", set_isolation }),
+  ),
   "GET /priorities": withQuery({}, (context) =>
     replyToRead(context, { type: "GET_PRIORITIES" }, ({ priorities }) => priorities),
   ),

@@ -41,6 +41,10 @@ export interface AccessRoutes {
   "PUT /acls": { body: AclDocument };
   /** Check whether a principal may take an action */
   "POST /acls/check": { body: rimrock.AccessQuestion; response: rimrock.AccessAnswer };
+  /** Get the isolation mode, its allow list, and the agents that cannot enforce `strict` */
+  "GET /isolation": { response: rimrock.Isolation };
+  /** Set the isolation mode to `strict` or `trusted`; without `allow`, the allow list stays */
+  "PUT /isolation": { body: rimrock.SetIsolation };
   /** List OpenID Connect issuers */
   "GET /issuers": { response: rimrock.Issuers };
   /** Add or replace an issuer */

@@ -32,6 +32,8 @@ export const routeMessages = {
   "PUT /secrets/:name": {"body":"rimrock.operator.PutSecret"},
   "POST /secrets/reseal": {"response":"rimrock.operator.Resealed"},
   "POST /acls/check": {"body":"rimrock.operator.AccessQuestion","response":"rimrock.operator.AccessAnswer"},
+  "GET /isolation": {"response":"rimrock.operator.Isolation"},
+  "PUT /isolation": {"body":"rimrock.operator.SetIsolation"},
   "GET /issuers": {"response":"rimrock.operator.Issuers"},
   "PUT /issuers": {"body":"rimrock.operator.Issuer"},
 } as const;

@@ -66,4 +66,5 @@ export interface AgentLimits {
   readonly lacks_docker?: boolean;
   readonly lacks_privileged?: boolean;
   readonly lacks_relative_uris?: boolean;
+  readonly lacks_strict_isolation?: boolean;
 }

@@ -23,6 +23,7 @@ export interface Call {
   readonly set_passwords?: SetPasswords;
   readonly set_acls?: AclFile;
   readonly check_access?: AccessQuestion;
+  readonly set_isolation?: SetIsolation;
 }
 
 /** `rimrock.operator.Call.Type` */
@@ -47,6 +48,8 @@ export type CallType =
   | "GET_ACLS"
   | "SET_ACLS"
   | "CHECK_ACCESS"
+  | "GET_ISOLATION"
+  | "SET_ISOLATION"
   | "GET_SECRETS"
   | "SET_SECRET"
   | "REMOVE_SECRET"
@@ -72,6 +75,7 @@ export interface Answer {
   readonly sealed_secrets?: SealedSecrets;
   readonly caller?: Caller;
   readonly tokens?: Tokens;
+  readonly isolation?: Isolation;
   readonly acls?: AclFile;
   readonly access?: AccessAnswer;
 }
@@ -197,7 +201,8 @@ export type WhyReason =
   | "REFUSED"
   | "BRAKED"
   | "AGENT_OBSTRUCTED"
-  | "AGENT_LEFT";
+  | "AGENT_LEFT"
+  | "AGENT_NOT_STRICT";
 
 /** `rimrock.operator.AgentName` */
 export interface AgentName {
@@ -524,6 +529,26 @@ export interface AddHook {
 export interface NamedHook {
   readonly name: string;
   readonly skip?: boolean;
+}
+
+/** `rimrock.operator.SetIsolation` */
+export interface SetIsolation {
+  readonly mode: string;
+  readonly allow?: AllowList;
+}
+
+/** `rimrock.operator.AllowList` */
+export interface AllowList {
+  readonly host_paths?: readonly string[];
+}
+
+/** `rimrock.operator.Isolation` */
+export interface Isolation {
+  readonly mode: string;
+  readonly is_set: boolean;
+  readonly host_paths?: readonly string[];
+  readonly unable_agent_count: number;
+  readonly unable_agents?: readonly string[];
 }
 
 /** `rimrock.operator.AclFile` */

@@ -165,7 +165,7 @@ function ownPrograms(): readonly string[] {
  * containers. A mount of the installer's folder stays. Subfolders may hold volumes, which tasks
  * must be able to write to.
  */
-function installedFolderOf(file: string): string | undefined {
+export function installedFolderOf(file: string): string | undefined {
   const folder = dirname(file);
   if (!folder.endsWith("/opt/rimrock")) return undefined;
   const entries = ignoreErrors(() => readdirSync(folder, { withFileTypes: true }));

@@ -8,6 +8,8 @@
  * 3. Targets are spelled unlike any host mount, so that mount(8) skips no line.
  */
 
+import type { OwnFile } from "../../own-files.ts";
+
 export interface HostMount {
   readonly path: string;
   /** Like ["rw", "nosuid", "nodev"]. */
@@ -20,6 +22,8 @@ export interface Bind {
   /** Absolute. */
   readonly target: string;
   readonly readOnly: boolean;
+  /** The agent's files that the bind would show, by their paths below `target`. */
+  readonly covers?: readonly OwnFile[];
 }
 
 export interface MountPlan {
@@ -27,6 +31,12 @@ export interface MountPlan {
   readonly systemMounts: readonly HostMount[];
   /** Files that its processes must not change: the agent's program, or its folder, and helpers. */
   readonly readOnlyFiles: readonly string[];
+  /** Files that they must not even read. */
+  readonly ownFiles: readonly OwnFile[];
+  /** Directories that they must not rename, outermost first. */
+  readonly fixedFolders: readonly string[];
+  /** Further lines: after the volumes, and at the very end. See `read-only-host.ts`. */
+  readonly readOnlyHost?: { readonly early: string; readonly last: string } | undefined;
   /** Binds device files into `deviceFolder`, which becomes /dev. */
   readonly devices: readonly Bind[];
   readonly deviceFolder: string;
@@ -69,7 +79,9 @@ function systemLines(plan: MountPlan): string {
   const { systemMounts, devices, sharedMemory } = plan;
   const lines = [
     ...systemMounts.map((mount) => systemReadOnly(mount, systemMounts)),
+    ...plan.fixedFolders.map((path) => bind({ source: path, target: path, readOnly: false })),
     ...plan.readOnlyFiles.map(readOnly),
+    ...plan.ownFiles.map(cover),
     ...devices.map((device) => bind(device)),
     bind({ source: plan.deviceFolder, target: "/dev", readOnly: false }),
     line("rimrock-pts", "/dev/pts", "devpts", "newinstance,ptmxmode=0666,mode=620,nosuid,noexec"),
@@ -84,12 +96,14 @@ function ownLines(plan: MountPlan): string {
   const { hidden, temporaryFolder } = plan;
   const lines = [
     ...plan.volumes.map((volume) => bind(volume)),
+    plan.readOnlyHost?.early ?? "",
     temporaryFolder === undefined
       ? ""
       : bind({ source: temporaryFolder, target: "/tmp", readOnly: false }),
     hidden === undefined ? "" : line("rimrock", hidden, "tmpfs", HIDING),
     ...plan.exposed.map((exposed) => bind(exposed, "X-mount.mkdir")),
     ...plan.volumesInTemporaryFolder.map((volume) => bind(volume, "X-mount.mkdir")),
+    plan.readOnlyHost?.last ?? "",
   ];
   return lines.join("");
 }
@@ -103,14 +117,21 @@ function readOnly(path: string): string {
   return bind({ source: path, target: path, readOnly: true });
 }
 
+/** A directory appears empty. With nodev, a file cannot be opened at all. */
+function cover({ path, isFolder }: OwnFile): string {
+  return isFolder
+    ? line("rimrock", path, "tmpfs", "ro,size=4k,mode=755")
+    : line("/dev/null", path, "none", "bind,ro,nodev");
+}
+
 /** One page and a few inodes: just enough for the mount points of `exposed`. */
 const HIDING = "size=4k,nr_inodes=256,mode=755,nosuid,nodev,X-mount.mkdir";
 
 /** Includes submounts, except in a read-only bind, where they would stay writable. */
-export function bind({ source, target, readOnly }: Bind, option?: string): string {
+export function bind({ source, target, readOnly, covers = [] }: Bind, option?: string): string {
   const options = [readOnly ? "bind,ro" : "rbind", ...(option === undefined ? [] : [option])];
   const path = source.startsWith("/") ? source : `./${source}`;
-  return line(path, target, "none", options.join(","));
+  return line(path, target, "none", options.join(",")) + covers.map(cover).join("");
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
   Account,
@@ -16,6 +17,7 @@ import type {
   UserRange,
 } from "../../containerizer.ts";
 import type { Isolator } from "../../isolators.ts";
+import { findOwnFiles, foldersAbove, isWithin, type OwnFile } from "../../own-files.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
 import type { Confined, NewNamespaces, Preparation, Setup } from "../../supervisor/isolation.ts";
 import type { ProcessIdentity } from "../../supervisor/records.ts";
@@ -25,18 +27,20 @@ import { openNamespaces } from "../joined-space.ts";
 import { writeFilter } from "../seccomp/filters.ts";
 import { USERS_PATH } from "../user-namespaces.ts";
 import { findBeneath } from "./beneath.ts";
-import { type DeviceFile, deviceFolder } from "./device-folder.ts";
+import { type DeviceFile, type DeviceFolder, deviceFolder } from "./device-folder.ts";
 import { type HostFacts, NAMESPACE_OPTIONS } from "./host-facts.ts";
 import { type Bind, mountTables } from "./mount-table.ts";
 import { capabilityNames, capabilityOptions, possibleCapabilities } from "./privileges.ts";
+import { readOnlyHost } from "./read-only-host.ts";
 import { makeRootSetup, type RootPlan } from "./root-space.ts";
-import { isWithin, realPath, resolveVolumes } from "./volumes.ts";
+import { realPath, resolveVolumes } from "./volumes.ts";
 
 export interface SpaceContext {
   readonly facts: HostFacts;
   readonly runtimeDirectory: string;
   /** Real path of the work directory. */
   readonly hidden: string;
+  readonly ownFiles: readonly string[];
   readonly allowedCapabilities: readonly CapabilityName[];
   readonly seccomp: SeccompOptions | undefined;
 }
@@ -72,11 +76,23 @@ export function newNamespaces(
     ...(isolators.has("namespaces/uts") ? [NAMESPACE_OPTIONS["namespaces/uts"]] : []),
   ];
   if (options.length === 0 && joined.enter.length === 0) return ok(undefined);
-  // A slave receives the host's later mounts and unmounts, and sends none back.
-  const propagation = isolators.has("filesystem/linux") ? ["--propagation", "slave"] : [];
+  // A slave receives the host's later mounts and unmounts, and sends none back. They would arrive
+  // writable in a host that is to be read-only.
+  const mode = isHostReadOnly(spec) ? "private" : "slave";
+  const propagation = isolators.has("filesystem/linux") ? ["--propagation", mode] : [];
   const enter = [...joined.enter, unshare, ...options, ...propagation];
   const { descriptors } = joined;
   return ok({ kind: "NEW", enter, descriptors, hasInit, setup: setup.value });
+}
+
+function isHostReadOnly({ confinement, root }: ContainerSpec): boolean {
+  return confinement !== undefined && root === undefined;
+}
+
+/** The work directory has its own cover. */
+function ownFilesOf({ ownFiles, hidden }: SpaceContext): readonly OwnFile[] {
+  const isApart = (path: string): boolean => !isWithin(path, hidden) && !isWithin(hidden, path);
+  return findOwnFiles(ownFiles.filter(isApart));
 }
 
 interface GroupNamespaces {
@@ -187,7 +203,9 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
   const { spec, account } = container;
   if (spec.root !== undefined) return setupInRoot(context, container, spec.root);
   const { users } = container;
-  const volumes = resolveVolumes({ spec, account: ownerIn(users, account), users, hidden });
+  const ownFiles = ownFilesOf(context);
+  const owner = ownerIn(users, account);
+  const volumes = resolveVolumes({ spec, account: owner, users, hidden, ownFiles });
   if (!volumes.ok) return volumes;
   const isLate = ({ target }: Bind): boolean =>
     target !== "/tmp" && isWithin(target, "/tmp") && !isWithin(target, spec.sandboxDirectory);
@@ -195,39 +213,26 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
   if (!temporary.ok) return temporary;
   const devices = deviceFolder(runtimeDirectory, container.devices);
   if (!devices.ok) return devices;
-  const shm = sharedMemoryOf(facts, spec);
-  const target = join(devices.value.path, "shm");
-  const foreignShm = shm.folder === undefined ? [] : [{ source: shm.folder, target }];
   const base = baseOf(spec, hidden);
   const fromBase = (bind: Bind): Bind => ({ ...bind, source: relativeTo(base, bind.source) });
   const binds = volumes.value.map(({ bind }) => fromBase(bind));
   const clash = unreachableSource(binds.filter(isLate));
   if (clash !== undefined) return err(clash);
+  const exposed = exposedOf(spec);
+  const covered = [...binds, ...exposed].map(({ target }) => target);
+  covered.push("/tmp", hidden, ...ownFiles.map(({ path }) => path));
+  const host = isHostReadOnly(spec) ? readOnlyHost(runtimeDirectory, covered) : ok(undefined);
+  if (!host.ok) return host;
   const mounts = mountTables({
-    systemMounts: facts.systemMounts,
-    readOnlyFiles: facts.readOnlyFiles.filter((path) => !isWithin(path, hidden)),
-    devices: [
-      ...devices.value.devices,
-      ...foreignShm.map((bind) => ({ ...bind, readOnly: false })),
-    ],
-    deviceFolder: devices.value.path,
-    sharedMemory: shm.own,
+    ...systemPlan(context, container, { devices: devices.value, ownFiles }),
+    readOnlyHost: host.value,
     volumes: binds.filter((bind) => !isLate(bind)),
     temporaryFolder: binds.some(({ target }) => target === "/tmp")
       ? undefined
       : relativeTo(base, temporary.value),
     volumesInTemporaryFolder: binds.filter(isLate),
     hidden,
-    exposed: exposedOf(spec).map(fromBase),
-    isOrdinary:
-      container.devices.length === 0 &&
-      foreignShm.length === 0 &&
-      spec.sharedMemory === undefined &&
-      spec.sharesProcesses !== true,
-    ownProcesses:
-      container.groupProcess !== undefined ||
-      (facts.isolators.has("namespaces/pid") && spec.sharesProcesses !== true),
-    guarded: facts.guarded,
+    exposed: exposed.map(fromBase),
   });
   return ok({
     mountProgram: facts.mount,
@@ -242,17 +247,51 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
   });
 }
 
+/** The part of the plan that does not depend on the container's volumes and sandbox. */
+function systemPlan(
+  { facts, hidden }: SpaceContext,
+  container: NewContainer,
+  { devices, ownFiles }: { readonly devices: DeviceFolder; readonly ownFiles: readonly OwnFile[] },
+) {
+  const { spec } = container;
+  const shm = sharedMemoryOf(facts, spec);
+  const target = join(devices.path, "shm");
+  const foreignShm = shm.folder ? [{ source: shm.folder, target, readOnly: false }] : [];
+  return {
+    systemMounts: facts.systemMounts,
+    readOnlyFiles: facts.readOnlyFiles.filter((path) => !isWithin(path, hidden)),
+    ownFiles,
+    fixedFolders: isHostReadOnly(spec)
+      ? []
+      : foldersAbove(ownFiles).filter((path) => !isWithin(hidden, path)),
+    devices: [...devices.devices, ...foreignShm],
+    deviceFolder: devices.path,
+    sharedMemory: shm.own,
+    isOrdinary:
+      container.devices.length === 0 &&
+      foreignShm.length === 0 &&
+      spec.sharedMemory === undefined &&
+      spec.sharesProcesses !== true,
+    ownProcesses:
+      container.groupProcess !== undefined ||
+      (facts.isolators.has("namespaces/pid") && spec.sharesProcesses !== true),
+    guarded: facts.guarded,
+  };
+}
+
 function setupInRoot(
-  { facts, runtimeDirectory, hidden }: SpaceContext,
+  context: SpaceContext,
   { spec, account, devices: more }: NewContainer,
   root: RootFileSystem,
 ): Result<Setup, LaunchError> {
+  const { facts, runtimeDirectory, hidden } = context;
   const devices = deviceFolder(runtimeDirectory, more);
   if (!devices.ok) return devices;
   const sharedMemory = sharedMemoryOf(facts, spec);
   return makeRootSetup({
     facts,
     hidden,
+    ownFiles: ownFilesOf(context),
     spec,
     account,
     root,
@@ -281,7 +320,13 @@ export function groupShm(groupId: ContainerId): string {
 /** Its sandbox (or the group's, which contains it) and its persistent volumes. */
 function exposedOf(spec: ContainerSpec): readonly Bind[] {
   const sandbox = spec.group?.sandboxDirectory ?? spec.sandboxDirectory;
-  const folders = [{ path: sandbox, readOnly: false }, ...(spec.agentFolders ?? [])];
+  // The agent fetches into the sandboxes of the group's other tasks as root, while this one runs.
+  const isApart = spec.confinement !== undefined && spec.group !== undefined;
+  const folders = [
+    { path: sandbox, readOnly: isApart },
+    ...(isApart ? [{ path: spec.sandboxDirectory, readOnly: false }] : []),
+    ...(spec.agentFolders ?? []),
+  ];
   return folders.map(({ path, readOnly }) => ({ source: path, target: path, readOnly }));
 }
 
@@ -319,9 +364,10 @@ export const FILTER_PATH = `/dev/${FILTER_FILE.name}`;
 
 /** Writes the container's seccomp filter, if it gets one, and returns its path. */
 export function filterOf(
-  { facts, runtimeDirectory, seccomp, allowedCapabilities: allowed }: SpaceContext,
+  { facts, runtimeDirectory, seccomp, allowedCapabilities }: SpaceContext,
   { spec, account }: Owned,
 ): Result<string | undefined, LaunchError> {
+  const allowed = allowedTo(spec, allowedCapabilities);
   if (!facts.isolators.has("linux/seccomp")) return ok(undefined);
   const isBound = facts.isolators.has("linux/capabilities");
   const rights = { allowed, asked: spec.capabilities, isRoot: isRoot(account) };
@@ -330,6 +376,14 @@ export function filterOf(
 }
 
 type Owned = Pick<NewContainer, "spec" | "account">;
+
+/** What the operator allows beyond the default is not for tenants. */
+function allowedTo(
+  { confinement }: ContainerSpec,
+  allowed: readonly CapabilityName[],
+): readonly CapabilityName[] {
+  return confinement ? allowed.filter((name) => DEFAULT_CAPABILITIES.includes(name)) : allowed;
+}
 
 function isRoot(account: Account | undefined): boolean {
   return account === undefined || account.userId === 0;
@@ -343,7 +397,7 @@ export function privilegesOf(
   const options: string[] = [];
   if (facts.isolators.has("linux/capabilities") && process.geteuid?.() === 0) {
     const capabilities = capabilityOptions({
-      allowed: allowedCapabilities,
+      allowed: allowedTo(spec, allowedCapabilities),
       asked: spec.capabilities,
       isRoot: isRoot(account),
       lastNumber: facts.lastCapability,

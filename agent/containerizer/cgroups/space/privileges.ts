@@ -17,15 +17,6 @@ export const capabilityNames: readonly CapabilityName[] = [
   "CHECKPOINT_RESTORE",
 ];
 
-/**
- * Enough for programs that start as root and switch user. Not enough to mount, trace, create
- * devices or sniff: the network is the host's, and agents and executors authenticate over it.
- */
-export const DEFAULT_CAPABILITIES: readonly CapabilityName[] = [
-  ...(["CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID"] as const),
-  ...(["SETPCAP", "NET_BIND_SERVICE", "SYS_CHROOT", "AUDIT_WRITE", "SETFCAP"] as const),
-];
-
 export interface PrivilegeFacts {
   /** Allowed by the operator. */
   readonly allowed: readonly CapabilityName[];

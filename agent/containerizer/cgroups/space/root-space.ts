@@ -13,16 +13,18 @@ import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
 import { fileError } from "../../host/files.ts";
 import { LayeredTree, makeMountPoint } from "../../images/layered-tree.ts";
+import { foldersAbove, isWithin, type OwnFile } from "../../own-files.ts";
 import type { Setup } from "../../supervisor/isolation.ts";
 import { BOX_FOLDERS, boxOf, rootOf, systemFolders } from "../../supervisor/root-change.ts";
 import type { DeviceFolder } from "./device-folder.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { type Bind, bind, line, mountTables } from "./mount-table.ts";
-import { isWithin, resolveVolumes } from "./volumes.ts";
+import { resolveVolumes } from "./volumes.ts";
 
 export interface RootPlan {
   readonly facts: HostFacts;
   readonly hidden: string;
+  readonly ownFiles: readonly OwnFile[];
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
   readonly root: RootFileSystem;
@@ -80,7 +82,7 @@ function both(source: string, target: string): string {
 }
 
 /** The mounts outside the new root: /proc, /dev and a read-only /sys, to be bound into it. */
-function outerTable({ facts, hidden, devices, sharedMemory, spec }: RootPlan): string {
+function outerTable({ facts, hidden, ownFiles, devices, sharedMemory, spec }: RootPlan): string {
   const target = join(devices.path, "shm");
   const { folder, own } = sharedMemory;
   const shm = folder === undefined ? [] : [{ source: folder, target, readOnly: false }];
@@ -88,6 +90,8 @@ function outerTable({ facts, hidden, devices, sharedMemory, spec }: RootPlan): s
     isOrdinary: false,
     systemMounts: facts.systemMounts,
     readOnlyFiles: facts.readOnlyFiles.filter((path) => !isWithin(path, hidden)),
+    ownFiles,
+    fixedFolders: foldersAbove(ownFiles).filter((path) => !isWithin(hidden, path)),
     devices: [...devices.devices, ...shm],
     deviceFolder: devices.path,
     sharedMemory: own,
@@ -120,7 +124,7 @@ function layersOf({ folder, layers }: RootFileSystem): { base: string; options: 
 }
 
 function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
-  const { spec, root, account, hidden } = space;
+  const { spec, root, account, hidden, ownFiles } = space;
   const place = { tree: new LayeredTree(root.layers), upper: join(root.folder, "upper") };
   const at = rootOf(root);
   /** Creates a mount point and returns its path on the host. */
@@ -153,8 +157,10 @@ function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
     spec,
     account,
     hidden,
+    ownFiles,
     targets: {
-      sandbox: join(at, DOCKER_SANDBOX),
+      sandbox: binds[files.value.length]?.target ?? join(at, DOCKER_SANDBOX),
+      folders: binds.slice(files.value.length + 1).map(({ target }) => target),
       make: (path, isFolder) => make(path, isFolder ? "FOLDER" : "FILE"),
     },
   });

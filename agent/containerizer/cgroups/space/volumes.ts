@@ -16,12 +16,15 @@ import type {
 } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
 import { errnoOf } from "../../host/files.ts";
+import { isWithin, type OwnFile, ownFileProblem, ownFilesIn } from "../../own-files.ts";
 import { type Found, findBeneath, namesOf } from "./beneath.ts";
 import type { Bind } from "./mount-table.ts";
+import { allowedSource, targetProblem } from "./strict.ts";
 
 export interface ResolvedVolume {
   readonly bind: Bind;
   readonly identity: string;
+  readonly containerPath: string;
 }
 
 export interface VolumeContext {
@@ -31,10 +34,13 @@ export interface VolumeContext {
   readonly users?: UserRange | undefined;
   /** The work directory, which no volume may expose. */
   readonly hidden: string;
+  readonly ownFiles: readonly OwnFile[];
   /** Set if the container has an image. */
   readonly targets?: {
     /** The host path at which its sandbox is mounted. */
     readonly sandbox: string;
+    /** Likewise its persistent volumes and secrets. */
+    readonly folders: readonly string[];
     /** Creates an absolute path in the container, and returns its path on the host. */
     readonly make: (path: string, isFolder: boolean) => Result<string, Refusal>;
   };
@@ -56,7 +62,23 @@ export function resolveVolumes(
     if (!one.ok) return err({ code: "VOLUME_REFUSED", containerPath, why: one.error });
     resolved.push(one.value);
   }
-  return ok(resolved);
+  return misplaced(context, resolved) ?? ok(resolved);
+}
+
+function misplaced(
+  { spec, targets }: VolumeContext,
+  volumes: readonly ResolvedVolume[],
+): Result<never, LaunchError> | undefined {
+  if (spec.confinement === undefined) return undefined;
+  const sandbox = targets?.sandbox ?? spec.sandboxDirectory;
+  for (const { bind, containerPath } of volumes) {
+    const isInSandbox = pathInSandbox(containerPath, targets && DOCKER_SANDBOX) !== undefined;
+    const rest = volumes.flatMap((other) => (other.bind === bind ? [] : other.bind.target));
+    const mounts = { sandbox, others: [...rest, ...(targets?.folders ?? [])] };
+    const why = targetProblem({ ...bind, isInSandbox }, spec, mounts, realPath);
+    if (why !== undefined) return err({ code: "VOLUME_REFUSED", containerPath, why });
+  }
+  return undefined;
 }
 
 function resolveVolume(
@@ -69,7 +91,16 @@ function resolveVolume(
   if (!target.ok) return target;
   const { path, identity, isReadOnly = false } = source.value;
   const readOnly = volume.readOnly || isReadOnly;
-  return ok({ bind: { source: path, target: target.value, readOnly }, identity });
+  const bind = { source: path, target: target.value, readOnly };
+  const covers = readOnly && volume.source.kind === "HOST" ? coversOf(context.ownFiles, bind) : [];
+  return ok({ bind: { ...bind, covers }, identity, containerPath: volume.containerPath });
+}
+
+/** A read-only bind leaves out the mounts below its source, and so those that hide these files. */
+function coversOf(own: readonly OwnFile[], bind: Bind): readonly OwnFile[] {
+  return ownFilesIn(own, bind)
+    .filter(({ path }) => statSync(dirname(path)).dev === statSync(bind.source).dev)
+    .map(({ target, isFolder }) => ({ path: target, isFolder }));
 }
 
 interface Source extends Found {
@@ -128,19 +159,26 @@ function persistentVolume(
 }
 
 function hostSource(
-  { hidden, users }: VolumeContext,
+  { hidden, users, ownFiles, spec }: VolumeContext,
   { source: { kind, path: given }, readOnly }: VolumeMount,
 ): Result<Source, Refusal> {
   if (!given.startsWith("/")) return err(`the host path '${given}' is not absolute`);
   try {
-    const path = throughTrustedLinks(given);
+    const confinement = kind === "HOST" ? spec.confinement : undefined;
+    const volume = { path: given, readOnly, isDocker: false };
+    const allowed = confinement && allowedSource(confinement, volume, throughTrustedLinks);
+    if (allowed?.ok === false) return allowed;
+    const path = allowed?.value.path ?? throughTrustedLinks(given);
+    const problem = kind === "HOST" ? ownFileProblem(ownFiles, path) : undefined;
+    if (problem !== undefined) return err(problem);
     if (kind === "HOST" && (isWithin(path, hidden) || isWithin(hidden, path))) {
       return err(`the host path '${given}' holds what is the agent's own (${hidden})`);
     }
     const stat = statSync(path);
     const isForeign = users !== undefined && kind === "HOST" && isUnwritable(stat, users);
     if (isForeign && !readOnly) return err(foreign(given, stat.uid, users));
-    return ok({ path, identity: `${stat.dev}:${stat.ino}`, isFolder: stat.isDirectory() });
+    const identity = `${stat.dev}:${stat.ino}`;
+    return allowed ?? ok({ path, identity, isFolder: stat.isDirectory() });
   } catch (cause) {
     const errno = errnoOf(cause);
     if (errno === "ENOENT") return err(`there is no '${given}' on this machine; make it first`);
@@ -250,11 +288,6 @@ function walkError(path: string, whose: string, errno: string): string {
   const link = errno === "ELOOP" || errno === "ENOTDIR" || errno === "ENXIO";
   if (link) return `the path '${path}' meets a link or a special file in ${whose}`;
   return `the path '${path}' in ${whose} cannot be used: ${errno}`;
-}
-
-/** Both absolute. */
-export function isWithin(path: string, folder: string): boolean {
-  return path === folder || path.startsWith(folder === "/" ? "/" : `${folder}/`);
 }
 
 /** Resolves symlinks in the part of the path that exists. */

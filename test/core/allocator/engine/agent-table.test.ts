@@ -108,7 +108,10 @@ describe("an agent is allocated", () => {
 });
 
 test("an agent that comes back with other capabilities is known by those", () => {
-  const slots = known({ capabilities: ["MULTI_ROLE", "HIERARCHICAL_ROLE"] });
+  const slots = known({
+    capabilities: ["MULTI_ROLE", "HIERARCHICAL_ROLE"],
+    enforcesStrictIsolation: true,
+  });
   expect(slots.mismatches[0]).toBe(0);
   slots.put({ ...slots.rowAt(0), capabilities: ["MULTI_ROLE"] });
   expect(slots.mismatches[0]).toBe(

@@ -22,6 +22,7 @@ import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.
 import { setAcls } from "./acls.ts";
 import { createToken, revokeToken, setPasswords } from "./credentials.ts";
 import { addHook, disableHook, enableHook, removeHook } from "./hooks.ts";
+import { setIsolation } from "./isolation.ts";
 import type { CallsOfKind } from "./reads.ts";
 import { removeSecret, resealSecrets, setSecret } from "./secrets.ts";
 
@@ -31,6 +32,7 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_POLICY: setPolicy,
   SET_PRIORITIES: setPrioritiesCall,
   SET_ACLS: setAcls,
+  SET_ISOLATION: setIsolation,
   KILL_TASK: killTask,
   SAFE_DRAIN: safeDrainCall,
   SET_SECRET: setSecret,

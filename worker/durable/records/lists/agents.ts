@@ -3,8 +3,9 @@
 import { sightOf } from "../../../api/authorizer.ts";
 import type { Sight } from "../../../api/rights/actions.ts";
 import { resourcesSeen } from "../../../api/rights/seen-roles.ts";
-import { agentDomain, lacksOf } from "../../../core/facts/agent.ts";
+import { agentDomain } from "../../../core/facts/agent.ts";
 import { frameworkInfo } from "../../../core/facts/framework.ts";
+import { lacksIn } from "../../../core/facts/isolation.ts";
 import { holdingSeen } from "../../../core/facts/seen.ts";
 import { agentRecord, agentStanding, attributePairs } from "../../../core/records/agent.ts";
 import type { AgentRow, GoneAgentRow, TaskRow } from "../../../core/state/rows.ts";
@@ -66,7 +67,7 @@ export function* searchAgents(
         heldFields(entry.held, query.fields, sees),
         {
           free: freeOf(entry, sees),
-          lacks: entry.row && lacksOf(entry.row),
+          lacks: entry.row && lacksIn(state.tables, entry.row),
           measured: measuredOf(entry),
         },
       ),

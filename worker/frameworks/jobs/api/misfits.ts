@@ -3,6 +3,7 @@
 import type { Job } from "../../../protocol/jobs/job.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
+import { needsFor, nextAuthor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { findJob } from "../core/selectors.ts";
 import { needsOf } from "../model/launch.ts";
@@ -38,7 +39,8 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
       return { misfits, unchecked: "The cluster has no agents; runs will wait." };
     const verdicts = new Map<string, string | undefined>();
     for (const job of resized) {
-      const needs = needsOf(job);
+      const author = nextAuthor(visit.caller, state.jobs.get(job.name)?.author);
+      const needs = needsFor(author, needsOf(job));
       const key = JSON.stringify(needs);
       if (!verdicts.has(key) && verdicts.size === KINDS_CHECKED)
         return {

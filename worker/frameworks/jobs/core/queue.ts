@@ -3,6 +3,7 @@
 import { shareOf } from "../../../api/totals.ts";
 import { memorySize } from "../../../std/memory-size.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
+import { needsFor } from "../../core/tenants.ts";
 import { nextAllowedMs } from "../model/allowed-hours.ts";
 import { runText } from "./alarms.ts";
 import { skip, stopRun } from "./endings.ts";
@@ -84,7 +85,7 @@ export function tendJob(turn: JobsTurn, name: string): void {
     if (isTaken && rules.overlap !== "allow") return;
     if (run.state !== "WAITING" || run.wait.for !== "EARLIER_RUN") continue;
     if (skipIfOverdue(turn, run) || holdForTime(turn, run)) continue;
-    const needs = state.needsOf(name);
+    const needs = needsFor(state.job(name).author, state.needsOf(name));
     putWaiting(turn, run, {
       for: "OFFER",
       needs,

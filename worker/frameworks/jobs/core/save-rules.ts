@@ -7,6 +7,8 @@ import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { mayChange, maySee, saveRefusal } from "../../core/rights.ts";
+import { isolationRefusal, nextAuthor } from "../../core/tenants.ts";
+import { confinableOf } from "../../task/container-info.ts";
 import { needsOf, secretsOf } from "../model/launch.ts";
 import { cycleAbove, type Edges, relativesOf } from "./graph.ts";
 import type { JobRefusal } from "./kinds.ts";
@@ -26,7 +28,9 @@ export function saveProblem(
     if (names.has(job.name))
       return { status: 400, message: `The job '${job.name}' is given twice.` };
     names.add(job.name);
-    const message = claimsRefusal(caller, job) ?? namesRefusal(state, caller, job);
+    const message =
+      claimsRefusal(nextAuthor(caller, state.jobs.get(job.name)?.author), job) ??
+      namesRefusal(state, caller, job);
     if (message !== undefined) return { status: 403, message };
   }
   const full = overShares(state, caller, jobs);
@@ -60,7 +64,11 @@ function overShares(state: State, caller: Identity, jobs: readonly Job[]): strin
 }
 
 export function claimsRefusal(caller: Identity, job: Job): string | undefined {
-  return saveRefusal(caller, { role: job.role, users: [job.user], secrets: secretsOf(job) });
+  const refusal = isolationRefusal(caller, () => [confinableOf(job)]);
+  return (
+    saveRefusal(caller, { role: job.role, users: [job.user], secrets: secretsOf(job) }) ??
+    (refusal && `${job.name}: ${refusal}`)
+  );
 }
 
 export function changeRefusal(name: string): string {

@@ -7,6 +7,7 @@ import { defined } from "../../../std/assert.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { err, ok } from "../../../std/result.ts";
 import { authorOf } from "../../core/rights.ts";
+import { nextAuthor } from "../../core/tenants.ts";
 import { needsOf } from "../model/launch.ts";
 import { firstDueMs, nextDueMs } from "../model/schedule.ts";
 import { announce, pause, restartSilence } from "./alarms.ts";
@@ -108,7 +109,7 @@ function putJob(turn: JobsTurn, caller: Identity, job: Job): JobRow {
   const { state, nowMs } = turn;
   const { name, role, user } = job;
   const before = state.jobs.get(name);
-  const author = authorOf(caller);
+  const author = nextAuthor(authorOf(caller), before?.author);
   if (before && isSameJson([before.author, state.definitionOf(name)], [author, job])) return before;
   const row: JobRow = {
     ...(before ?? { ...UNUSED, name, owner: caller.value, createdMs: nowMs }),

@@ -3,13 +3,14 @@
 import type { Author, Identity } from "../../../api/identity.ts";
 import { RUN_DEFAULTS, type RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
-import { tasksOf } from "../../../sdk/run-task.ts";
+import { containerInfo, tasksOf } from "../../../sdk/run-task.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { err, ok } from "../../../std/result.ts";
 import { uuid } from "../../../std/uuid.ts";
 import { audit } from "../../core/audit.ts";
 import type { Caller } from "../../core/contract.ts";
 import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts";
+import { isolationRefusal, needsFor } from "../../core/tenants.ts";
 import { idPart, needsOf, runName, secretsOf } from "../launch.ts";
 import { announce, stopRun } from "./endings.ts";
 import type { CreateRun, RunsKinds, RunsTurn } from "./kinds.ts";
@@ -73,7 +74,12 @@ export function killRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["
 /** A sentence, if the caller may not create this run. */
 export function runRefusal(caller: Identity, definition: RunDefinition): string | undefined {
   const { role = RUN_DEFAULTS.role, user } = definition;
-  return saveRefusal(caller, { role, users: [user], secrets: secretsOf(definition) });
+  const tasks = () =>
+    tasksOf(definition).map((task) => ({ command: { user }, container: containerInfo(task) }));
+  return (
+    saveRefusal(caller, { role, users: [user], secrets: secretsOf(definition) }) ??
+    isolationRefusal(caller, tasks, { isInGroup: "tasks" in definition })
+  );
 }
 
 function newRun(
@@ -83,7 +89,7 @@ function newRun(
 ): RunRow {
   const { instances = RUN_DEFAULTS.instances, user, timeoutSeconds } = definition;
   const name = runName(definition);
-  const needs = needsOf(definition);
+  const needs = needsFor(author, needsOf(definition));
   let id: string;
   do id = `${idPart(name)}-${uuid(random).slice(0, SUFFIX_LENGTH)}`;
   while (state.runs.has(id));

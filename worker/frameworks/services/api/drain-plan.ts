@@ -3,6 +3,7 @@
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { formatNumber } from "../../../std/readable.ts";
+import { needsFor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { parametersOf, required } from "../../route.ts";
 import { forbidsOverlap, staysInPlace } from "../core/bounds.ts";
@@ -91,7 +92,9 @@ function takeRoom(
   const portTaken = hasFixedPort(spec) ? elsewhere.map(({ site }) => site?.agentId) : [];
   const peers = elsewhere.flatMap((it) => agentOf(state, it) ?? []);
   const excluded = new Set([...drained, ...portTaken]);
-  const { sites } = check.place(needsOf(spec), here.length, excluded, peers);
+  const author = state.services.get(spec.id)?.author;
+  const needs = author ? needsFor(author, needsOf(spec)) : needsOf(spec);
+  const { sites } = check.place(needs, here.length, excluded, peers);
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
   if (sites.length < here.length)
     return `Other agents have room for ${formatNumber(sites.length)} of ${formatNumber(here.length)}.`;

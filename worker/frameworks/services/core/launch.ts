@@ -10,6 +10,7 @@ import { Spread } from "../../../sdk/placement/spread.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Author } from "../../core/contract.ts";
 import { inTrace } from "../../core/rights.ts";
+import { needsFor } from "../../core/tenants.ts";
 import { ancestorsOf } from "../model/ids.ts";
 import { launchOperation } from "../model/launch.ts";
 import { needsOf } from "../model/needs.ts";
@@ -45,9 +46,9 @@ export function placeService(
 ): number {
   const { state, nowMs } = turn;
   let fleet = fleetOf(state, id, nowMs);
-  const { spec } = fleet.definition;
+  const { spec, author } = fleet.definition;
   if (spec.rimrock.everyAgent && spec.role === role) {
-    coverAgents(turn, fleet, pool.sites(role, needsOf(spec).abilities));
+    coverAgents(turn, fleet, pool.sites(role, needsFor(author, needsOf(spec)).abilities));
     fleet = fleetOf(state, id, nowMs);
   }
   const verdicts: Verdict[] = [];
@@ -86,7 +87,8 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       placer = roaming;
     } else {
       // Its peers were taken into account when its agent was chosen.
-      const needs = needsOf(spec, member === undefined ? undefined : site.hostPorts);
+      const keptPorts = member === undefined ? undefined : site.hostPorts;
+      const needs = needsFor(definition.author, needsOf(spec, keptPorts));
       placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections, failures });
     }
     const asked = verdicts.length;
@@ -113,7 +115,7 @@ function roamingPlacer(
 ): Pick<Placer, "next"> {
   const { pool, definition } = placing;
   const { replaced, isGathering, ...peers } = peersOf(turn, placing);
-  const wish = { ...peers, ...given, needs: needsOf(definition.spec) };
+  const wish = { ...peers, ...given, needs: needsFor(definition.author, needsOf(definition.spec)) };
   const apart = pool.placer({ ...wish, replaced });
   if (isGathering || replaced === undefined) return apart;
   let beside: Placer | undefined;

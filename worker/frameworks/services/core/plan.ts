@@ -12,8 +12,10 @@ import {
 import { isSameJson } from "../../../std/plain-json.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { mayChange, mayWrite, saveRefusal } from "../../core/rights.ts";
+import { isolationRefusal, nextAuthor } from "../../core/tenants.ts";
 import { dependencyLevels } from "../model/dependencies.ts";
 import { changeKind } from "../model/difference.ts";
+import { confinablesOf } from "../model/launch.ts";
 import { changedTree, type TreeChange } from "../model/tree.ts";
 import { overShares } from "./admission.ts";
 import type { ChangeRequest } from "./commands.ts";
@@ -219,8 +221,25 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
       hasPersistentVolumes: isResident(spec),
     });
     if (refusal !== undefined) return refusal;
+    const forbidden = strictProblem(caller, spec, state.services.get(spec.id));
+    if (forbidden !== undefined) return `${spec.id}: ${forbidden}`;
   }
   return undefined;
+}
+
+/** A service from before the cluster was strict can still be scaled down and stopped. */
+function strictProblem(
+  caller: Identity,
+  spec: RunSpec,
+  before: Definition | undefined,
+): string | undefined {
+  const isShrunk =
+    before !== undefined &&
+    instancesOf(spec) < instancesOf(before.spec) &&
+    isSameJson(confinablesOf(spec), confinablesOf(before.spec));
+  if (isShrunk) return undefined;
+  const author = nextAuthor(caller, before?.author);
+  return isolationRefusal(author, () => confinablesOf(spec), { isInGroup: isPod(spec) });
 }
 
 function unshrinkable(state: State, { change, kill = [] }: ChangeRequest): string | undefined {

@@ -4,6 +4,7 @@ import { instancesOf, isPod, type RunSpec } from "../../../protocol/services/run
 import { defined } from "../../../std/assert.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import type { Author } from "../../core/contract.ts";
+import { nextAuthor } from "../../core/tenants.ts";
 import { changeKind } from "../model/difference.ts";
 import { ancestorsOf, ROOT } from "../model/ids.ts";
 import { dropUnlisted } from "./history.ts";
@@ -92,7 +93,7 @@ function nextDefinition(
     lastScalingAt: isSameCount ? before.lastScalingAt : version,
     checksAddress: allowsLoopback(restored ?? before, spec) ? undefined : true,
     owner,
-    author: (restored ?? saving).author,
+    author: nextAuthor((restored ?? saving).author, before?.author),
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount

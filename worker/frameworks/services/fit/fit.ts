@@ -14,6 +14,7 @@ import { mayUse } from "../../../resources/roles.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Visit } from "../../built-in.ts";
+import { needsFor, nextAuthor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { times } from "../../fit/survey.ts";
@@ -72,7 +73,7 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
   try {
     for (const agents of ["first", "all"] as const) {
       const check = await FitCheck.read(visit, agents, { wantsDetails });
-      const fit = checkInOrder(visit.state(), check, wishes);
+      const fit = checkInOrder(visit, check, wishes);
       // An instance with volumes can only use its own agent, which may not be among the first.
       const isPinned = wishes.some(({ spec, restarts }) => restarts && isResident(spec));
       const isSettled = fit.misfits.size === 0 && !(isPinned && check.isPartial);
@@ -86,7 +87,8 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
 }
 
 /** The services of one change compete for what is free, in the order given. */
-function checkInOrder(state: State, check: FitCheck, wishes: readonly Wish[]): Fit {
+function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: readonly Wish[]): Fit {
+  const state = visit.state();
   const misfits = new Map<string, Misfit>();
   let steps = 0;
   for (const wish of wishes) {
@@ -97,7 +99,8 @@ function checkInOrder(state: State, check: FitCheck, wishes: readonly Wish[]): F
         unchecked: `The change is too large to check whether ${spec.id} and those after it fit.`,
       };
     steps += check.survey.machines.length + instancesOf(spec);
-    const needs = checkedNeeds(check, spec);
+    const author = nextAuthor(visit.caller, state.services.get(spec.id)?.author);
+    const needs = needsFor(author, checkedNeeds(check, spec));
     const never =
       check.overQuota(needs, instancesOf(spec)) ??
       overCapacity(check, needs, spec) ??

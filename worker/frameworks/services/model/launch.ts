@@ -1,5 +1,6 @@
 /** From an accepted definition and its placement to the operation that launches an instance. */
 
+import type { Confinable } from "../../../protocol/isolation.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import type { Pod, PodContainer } from "../../../protocol/services/pod.ts";
 import { APP_TASK, executorSizesOf, isPod, portsOf } from "../../../protocol/services/run-spec.ts";
@@ -7,7 +8,7 @@ import type { TaskFields } from "../../../protocol/services/task-fields.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { shellLine } from "../../../std/shell-words.ts";
-import { containerInfo, linuxInfoOf, volumeOf } from "../../task/container-info.ts";
+import { confinableOf, containerInfo, linuxInfoOf, volumeOf } from "../../task/container-info.ts";
 import { type BoundPort, bindPorts } from "../../task/ports.ts";
 import { labelsOf, taskBody } from "../../task/task-info.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
@@ -115,6 +116,15 @@ function podTask(
     container: podContainerInfo(pod, container),
     ...containerChecks(container, ports),
   };
+}
+
+/** What strict isolation checks of its tasks. */
+export function confinablesOf(spec: App | Pod): readonly Confinable[] {
+  if (!isPod(spec)) return [confinableOf(spec)];
+  return spec.containers.map((container) => ({
+    command: { user: container.user ?? spec.user },
+    container: podContainerInfo(spec, container),
+  }));
 }
 
 export function podContainerInfo(pod: Pod, container: PodContainer): mesos.ContainerInfo {

@@ -1,4 +1,5 @@
 /** Resolves an operator's question to the clients and agents that it is about. */
+import { type Identity, isTenant } from "../../../../api/identity.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { ANY_ROLE, checkRole, isStrictlyBelow } from "../../../../resources/roles.ts";
 import { err, ok } from "../../../../std/result.ts";
@@ -21,6 +22,7 @@ export function* questionOf(
   state: MasterState,
   nowMs: number,
   asked: rimrock.Why,
+  caller: Identity,
 ): Steps<Question> {
   const agent = asked.agent === undefined ? undefined : agentNamed(state, asked.agent);
   if (agent !== undefined && !agent.ok) return agent;
@@ -45,7 +47,8 @@ export function* questionOf(
     const role = asked.role ?? ANY_ROLE;
     const problem = checkRole(role);
     if (problem !== undefined) return err({ code: "ROLE_INVALID", role, problem });
-    const framework = wish(anyFramework(role, nowMs), role);
+    const any = anyFramework(role, nowMs);
+    const framework = wish(isTenant(caller) ? { ...any, isTenant: true } : any, role);
     return ok({ askers: [{ framework, role, problem: undefined }], agent: place, isOfOne: true });
   }
   if (asked.role === undefined && place === undefined) return err({ code: "QUESTION_EMPTY" });

@@ -50,7 +50,7 @@ export function* why(
   const seen = namesSeenBy(state, caller);
   if (!mayAskAbout(seen, call.why?.role))
     return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
-  const question = yield* questionOf(seen, nowMs, call.why ?? {});
+  const question = yield* questionOf(seen, nowMs, call.why ?? {}, caller);
   if (!question.ok) return question;
   const { agent: named, isOfOne } = question.value;
   const askers = question.value.askers.filter(({ role }) => mayAskAbout(seen, role));

@@ -1,0 +1,126 @@
+/** Strict isolation for the services, jobs and runs of a tenant. */
+import { expect, test } from "vitest";
+import { confinementOf } from "../../../worker/protocol/isolation.ts";
+import { app, openShell } from "./shell.ts";
+
+const OLD = { hostname: "old", lacks: ["strict_isolation"] } as const;
+const NEW = { hostname: "new" };
+const mounting = (hostPath: string) => ({
+  container: { type: "MESOS", volumes: [{ containerPath: "v", hostPath, mode: "RW" }] },
+});
+
+async function withTenant(agents = [OLD, NEW]) {
+  const shell = await openShell({ secure: true, agents });
+  const { cluster, operator } = shell;
+  const token = await cluster.token({ kind: "framework", principal: "team" });
+  return {
+    ...shell,
+    post: (path: string, body: unknown) => cluster.request("POST", path, body, { token }),
+    asTenant: { environment: { RIMROCK_TOKEN: token } },
+    beStrict: () => operator.isolation.set({ mode: "strict", allow: { host_paths: ["/srv/ok"] } }),
+    places: async () => {
+      await cluster.advance(10_000);
+      const texts = cluster
+        .tasks()
+        .map(({ agent, info }) => `${agent.hostname} ${confinementOf(info) ? "confined" : "free"}`);
+      return texts.sort();
+    },
+  };
+}
+
+test("a tenant's services, jobs and runs are confined, on agents that can do that", async () => {
+  const { post, beStrict, places, deploy } = await withTenant();
+  await beStrict();
+  await post("/v2/apps", app("web", { instances: 2, cpus: 0.1, ...mounting("/srv/ok") }));
+  await post("/services", app("each", { cpus: 0.1, rimrock: { everyAgent: true } }));
+  await post("/jobs", { name: "j", cmd: "true" });
+  await post("/jobs/run?name=j", {});
+  await post("/runs", { command: "true", instances: 2 });
+  expect(await places()).toEqual(Array(6).fill("new confined"));
+  await deploy(app("own", { cpus: 0.1, ...mounting("/etc"), rimrock: { everyAgent: true } }));
+  expect((await places()).slice(6)).toEqual(["new free", "old free"]);
+});
+
+test("a trusted cluster confines nobody, and uses every agent", async () => {
+  const { post, places } = await withTenant();
+  const each = { user: "root", ...mounting("/etc"), rimrock: { everyAgent: true } };
+  await post("/services", app("each", each));
+  expect(await places()).toEqual(["new free", "old free"]);
+});
+
+test("what strict isolation forbids is refused in every API, and in plans", async () => {
+  const { post, beStrict, run, asTenant } = await withTenant();
+  await beStrict();
+  const resources = { cpus: 0.1, mem: 32 };
+  const containers = [
+    {
+      name: "a",
+      exec: { command: { shell: "x" } },
+      resources,
+      volumeMounts: [{ name: "h", mountPath: "h" }],
+    },
+  ];
+  const volumes = [{ containerPath: "v", hostPath: "/etc", mode: "RW" }];
+  const chronos = {
+    name: "c",
+    command: "x",
+    schedule: "R/2030-01-01T00:00:00Z/PT1H",
+    runAsUser: "root",
+  };
+  for (const [path, body] of [
+    ["/services", app("a", { user: "root" })],
+    ["/v2/apps", app("a", { container: { docker: { image: "i", privileged: true } } })],
+    ["/v2/pods", { id: "/p", containers, volumes: [{ name: "h", host: "/etc" }] }],
+    ["/jobs", { name: "j", cmd: "x", ...mounting("/etc") }],
+    ["/v1/scheduler/iso8601", chronos],
+    ["/runs", { command: "x", volumes }],
+    ["/runs/plan", { command: "x", user: "root" }],
+  ] as const) {
+    const { status, text } = await post(path, body);
+    expect([path, status, text]).toEqual([path, 403, expect.stringContaining("Strict isolation")]);
+  }
+  const planned = await run("deploy - --plan", { input: app("a", mounting("/etc")), ...asTenant });
+  expect(planned.err).toContain("rimrock isolation allow /etc");
+});
+
+test("a plan says that no agent can enforce strict isolation", async () => {
+  const { post, beStrict, run, asTenant } = await withTenant([OLD]);
+  await beStrict();
+  const why = "1 agent unable to enforce strict isolation";
+  expect((await run("deploy - --plan", { input: app("a"), ...asTenant })).out).toContain(why);
+  expect((await post("/runs/plan", { command: "x" })).text).toContain(why);
+  expect((await post("/jobs", { name: "j", cmd: "x" })).text).toContain(why);
+});
+
+test("a tenant's definition stays confined when an operator scales or saves it", async () => {
+  const { post, beStrict, places, run, operator } = await withTenant([NEW]);
+  await beStrict();
+  await post("/services", app("web"));
+  await post("/jobs", { name: "j", cmd: "true" });
+  await places();
+  for (const count of [2, 3]) expect((await run(`scale web ${count}`)).code).toBe(0);
+  await operator.jobs.save({ name: "j", cmd: "false" });
+  await operator.jobs.run("j");
+  expect(await places()).toEqual(Array(4).fill("new confined"));
+});
+
+test("a service from before strict keeps running, cannot launch again, and can be stopped", async () => {
+  const { post, beStrict, places, run, asTenant, cluster } = await withTenant([NEW]);
+  await post("/services", app("web", { instances: 2, ...mounting("/etc") }));
+  await places();
+  await beStrict();
+  cluster.tasks()[0]?.end("TASK_FAILED");
+  expect(await places()).toEqual(["new free"]);
+  expect((await run("show web", asTenant)).out).toContain("Strict isolation does not allow");
+  expect((await run("scale web 0", asTenant)).code).toBe(0);
+  expect(await places()).toEqual([]);
+});
+
+test("pending work starts on any agent once the cluster is trusted again", async () => {
+  const { post, beStrict, places, operator } = await withTenant([OLD]);
+  await beStrict();
+  await post("/v2/apps", app("web"));
+  expect(await places()).toEqual([]);
+  await operator.isolation.set({ mode: "trusted" });
+  expect(await places()).toEqual(["old free"]);
+});

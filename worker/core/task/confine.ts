@@ -1,0 +1,30 @@
+/** Applies strict isolation to a tenant's launch: refuses it, or labels it for the agent. */
+
+import { type Confinement, strictRefusal, withConfinement } from "../../protocol/isolation.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { AgentRow } from "../state/rows.ts";
+
+/** The message of the TASK_ERROR, if the task may not run. `group`: its group's executor. */
+export function confinementRefusal(
+  confinement: Confinement,
+  agent: AgentRow,
+  task: mesos.TaskInfo,
+  group?: mesos.ExecutorInfo,
+): string | undefined {
+  if (!agent.enforcesStrictIsolation) {
+    return `Agent ${agent.hostname} cannot enforce strict isolation; see 'rimrock isolation show'`;
+  }
+  const executor = group ?? task.executor;
+  // A custom executor is the only container: its tasks and their checks run inside it.
+  if (executor !== undefined && (group === undefined || executor.type !== "DEFAULT"))
+    return strictRefusal(confinement, executor, { isInGroup: false });
+  const command = { ...task.command, user: task.command?.user || executor?.command?.user };
+  return strictRefusal(confinement, { ...task, command }, { isInGroup: group !== undefined });
+}
+
+/** Labels the task and its executor. */
+export function confined(task: mesos.TaskInfo, to: Confinement | undefined): mesos.TaskInfo {
+  if (to === undefined) return task;
+  const executor = task.executor && withConfinement(task.executor, to);
+  return withConfinement(executor ? { ...task, executor } : task, to);
+}

@@ -1,0 +1,33 @@
+/** Strict isolation for the definitions of tenants. The master decides again at a launch. */
+
+import { type Author, type Identity, isTenant } from "../../api/identity.ts";
+import { type Confinable, strictRefusal } from "../../protocol/isolation.ts";
+import type { Needs } from "../../sdk/placement/needs.ts";
+
+/**
+ * The author of a definition that `before` has saved last. An operator who scales or edits a
+ * tenant's definition must not thereby run the tenant's command as root.
+ */
+export function nextAuthor<A extends Author>(author: A, before: Author | undefined): A {
+  const wasTenants = before?.kind === "framework" || before?.actsForTenant;
+  return wasTenants && !isTenant(author) ? { ...author, actsForTenant: true } : author;
+}
+
+/** Agents lack this ability only while the cluster is strict. */
+export function needsFor(author: Author, needs: Needs): Needs {
+  if (!isTenant(author)) return needs;
+  return { ...needs, abilities: [...(needs.abilities ?? []), "strict_isolation"] };
+}
+
+/** A sentence, if the master would refuse to launch these tasks. */
+export function isolationRefusal(
+  caller: Identity,
+  tasks: () => readonly Confinable[],
+  { isInGroup = false }: { readonly isInGroup?: boolean } = {},
+): string | undefined {
+  const { strict } = caller;
+  if (strict === undefined || !isTenant(caller)) return undefined;
+  return tasks()
+    .map((task) => strictRefusal(strict, task, { isInGroup }))
+    .find((refusal) => refusal !== undefined);
+}

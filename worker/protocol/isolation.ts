@@ -1,0 +1,259 @@
+/**
+ * Strict isolation: what a tenant's container may ask for, and the label by which the master tells
+ * an agent to confine it (security.md#isolating-tenants). These rules need no machine, so plans and
+ * launches share them. The agent also checks what only it can know, such as symlinks and user ids.
+ */
+
+import { readParameters } from "./docker/parameters.ts";
+import { checkCommandsOf } from "./task-checks.ts";
+import type * as mesos from "./v1/mesos.ts";
+
+export const ISOLATION_MODES = ["strict", "trusted"] as const;
+export type IsolationMode = (typeof ISOLATION_MODES)[number];
+
+/** What strict isolation leaves to a container. */
+export interface Confinement {
+  /** The allow list: absolute paths, each with `:ro` behind it if it is read-only. */
+  readonly hostPaths: readonly string[];
+}
+
+/** Runs a confined container that has neither an image nor a user. */
+export const UNPRIVILEGED_USER = "nobody";
+
+/**
+ * Enough for programs that start as root and switch user. Not enough to mount, trace, create
+ * devices or sniff: the network is the host's, and agents and executors authenticate over it.
+ */
+export const DEFAULT_CAPABILITIES: readonly Exclude<mesos.CapabilityInfoCapability, "UNKNOWN">[] = [
+  ...(["CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID"] as const),
+  ...(["SETPCAP", "NET_BIND_SERVICE", "SYS_CHROOT", "AUDIT_WRITE", "SETFCAP"] as const),
+];
+
+/** With these limits raised, a process can take a CPU from every other. */
+export const PRIORITY_LIMITS: readonly string[] = ["rtprio", "nice"];
+
+// A label travels with the task through every release of relay and agent, and is in the agent's
+// checkpoint. Setting it oneself only takes rights away, because the master replaces a tenant's.
+
+const LABEL = "rimrock.strict_isolation";
+
+type Labelled = Pick<mesos.TaskInfo, "labels">;
+
+/** Undefined removes the label. */
+export function withConfinement<T extends Labelled>(info: T, to: Confinement | undefined): T {
+  const labels = (info.labels?.labels ?? []).filter(({ key }) => key !== LABEL);
+  if (to !== undefined) labels.push({ key: LABEL, value: to.hostPaths.join(",") });
+  return { ...info, labels: labels.length === 0 ? undefined : { labels } };
+}
+
+export function confinementOf(info: Labelled | undefined): Confinement | undefined {
+  const label = info?.labels?.labels?.find(({ key }) => key === LABEL);
+  return label && { hostPaths: (label.value ?? "").split(",").filter((it) => it.startsWith("/")) };
+}
+
+export interface AllowedPath {
+  readonly path: string;
+  readonly isReadOnly: boolean;
+}
+
+export function allowedPaths({ hostPaths }: Confinement): readonly AllowedPath[] {
+  return hostPaths.map((text) => ({
+    path: text.replace(/:ro$/, ""),
+    isReadOnly: text.endsWith(":ro"),
+  }));
+}
+
+/** Every confined task carries the list. */
+const HOST_PATHS_MAX = 64;
+const HOST_PATHS_LENGTH_MAX = 4_096;
+
+/** A sentence, if this is not a valid allow list. */
+export function allowListProblem(hostPaths: readonly string[]): string | undefined {
+  const { length } = hostPaths.join();
+  if (hostPaths.length > HOST_PATHS_MAX || length > HOST_PATHS_LENGTH_MAX) {
+    return (
+      `The allow list has ${hostPaths.length} paths and ${length} characters; the limits are ` +
+      `${HOST_PATHS_MAX} and ${HOST_PATHS_LENGTH_MAX}. Allow a parent directory instead.`
+    );
+  }
+  const allowed = allowedPaths({ hostPaths });
+  for (const entry of allowed) {
+    const { path } = entry;
+    if (path !== normalPath(path) || path === "/" || /[:,\p{Cc}]/u.test(path)) {
+      return `The host path '${path}' is not valid. Write an absolute path below /, without '..', ',' or a final '/', like /srv/data or /srv/models:ro.`;
+    }
+    // Tasks could replace the inner path with a symlink to anywhere.
+    const outer = allowed.find(
+      (it) => it !== entry && (it.isReadOnly ? it.path === path : isBelow(path, it.path)),
+    );
+    if (outer) return `The host path '${path}' is already covered by '${outer.path}'. Remove one.`;
+  }
+  return undefined;
+}
+
+/** The parts of a task or a custom executor that the rules concern. */
+export type Confinable = Pick<
+  mesos.TaskInfo,
+  "command" | "container" | "check" | "health_check" | "rimrock"
+>;
+
+/** A sentence, if strict isolation does not allow the container. */
+export function strictRefusal(
+  confinement: Confinement,
+  task: Confinable,
+  { isInGroup }: { readonly isInGroup: boolean },
+): string | undefined {
+  const { command, container } = task;
+  const hasImage = container?.type === "DOCKER" || container?.mesos?.image !== undefined;
+  const isRoot = [command, ...checkCommandsOf(task)].some((it) => it?.user === "root");
+  const problem =
+    (isRoot && !hasImage ? ROOT_PROBLEM : undefined) ??
+    linuxProblem(container, { hasImage, isInGroup }) ??
+    (container?.type === "DOCKER" ? dockerProblem(confinement, container) : undefined) ??
+    container?.volumes
+      ?.map((volume) => volumeProblem(confinement, volume, container))
+      .find((found) => found !== undefined);
+  return problem && `${forbidden(problem)}.`;
+}
+
+/** `problem`: what is forbidden, then advice. */
+export function forbidden(problem: string): string {
+  return `Strict isolation does not allow ${problem}`;
+}
+
+export const ROOT_PROBLEM = `running as root without an image; name another user, leave the user out to run as '${UNPRIVILEGED_USER}', or use an image`;
+
+function linuxProblem(
+  container: mesos.ContainerInfo | undefined,
+  { hasImage, isInGroup }: { readonly hasImage: boolean; readonly isInGroup: boolean },
+): string | undefined {
+  const info = container?.linux_info ?? {};
+  const harmless: readonly string[] = DEFAULT_CAPABILITIES;
+  const effective = (info.effective_capabilities ?? info.capability_info)?.capabilities ?? [];
+  const capability = [...effective, ...(info.bounding_capabilities?.capabilities ?? [])].find(
+    (name) => !harmless.includes(name) || (!hasImage && effective.includes(name)),
+  );
+  const limit = container?.rlimit_info?.rlimits?.find(({ type = "" }) =>
+    PRIORITY_LIMITS.includes(type.replace("RLMT_", "").toLowerCase()),
+  );
+  const asked = [
+    capability && `the capability ${capability}`,
+    limit && `the limit ${limit.type}`,
+    info.seccomp?.unconfined && "an unconfined seccomp profile",
+    info.share_pid_namespace && !isInGroup && "the host's PID namespace",
+    info.ipc_mode === "SHARE_PARENT" && !isInGroup && "the host's IPC namespace",
+  ].find(Boolean);
+  return asked ? `${asked}; leave it out` : undefined;
+}
+
+/** They make the daemon, which is root, run a program or open a socket of the task's choice. */
+const DAEMON_PARAMETERS = ["runtime", "log-driver", "volume-driver"];
+
+function dockerProblem(
+  confinement: Confinement,
+  { docker }: mesos.ContainerInfo,
+): string | undefined {
+  if (docker?.privileged) return "a privileged container; leave 'privileged' out";
+  if (docker?.volume_driver) return NAMED_VOLUME_PROBLEM;
+  for (const parameter of docker?.parameters ?? []) {
+    const { key, value } = parameter;
+    const read = readParameters([parameter]);
+    const isRefused =
+      (read.ok && read.value.privileges.length > 0) ||
+      DAEMON_PARAMETERS.includes(key) ||
+      (key === "ulimit" && PRIORITY_LIMITS.includes(value.split("=")[0] ?? ""));
+    if (isRefused) return `the Docker parameter '${key}=${value}'; leave it out`;
+    const bind = key === "volume" ? parseBind(value) : undefined;
+    if (bind === undefined) continue;
+    const problem = bind.source.startsWith("/")
+      ? hostPathProblem(confinement, { path: bind.source, readOnly: bind.readOnly, isDocker: true })
+      : NAMED_VOLUME_PROBLEM;
+    if (problem !== undefined) return problem;
+    if (/shared|slave|z/i.test(bind.options))
+      return `the options of the Docker volume '${value}'; use only ro or rw`;
+  }
+  return undefined;
+}
+
+export interface DockerBind {
+  readonly source: string;
+  readonly target: string;
+  readonly options: string;
+  readonly readOnly: boolean;
+}
+
+/** `SOURCE:TARGET[:OPTIONS]`. Undefined for an anonymous volume, which has no source. */
+export function parseBind(text: string): DockerBind | undefined {
+  const [source = "", target, options = ""] = text.split(":");
+  if (target === undefined) return undefined;
+  return { source, target, options, readOnly: options.split(",").includes("ro") };
+}
+
+/** All tasks of a machine share the names, and a volume's options can name any host path. */
+export const NAMED_VOLUME_PROBLEM =
+  "Docker's named or external volumes; use a persistent volume, or an allowed host path";
+
+function volumeProblem(
+  confinement: Confinement,
+  { source, host_path, mode }: mesos.Volume,
+  { type }: mesos.ContainerInfo,
+): string | undefined {
+  if (source?.type === "DOCKER_VOLUME") return NAMED_VOLUME_PROBLEM;
+  if (source?.sandbox_path?.type === "PARENT") return groupPathProblem(source.sandbox_path.path);
+  const path = [host_path, source?.host_path?.path].find((it) => it?.startsWith("/"));
+  if (path === undefined) return undefined;
+  const isDocker = type === "DOCKER";
+  return hostPathProblem(confinement, { path, readOnly: mode === "RO", isDocker });
+}
+
+/** The agent writes, as root, to a group's sandbox and to these two directories in it. */
+export function groupPathProblem(path: string): string | undefined {
+  const [, first = ""] = normalPath(path).split("/");
+  if (!["", "containers", "tasks"].includes(first)) return undefined;
+  return `mounting '${path}' of the group's sandbox; mount a directory of your own in it, like 'shared'`;
+}
+
+export interface HostVolume {
+  readonly path: string;
+  readonly readOnly: boolean;
+  readonly isDocker: boolean;
+}
+
+/** The innermost entry that covers the path. */
+export function entryFor(confinement: Confinement, path: string): AllowedPath | undefined {
+  return allowedPaths(confinement)
+    .filter((entry) => isBelow(normalPath(path), entry.path))
+    .sort((a, b) => b.path.length - a.path.length)[0];
+}
+
+export function hostPathProblem(
+  confinement: Confinement,
+  { path, readOnly, isDocker }: HostVolume,
+): string | undefined {
+  const entry = entryFor(confinement, path);
+  const allow = `'rimrock isolation allow ${normalPath(path)}${readOnly ? ":ro" : ""}'`;
+  if (entry === undefined || path.split("/").includes("..")) {
+    const known = confinement.hostPaths.join(", ") || "none";
+    return `the host path '${path}' (allowed: ${known}); an operator can run ${allow}`;
+  }
+  if (entry.isReadOnly && !readOnly)
+    return `writing to the host path '${path}'; mount it read-only, or an operator can run ${allow}`;
+  // Docker resolves the path later than the agent does, and another task may change it meanwhile.
+  if (isDocker && !entry.isReadOnly && normalPath(path) !== entry.path)
+    return (
+      `Docker to mount '${path}', a part of the writable host path '${entry.path}'; mount all of ` +
+      "it, use a container of type MESOS, or have an operator allow the part instead"
+    );
+  return undefined;
+}
+
+function normalPath(path: string): string {
+  return `/${path
+    .split("/")
+    .filter((name) => !["", ".", ".."].includes(name))
+    .join("/")}`;
+}
+
+function isBelow(path: string, folder: string): boolean {
+  return path === folder || path.startsWith(`${folder}/`);
+}
