@@ -11,8 +11,10 @@ import { Counters } from "./api/counters.ts";
 import type { AgentAnswer } from "./api/exchange.ts";
 import { Verbosity } from "./api/verbosity.ts";
 import type { AgentView } from "./api/view.ts";
+import { VolumeTransfers } from "./api/volume-transfers.ts";
 import { buildFacts } from "./build.ts";
 import { runChecks } from "./check/run-checks.ts";
+import { volumeState } from "./core/operations.ts";
 import { type AgentState, newState } from "./core/state.ts";
 import { type Config, readCommandLine } from "./options/config.ts";
 import { helpText, variableOf } from "./options/table.ts";
@@ -142,6 +144,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     verbosity: new Verbosity(),
     startedMs: Date.now(),
   };
+  const transfers = makeTransfers(setup, state);
   const streams = new ExecutorStreams();
   const runner = new AgentRunner({
     ...parts,
@@ -151,10 +154,11 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     usageFile: join(metaDirectory, "usage.json"),
     executorStreams: streams,
     executorApi: { endpoint, tokens },
-    answerCall: async (request): Promise<AgentAnswer> =>
-      request.call.upgrade
-        ? upgrader.answer(request.call.upgrade)
-        : await answerLinkedCall(view, request, log),
+    answerCall: async (request): Promise<AgentAnswer> => {
+      const { upgrade: asked, volume } = request.call;
+      if (volume) return await transfers.answer(volume, request);
+      return asked ? upgrader.answer(asked) : await answerLinkedCall(view, request, log);
+    },
     prepare: (changes) => uploader.note(changes),
     observe: (changes) => {
       counters.count(changes);
@@ -173,6 +177,15 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   keepStartReserve(metaDirectory);
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
+}
+
+function makeTransfers({ config, counters, log }: Setup, state: AgentState): VolumeTransfers {
+  return new VolumeTransfers({
+    workDirectory: config.workDirectory,
+    log,
+    stateOf: (volume) =>
+      counters.recoverySeconds === undefined ? "RECOVERING" : volumeState(state, volume),
+  });
 }
 
 /** Without knowing what still runs, the agent may neither report tasks lost nor start others. */

@@ -19,7 +19,7 @@ import type { Resource, Resources } from "../../worker/resources/resource.ts";
 import { assert } from "../../worker/std/assert.ts";
 import type { RecoveredContainer } from "../containerizer/containerizer.ts";
 import { volumesOfRun } from "./container-launch.ts";
-import { type VolumeName, volumeKey } from "./rows.ts";
+import { isLive, type VolumeName, volumeKey } from "./rows.ts";
 import { type AgentState, newSeq, type StepContext } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 import { volumesOf } from "./volumes.ts";
@@ -63,6 +63,15 @@ function hasBegun(container: RecoveredContainer): boolean {
   if (container.state === "RUNNING") return true;
   const { kind } = container.termination;
   return kind !== "LOST" && kind !== "NOT_STARTED";
+}
+
+export function volumeState(state: AgentState, volume: VolumeName): "MISSING" | "IN_USE" | "IDLE" {
+  const key = volumeKey(volume);
+  const exists = volumesByKey(checkpointedResources(state)).has(key);
+  if (!exists || state.volumeRemoval.has(key)) return "MISSING";
+  const runs = [...state.run.values()].filter(isLive);
+  const isUsed = runs.some(({ containerId }) => volumesOfRun(state, containerId).includes(key));
+  return isUsed ? "IN_USE" : "IDLE";
 }
 
 /** The first of these volumes that is not on this agent. */

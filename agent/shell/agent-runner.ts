@@ -37,7 +37,7 @@ import type { Runtime, Transport } from "./ports.ts";
 import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
 import { Sampler } from "./usage/sampler.ts";
-import { makeVolume, removeVolume, sweepRemovedVolumes } from "./volumes.ts";
+import { finishReplacements, makeVolume, removeVolume, sweepRemovedVolumes } from "./volumes.ts";
 
 interface AgentRunnerOptions extends LauncherOptions {
   readonly state: AgentState;
@@ -128,6 +128,7 @@ export class AgentRunner {
   async start(): Promise<void> {
     const { containerizer, history, log, state, workDirectory } = this.#options;
     this.#logFailure(history.open(state));
+    finishReplacements(workDirectory);
     void sweepRemovedVolumes(workDirectory);
     const known = containersToRecover(state);
     const ofClients = this.#options.containers.known();

@@ -3,16 +3,25 @@
  * each task that has it.
  *
  *   <work directory>/volumes/roles/<role>/<persistence id>
- *   <work directory>/volumes/removed/<uuid>                 destroyed, being deleted
+ *   <work directory>/volumes/removed/<uuid>                 destroyed, or an unfinished upload
+ *   <work directory>/volumes/incoming/<role>/<persistence id>   an upload, about to replace it
  *
  * A rename destroys a volume atomically. Its content is deleted afterwards, or at the next start
  * after a crash, without following links. Tasks own no folder above a volume, so they cannot plant
  * a link on the path to it.
  */
 import { randomUUID } from "node:crypto";
-import { chownSync, existsSync, lstatSync, readlinkSync, renameSync, symlinkSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  symlinkSync,
+} from "node:fs";
 import { readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Account, ContainerSpec } from "../containerizer/containerizer.ts";
 import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
@@ -46,6 +55,66 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
   }
   // Leftovers do no harm there, and the next start deletes them.
   void rm(removed, { recursive: true, force: true }).catch(() => {});
+  return ok(undefined);
+}
+
+/** A private folder on the volumes' file system, which the next start deletes. */
+export function makeScratchFolder(workDirectory: string): Result<string, string> {
+  const path = join(removedPath(workDirectory), randomUUID());
+  try {
+    makeDirectory(removedPath(workDirectory), 0o700);
+    makeDirectory(path, 0o700);
+    return ok(path);
+  } catch (cause) {
+    return err(`cannot make ${path}: ${errnoOf(cause)}`);
+  }
+}
+
+/**
+ * Makes `folder` the volume. The first rename decides: after a crash, `finishReplacements` does
+ * the rest. The error is a sentence.
+ */
+export function replaceVolume(
+  workDirectory: string,
+  volume: VolumeName,
+  folder: string,
+): Result<void, string> {
+  const incoming = volumePath(workDirectory, volume, "incoming");
+  if (!incoming.ok) return incoming;
+  try {
+    makeDirectory(dirname(incoming.value), 0o700);
+    renameSync(folder, incoming.value);
+    const swapped = swapIn(workDirectory, volume, incoming.value);
+    // Left there, it would replace newer data at the next start.
+    if (!swapped.ok) renameSync(incoming.value, folder);
+    return swapped;
+  } catch (cause) {
+    return err(`cannot replace the volume '${volume.persistenceId}': ${errnoOf(cause)}`);
+  }
+}
+
+/** Call it before any task starts. Throws if a volume cannot be put in place. */
+export function finishReplacements(workDirectory: string): void {
+  const root = join(workDirectory, "volumes", "incoming");
+  for (const role of existsSync(root) ? readdirSync(root) : []) {
+    for (const persistenceId of readdirSync(join(root, role))) {
+      const swapped = swapIn(
+        workDirectory,
+        { role, persistenceId },
+        join(root, role, persistenceId),
+      );
+      if (!swapped.ok) throw new Error(swapped.error);
+    }
+  }
+}
+
+function swapIn(workDirectory: string, volume: VolumeName, incoming: string): Result<void, string> {
+  const path = volumePath(workDirectory, volume);
+  if (!path.ok) return path;
+  const removed = removeVolume(workDirectory, volume);
+  if (!removed.ok) return removed;
+  makeDirectory(dirname(path.value), 0o755);
+  renameSync(incoming, path.value);
   return ok(undefined);
 }
 
@@ -128,9 +197,10 @@ function removedPath(workDirectory: string): string {
 function volumePath(
   workDirectory: string,
   { role, persistenceId }: VolumeName,
+  area: "roles" | "incoming" = "roles",
 ): Result<string, string> {
   const folder = role.replaceAll("/", " ");
   const bad = [folder, persistenceId].find((name) => !isFolderName(name));
   if (bad !== undefined) return err(`'${bad}' cannot name a volume's folder`);
-  return ok(join(workDirectory, "volumes", "roles", folder, persistenceId));
+  return ok(join(workDirectory, "volumes", area, folder, persistenceId));
 }

@@ -83,6 +83,9 @@ test(
       "POST /agent-link/v1/relay/relay-1/call-input 410",
       "GET /session/begin 404",
       "GET /session/callback 401",
+      // No service of the lab has a volume.
+      "GET /volumes/archive 404",
+      "PUT /volumes/archive 404",
     ]);
     // All other filtered reads have something to hide. `sight.test.ts` covers the master's here.
     const blank = outcomes.filter(
@@ -96,6 +99,7 @@ test(
       "GET /history/tasks",
       "GET /history/operations",
       "GET /series/resources",
+      "GET /volumes",
       "GET /isolation",
       "operator GET_MAINTENANCE_STATUS",
       "operator GET_MAINTENANCE_SCHEDULE",

@@ -81,7 +81,7 @@ export class OpenApiChecker {
     // The issuer decides what a browser brings to the callback.
     const unknown = [...query.keys()].filter((key) => !inQuery.some(({ name }) => name === key));
     if (route !== "GET /session/callback") this.#report(route, "unknown parameters", unknown);
-    const schema = requestBody?.content["application/json"].schema;
+    const schema = requestBody?.content["application/json"]?.schema;
     if (schema) this.#report(route, "body", problemsOfJson(schema, JSON.parse(body)));
   }
 

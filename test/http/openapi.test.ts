@@ -69,7 +69,7 @@ test("the server knows the query parameters of the document, and no others", asy
 
 test("every route has an SDK method, and responds as the document says", async () => {
   const checker = new OpenApiChecker();
-  for (const tour of [services, jobsAndRuns, administration, agentRoutes, signIn])
+  for (const tour of [services, volumes, jobsAndRuns, administration, agentRoutes, signIn])
     await tour(checker);
   expect(checker.problems).toEqual([]);
   expect(documentedRoutes.filter((route) => !checker.seen.has(route))).toEqual([]);
@@ -254,6 +254,23 @@ async function administration(checker: OpenApiChecker) {
   await clusters.delete("blue", { force: true });
   const marked = cluster.plane.recovery.mark(new Date(Date.now() - 60_000).toISOString());
   await backups.restore({ to: Date.parse(marked) / 1_000 });
+}
+
+async function volumes(checker: OpenApiChecker) {
+  const { cluster, operator } = await clusterOf(checker);
+  const { services, volumes } = operator;
+  for (const agent of cluster.agents) agent.archive = Buffer.from("old");
+  await services.deploy(app("/db", WITH_VOLUME));
+  await cluster.advance(3_000);
+  await services.stop("/db");
+  const [old] = (await volumes.list()).volumes;
+  const [{ id }] = (await volumes.create("/db", { agent: old.agent_id })).volumes;
+  await cluster.advance(3_000);
+  await volumes.upload(id, [Buffer.from("new")]);
+  expect(await new Response(await volumes.download(id)).text()).toBe("new");
+  await volumes.attach(id);
+  await volumes.delete([old.id]);
+  await services.start("/db");
 }
 
 async function agentRoutes(checker: OpenApiChecker) {

@@ -6,7 +6,16 @@ import type * as agent from "../protocol/v1/agent.ts";
 import type * as executor from "../protocol/v1/executor.ts";
 import { containerErrors, executorErrors, fileErrors, malformed } from "./agent-errors.ts";
 import { type CallTable, type EndpointEntry, NOT_SERVED } from "./call.ts";
-import { may, mayGet, mayOn, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
+import {
+  may,
+  mayGet,
+  mayOn,
+  mayWith,
+  type Permission,
+  PUBLIC,
+  SECRET,
+  sees,
+} from "./permission.ts";
 import type { ContainerActionType, View } from "./rights/actions.ts";
 
 const read = (permission: Permission) => ({ kind: "READ", permission }) as const;
@@ -75,11 +84,15 @@ export const agentCalls = {
   MARK_RESOURCE_PROVIDER_GONE: NOT_SERVED,
 } as const satisfies CallTable<agent.Call>;
 
-/** All that the edge relays: Mesos' calls, and those of `/agent/ID/upgrade`. */
+/** All that the edge relays: Mesos' calls, and those for upgrades and volumes. */
 export const relayedCalls = {
   ...agentCalls,
   GET_UPGRADE: read(may("UPGRADE_AGENT")),
   UPGRADE_AGENT: { kind: "CHANGE", permission: may("UPGRADE_AGENT") },
+  // A change is audited, and a copy of a whole volume deserves that. An upload is audited once.
+  DOWNLOAD_VOLUME: { kind: "CHANGE", permission: mayWith("RUN_TASK") },
+  UPLOAD_VOLUME: { kind: "CHANGE", permission: mayWith("RUN_TASK") },
+  UPLOAD_VOLUME_PART: read(mayWith("RUN_TASK")),
 } as const;
 
 export type RelayedCallType = keyof typeof relayedCalls;

@@ -184,3 +184,24 @@ export const upgradeErrors = {
       "This agent is too old to upgrade itself. Run the installer on its machine once more.",
   }),
 };
+
+const UNCHANGED = "The volume is unchanged.";
+
+export const volumeErrors = {
+  ...withStatus(404, {
+    VOLUME_MISSING: (id: string) => `The agent has no volume '${id}'. See: rimrock volume list`,
+  }),
+  ...withStatus(409, {
+    VOLUME_IN_USE: () => `A task is using the volume. Stop its service first. ${UNCHANGED}`,
+    UPLOAD_UNKNOWN: (offset: number) =>
+      `The upload cannot continue at byte ${offset}: it has expired, or another has begun. ${UNCHANGED}`,
+  }),
+  ...withStatus(422, {
+    ARCHIVE_REFUSED: (why: string) => `The archive is refused: ${why}. ${UNCHANGED}`,
+  }),
+  ...withStatus(500, { VOLUME_FAILED: (why: string) => `The agent failed: ${why}.` }),
+  ...withStatus(501, {
+    VOLUME_CALL_UNKNOWN: (agent: string) =>
+      `Agent ${agent} is too old to transfer volumes. Run: rimrock agent upgrade ${agent}`,
+  }),
+};

@@ -7,7 +7,7 @@
 import type { OwnRoutes } from "../protocol/http/contract.ts";
 import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
 import { relayedCalls } from "./agent-calls.ts";
-import { upgradeErrors } from "./agent-errors.ts";
+import { upgradeErrors, volumeErrors } from "./agent-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { backupErrors } from "./backup-errors.ts";
 import type { BuiltInName } from "./built-ins.ts";
@@ -190,6 +190,12 @@ export const masterEndpoints = {
   "/events": { kind: "STREAM", permission: WHOLE_STATE, errors: [eventErrors] },
   "/services/endpoints/*": { ...definitions("services"), permission: may("READ_ENDPOINTS") },
   "/services/*": definitions("services"),
+  "/volumes/archive": {
+    kind: "STREAM",
+    permission: BUILT_IN_CHANGE.permission,
+    errors: [relayErrors, volumeErrors],
+  },
+  "/volumes/*": definitions("services"),
   "/runs/*": definitions("runs"),
   "/jobs/*": definitions("jobs"),
   "/ping": open,

@@ -65,6 +65,7 @@ import { sessionRoutes } from "./routes/session.ts";
 import { readOutput, signUploads } from "./routes/task-output.ts";
 import { uiRoute, wayToUi } from "./routes/ui.ts";
 import { usageRoutes } from "./routes/usage.ts";
+import { volumeArchiveRoutes } from "./routes/volume-archive.ts";
 import { targetOf } from "./target.ts";
 import { Tickets } from "./tickets.ts";
 
@@ -155,6 +156,7 @@ function handlersOf({ hookNetwork = NO_NETWORK, assets }: AppOptions): Handlers 
     ...secretRoutes,
     ...sessionRoutes,
     ...usageRoutes,
+    ...volumeArchiveRoutes,
   };
 }
 

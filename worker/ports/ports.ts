@@ -223,6 +223,7 @@ export interface RelayedCall extends Pick<link.CommandCall, "request_id" | "trac
   readonly restricted?: link.RestrictedCall;
   /** Likewise under a cover. */
   readonly upgrade?: link.UpgradeCall;
+  readonly volume?: link.VolumeCall;
 }
 
 export type CallInputAnswer =

@@ -417,7 +417,9 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.link.Command.ShutdownExecutor": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false], ["executor_id",2,"message:mesos.v1.ExecutorID","required","",false]],
   "rimrock.link.Command.FrameworkMessage": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false], ["executor_id",2,"message:mesos.v1.ExecutorID","required","",false], ["data",3,"bytes","required","",false]],
   "rimrock.link.Command.ResumeUpdates": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false]],
-  "rimrock.link.Command.Call": [["call_id",1,"string","required","",false], ["call",2,"message:mesos.v1.agent.Call","required","",false], ["accept",3,"string","optional","",false], ["message_accept",4,"string","optional","",false], ["records",5,"string","optional","",false], ["principal",6,"string","optional","",false], ["restricted",30,"message:rimrock.link.RestrictedCall","optional","",false], ["traceparent",100,"string","optional","",false], ["request_id",101,"string","optional","",false], ["upgrade",102,"message:rimrock.link.UpgradeCall","optional","",false]],
+  "rimrock.link.Command.Call": [["call_id",1,"string","required","",false], ["call",2,"message:mesos.v1.agent.Call","required","",false], ["accept",3,"string","optional","",false], ["message_accept",4,"string","optional","",false], ["records",5,"string","optional","",false], ["principal",6,"string","optional","",false], ["restricted",30,"message:rimrock.link.RestrictedCall","optional","",false], ["traceparent",100,"string","optional","",false], ["request_id",101,"string","optional","",false], ["upgrade",102,"message:rimrock.link.UpgradeCall","optional","",false], ["volume",103,"message:rimrock.link.VolumeCall","optional","",false]],
+  "rimrock.link.VolumeCall": [["role",1,"string","required","",false], ["persistence_id",2,"string","required","",false], ["is_live",3,"bool","optional","",false], ["upload",4,"message:rimrock.link.VolumeUpload","optional","",false]],
+  "rimrock.link.VolumeUpload": [["key",1,"string","required","",false], ["offset",2,"double","required","",false], ["more",3,"bool","optional","",false], ["size_mb",4,"double","required","",false], ["keeps_set_id",5,"bool","optional","",false]],
   "rimrock.link.UpgradeCall": [["start",1,"message:rimrock.link.Upgrade","optional","",false]],
   "rimrock.link.Upgrade": [["sha256",1,"string","required","",false], ["timeout_ms",2,"uint32","optional","",false], ["trial_ms",3,"uint32","optional","",false]],
   "rimrock.link.UpgradeStatus": [["sha256",1,"string","required","",false], ["upgrading_to",2,"string","optional","",false], ["obstacle",3,"string","optional","",false], ["failure",4,"string","optional","",false]],
@@ -973,6 +975,8 @@ export interface Messages {
   "rimrock.link.Command.FrameworkMessage": messages.CommandFrameworkMessage;
   "rimrock.link.Command.ResumeUpdates": messages.CommandResumeUpdates;
   "rimrock.link.Command.Call": messages.CommandCall;
+  "rimrock.link.VolumeCall": messages.VolumeCall;
+  "rimrock.link.VolumeUpload": messages.VolumeUpload;
   "rimrock.link.UpgradeCall": messages.UpgradeCall;
   "rimrock.link.Upgrade": messages.Upgrade;
   "rimrock.link.UpgradeStatus": messages.UpgradeStatus;

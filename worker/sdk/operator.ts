@@ -23,6 +23,7 @@ import { Runs } from "./runs.ts";
 import { Services } from "./services.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 import { UntypedCalls } from "./untyped-calls.ts";
+import { Volumes } from "./volumes.ts";
 
 /** Longer than for the master: a call may have to wait for the agent's next poll. */
 const CALL_TIMEOUT_MS = 30_000;
@@ -41,6 +42,7 @@ export class Operator extends UntypedCalls {
   readonly runs: Runs;
   readonly jobs: Jobs;
   readonly services: Services;
+  readonly volumes: Volumes;
   readonly allocation: Allocation;
   readonly tokens: Tokens;
   readonly secrets: Secrets;
@@ -68,6 +70,7 @@ export class Operator extends UntypedCalls {
     this.runs = new Runs(routes);
     this.jobs = new Jobs(routes);
     this.services = new Services(routes);
+    this.volumes = new Volumes(routes);
     this.allocation = new Allocation(routes);
     this.tokens = new Tokens(routes);
     this.secrets = new Secrets(routes);

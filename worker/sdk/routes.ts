@@ -148,6 +148,12 @@ export function withReadAt<Answer>(answer: Answer, { headers }: Response): Read<
 function requestOf(route: RouteName, sent: unknown = {}): RequestInit {
   const { method } = splitRoute(route);
   if (method === "GET" || method === "DELETE") return { method };
+  if (sent instanceof Uint8Array)
+    return {
+      method,
+      headers: { "Content-Type": "application/octet-stream" },
+      body: new Uint8Array(sent),
+    };
   const name = codecs[route]?.body;
   // The contract pairs the route's body with this message.
   const encoded = () =>

@@ -100,6 +100,15 @@ export class Services extends RouteGroup {
     return this.routes.call("POST /services/scale", { ...options, id, instances });
   }
 
+  /** Scales to 0. Volumes stay, and `start` returns to today's number of instances. */
+  stop(id: string, options: ChangeOptions = {}): Promise<Changed> {
+    return this.routes.call("POST /services/stop", { ...options, id });
+  }
+
+  start(id: string, options: ChangeOptions = {}): Promise<Changed> {
+    return this.routes.call("POST /services/start", { ...options, id });
+  }
+
   restart(id: string, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/restart", { ...options, id });
   }

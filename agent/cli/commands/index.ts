@@ -35,6 +35,7 @@ import { top } from "./top/top.ts";
 import { ui } from "./ui.ts";
 import { usage } from "./usage/usage.ts";
 import { version } from "./version.ts";
+import { volumeCommands } from "./volume.ts";
 import { whatIf } from "./what-if.ts";
 import { whyCommands } from "./why.ts";
 
@@ -47,6 +48,7 @@ export const commands: readonly Command[] = [
   top,
   ui,
   ...serviceCommands,
+  ...volumeCommands,
   ...jobCommands,
   ...agentCommands,
   ...taskCommands,

@@ -23,6 +23,9 @@ const NOUNS: Readonly<Record<string, string>> = {
   svc: "service",
   app: "service",
   apps: "service",
+  volumes: "volume",
+  pv: "volume",
+  pvc: "volume",
   jobs: "job",
   cronjob: "job",
   cronjobs: "job",
@@ -120,6 +123,7 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   runs: "runs kill",
   agent: "agent drain",
   service: "service delete",
+  volume: "volume delete",
   job: "job delete",
   secret: "secret remove",
   hook: "hook remove",
@@ -128,6 +132,12 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   token: "token revoke",
   issuer: "issuer remove",
   context: "logout",
+};
+
+/** Whoever only wants to stop something must not be sent to a command that deletes it. */
+const STOP_COMMANDS: Readonly<Record<string, string>> = {
+  job: "job kill",
+  volume: "service stop",
 };
 
 /** The command that the user probably meant. It is only suggested, never run. */
@@ -146,6 +156,9 @@ export function suggestCommand(
 function suggestRemoval([first = "", second = ""]: readonly string[]): string | undefined {
   const [verb, word] = REMOVE_VERBS.includes(first) ? [first, second] : [second, first];
   if (!REMOVE_VERBS.includes(verb)) return undefined;
+  const harmless =
+    verb === "stop" || verb === "cancel" ? lookUp(STOP_COMMANDS, noun(word)) : undefined;
+  if (harmless !== undefined) return harmless;
   // "stop web"
   return lookUp(REMOVE_COMMANDS, noun(word)) ?? (verb === first ? REMOVE_COMMANDS.task : undefined);
 }

@@ -39,6 +39,7 @@ const AUFS_OWN = ".wh..wh.";
 const OVERLAY_OPAQUE = "SCHILY.xattr.trusted.overlay.opaque";
 /** Limit for an extended header or a long name. */
 const EXTENSION_BYTES_MAX = 1_048_576;
+const EXTENSIONS_MAX = 16;
 const MEMBERS_MAX = 2_000_000;
 
 class Seen {
@@ -83,35 +84,40 @@ async function* passedMembers(
   seen: Seen,
   { facts, bytesMax }: { readonly facts: LayerFacts; readonly bytesMax: number },
 ): AsyncGenerator<Buffer> {
-  let prefix = noPrefix();
-  for (;;) {
-    const block = await reader.take(BLOCK_BYTES);
-    if (block === undefined) throw new LayerError("it breaks off");
-    if (isZero(block)) return;
-    const header = parseHeader(block);
-    if (header === undefined) throw new LayerError("it is no tar archive");
-    if ("xgLK".includes(header.type)) {
-      await readExtension(reader, { block, header, prefix });
-      continue;
-    }
-    const member = combined(header, prefix);
+  for (let next = await nextMember(reader); next; next = await nextMember(reader)) {
+    const { member, blocks } = next;
     const name = checkedName(member, seen);
     const content = member.type === "0" ? padded(member.size) : 0;
     facts.bytes += member.size;
     if (facts.bytes > bytesMax) throw new LayerError(`it has more than ${bytesMax} bytes`);
     if (isPassed(name, member, seen)) {
-      for (const part of prefix.blocks) yield part;
-      yield block;
+      yield* blocks;
       yield* reader.pass(content);
     } else {
       await reader.skip(content);
     }
-    prefix = noPrefix();
   }
 }
 
-function noPrefix(): Prefix {
-  return { blocks: [], pax: new Map(), longName: undefined, longLink: undefined };
+/** Reads a member's headers, which are `blocks`. Undefined at the archive's end marker. */
+export async function nextMember(
+  reader: BlockReader,
+): Promise<({ readonly member: Header } & Pick<Prefix, "blocks" | "pax">) | undefined> {
+  const prefix: Prefix = { blocks: [], pax: new Map(), longName: undefined, longLink: undefined };
+  for (;;) {
+    const block = await reader.take(BLOCK_BYTES);
+    if (block === undefined) throw new LayerError("it breaks off");
+    if (isZero(block)) return undefined;
+    const header = parseHeader(block);
+    if (header === undefined) throw new LayerError("it is no tar archive");
+    if (!"xgLK".includes(header.type)) {
+      const { blocks, pax } = prefix;
+      return { member: combined(header, prefix), blocks: [...blocks, block], pax };
+    }
+    if (prefix.blocks.length > 2 * EXTENSIONS_MAX)
+      throw new LayerError("a member has too many extended headers");
+    await readExtension(reader, { block, header, prefix });
+  }
 }
 
 async function readExtension(

@@ -128,6 +128,8 @@ const builtInRequests: Requests = {
   "/marathon/ping": [get()],
   "/services/endpoints": [get()],
   "/services": [get(), post(app)],
+  "/volumes/archive": [get("?id=none"), put("", "?id=none")],
+  "/volumes": [get()],
   "/runs": [get(), post({ command: "true", role })],
   "/jobs": [get(), post({ name: "new", cmd: "true", role }, "?anyway=true")],
   "/chronos/ping": [get()],

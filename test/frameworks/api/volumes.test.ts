@@ -1,4 +1,9 @@
-import { describe, expect, test } from "vitest";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { app, openShell } from "./shell.ts";
 
 function withVolumes(sizes: Record<string, number>) {
@@ -182,3 +187,166 @@ describe("resizing", () => {
     expect(err).toContain("Only the size of a volume can change");
   });
 });
+
+describe("the volume commands", () => {
+  test("list, show and service show follow a volume until it is deleted", async () => {
+    const { volume, ...shell } = await setUp();
+    const name = (await volume("list -o {{.name}}")).out.trim();
+    expect(name).toMatch(/^[0-9a-f]{8}\/data$/);
+    expect((await shell.run("show /t/db")).out).toMatch(
+      new RegExp(`${name} +in-use +agent-. +10 M`),
+    );
+    expect((await volume(`delete ${name}`)).err).toContain(
+      "in use. Run: rimrock service stop /t/db",
+    );
+    await shell.run("stop /t/db");
+    expect((await volume("show /t/db")).out).toContain(`volume ${name} is idle`);
+    await shell.deploy(WITHOUT_DB);
+    expect((await volume("list --service /t")).out).toMatch(/\/t\/db +kept/);
+    expect((await volume(`delete ${name}`, { answer: "n\n" })).code).toBe(1);
+    expect(shell.onDisk()).toHaveLength(1);
+    expect((await volume(`delete ${name}`)).code).toBe(0);
+    expect([shell.reserved(), (await volume("list --json")).out.trim()]).toEqual([{}, "[]"]);
+  });
+
+  test("an upload goes in parts, and only a complete download replaces a file", async () => {
+    const { cluster, volume, ...shell } = await setUp();
+    const [{ agent }] = cluster.tasks();
+    const folder = mkdtempSync(join(tmpdir(), "rimrock-volume-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, "db.tgz");
+    expect((await volume(`download /t/db ${file}`)).err).toMatch(/in use.*--live.*service stop/);
+    expect((await volume(`download /t/db ${file} --live`)).err).toContain("rimrock agent upgrade");
+    await shell.run("stop /t/db");
+    const large = randomBytes(9_000_000);
+    writeFileSync(file, large);
+    agent.archive = Buffer.alloc(0);
+    expect((await volume(`upload /t/db ${file}`)).code).toBe(0);
+    expect(agent.archive.equals(large)).toBe(true);
+    const whole = gzipSync("content");
+    agent.archive = whole;
+    expect((await volume(`download /t/db ${file}`)).err).toContain("replace it with --force");
+    expect((await volume(`download /t/db ${file} --force`)).code).toBe(0);
+    for (const length of [0, whole.length - 4]) {
+      agent.archive = whole.subarray(0, length);
+      expect((await volume(`download /t/db ${file} --force`)).err).toContain("is incomplete");
+    }
+    expect([readdirSync(folder), readFileSync(file)]).toEqual([["db.tgz"], whole]);
+  });
+
+  test("one of an instance's two volumes is not deleted alone", async () => {
+    const { volume, ...shell } = await setUp(db(withVolumes({ data: 10, log: 5 })));
+    await shell.run("stop /t/db");
+    const names = (await volume("list -o name")).out.trim().split("\n");
+    expect((await volume(`delete ${names[0]}`)).err).toContain("deleted together");
+    expect((await volume(`delete ${names.join(" ")}`)).code).toBe(0);
+    expect(shell.reserved()).toEqual({});
+  });
+
+  test.each([
+    ["an app", db(), undefined],
+    ["a member", db({ rimrock: { set: {} } }), 0],
+  ])("%s moves to a new volume on another agent, and back", async (_, file, member) => {
+    const { cluster, operator, volume, ...shell } = await setUp(file);
+    const [old] = await shell.inUse();
+    const other = cluster.agents.find((it) => it !== cluster.tasks()[0].agent);
+    const [{ id, state }] = (await operator.volumes.create("/t/db", { agent: other.id, member }))
+      .volumes;
+    await cluster.advance(3_000);
+    expect([state, (await operator.volumes.get(id)).state]).toEqual(["creating", "detached"]);
+    expect((await volume(`attach ${id}`)).err).toContain("is running. Run: rimrock service stop");
+    await expect(operator.volumes.get("/t/db", { use: "upload" })).rejects.toThrow(/has 2 volumes/);
+    for (const next of [id, old]) {
+      await shell.run("stop /t/db");
+      expect((await volume(`attach ${next}`)).code).toBe(0);
+      expect((await shell.run("start /t/db --wait")).code).toBe(0);
+      expect([await shell.inUse(), shell.onDisk()]).toEqual([[next], [id, old].sort()]);
+    }
+  });
+
+  test("a new volume takes over from a dead machine, or says why it does not fit", async () => {
+    const { cluster, operator, volume, ...shell } = await setUp(db({ cpus: 5 }));
+    const [{ agent }] = cluster.tasks();
+    const [misfit] = (await operator.volumes.create("/t/db", { agent: agent.id })).volumes;
+    await cluster.advance(3_000);
+    expect((await volume(`show ${misfit.id}`)).out).toMatch(/creating.*does not fit.*5 cpus/s);
+    await volume(`delete ${misfit.id}`);
+    agent.disconnect();
+    await cluster.advance(100_000);
+    const other = cluster.agents.find((it) => it !== agent);
+    const [{ id }] = (await operator.volumes.create("/t/db", { agent: other.id })).volumes;
+    await cluster.advance(3_000);
+    expect((await volume(`attach ${id}`)).code).toBe(0);
+    agent.reconnect();
+    await cluster.advance(5_000);
+    expect([await shell.inUse(), cluster.tasks().length, shell.onDisk().length]).toEqual([
+      [id],
+      1,
+      2,
+    ]);
+  });
+});
+
+test("a team resizes its own volume; others neither read, write, delete nor inherit it", async () => {
+  const { cluster, operator, ...shell } = await setUp(app("/other", { instances: 0 }), {
+    secure: true,
+  });
+  const tokenOf = async (principal, kind, roles) =>
+    (await operator.tokens.create({ principal, kind, roles })).token;
+  const own = await tokenOf("a", "framework", ["a"]);
+  const strangers = [
+    [await tokenOf("b", "framework", ["b"]), 404],
+    [await tokenOf("same-role", "framework", ["a"]), 404],
+    [await tokenOf("v", "viewer"), 403],
+  ];
+  const deploy = async (file, token) => {
+    const { status } = await cluster.request("POST", "/services", file, { token });
+    await cluster.advance(5_000);
+    return status;
+  };
+  await deploy(db({ role: "a", mem: 256 }), own);
+  await deploy(db({ role: "a", mem: 64, ...withVolumes({ data: 20 }) }), own);
+  expect(shell.reserved()).toEqual({ cpus: 1, mem: 64, data: 20 });
+  const id = encodeURIComponent(shell.onDisk()[0]);
+  expect(await deploy({ id: "/t", apps: [] }, own)).toBe(200);
+  for (const [token, status] of strangers) {
+    for (const route of ["GET archive", "PUT archive", "POST delete"]) {
+      const [method, path] = route.split(" ");
+      const body = method === "GET" ? undefined : {};
+      const response = await cluster.request(method, `/volumes/${path}?id=${id}`, body, { token });
+      expect(response.status, route).toBe(status);
+    }
+    for (const role of ["a", "b"]) expect(await deploy(db({ role }), token)).toBe(403);
+  }
+  const listed = await cluster.request("GET", "/volumes", undefined, { token: strangers[0][0] });
+  expect(JSON.parse(listed.text).volumes).toEqual([]);
+  await cluster.request("POST", `/volumes/delete?id=${id}`, {}, { token: own });
+  await cluster.advance(3_000);
+  expect(shell.reserved()).toEqual({});
+});
+
+test("stop and start keep the number of instances, also across an update", async () => {
+  const shell = await setUp(db({ instances: 3 }));
+  const before = await shell.inUse();
+  for (const _ of [1, 2]) expect((await shell.run("stop /t/db --wait")).code).toBe(0);
+  await shell.deploy(db({ cmd: "next" }));
+  expect(shell.cluster.tasks()).toEqual([]);
+  for (const _ of [1, 2]) expect((await shell.run("start /t/db --wait")).code).toBe(0);
+  expect(await shell.inUse()).toEqual(before);
+});
+
+test.each(["", " --now"])(
+  "a database whose agent is drained%s names the way back",
+  async (flag) => {
+    const { cluster, ...shell } = await setUp();
+    const before = await shell.inUse();
+    const { hostname } = cluster.tasks()[0].agent;
+    await shell.start(`agent drain ${hostname}${flag}`).end();
+    await cluster.advance(10_000);
+    const hint = `agent reactivate ${hostname}`;
+    expect((await shell.run("list")).out).toContain(`${hostname} is drained: rimrock ${hint}`);
+    await shell.start(hint).end();
+    await cluster.advance(10_000);
+    expect(await shell.inUse()).toEqual(before);
+  },
+);

@@ -32,7 +32,7 @@ test("an instance returns to its volume after an outage, an update and a suspens
   const first = engine.task();
   first.agent.disconnect();
   await cluster.advance(200_000);
-  expect(engine.why()).toMatch(/which is away; wipe it/);
+  expect(engine.why()).toMatch(/which is away with its volumes. It starts when/);
   first.agent.reboot();
   await cluster.advance(3_000);
   for (const instances of [1, 0, 1]) await engine.deploy({ ...WITH_VOLUME, cmd: "v2", instances });
@@ -52,7 +52,7 @@ test("the loss of an agent without tasks is noticed, although its event was lost
   await cluster.advance(200_000);
   cluster.loseCalls(0);
   await cluster.advance(70_000);
-  expect(engine.why()).toMatch(/which is away; wipe it/);
+  expect(engine.why()).toMatch(/which is away with its volumes. It starts when/);
   const { agents, strays, session } = engine.state();
   const lost = agents.rows().filter(({ isLost }) => isLost);
   expect(lost.map(({ hostname }) => hostname)).toEqual([first.agent.hostname]);

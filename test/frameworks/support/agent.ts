@@ -25,6 +25,8 @@ export class TestAgent {
   resources: readonly mesos.Resource[] | undefined;
   /** Sent with the next registration. Undefined: an agent of an earlier release. */
   limits: link.RegisterRequest["limits"];
+  /** Set it to keep one archive for all volumes. Without it, the agent is too old for that. */
+  archive: Buffer | undefined;
   readonly #site: AgentSite;
   readonly #info: mesos.AgentInfo;
   readonly #unsent = new Set<TestTask>();
@@ -194,6 +196,26 @@ export class TestAgent {
     for (const key of command.reconcile_tasks?.tasks ?? []) this.#reconcile(key);
     if (command.apply_operation) this.resources = command.apply_operation.resources;
     if (command.shutdown) this.#shutDown();
+    if (command.call?.volume) void this.#transfer(command.call.call_id, command.call.volume);
+  }
+
+  async #transfer(call_id: string, { upload }: link.VolumeCall): Promise<void> {
+    const { relayId } = this.#registered;
+    const relay = this.#site.plane.cluster.relay(relayId);
+    const ids = { ...this.#sender(), call_id };
+    const reply = (status: number, content_type: string, data: Uint8Array) =>
+      relay.callReply(relayId, { ...ids, sequence: 0, status, content_type, data, last: true });
+    if (this.archive === undefined) return void reply(501, "text/plain", new Uint8Array());
+    if (upload === undefined) return void reply(200, "application/gzip", this.archive);
+    const pieces = [this.archive.subarray(0, upload.offset)];
+    for (let last = false; !last; ) {
+      const piece = await relay.callInput(relayId, { ...ids, sequence: pieces.length - 1 });
+      pieces.push(piece.data);
+      last = piece.last;
+    }
+    this.archive = Buffer.concat(pieces);
+    const uploaded = JSON.stringify({ received: this.archive.length });
+    await reply(200, "application/json", Buffer.from(uploaded));
   }
 
   #launch(launches: readonly Omit<Launch, "run_number">[]): void {

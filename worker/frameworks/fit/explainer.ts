@@ -3,6 +3,7 @@
  * an agent made none.
  */
 
+import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { WhyAnswer, WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { Obstacle } from "../../protocol/services/answers.ts";
 import { SchedulerError } from "../../sdk/error.ts";
@@ -27,6 +28,7 @@ export class Explainer<Context extends FitContext> {
   readonly context: Context;
   readonly #messages = new Map<string, Promise<string>>();
   readonly #responses = new Map<string, Promise<WhyAnswer>>();
+  #inactive: Promise<readonly Pick<ListedAgent, "id" | "state">[]> | undefined;
 
   constructor(context: Context) {
     this.context = context;
@@ -35,6 +37,19 @@ export class Explainer<Context extends FitContext> {
   /** For work in a launch queue, with the reason that the queue has recorded. */
   queued(needs: Needs, recorded: string | undefined): Promise<string> | undefined {
     return askOnce(this.#messages, [needs, recorded], () => this.#whyQueued(needs, recorded));
+  }
+
+  /** Undefined unless an operator has taken the agent out of service, as far as the master says. */
+  async inactiveState(agentId: string): Promise<ListedAgent["state"] | undefined> {
+    const state = ["DRAINING", "DRAINED", "DEACTIVATED"];
+    this.#inactive ??= this.context.operator.records
+      .search("agents", { state, fields: ["id", "state"], limit: 1_000 })
+      .then(
+        ({ agents }) => agents,
+        // The explanation that follows reports a master that does not answer.
+        (error) => (SchedulerError.is(error) ? [] : Promise.reject(error)),
+      );
+    return (await this.#inactive).find(({ id }) => id === agentId)?.state;
   }
 
   /** For work that keeps each agent's latest verdict. `summary` is what those alone say. */

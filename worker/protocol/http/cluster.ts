@@ -3,6 +3,7 @@
 import type * as link from "../link/messages.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
 import type * as rimrock from "../rimrock/operator.ts";
+import type { OfVolume, Uploaded, UploadPart } from "../services/volumes.ts";
 import type { OutputStream } from "../task-output.ts";
 
 /** Names a task and its framework by their ids. */
@@ -53,6 +54,17 @@ export interface ClusterRoutes {
   "GET /agent/:agent/upgrade": { response: link.UpgradeStatus };
   /** Start an agent's upgrade */
   "POST /agent/:agent/upgrade": { body: link.Upgrade; response: link.UpgradeStatus };
+  /** Download a volume as a gzipped tar archive; with `live`, also while it is in use */
+  "GET /volumes/archive": {
+    query: OfVolume & { readonly live?: boolean | undefined };
+    file: "application/gzip";
+  };
+  /** Replace a volume's content with a tar archive, sent whole or in parts */
+  "PUT /volumes/archive": {
+    query: OfVolume & UploadPart;
+    upload: "application/octet-stream";
+    response: Uploaded;
+  };
   /** List webhooks */
   "GET /hooks": { response: HookList };
   /** Add a webhook */

@@ -6,6 +6,7 @@
  * - `query`: the query parameters. A list repeats the parameter's name.
  * - `body` and `response`: JSON. An optional one may be empty; an `undefined` one always is.
  * - `events` or `file` in place of `response`: the data of server-sent events, or a content type.
+ * - `upload` in place of `body`: the content type of a body that is not JSON.
  * - `status`: the status of a success, if it is not 200.
  */
 
@@ -51,15 +52,23 @@ type PartOf<R extends RouteName, Part extends string, Absent> = R extends unknow
   : never;
 
 export type QueryOf<R extends RouteName> = PartOf<R, "query", Record<never, never>>;
-export type BodyOf<R extends RouteName> = PartOf<R, "body", undefined>;
+export type BodyOf<R extends RouteName> = R extends UploadRoute
+  ? Uint8Array<ArrayBuffer>
+  : PartOf<R, "body", undefined>;
 export type ResponseOf<R extends RouteName> = PartOf<R, "response", undefined>;
 
-/** The routes whose response is not one JSON value. */
-export type RawRoute = {
-  [R in RouteName]: Routes[R] extends { events: unknown } | { file: string } | { status: 303 }
-    ? R
-    : never;
+type UploadRoute = {
+  [R in RouteName]: Routes[R] extends { upload: string } ? R : never;
 }[RouteName];
+
+/** The routes whose body or response is not one JSON value. */
+export type RawRoute =
+  | UploadRoute
+  | {
+      [R in RouteName]: Routes[R] extends { events: unknown } | { file: string } | { status: 303 }
+        ? R
+        : never;
+    }[RouteName];
 export type JsonRoute = Exclude<RouteName, RawRoute>;
 
 export type PathParameter<R extends string> = R extends `${string}:${infer Rest}`

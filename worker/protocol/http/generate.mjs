@@ -54,7 +54,9 @@ function operationOf(method, path, { description, properties: parts = {}, requir
     summary: description,
     tags: [words[0]],
     parameters: parametersOf(path, parts.query),
-    requestBody: parts.body && { required: required.includes("body"), content: json(parts.body) },
+    requestBody: parts.upload
+      ? { required: true, content: { [parts.upload.const]: text } }
+      : parts.body && { required: required.includes("body"), content: json(parts.body) },
     responses: {
       [parts.status?.const ?? 200]: successOf(parts, required),
       default: { $ref: "#/components/responses/Error" },

@@ -6,6 +6,7 @@ import type * as runs from "../runs.ts";
 import type * as services from "../services/answers.ts";
 import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";
 import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
+import type * as volumes from "../services/volumes.ts";
 
 export interface Keyed {
   /** Requests with the same key create one run. */
@@ -69,6 +70,10 @@ export interface ServiceRoutes {
     query: ServiceChange & { readonly instances: number };
     response: services.Changed;
   };
+  /** Stop all instances of a service, and remember their number */
+  "POST /services/stop": { query: ServiceChange; response: services.Changed };
+  /** Start a service with as many instances as it had */
+  "POST /services/start": { query: ServiceChange; response: services.Changed };
   /** Replace a service's instances */
   "POST /services/restart": { query: ServiceChange; response: services.Changed };
   /** Deploy an older version of a service */
@@ -107,6 +112,35 @@ export interface ServiceRoutes {
   "POST /services/deployments/:deployment/cancel": {
     query: { readonly keep?: boolean };
     response: services.Deployment;
+  };
+  /** List the persistent volumes of services */
+  "GET /volumes": {
+    query: volumes.VolumeFilter & services.PageRequest;
+    response: services.Page<"volumes", volumes.Volume>;
+  };
+  /** Get a volume; with `use`, only if the caller may do that now */
+  "GET /volumes/volume": {
+    query: volumes.OfVolume & { readonly use?: volumes.VolumeUse };
+    response: volumes.Volume;
+  };
+  /** Create one instance's volumes on an agent, empty and detached */
+  "POST /volumes/create": {
+    query: {
+      readonly service: string;
+      readonly agent: string;
+      readonly member?: number | undefined;
+    };
+    response: volumes.Volumes;
+  };
+  /** Give detached volumes to their service, and detach those of a stopped instance */
+  "POST /volumes/attach": {
+    query: volumes.OfVolume & { readonly instance?: string | undefined };
+    response: volumes.Volumes;
+  };
+  /** Destroy volumes that are not in use */
+  "POST /volumes/delete": {
+    query: { readonly id: readonly string[]; readonly plan?: boolean };
+    response: volumes.Volumes;
   };
 }
 

@@ -215,6 +215,24 @@ export interface CommandCall {
   readonly traceparent?: string;
   readonly request_id?: string;
   readonly upgrade?: UpgradeCall;
+  readonly volume?: VolumeCall;
+}
+
+/** `rimrock.link.VolumeCall` */
+export interface VolumeCall {
+  readonly role: string;
+  readonly persistence_id: string;
+  readonly is_live?: boolean;
+  readonly upload?: VolumeUpload;
+}
+
+/** `rimrock.link.VolumeUpload` */
+export interface VolumeUpload {
+  readonly key: string;
+  readonly offset: number;
+  readonly more?: boolean;
+  readonly size_mb: number;
+  readonly keeps_set_id?: boolean;
 }
 
 /** `rimrock.link.UpgradeCall` */

@@ -5,6 +5,7 @@ import type { Time } from "../records/records.ts";
 import type { TaskState } from "../v1/mesos.ts";
 import type { RunSpec } from "./run-spec.ts";
 import type { Labels, Sizes } from "./task-fields.ts";
+import type { Volume } from "./volumes.ts";
 
 /** A service has the first of these states that applies. */
 export const serviceStates = [
@@ -64,6 +65,8 @@ export interface Service extends ListedService {
   /** The first page; `next_instances` is the cursor of the second. */
   readonly instances: readonly ServiceInstance[];
   readonly next_instances?: string | undefined;
+  /** The first 100, if it has any. */
+  readonly volumes?: readonly Volume[] | undefined;
   /** The one under way, or else the last. */
   readonly last_deployment?: Deployment | undefined;
   readonly last_failure?: Failure | undefined;
@@ -253,8 +256,8 @@ export interface Imported extends Changed {
 
 /**
  * What follows the kill. `restart`: it starts again, on its volumes if it has any. `scale`: the
- * service shrinks. `wipe`: its volumes are destroyed, and a new instance starts. `replace`: as
- * `wipe`, but refused for volumes on a machine that is not lost.
+ * service shrinks. `wipe`: its volumes are destroyed, and a new instance starts. `replace`: a new
+ * instance starts, and its volumes are detached; refused for volumes on a machine that is not lost.
  */
 export const killModes = ["restart", "scale", "wipe", "replace"] as const;
 export type KillMode = (typeof killModes)[number];

@@ -82,6 +82,7 @@ export const deploy = defineCommand({
   description: `A file holds a Marathon app, pod or group, or a list of them: as JSON, as YAML, or as the
 default export of a TypeScript or JavaScript module, which is run. - reads standard input.
 A definition replaces the stored one, and a group loses the apps that it no longer lists.
+Those keep their persistent volumes, and get them back when they are deployed again.
 
 ${WAIT_HELP}`,
   flags: { ...changeFlags, ...anywayFlag, ...yesFlag },
@@ -114,6 +115,27 @@ export const scale = defineCommand({
       context.operator.services.scale(id, Number(count), how),
     );
   },
+});
+
+export const stop = defineCommand({
+  name: "service stop",
+  summary: "Stop all instances of a service, and keep its definition and volumes",
+  description: `This scales it to 0. "rimrock service start" brings back as many instances as it had.`,
+  flags: changeFlags,
+  operands: serviceOperand,
+  examples: ["rimrock service stop db --wait"],
+  run: (values, context) =>
+    change(context, values, (how) => context.operator.services.stop(serviceIn(context), how)),
+});
+
+export const start = defineCommand({
+  name: "service start",
+  summary: "Start a stopped service, with as many instances as it had",
+  flags: { ...changeFlags, ...anywayFlag },
+  operands: serviceOperand,
+  examples: ["rimrock service start db --wait"],
+  run: (values, context) =>
+    change(context, values, (how) => context.operator.services.start(serviceIn(context), how)),
 });
 
 export const restart = defineCommand({

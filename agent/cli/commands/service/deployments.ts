@@ -41,7 +41,7 @@ export const promote = defineCommand({
 export const cancel = defineCommand({
   name: "service cancel",
   summary: "Take back the deployment that is under way",
-  description: "The services that it has created are deleted, with their volumes.",
+  description: "The services that it has created are removed, and keep their volumes.",
   flags: {
     keep: { kind: "switch", help: "only end it, and keep the new definition" },
     ...waitFlags,
@@ -56,7 +56,7 @@ export const cancel = defineCommand({
     const created = running.services.flatMap(({ id, action }) => (action === "create" ? id : []));
     const lost = keep ? "" : lastOf(created, 10);
     if (lost && !yes)
-      await confirmOrFail(context, `This deletes ${lost}, with any persistent volumes. Go on?`);
+      await confirmOrFail(context, `This deletes ${lost}, and keeps any volumes. Go on?`);
     const cancelled = await services.cancel(running.id, { keep });
     if (!context.json)
       context.terminal.out(`The deployment is cancelled${lost && `, which deletes ${lost}`}.\n`);

@@ -1,6 +1,6 @@
 /** `rimrock service`, in the order of the help. */
 
-import { deploy, remove, restart, rollback, scale } from "./changes.ts";
+import { deploy, remove, restart, rollback, scale, start, stop } from "./changes.ts";
 import { cancel, promote, wait } from "./deployments.ts";
 import { serviceEndpoints } from "./endpoints.ts";
 import { importServices } from "./import.ts";
@@ -19,6 +19,8 @@ export const serviceCommands = [
   serviceEndpoints,
   serviceProxy,
   scale,
+  stop,
+  start,
   restart,
   rollback,
   wait,

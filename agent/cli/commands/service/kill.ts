@@ -20,7 +20,7 @@ export const kill = defineCommand({
 flag it starts again, on its persistent volumes if it has any.`,
   flags: {
     scale: { kind: "switch", help: "shrink the service instead" },
-    replace: { kind: "switch", help: "give up its lost machine, with the volumes there" },
+    replace: { kind: "switch", help: "start anew on another machine; its volumes are detached" },
     wipe: { kind: "switch", help: "destroy its volumes, and start a new instance" },
     force: changeFlags.force,
     ...waitFlags,
@@ -39,7 +39,7 @@ flag it starts again, on its persistent volumes if it has any.`,
     if (other !== undefined) failUsage(`give --${mode} or --${other}, not both`);
     if (mode !== "scale" && (values.wait || values.timeout))
       failUsage("only --scale starts a deployment to wait for");
-    if ((values.wipe || values.replace) && !values.yes && canAsk(context)) {
+    if (values.wipe && !values.yes && canAsk(context)) {
       const { instances, strays } = await services.kill(id, names, { mode, plan: true });
       const { length } = [
         ...instances.flatMap(({ volumes }) => volumes),
@@ -50,6 +50,11 @@ flag it starts again, on its persistent volumes if it has any.`,
           context,
           `Destroy ${counted(length, "persistent volume")} of ${id} for good?`,
         );
+    }
+    if (values.replace && !values.yes && canAsk(context)) {
+      const { instances } = await services.kill(id, names, { mode, plan: true });
+      if (instances.some(({ volumes }) => volumes.length > 0))
+        await confirmOrFail(context, `Start ${id} elsewhere with empty volumes, and keep the old?`);
     }
     const killed = await services.kill(id, names, { mode, force: values.force });
     for (const instance of context.json ? [] : killed.instances)

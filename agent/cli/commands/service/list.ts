@@ -93,7 +93,8 @@ export const strays = defineList({
   name: "service strays",
   changedBy: ["service"],
   summary: "List tasks and volumes that belong to no instance, as after a restore",
-  description: "They stay until you remove them: rimrock service kill SERVICE ID --wipe.",
+  description: `"rimrock service kill SERVICE ID" ends such a task. "rimrock volume list" shows such
+volumes as detached, and "rimrock volume attach" gives one back to its service.`,
   examples: ["rimrock service strays"],
   run: async (_values, context) =>
     printListing(context, {

@@ -10,6 +10,7 @@ import {
   printJson,
   printPage,
 } from "../../toolkit/print.ts";
+import { volumeColumns } from "../volume.ts";
 import { instanceColumns } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 
@@ -46,6 +47,9 @@ export const show = defineCommand({
     );
     const tables = Object.entries({
       instances: firstRows(instances.map((instance) => cells.map((cell) => cell(instance)))),
+      volumes: firstRows(
+        (service.volumes ?? []).map((it) => Object.values(volumeColumns).map((cell) => cell(it))),
+      ),
       obstacles: service.obstacles.map(({ agents, reason, hostnames }) => [
         counted(agents, "agent"),
         reason,
@@ -100,6 +104,7 @@ function nextSteps({ id, state, deployment, last_failure, instances }: Service):
     [state === "paused", `service promote ${id}`, "go on beyond the canaries"],
     [deployment, `service cancel ${id}`, "take the deployment back"],
     [state === "stopped", `service restart ${id}`, "try again"],
+    [state === "suspended", `service start ${id}`, "start it again"],
     [last_failure, `service logs ${id} --failed`, "the output of the last failure"],
     [instances.length > 0, `service logs ${id} -f`, "follow the output"],
     [instances.length > 0, `service instances ${id} -w`, "watch all instances"],

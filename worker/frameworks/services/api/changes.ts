@@ -38,6 +38,36 @@ export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> 
   });
 }
 
+export function stop(asking: Asking<"POST /services/stop">): Promise<Changed> {
+  const { env: visit } = asking;
+  const { id, ...how } = parametersOf(asking, OF_ONE);
+  return apply(visit, how, () => ({
+    change: changeTo(visit, withInstances(serviceNamed(visit, id).spec, 0)),
+  }));
+}
+
+/** For a service that has instances, this only takes up what its last deployment left undone. */
+export function start(asking: Asking<"POST /services/start">): Promise<Changed> {
+  const { env: visit } = asking;
+  const { id, ...how } = parametersOf(asking, OF_ONE);
+  return apply(visit, how, () => {
+    const service = serviceNamed(visit, id);
+    const { spec } = service;
+    const count = instancesOf(spec) || (spec.rimrock.everyAgent ? 1 : lastCount(visit, service));
+    return { change: changeTo(visit, withInstances(spec, count)) };
+  });
+}
+
+/** A definition that an earlier release has stored has no `stoppedCount`. */
+function lastCount(visit: ServicesVisit, service: ServiceRow): number {
+  if (service.stoppedCount !== undefined) return service.stoppedCount;
+  for (const version of versionsOf(visit.state(), service)) {
+    const count = instancesOf((seenVersion(visit, service, version) ?? service).spec);
+    if (count > 0) return count;
+  }
+  return 1;
+}
+
 export function restart(asking: Asking<"POST /services/restart">): Promise<Changed> {
   const { id, ...how } = parametersOf(asking, OF_ONE);
   return apply(asking.env, how, () => {

@@ -2,8 +2,10 @@
 
 import { sizesOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
+import { isWaiting } from "../core/instance-facts.ts";
 import { offerStatisticsOf } from "../core/queue.ts";
-import { whyWaiting } from "../core/why.ts";
+import { instancesOfService } from "../core/selectors.ts";
+import { pinnedText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";
 
 const NO_OFFER = "It waits for an offer.";
@@ -27,6 +29,10 @@ export async function explain(
   const own = whyWaiting(state, id, visit.nowMs());
   if (own !== undefined || !spec || !waitsForOffers(visit, id)) return { why: own, obstacles: [] };
   const { latest, sentence = NO_OFFER } = offerStatisticsOf(state, id);
+  const pinned = instancesOfService(state, id).find((it) => isWaiting(it) && it.site);
+  const agentState = pinned?.site && (await explainer.inactiveState(pinned.site.agentId));
+  if (pinned && agentState)
+    return { why: pinnedText(pinned, agentState.toLowerCase()), obstacles: [] };
   // Services of one role and size share a question.
   const needs = { role: spec.role, parts: [{ scalars: { ...sizesOf(spec) } }] };
   return explainer.declined(needs, latest, sentence);

@@ -59,7 +59,7 @@ export function seenStrays(visit: ServicesVisit): readonly Stray[] {
     .map(shownStray);
 }
 
-function instanceNamed(
+export function instanceNamed(
   visit: ServicesVisit,
   serviceId: string | undefined,
   name: string,

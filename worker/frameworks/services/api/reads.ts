@@ -36,6 +36,7 @@ import { listedDeployment, recentDeployments } from "./deployments.ts";
 import { explain } from "./explain.ts";
 import { seenStrays } from "./kill.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
+import { seenVolumes } from "./volumes.ts";
 import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
 const LIST_PARAMETERS = {
@@ -112,6 +113,9 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   const state = visit.state();
   const failure = state.targets.get(service.id)?.lastFailure;
   const [deployment] = recentDeployments(visit, { serviceId: service.id, limit: 1 });
+  const volumes = seenVolumes(visit, (id) => id === service.id)
+    .slice(0, DEFAULT_PAGE_SIZE)
+    .map(({ volume }) => volume);
   const known = {
     ...listedService(state, service, visit.nowMs()),
     warnings: serviceWarnings(state, secrets, service.spec),
@@ -120,6 +124,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
     framework_id: visit.frameworkId(),
     last_deployment: deployment && listedDeployment(visit, deployment, service.id),
     last_failure: failure && shownFailure(failure),
+    ...(volumes.length > 0 && { volumes }),
   };
   const { next, why, ...page } = await explainedInstances(visit, service.id, secrets, {});
   return { ...known, why: isSettled(known.state) ? undefined : why, ...page, next_instances: next };

@@ -3,7 +3,7 @@
 import type { ServiceRoutes } from "../../../protocol/http/workloads.ts";
 import { type Handlers, ownDialect, pathsOf, routerOf } from "../../route.ts";
 import type { ServicesVisit } from "./asking.ts";
-import { deploy, remove, restart, rollback, scale } from "./changes.ts";
+import { deploy, remove, restart, rollback, scale, start, stop } from "./changes.ts";
 import { cancel, deploymentEvents, history, oneDeployment, promote } from "./deployments.ts";
 import { drainPlan } from "./drain-plan.ts";
 import { endpointEvents, endpoints } from "./endpoints.ts";
@@ -11,6 +11,7 @@ import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
 import { metrics } from "./metrics.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
+import { attachVolumes, createVolumes, deleteVolumes, listVolumes, oneVolume } from "./volumes.ts";
 
 const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services": list,
@@ -25,6 +26,8 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services/endpoints": endpoints,
   "GET /services/endpoints/events": endpointEvents,
   "POST /services/scale": scale,
+  "POST /services/stop": stop,
+  "POST /services/start": start,
   "POST /services/restart": restart,
   "POST /services/rollback": rollback,
   "POST /services/delete": remove,
@@ -35,6 +38,11 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services/deployments/:deployment/events": deploymentEvents,
   "POST /services/deployments/:deployment/promote": promote,
   "POST /services/deployments/:deployment/cancel": cancel,
+  "GET /volumes": listVolumes,
+  "GET /volumes/volume": oneVolume,
+  "POST /volumes/create": createVolumes,
+  "POST /volumes/attach": attachVolumes,
+  "POST /volumes/delete": deleteVolumes,
 };
 
 export const serveServices = routerOf(

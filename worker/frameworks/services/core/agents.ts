@@ -44,7 +44,7 @@ export function loseAgent(turn: Turn, agentId: string): void {
   state.index.line.forgetAgent(agentId);
   for (const instance of rowsOf(state.instances, state.index.instancesOfAgent.get(agentId))) {
     const { launch, lostSinceMs = nowMs, member, goal } = instance;
-    if (launch === undefined) putInstance(turn, { ...instance, lostSinceMs });
+    if (launch === undefined) putInstance(turn, { ...instance, lostSinceMs, isDrained: undefined });
     if (member === undefined || goal !== "RUNNING") continue;
     const message = `Member ${member} waits for ${agent.hostname}, which is away.`;
     announce(turn, definitionOf(state, instance), "service.member_held", message);

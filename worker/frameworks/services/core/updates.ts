@@ -27,15 +27,16 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
   if (isTerminal(old.state) || isSameJson(old, task)) return;
   const tasks = before.launch.tasks.map((each) => (each === old ? task : each));
   const launch = { ...before.launch, tasks };
-  const isLost =
-    tasks.some(({ state }) => isAway(state)) ||
-    takesAgentAway(status) ||
+  const isDrained =
+    (isTerminal(status.state) && status.reason === "REASON_AGENT_DRAINING") ||
     isPinnedToDrained(turn, before, launch);
+  const isLost = tasks.some(({ state }) => isAway(state)) || takesAgentAway(status) || isDrained;
   const { reservation } = before;
   const instance = {
     ...before,
     launch,
     lostSinceMs: isLost ? (before.lostSinceMs ?? turn.nowMs) : undefined,
+    isDrained: isDrained || undefined,
     ...(before.member !== undefined && { firstRunMs: before.firstRunMs ?? task.startedMs }),
     ...(reservation &&
       task.startedMs !== undefined && { reservation: { ...reservation, isConfirmed: true } }),

@@ -50,9 +50,20 @@ export function whyInstancesWait(
   return instances.map((it) => (fleet && !isDone(it) ? whyInFleet(fleet, it, nowMs) : undefined));
 }
 
+/** For an instance whose agent an operator has taken out of service. */
+export function pinnedText(instance: InstanceRow, agentState: string): string {
+  const host = instance.site?.hostname;
+  const pinned = `${nameOf(instance)} is pinned ${hasVolumes(instance) ? "by its volume" : "to its agent"}`;
+  return `${pinned}, and ${host} is ${agentState}: rimrock agent reactivate ${host}`;
+}
+
+function nameOf({ member }: InstanceRow): string {
+  return member === undefined ? "An instance" : `Member ${member}`;
+}
+
 function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string | undefined {
-  const { member, site, launch, goal } = instance;
-  const name = member === undefined ? "An instance" : `Member ${member}`;
+  const { site, launch, goal } = instance;
+  const name = nameOf(instance);
   if (instance.lostSinceMs !== undefined && fleet.keepsUnreachable) {
     return `${name} may still be running on ${site?.hostname}, which is unreachable. If the machine is down for good, run: rimrock agent gone ${site?.agentId}`;
   }
@@ -60,11 +71,12 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
     const leftMs = expungeMsOf(fleet, instance) - nowMs;
     if (leftMs <= 0)
       return `${name} on ${site?.hostname} is unreachable, and is kept until its replacement runs.`;
-    const wipe = hasVolumes(instance)
-      ? "wipe it to start elsewhere without its data"
-      : "wipe it to start elsewhere";
-    const end = leftMs === Infinity ? wipe : `it is given up in ${formatSpan(leftMs)}`;
-    return `${name} waits for ${site?.hostname}, which is away; ${end}.`;
+    const host = site?.hostname;
+    if (instance.isDrained) return pinnedText(instance, "drained");
+    const waits = `${name} waits for ${host}, which is away`;
+    if (leftMs < Infinity) return `${waits}; it is given up in ${formatSpan(leftMs)}.`;
+    const data = hasVolumes(instance) ? " with its volumes" : "";
+    return `${waits}${data}. It starts when the agent returns; see: rimrock agent show ${host}`;
   }
   if (launch !== undefined)
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;

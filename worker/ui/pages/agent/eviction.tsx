@@ -5,7 +5,7 @@ import type { DrainPlan } from "../../../protocol/services/answers.ts";
 import { serviceOf } from "../../../protocol/services/framework.ts";
 import { formatAmounts, formatCount, formatNumber } from "../../../std/readable.ts";
 import { allAgents } from "../../client/all-agents.ts";
-import { search } from "../../client/api.ts";
+import { search, send } from "../../client/api.ts";
 import { taskLink } from "../../client/links.ts";
 import type { Read } from "../../client/read.ts";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -35,9 +35,15 @@ export async function readEviction(
         search("tasks", { agent: id, state: ["live"], sort: "name", limit: PLACED_MAX, fields }),
       ),
   );
+  const volumes = await Promise.all(
+    leaving
+      .slice(0, AGENTS_MAX)
+      .map(({ id }) => send("GET /volumes", { agent: id, limit: PLACED_MAX })),
+  );
   const staying = agents.filter((agent) => agent.state === "ACTIVE" && !isLeaving(agent));
   return {
     count: leaving.reduce((sum, { tasks }, at) => sum + (pages[at]?.count ?? tasks), 0),
+    instancesWithVolumes: volumes.flatMap((page) => page.volumes.map((it) => it.instance_id)),
     places: placeElsewhere(pages.flatMap(({ tasks }) => tasks).slice(0, PLACED_MAX), staying),
   };
 }
@@ -68,26 +74,30 @@ export function EvictionPreview({
   );
 }
 
-function Places({ count, places, plan }: Eviction & { readonly plan: DrainPlan | undefined }) {
+function Places({ plan, ...eviction }: Eviction & { readonly plan: DrainPlan | undefined }) {
+  const { count, places, instancesWithVolumes } = eviction;
   const pinned = new Set(plan?.services.filter((it) => it.action === "stop").map(({ id }) => id));
-  const isPinned = ({ task }: Eviction["places"][number]): boolean =>
-    pinned.has(serviceOf(task) ?? "");
+  const pinOf = ({ task }: Eviction["places"][number]): string | undefined => {
+    if (instancesWithVolumes.some((id) => task.id.startsWith(id))) return "pinned by its volume";
+    return pinned.has(serviceOf(task) ?? "") ? "pinned to this agent" : undefined;
+  };
   const frameworks = new Set(places.map(({ task }) => task.framework.id)).size;
-  const homeless = places.filter((it) => !it.agent || isPinned(it)).length;
+  const stuck = places.filter(pinOf).length;
+  const homeless = places.filter((it) => !it.agent && !pinOf(it)).length;
+  const movable = stuck > 0 ? "the rest" : count === 1 ? "it" : "all of them";
+  const room =
+    homeless > 0 ? `no room for ${formatCount(homeless, "task")}` : `room for ${movable}`;
   const isWhole = places.length === count;
   return (
     <div>
-      <p class={homeless > 0 ? "warning" : ""}>
+      <p class={homeless + stuck > 0 ? "warning" : ""}>
         <strong>
           This ends {formatCount(count, "task")} of {isWhole ? "" : "at least "}
           {formatCount(frameworks, "framework")}.
         </strong>{" "}
         {!isWhole && `The list has the first ${formatNumber(places.length)}. `}
-        Other agents have{" "}
-        {homeless > 0
-          ? `no room for ${formatCount(homeless, "task")}`
-          : `room for ${count === 1 ? "it" : "all of them"}`}
-        .
+        {stuck > 0 && `${formatCount(stuck, "task")} cannot move. `}
+        {stuck < places.length && `Other agents have ${room}.`}
       </p>
       <div class="eviction-tasks">
         <Table
@@ -105,13 +115,10 @@ function Places({ count, places, plan }: Eviction & { readonly plan: DrainPlan |
             {
               head: "Elsewhere",
               cell: (place) =>
-                place.agent && !isPinned(place) ? (
+                place.agent && !pinOf(place) ? (
                   `fits on ${place.agent.hostname}`
                 ) : (
-                  <State
-                    state="FAILED"
-                    word={isPinned(place) ? "pinned to this agent" : "no room"}
-                  />
+                  <State state="FAILED" word={pinOf(place) ?? "no room"} />
                 ),
             },
           ]}
@@ -120,7 +127,7 @@ function Places({ count, places, plan }: Eviction & { readonly plan: DrainPlan |
       <p>
         <small>
           Each framework decides whether to start its tasks again. This estimate counts resources
-          and reservations, but not ports, volumes, quota or constraints.
+          and reservations, but not ports, quota, constraints or other frameworks' volumes.
         </small>
       </p>
     </div>

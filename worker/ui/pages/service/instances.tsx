@@ -1,12 +1,7 @@
 /** The instances of a service, and the dialog that kills one. */
 
 import { useState } from "hono/jsx/dom";
-import {
-  type KillMode,
-  killModes,
-  type Service,
-  type ServiceInstance,
-} from "../../../protocol/services/answers.ts";
+import type { KillMode, Service, ServiceInstance } from "../../../protocol/services/answers.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { useActions } from "../../client/actions.ts";
 import { send } from "../../client/api.ts";
@@ -125,7 +120,7 @@ const CONSEQUENCES: Readonly<Record<KillMode, string>> = {
   restart: "Start it again",
   scale: "Scale the service down by one",
   wipe: "Destroy its volumes, and start a new instance",
-  replace: "Give up its machine and any volumes there, and start a new instance",
+  replace: "Start a new instance elsewhere, and keep any old volumes detached",
 };
 
 function modesOf(
@@ -140,7 +135,8 @@ function modesOf(
       state === "unreachable" ||
       (state === "waiting" && (member !== undefined || volumes.length > 0)),
   };
-  return killModes.filter((mode) => applies[mode]);
+  // The first is preselected, so the one that destroys data comes last.
+  return (["restart", "scale", "replace", "wipe"] as const).filter((mode) => applies[mode]);
 }
 
 function Kill({
@@ -154,12 +150,12 @@ function Kill({
   const modes = modesOf(service, instance);
   const [mode, setMode] = useState(modes[0]);
   const name = instanceName(instance);
-  const losesData = instance.volumes.length > 0 && (mode === "wipe" || mode === "replace");
+  const startsEmpty = instance.volumes.length > 0 && (mode === "wipe" || mode === "replace");
   return (
     <Confirm
       label="Kill 1 instance"
       isDestructive
-      typed={losesData ? id : ""}
+      typed={startsEmpty ? id : ""}
       command={["service", "kill", id, name, ...(mode === "restart" ? [] : [`--${mode}`])]}
       act={() =>
         send("POST /services/kill", { id, instance: [instance.id], mode }).then(

@@ -1,0 +1,282 @@
+/** `rimrock volume`: the persistent volumes of services. */
+
+import { once } from "node:events";
+import { createWriteStream, existsSync } from "node:fs";
+import { open, rename, rm } from "node:fs/promises";
+import { Readable, Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createGunzip } from "node:zlib";
+import type { Volume } from "../../../worker/protocol/services/volumes.ts";
+import { formatAmount } from "../../../worker/std/readable.ts";
+import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  oneOperand,
+  someOperands,
+} from "../toolkit/command.ts";
+import { agentIdOf } from "../toolkit/known-agents.ts";
+import { defineList } from "../toolkit/list/list-command.ts";
+import { type Columns, printListing } from "../toolkit/list/listing.ts";
+import { allPages } from "../toolkit/list/pages.ts";
+import { applicable, counted, printPage, warn } from "../toolkit/print.ts";
+import { PART_SUFFIX } from "./files/download.ts";
+
+const NAMING = `Name a volume as "rimrock volume list" does, or by its service if that has only one.`;
+const CREATE_POLL_MS = 250;
+const CREATE_POLLS = 120;
+const oneVolume = { kind: "words", placeholder: "VOLUME" } as const;
+const volumeAndFile = { kind: "words", placeholder: "VOLUME FILE" } as const;
+
+export const volumeColumns: Columns<Volume> = {
+  NAME: ({ name }) => name,
+  STATE: ({ state }) => state,
+  HOST: hostOf,
+  SIZE: ({ size_mb }) => formatAmount("disk", size_mb),
+  MEMBER: ({ member }) => String(member ?? ""),
+  WHY: ({ why = "" }) => why,
+};
+
+const list = defineList({
+  name: "volume list",
+  changedBy: [],
+  summary: "List the persistent volumes of services",
+  description: `A volume is in-use, idle (its instance is not running), kept (its service was removed,
+and gets it back when it is deployed again), detached (it has no instance) or creating.`,
+  flags: {
+    service: { kind: "text", placeholder: "SERVICE", help: "only of this service or group" },
+    agent: { kind: "text", placeholder: "AGENT", help: "only on this agent" },
+  },
+  examples: ["rimrock volume list", "rimrock volume list --service /shop/db -o name"],
+  run: async ({ service, agent }, context) => {
+    const { operator } = context;
+    // A script with an unset variable would otherwise act on every volume.
+    if (service === "" || agent === "") failUsage("a filter is empty");
+    const { NAME, ...others } = volumeColumns;
+    return printListing(context, {
+      items: await allPages<"volumes", Volume>("volumes", (page) =>
+        operator.volumes.list({ service, agent, ...page }),
+      ),
+      columns: { ...(NAME && { NAME }), SERVICE: (volume) => volume.service, ...others },
+      wide: { ROLE: ({ role }) => role, SINCE: ({ since }) => since, ID: ({ id }) => id },
+      empty: (service ?? agent) ? "no volume matches" : "there are no volumes",
+    });
+  },
+});
+
+const show = defineCommand({
+  name: "volume show",
+  summary: "Show a persistent volume",
+  description: NAMING,
+  operands: oneVolume,
+  examples: ["rimrock volume show 4c1f09ab/data", "rimrock volume show /shop/db"],
+  run: async (_values, context) => {
+    const volume = await context.operator.volumes.get(oneOperand(context, "name one volume"));
+    const { id, name, service, state, member, path, role, since, why } = volume;
+    const size = formatAmount("disk", volume.size_mb);
+    const host = hostOf(volume);
+    const facts = { why, service, member: member?.toString(), path, size, host, role, since, id };
+    const next = applicable([
+      [state === "in-use", `service stop ${service} --wait`, "release it for a consistent copy"],
+      [state !== "creating", `volume download ${name} FILE`, "back it up"],
+      [state === "kept", "service deploy FILE", `bring ${service} back on it`],
+      [state === "detached", `volume attach ${name}`, `let ${service} use it`],
+    ]);
+    const title = `volume ${name} is ${state}`;
+    return printPage({ title, facts, tables: [], next, json: volume }, context);
+  },
+});
+
+const download = defineCommand({
+  name: "volume download",
+  summary: "Save a volume's content as a gzipped tar archive",
+  description: `The archive has the owners, modes, times and links of the files. - writes it to standard
+output. Stop the service first: a copy of a running database is not a usable backup.
+
+${NAMING}`,
+  flags: {
+    live: { kind: "switch", help: "copy it while it is in use, although files may change" },
+    force: { kind: "switch", help: "replace the file if it exists" },
+  },
+  operands: volumeAndFile,
+  examples: ["rimrock volume download /shop/db db.tar.gz"],
+  run: async ({ live, force }, context) => {
+    const { operator, terminal } = context;
+    const [name, file] = volumeAndFileIn(context, "- for standard output");
+    if (file === "-" && context.keyboard.size() !== undefined)
+      failUsage("an archive is not for a terminal; name a file, or redirect the output");
+    if (file !== "-" && !force && existsSync(file))
+      fail(`${file} exists; name another file, or replace it with --force`);
+    const volume = await operator.volumes.get(name, { use: live ? "download-live" : "download" });
+    const archive = verified(await operator.volumes.download(volume.id, { live }), volume);
+    if (file === "-") {
+      for await (const piece of archive) terminal.out(piece);
+      return 0;
+    }
+    const bytes = await saveWhole(archive, file);
+    const size = formatAmount("disk", bytes / 1_048_576);
+    const done = `Saved volume ${volume.name} of ${volume.service} as ${file} (${size}).`;
+    return printDone(context, done, { volume, file, bytes });
+  },
+});
+
+const upload = defineCommand({
+  name: "volume upload",
+  summary: "Replace a volume's content with a tar archive",
+  description: `The archive may be gzipped, and - reads it from standard input. The volume must not be in
+use. It changes only once the whole archive has arrived, so its agent needs room for both.
+
+${NAMING}`,
+  flags: yesFlag,
+  operands: volumeAndFile,
+  examples: ["rimrock volume upload 4c1f09ab/data db.tar.gz"],
+  run: async ({ yes }, context) => {
+    const { operator, keyboard } = context;
+    const [name, file] = volumeAndFileIn(context, "- for standard input");
+    if (file === "-" && keyboard.isTerminal) failUsage("pipe an archive in, or name a file");
+    const volume = await operator.volumes.get(name, { use: "upload" });
+    const handle = file === "-" ? undefined : await open(file);
+    try {
+      if (!yes) await confirmOrFail(context, `Replace all files in ${described(volume)}?`);
+      const archive = handle?.createReadStream({ highWaterMark: 1_048_576 }) ?? keyboard.bytes();
+      const uploaded = await operator.volumes.upload(volume.id, archive);
+      for (const warning of uploaded.warnings ?? []) warn(context, warning);
+      const files = counted(uploaded.entries ?? 0, "file");
+      return printDone(context, `Restored ${files} into ${described(volume)}.`, uploaded);
+    } finally {
+      await handle?.close();
+    }
+  },
+});
+
+const create = defineCommand({
+  name: "volume create",
+  summary: "Create a service's volumes on another agent, empty and detached",
+  description: `This prints their names, and reserves the resources of one instance there. To move a
+service, stop it, download its volume, upload that into the new one, and attach it.`,
+  flags: {
+    agent: { kind: "text", placeholder: "AGENT", help: "the agent to create them on" },
+    member: { kind: "integer", placeholder: "N", help: "for this member of a set", minimum: 0 },
+  },
+  operands: { kind: "words", placeholder: "SERVICE" },
+  examples: ["rimrock volume create /shop/db --agent node2"],
+  run: async ({ agent: word, member }, context) => {
+    const { operator } = context;
+    const service = oneOperand(context, "name one service");
+    const agent = await agentIdOf(operator, word ?? failUsage("name an agent with --agent"));
+    const { volumes: asked } = await operator.volumes.create(service, { agent, member });
+    const names = asked.map(({ name }) => name);
+    for (let polls = 1; ; polls++) {
+      const volumes = await Promise.all(asked.map(({ id }) => operator.volumes.get(id)));
+      const pending = volumes.find(({ state }) => state === "creating");
+      if (pending === undefined) return printDone(context, names.join("\n"), { volumes });
+      if (polls === CREATE_POLLS)
+        fail(
+          `${pending.name} is still pending. ${pending.why} ` +
+            `To withdraw the request, run: rimrock volume delete ${names.join(" ")}`,
+        );
+      await sleep(CREATE_POLL_MS);
+    }
+  },
+});
+
+const attach = defineCommand({
+  name: "volume attach",
+  summary: "Let a service use a detached volume, on that volume's agent",
+  description: `It takes the place of an instance that is stopped or unreachable. That instance's volumes
+are detached and keep their data, so attaching them again undoes this.`,
+  flags: {
+    instance: { kind: "text", placeholder: "NAME", help: "the one to replace, if it has several" },
+  },
+  operands: oneVolume,
+  examples: ["rimrock volume attach 4c1f09ab/data"],
+  run: async ({ instance }, context) => {
+    const name = oneOperand(context, "name one volume");
+    const attached = await context.operator.volumes.attach(name, { instance });
+    const lines = attached.volumes.map((volume) => `Attached ${described(volume)}.`);
+    return printDone(context, lines.join("\n"), attached);
+  },
+});
+
+const remove = defineCommand({
+  name: "volume delete",
+  summary: "Destroy volumes that are not in use, with their data",
+  description: `This also frees the resources that their instance has reserved. The volumes of one instance
+are deleted together, so name them all.`,
+  flags: yesFlag,
+  operands: { kind: "words", placeholder: "VOLUME..." },
+  examples: ["rimrock volume delete 4c1f09ab/data"],
+  run: async ({ yes }, context) => {
+    const { operator } = context;
+    const { volumes } = await operator.volumes.delete(someOperands(context, "volume"), {
+      plan: true,
+    });
+    if (!yes) await confirmOrFail(context, `Destroy ${volumes.map(described).join(", ")}?`);
+    const deleted = await operator.volumes.delete(volumes.map(({ id }) => id));
+    const lines = deleted.volumes.map((volume) => `Deleted ${described(volume)}.`);
+    return printDone(context, lines.join("\n"), deleted);
+  },
+});
+
+export const volumeCommands = [list, show, download, upload, create, attach, remove];
+
+function hostOf({ hostname, agent_id }: Volume): string {
+  return hostname ?? agent_id;
+}
+
+function described(volume: Volume): string {
+  return `volume ${volume.name} of ${volume.service} on ${hostOf(volume)}`;
+}
+
+function volumeAndFileIn({ operands }: CommandContext, dash: string): readonly [string, string] {
+  const [name, file, extra] = operands.words;
+  return name && file && extra === undefined
+    ? [name, file]
+    : failUsage(`name a volume and a file, or ${dash}`);
+}
+
+/** Passes the archive on, and fails at its end unless gzip's checksum holds. */
+async function* verified(
+  archive: ReadableStream<Uint8Array>,
+  volume: Volume,
+): AsyncGenerator<Uint8Array> {
+  const gunzip = createGunzip({ chunkSize: 262_144 });
+  const checked = pipeline(gunzip, new Writable({ write: (_data, _encoding, done) => done() }));
+  // It is awaited below, unless the download fails first.
+  checked.catch(() => {});
+  try {
+    for await (const piece of archive) {
+      if (gunzip.errored) throw gunzip.errored;
+      if (!gunzip.write(piece)) await once(gunzip, "drain");
+      yield piece;
+    }
+    gunzip.end();
+    await checked;
+    if (gunzip.bytesWritten === 0) throw new Error("it is empty");
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    fail(
+      `the archive of ${volume.name} is incomplete (${reason}); try again, ` +
+        `and see: rimrock agent logs ${hostOf(volume)}`,
+    );
+  } finally {
+    gunzip.destroy();
+  }
+}
+
+/** An earlier backup of that name stays until the new one is complete. Returns the size. */
+async function saveWhole(archive: AsyncIterable<Uint8Array>, file: string): Promise<number> {
+  const part = `${file}${PART_SUFFIX}`;
+  await rm(part, { force: true });
+  const output = createWriteStream(part, { flags: "wx", mode: 0o600, flush: true });
+  try {
+    await pipeline(Readable.from(archive), output);
+    await rename(part, file);
+    return output.bytesWritten;
+  } finally {
+    await rm(part, { force: true });
+  }
+}

@@ -1,0 +1,79 @@
+/** Turns the rows of instances and strays into volumes. */
+
+import { instanceName } from "../../../protocol/services/instance-name.ts";
+import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
+import { persistenceId } from "../../../sdk/placement/reservations.ts";
+import type { Owned } from "../../core/rights.ts";
+import { startedMsOf } from "../core/instance-facts.ts";
+import { hasVolumes, memberInId } from "../core/instances.ts";
+import type { InstanceRow, StrayRow, VolumeSize } from "../core/rows.ts";
+import { definitionOf, instancesOfService, ownedOf, straysOf } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import { ownedOfStray } from "../core/strays.ts";
+import { volumeSizesOf } from "../core/volumes.ts";
+import { timeOf } from "./shapes.ts";
+
+export interface OwnedVolume {
+  readonly volume: Volume;
+  readonly owned: Owned;
+}
+
+type Common = Omit<Volume, "id" | "name" | "path" | "size_mb">;
+
+/** Whoever asks. */
+export function volumesOfService(state: State, serviceId: string): readonly OwnedVolume[] {
+  return [
+    ...instancesOfService(state, serviceId).flatMap((it) => ofInstance(state, it)),
+    ...straysOf(state, serviceId).flatMap((it) => ofStray(state, it)),
+  ];
+}
+
+function ofInstance(state: State, instance: InstanceRow): readonly OwnedVolume[] {
+  const { id, serviceId, member, site, reservation, launch, goal, lostSinceMs } = instance;
+  if (!site || !reservation || !hasVolumes(instance) || goal === "DECOMMISSIONED") return [];
+  const service = state.services.get(serviceId);
+  // A stopped instance takes the service's sizes at its next start.
+  const definition = (launch ? undefined : service) ?? definitionOf(state, instance);
+  const atRest: VolumeState = service ? "idle" : "kept";
+  const isCreating = !launch && !reservation.isConfirmed && instance.incarnation === 0;
+  const isAway = lostSinceMs !== undefined && !instance.isDrained;
+  return shown(volumeSizesOf(definition.spec), ownedOf(definition), {
+    service: serviceId,
+    instance_id: id,
+    member,
+    state: isCreating ? "creating" : launch ? "in-use" : atRest,
+    since: timeOf(startedMsOf(instance)),
+    role: reservation.role,
+    agent_id: site.agentId,
+    hostname: site.hostname,
+    why: isAway ? `${site.hostname} is unreachable.` : isCreating ? WAITING : undefined,
+  });
+}
+
+const WAITING = "It waits for an offer of its agent.";
+
+function ofStray(state: State, stray: StrayRow): readonly OwnedVolume[] {
+  const { id, serviceId, agentId, hostname, role, sinceMs, volumes = [], pending } = stray;
+  const isOfSet = state.services.get(serviceId)?.spec.rimrock.set !== undefined;
+  const misfit = pending?.misfit && `It does not fit: ${hostname} is an agent ${pending.misfit}.`;
+  return shown(volumes, ownedOfStray(state, stray), {
+    service: serviceId,
+    instance_id: id,
+    member: isOfSet && Number.isInteger(memberInId(id)) ? memberInId(id) : undefined,
+    state: pending ? "creating" : "detached",
+    since: timeOf(sinceMs),
+    role,
+    agent_id: agentId,
+    hostname,
+    why: pending && (misfit ?? WAITING),
+  });
+}
+
+function shown(sizes: readonly VolumeSize[], owned: Owned, common: Common): OwnedVolume[] {
+  const { instance_id: id } = common;
+  return sizes.map(({ path, sizeMb }) => {
+    const name = `${instanceName({ id })}/${path}`;
+    const volume = { id: persistenceId(id, path), name, path, size_mb: sizeMb, ...common };
+    return { owned, volume };
+  });
+}

@@ -1,0 +1,154 @@
+/** The routes below `/volumes`. The edge moves the data itself, after asking `oneVolume`. */
+
+import { isAuthorized } from "../../../api/authorizer.ts";
+import {
+  anyText,
+  DEFAULT_PAGE_SIZE,
+  oneOf,
+  pageSize,
+  truth,
+  wholeNumber,
+} from "../../../api/parameters.ts";
+import type { Page } from "../../../protocol/services/answers.ts";
+import {
+  type Volume,
+  type Volumes,
+  type VolumeUse,
+  volumeUses,
+} from "../../../protocol/services/volumes.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { mayChange, maySee } from "../../core/rights.ts";
+import { parametersOf, refuse, required } from "../../route.ts";
+import { absoluteId, isBelow } from "../model/ids.ts";
+import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
+import { instanceNamed } from "./kill.ts";
+import { type OwnedVolume, volumesOfService } from "./volume-shapes.ts";
+
+const NAMES_SHOWN = 10;
+
+export function listVolumes(asking: Asking<"GET /volumes">): Page<"volumes", Volume> {
+  const table = { service: anyText, agent: anyText, cursor: anyText, limit: pageSize };
+  const {
+    service = "/",
+    agent,
+    cursor = "",
+    limit = DEFAULT_PAGE_SIZE,
+  } = parametersOf(asking, table);
+  const group = absoluteId(service);
+  const rest = seenVolumes(asking.env, (id) => id === group || isBelow(id, group))
+    .map(({ volume }) => volume)
+    .filter((it) => it.id > cursor && (!agent || agent === it.agent_id || agent === it.hostname))
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+  return { volumes: rest.slice(0, limit), next: rest[limit] && rest[limit - 1]?.id };
+}
+
+export function oneVolume(asking: Asking<"GET /volumes/volume">): Volume {
+  const { env: visit } = asking;
+  const { id, use } = parametersOf(asking, { id: anyText, use: oneOf(volumeUses) });
+  const found = volumeNamed(visit, id, { isReading: use !== "upload" });
+  if (use !== undefined) checkUse(visit, found, use);
+  return found.volume;
+}
+
+export async function createVolumes(asking: Asking<"POST /volumes/create">): Promise<Volumes> {
+  const { env: visit } = asking;
+  const table = { service: anyText, agent: anyText, member: wholeNumber({ min: 0, max: 99_999 }) };
+  const { service, agent, member } = parametersOf(asking, table);
+  const { id: serviceId } = serviceNamed(visit, required(service, "service"));
+  const agentId = required(agent, "agent");
+  const fields = ["id", "hostname", "state"] as const;
+  const { agents } = await visit.operator.records.search("agents", { id: agentId, fields });
+  const { hostname, state } =
+    agents.find(({ id }) => id === agentId) ??
+    refuse(404, `There is no agent '${cutText(agentId, 200)}'. See: rimrock agent list`);
+  if (state !== "ACTIVE")
+    refuse(409, `Agent ${hostname} is ${state.toLowerCase()}, and takes no new volumes.`);
+  const command = { type: "CREATE_VOLUMES", serviceId, agentId, hostname, member } as const;
+  return volumesOfInstance(visit, serviceId, accepted(visit.command(command)).volumeKey);
+}
+
+export function attachVolumes(asking: Asking<"POST /volumes/attach">): Volumes {
+  const { env: visit } = asking;
+  const { id, instance } = parametersOf(asking, { id: anyText, instance: anyText });
+  const { service, instance_id: key } = volumeNamed(visit, id).volume;
+  const replacedId = instance && instanceNamed(visit, service, instance).id;
+  accepted(visit.command({ type: "ATTACH_VOLUMES", key, replacedId }));
+  return volumesOfInstance(visit, service, key);
+}
+
+/** Deletes nothing unless it can delete all. */
+export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
+  const { env: visit } = asking;
+  const { id, plan } = parametersOf(asking, { id: texts, plan: truth });
+  const named = [...new Set(required(id, "id"))].map((name) => volumeNamed(visit, name));
+  const volumes = new Map(named.map(({ volume }) => [volume.id, volume]));
+  for (const { volume, owned } of named) {
+    const { name, service, instance_id } = volume;
+    if (!mayChange(visit.caller, owned)) refuse(403, `Not authorized to delete volume ${name}.`);
+    const instance = visit.state().instances.get(instance_id);
+    if (instance?.goal === "RUNNING" || (instance?.launch && !instance.lostSinceMs))
+      refuse(409, `Volume ${name} is in use. Run: rimrock service stop ${service} --wait`);
+    const siblings = volumesOfInstance(visit, service, instance_id).volumes;
+    if (siblings.some((it) => !volumes.has(it.id)))
+      refuse(409, `An instance's volumes are deleted together. Name all: ${namesOf(siblings)}`);
+  }
+  const instanceIds = named.map(({ volume }) => volume.instance_id);
+  if (!plan) accepted(visit.command({ type: "KILL", instanceIds, wipe: true }));
+  return { volumes: [...volumes.values()] };
+}
+
+export function seenVolumes(
+  visit: ServicesVisit,
+  isWanted: (serviceId: string) => boolean,
+): readonly OwnedVolume[] {
+  const state = visit.state();
+  const { instancesOfService, straysOfService } = state.index;
+  return [...new Set([...instancesOfService.headings(), ...straysOfService.headings()])]
+    .filter(isWanted)
+    .flatMap((id) => volumesOfService(state, id))
+    .filter(({ owned }) => maySee(visit.caller, owned));
+}
+
+function volumesOfInstance(visit: ServicesVisit, service: string, id: string | undefined): Volumes {
+  const all = volumesOfService(visit.state(), service).map(({ volume }) => volume);
+  return { volumes: all.filter(({ instance_id }) => instance_id === id) };
+}
+
+/** A reader that names a service means its attached volume. A writer must leave no doubt. */
+function volumeNamed(
+  visit: ServicesVisit,
+  parameter: string | undefined,
+  { isReading } = { isReading: false },
+): OwnedVolume {
+  const word = required(parameter, "id");
+  const all = seenVolumes(visit, () => true);
+  const exact = all.filter(({ volume }) => volume.id === word || volume.name === word);
+  const ofService = all.filter(({ volume }) => volume.service === absoluteId(word));
+  const attached = ofService.filter(({ volume }) =>
+    visit.state().instances.has(volume.instance_id),
+  );
+  const matches = [exact, isReading ? attached : [], ofService].find(({ length }) => length) ?? [];
+  const [found, other] = matches;
+  const shown = cutText(word, 200);
+  if (found === undefined) refuse(404, `There is no volume '${shown}'. See: rimrock volume list`);
+  if (other === undefined) return found;
+  const names = namesOf(matches.map(({ volume }) => volume));
+  return refuse(409, `'${shown}' has ${matches.length} volumes. Name one of them: ${names}`);
+}
+
+function namesOf(volumes: readonly Volume[]): string {
+  const names = volumes.slice(0, NAMES_SHOWN).map(({ name }) => name);
+  return `${names.join(" ")}${volumes.length > NAMES_SHOWN ? " …" : ""}`;
+}
+
+/** Seeing a service is not enough to read its data: that takes the right to change it. */
+function checkUse({ caller }: ServicesVisit, { volume, owned }: OwnedVolume, use: VolumeUse): void {
+  const { name, service, state, why } = volume;
+  const { owner, user = "" } = owned;
+  if (!mayChange(caller, owned) || !isAuthorized(caller, { type: "ACCESS_SANDBOX", owner, user }))
+    refuse(403, `Not authorized to access the data of volume ${name}.`);
+  if (state === "creating") refuse(409, `Volume ${name} is not yet created. ${why}`);
+  if (state !== "in-use" || use === "download-live") return;
+  const live = use === "download" ? " To copy files that may be changing, add --live." : "";
+  refuse(409, `Volume ${name} is in use.${live} Run: rimrock service stop ${service} --wait`);
+}

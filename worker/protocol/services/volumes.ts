@@ -1,0 +1,77 @@
+/** The parameters and responses of `<cluster>/volumes`. */
+
+import type { Time } from "../records/records.ts";
+
+export type VolumeState =
+  /** A task has it mounted. */
+  | "in-use"
+  /** Its instance is stopped, or waits to start. */
+  | "idle"
+  /** Its service was removed, and gets it back when it is deployed again. */
+  | "kept"
+  /** It belongs to no instance. */
+  | "detached"
+  /** It does not exist on its agent yet. */
+  | "creating";
+
+/** A persistent volume of a service. */
+export interface Volume {
+  /** Its persistence id: the id of its instance, "#" and its path. */
+  readonly id: string;
+  /** A short form of the id, such as `4c1f09ab/data`. */
+  readonly name: string;
+  /** The service may no longer exist. */
+  readonly service: string;
+  /** The volumes with one instance id are created, attached and deleted together. */
+  readonly instance_id: string;
+  /** Its instance's number in a set. */
+  readonly member?: number | undefined;
+  /** An app's `containerPath`, or the name of a pod's volume. */
+  readonly path: string;
+  readonly size_mb: number;
+  readonly state: VolumeState;
+  readonly since: Time;
+  readonly role: string;
+  readonly agent_id: string;
+  readonly hostname?: string | undefined;
+  /** Why it cannot be reached or created now. */
+  readonly why?: string | undefined;
+}
+
+export interface Volumes {
+  readonly volumes: readonly Volume[];
+}
+
+export interface VolumeFilter {
+  /** Only of this service, or of the services below this group. */
+  readonly service?: string | undefined;
+  /** Only on the agent with this id or host name. */
+  readonly agent?: string | undefined;
+}
+
+export interface OfVolume {
+  /** A volume's id or name, or the id of a service with one volume. */
+  readonly id: string;
+}
+
+/** `download-live` also accepts a volume that is in use. */
+export const volumeUses = ["download", "download-live", "upload"] as const;
+export type VolumeUse = (typeof volumeUses)[number];
+
+export interface UploadPart {
+  /** A key of the caller's choice, the same for all parts of an archive. */
+  readonly upload?: string | undefined;
+  /** The number of bytes in the parts before this one. */
+  readonly offset?: number | undefined;
+  /** More parts follow. The volume changes only after the last. */
+  readonly more?: boolean | undefined;
+}
+
+export interface Uploaded {
+  /** The bytes of the archive so far. */
+  readonly received: number;
+  /** After the last part: how many files, folders and links the volume has. */
+  readonly entries?: number | undefined;
+  /** After the last part: what could not be restored as the archive has it. */
+  readonly warnings?: readonly string[] | undefined;
+}
