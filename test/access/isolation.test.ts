@@ -102,6 +102,9 @@ test("an agent that cannot enforce strict is offered to operators only, and why 
   const any = `role=${ROLE}&resources=cpus:1`;
   expect(await reasons(any, lab.tokens.framework)).toEqual(["AGENT_NOT_STRICT"]);
   expect(await reasons(any)).toEqual(["AVAILABLE"]);
+  const body = { tasks: [{ role: ROLE, resources: "cpus:0.1;mem:32", count: 1 }] };
+  const placed = async (as: string) => (await lab.json("/what-if", { as, body })).tasks[0].placed;
+  expect([await placed(lab.tokens.framework), await placed(lab.tokens.operator)]).toEqual([0, 1]);
   expect(await lab.json("/isolation")).toMatchObject({ unable_agents: ["host"] });
   await upgrade();
   await nextOffer(lab);
@@ -121,6 +124,10 @@ const volumes = (host_path: string) => ({
   volumes: [{ host_path, container_path: "v", mode: "RW" }],
 });
 
+const mountedAt = (...paths: string[]) => ({
+  volumes: paths.map((container_path) => ({ host_path: "files", container_path, mode: "RW" })),
+});
+
 test("a tenant's framework cannot launch what strict isolation forbids", async () => {
   const { lab, upgrade } = await strictLab();
   await upgrade();
@@ -137,6 +144,9 @@ test("a tenant's framework cannot launch what strict isolation forbids", async (
     [inMesos({ linux_info: { ipc_mode: "SHARE_PARENT" } }), "IPC namespace"],
     [inMesos({ linux_info: { seccomp: { unconfined: true } } }), "seccomp"],
     [inMesos({ rlimit_info: { rlimits: [{ type: "RLMT_RTPRIO" }] } }), "RLMT_RTPRIO"],
+    [inMesos(mountedAt("/usr/lib")), "'/usr/lib' without an image"],
+    [inMesos(mountedAt("/srv/data/link")), "'/srv/data/link' without an image"],
+    [inMesos(mountedAt("a", "./a/b")), "a volume inside another one"],
     [inDocker({ privileged: true }), "privileged"],
     [inDocker({ volume_driver: "local" }, volumes("name")), "named or external"],
     [inDocker({}, volumes("/srv/data/part")), "a part of the writable"],

@@ -22,7 +22,7 @@ export function whatIf<T>(
 }
 
 /** Runs one more input, at the same time stamp. */
-export type Play = (input: Input) => Outcome;
+export type Play = (input: Input, principal?: StampedInput["principal"]) => Outcome;
 
 /**
  * Undoes all steps that `work` plays. Its result must not refer to the state. Throws `Unfinished`
@@ -35,9 +35,9 @@ export function rehearse<T>(
 ): T {
   const marks = marksOf(state);
   const outcomes: Outcome[] = [];
-  const play: Play = (input) => {
+  const play: Play = (input, principal = stamp.principal) => {
     const seed = (stamp.seed + outcomes.length) | 0;
-    const outcome = step(state, { ...stamp, seed, input });
+    const outcome = step(state, { ...stamp, seed, principal, input });
     outcomes.push(outcome);
     return outcome;
   };

@@ -112,7 +112,8 @@ export function strictRefusal(
     (container?.type === "DOCKER" ? dockerProblem(confinement, container) : undefined) ??
     container?.volumes
       ?.map((volume) => volumeProblem(confinement, volume, container))
-      .find((found) => found !== undefined);
+      .find((found) => found !== undefined) ??
+    (container?.type === "MESOS" ? targetsProblem(confinement, container) : undefined);
   return problem && `${forbidden(problem)}.`;
 }
 
@@ -204,6 +205,50 @@ function volumeProblem(
   if (path === undefined) return undefined;
   const isDocker = type === "DOCKER";
   return hostPathProblem(confinement, { path, readOnly: mode === "RO", isDocker });
+}
+
+// After the mounts, the host's programs still run as root in the container's mount namespace. So no
+// volume may cover what they load, and no symlink of a task may redirect a mount to there.
+
+const SYSTEM_FOLDER = /^\/(?:etc|usr|bin|sbin|lib\w*|nix|gnu)(?:\/|$)/;
+
+export const NESTED_VOLUME_PROBLEM = "a volume inside another one; choose separate container paths";
+
+/** Searching for nested volumes takes quadratic time. */
+const VOLUMES_MAX = 256;
+
+function targetsProblem(
+  confinement: Confinement,
+  { volumes = [], mesos: own }: mesos.ContainerInfo,
+): string | undefined {
+  if (volumes.length > VOLUMES_MAX) return `more than ${VOLUMES_MAX} volumes`;
+  const targets = volumes.map(({ container_path: path }) =>
+    path.startsWith("/") ? normalPath(path) : `.${normalPath(path)}`,
+  );
+  for (const [at, target] of targets.entries()) {
+    if (targets.some((it, other) => other !== at && isBelow(target, it)))
+      return NESTED_VOLUME_PROBLEM;
+    const source = volumes[at]?.source?.host_path?.path ?? volumes[at]?.host_path;
+    const isOnHost = own?.image === undefined && target.startsWith("/");
+    const problem = isOnHost && hostTargetProblem(confinement, { source, target }, (it) => it);
+    if (problem) return problem;
+  }
+  return undefined;
+}
+
+/** For an absolute container path without an image. `resolve` gives an allowed path's real one. */
+export function hostTargetProblem(
+  confinement: Confinement,
+  { source, target }: { readonly source: string | undefined; readonly target: string },
+  resolve: (path: string) => string,
+): string | undefined {
+  const writable = allowedPaths(confinement).flatMap((it) => (it.isReadOnly ? [] : it.path));
+  const isUnsafe =
+    (SYSTEM_FOLDER.test(target) && source !== target) ||
+    isBelow(target, "/run") ||
+    ["/tmp", ...writable.map(resolve)].some((it) => target !== it && isBelow(target, it));
+  if (!isUnsafe) return undefined;
+  return `the container path '${target}' without an image; use a path relative to the sandbox`;
 }
 
 /** The agent writes, as root, to a group's sandbox and to these two directories in it. */

@@ -18,7 +18,8 @@ import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "../toolkit/exit-code.ts";
 import { warn } from "../toolkit/print.ts";
 import { pairs } from "../toolkit/run-command.ts";
 import { TASK_HELP } from "../toolkit/task-aliases.ts";
-import { containerOf, findTask } from "../toolkit/task-place.ts";
+import { lookUpTask } from "../toolkit/task-lookup.ts";
+import { containerOf } from "../toolkit/task-place.ts";
 
 export const exec = defineCommand({
   name: "exec",
@@ -49,7 +50,7 @@ ${TASK_HELP}`,
     if (interactive && tty && !keyboard.isTerminal) {
       fail("-it needs a terminal to type at; leave -t out to pass on a file or a pipe");
     }
-    const place = placeOf(await findTask(context, operands.words[0] ?? ""));
+    const place = placeOf(await lookUpTask(context, operands.words[0] ?? ""));
     const { TERM } = context.environment;
     const texts = tty && TERM !== undefined ? [`TERM=${TERM}`, ...env] : env;
     const variables = orFail(pairs("env", texts)).map(([name, value]) => ({ name, value }));

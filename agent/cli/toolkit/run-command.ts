@@ -34,7 +34,7 @@ export const taskFlags = {
     kind: "text",
     short: "u",
     placeholder: "USER",
-    help: "user to run as (default: the agent's own)",
+    help: "user to run as (default: the agent's own, or nobody under strict isolation)",
   },
 } as const satisfies Flags;
 

@@ -101,6 +101,20 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
     return (await master.state(launch(taskIn(kind, "true", given)), "TASK_FAILED")).message;
   }
 
+  async function sessionIn(parent: mesos.ContainerID, value: string): Promise<string> {
+    const launch_nested_container_session = {
+      container_id: childOf(parent, "s"),
+      command: { value },
+    };
+    const session = await openStream(
+      api.port,
+      { type: "LAUNCH_NESTED_CONTAINER_SESSION", launch_nested_container_session },
+      { ...api.headers, Accept: "application/recordio", "Message-Accept": "application/json" },
+    );
+    await session.ended;
+    return session.out().toString();
+  }
+
   const linkTo = (name: string, target: string): mesos.CommandInfoURI => ({
     value: `data:;base64,${tarOf([{ name, type: "2", link: target }]).toString("base64")}`,
     output_file: "link.tar",
@@ -210,8 +224,8 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
     });
 
     test.for<[Kind, Given, string]>([
-      ["host", { volumes: [mount("files", "/etc")] }, "this container path without an image"],
-      ["host", { volumes: [mount("files", "/tmp/a")] }, "this container path without an image"],
+      ["host", { volumes: [mount("files", "/etc")] }, "'/etc' without an image"],
+      ["host", { volumes: [mount("files", "/tmp/a")] }, "'/tmp/a' without an image"],
       ["host", { linux_info: { share_pid_namespace: true } }, "the host's PID namespace"],
       ["image", { linux_info: { ipc_mode: "SHARE_PARENT" } }, "the host's IPC namespace"],
       [
@@ -239,28 +253,20 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       const value = `[ "$(id -un)" = nobody ] && [ ! -w /srv/other ]`;
       const check = { type: "COMMAND", command: { command: { value } }, delay_seconds: 0 } as const;
       const id = launch({ ...taskIn("host", "sleep 1000"), check });
-      const parent = (await master.state(id, "TASK_RUNNING")).container_status?.container_id;
+      const parent = (await master.state(id, "TASK_RUNNING")).container_status?.container_id ?? {
+        value: "",
+      };
       const exitCode = () =>
         master.updates
           .map(({ status }) => status.check_status?.command?.exit_code)
           .find((it) => it !== undefined);
       expect(await master.until("the check has run", exitCode)).toBe(0);
-      const inner = (name: string, command: mesos.CommandInfo) => ({
-        container_id: childOf(parent ?? { value: "" }, name),
-        command,
-      });
-      const session = await openStream(
-        api.port,
-        {
-          type: "LAUNCH_NESTED_CONTAINER_SESSION",
-          launch_nested_container_session: inner("s", { value: `${value} && echo confined` }),
-        },
-        { ...api.headers, Accept: "application/recordio", "Message-Accept": "application/json" },
-      );
-      await session.ended;
-      expect(session.out().toString()).toBe("confined\n");
+      expect(await sessionIn(parent, `${value} && echo confined`)).toBe("confined\n");
       for (const more of [{ user: "root" }, { uris: [{ value: "/etc/public" }] }]) {
-        const launch_container = inner("n", { value: "true", ...more });
+        const launch_container = {
+          container_id: childOf(parent, "n"),
+          command: { value: "true", ...more },
+        };
         const call = { type: "LAUNCH_CONTAINER", launch_container };
         const { status, text } = await callAgent(api.port, call, api.headers);
         expect([status, text]).toEqual([400, expect.stringContaining("strict isolation")]);
@@ -280,6 +286,19 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       await master.state(task.task_id.value, "TASK_FINISHED");
       const stdout = join(sandboxOf("group"), "tasks", task.task_id.value, "stdout");
       expect(readFileSync(stdout, "utf8")).toBe("nobody\n.\nshared\n/tmp\n");
+    });
+
+    test("a session in a group cannot write to the sandboxes of its tasks", async () => {
+      const task = taskIn("host", "sleep 1000");
+      const info: mesos.ExecutorInfo = { type: "DEFAULT", executor_id: { value: "pod" } };
+      const executor = withConfinement(info, STRICT);
+      const run_task_group = { framework: FRAMEWORK, executor, task_group: { tasks: [task] } };
+      master.send({ type: "RUN_TASK_GROUP", run_task_group });
+      const { container_status } = await master.state(task.task_id.value, "TASK_RUNNING");
+      const group = container_status?.container_id?.parent ?? { value: "" };
+      const value =
+        "id -un; for at in containers/*; do [ -d $at -a ! -w $at ] && echo closed; done";
+      expect(await sessionIn(group, value)).toBe("nobody\nclosed\n");
     });
 
     test("a custom executor is confined", async () => {

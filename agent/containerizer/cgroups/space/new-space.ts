@@ -33,6 +33,7 @@ import { type Bind, mountTables } from "./mount-table.ts";
 import { capabilityNames, capabilityOptions, possibleCapabilities } from "./privileges.ts";
 import { readOnlyHost } from "./read-only-host.ts";
 import { makeRootSetup, type RootPlan } from "./root-space.ts";
+import { isInGroupSandbox } from "./strict.ts";
 import { realPath, resolveVolumes } from "./volumes.ts";
 
 export interface SpaceContext {
@@ -324,7 +325,9 @@ function exposedOf(spec: ContainerSpec): readonly Bind[] {
   const isApart = spec.confinement !== undefined && spec.group !== undefined;
   const folders = [
     { path: sandbox, readOnly: isApart },
-    ...(isApart ? [{ path: spec.sandboxDirectory, readOnly: false }] : []),
+    ...(isApart && !isInGroupSandbox(spec)
+      ? [{ path: spec.sandboxDirectory, readOnly: false }]
+      : []),
     ...(spec.agentFolders ?? []),
   ];
   return folders.map(({ path, readOnly }) => ({ source: path, target: path, readOnly }));

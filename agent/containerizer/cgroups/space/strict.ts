@@ -5,13 +5,14 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import {
-  allowedPaths,
   type Confinement,
   entryFor,
   forbidden,
   groupPathProblem,
   type HostVolume,
   hostPathProblem,
+  hostTargetProblem,
+  NESTED_VOLUME_PROBLEM,
   PRIORITY_LIMITS,
   ROOT_PROBLEM,
 } from "../../../../worker/protocol/isolation.ts";
@@ -52,9 +53,16 @@ export function strictRefusalOf(
   ].find(Boolean);
   if (asked) return strictError(`${asked}; leave it out`);
   const [problem] = (spec.volumes ?? []).flatMap(({ source }) =>
-    source.kind === "GROUP" ? (groupPathProblem(source.path) ?? []) : [],
+    source.kind === "GROUP" || (source.kind === "SANDBOX" && isInGroupSandbox(spec))
+      ? (groupPathProblem(source.path) ?? [])
+      : [],
   );
   return problem === undefined ? undefined : strictError(problem);
+}
+
+/** A session below a group's executor has no sandbox of its own. */
+export function isInGroupSandbox({ group, sandboxDirectory }: ContainerSpec): boolean {
+  return group?.sandboxDirectory === sandboxDirectory;
 }
 
 /**
@@ -93,11 +101,6 @@ export function clause(problem: string): string {
   return forbidden(problem).replace(/^S/, "s");
 }
 
-// After the mounts, the host's programs still run as root in the container's mount namespace. So no
-// volume may cover what they load, and no symlink of a task may redirect a mount to there.
-
-const SYSTEM_FOLDER = /^\/(?:etc|usr|bin|sbin|lib\w*|nix|gnu)(?:\/|$)/;
-
 export interface PlacedVolume {
   /** Real paths. */
   readonly source: string;
@@ -118,14 +121,8 @@ export function targetProblem(
 ): string | undefined {
   if (confinement === undefined) return undefined;
   const outer = isInSandbox ? mounts.others : [...mounts.others, mounts.sandbox];
-  if (outer.some((other) => isWithin(target, other)))
-    return clause("a volume inside another one; choose separate container paths");
+  if (outer.some((other) => isWithin(target, other))) return clause(NESTED_VOLUME_PROBLEM);
   if (isInSandbox || root !== undefined) return undefined;
-  const writable = allowedPaths(confinement).flatMap((it) => (it.isReadOnly ? [] : it.path));
-  const isUnsafe =
-    (SYSTEM_FOLDER.test(target) && source !== target) ||
-    isWithin(target, "/run") ||
-    ["/tmp", ...writable.map(resolve)].some((it) => target !== it && isWithin(target, it));
-  if (!isUnsafe) return undefined;
-  return clause("this container path without an image; use a path relative to the sandbox");
+  const problem = hostTargetProblem(confinement, { source, target }, resolve);
+  return problem && clause(problem);
 }

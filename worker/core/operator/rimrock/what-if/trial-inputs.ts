@@ -4,12 +4,15 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import type { Change } from "../../../../std/table.ts";
 import { agentInfo } from "../../../facts/agent.ts";
 import type { Effect } from "../../../state/effect.ts";
-import type { Input } from "../../../state/input.ts";
+import type { Input, Principal } from "../../../state/input.ts";
 import type { AgentRow } from "../../../state/rows.ts";
 import type { TasksWish, Trial } from "./question.ts";
 
 /** Steps the master with one more input of the trial. */
-export type Play = (input: Input) => { changes: readonly Change[]; effects: readonly Effect[] };
+export type Play = (
+  input: Input,
+  principal?: Principal,
+) => { changes: readonly Change[]; effects: readonly Effect[] };
 
 /** Frameworks come first, to compete for new agents; quotas last, as they may rely on those. */
 export function* trialInputs(trial: Trial): Generator<Input> {
@@ -61,6 +64,7 @@ function agentInput(like: AgentRow, number: number): Input {
       agent_info: { ...info, hostname: name },
       ip: like.ip,
       version: like.version,
+      enforces_strict_isolation: like.enforcesStrictIsolation,
       capabilities: like.capabilities.map((type) => ({ type })),
     },
   };

@@ -5,12 +5,12 @@
  * (`core/what-if.ts`). Agents are allocated in random order, so other outcomes may be possible.
  */
 
-import type { Identity } from "../../../../api/identity.ts";
+import { type Identity, isTenant } from "../../../../api/identity.ts";
 import type { CallError } from "../../../../api/master-errors.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { assert } from "../../../../std/assert.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
-import type { StampedInput } from "../../../state/input.ts";
+import type { Input, StampedInput } from "../../../state/input.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Steps } from "../names.ts";
 import type { Explained } from "../why/finding.ts";
@@ -53,9 +53,13 @@ export function* whatIfCall(
   const trial = yield* trialOf(state, call.what_if ?? {}, seen);
   if (!trial.ok) return trial;
   const stamp = { turn: 0, nowMs, seed: SEED, principal: {} };
-  const answer = rehearse(state, stamp, (play) =>
-    tried(state, nowMs, { play, trial: trial.value, seen }),
-  );
+  // Strict isolation binds a made-up framework if it binds the caller. Others keep their standing.
+  const isOperators = ({ type }: Input): boolean =>
+    type === "SCHEDULER_CALL" || (type === "SUBSCRIBE" && !isTenant(caller));
+  const answer = rehearse(state, stamp, (step) => {
+    const play: Play = (input) => step(input, isOperators(input) ? { kind: "operator" } : {});
+    return tried(state, nowMs, { play, trial: trial.value, seen });
+  });
   return answer.ok ? ok({ what_if: answer.value }) : answer;
 }
 
