@@ -34,6 +34,7 @@ import {
   makeUploader,
   openApi,
   type Setup,
+  withFoundDocker,
   workingIsolators,
 } from "./setup.ts";
 import { AgentRunner } from "./shell/agent-runner.ts";
@@ -104,9 +105,10 @@ async function main(): Promise<void> {
   }
 }
 
-async function prepare(config: Config): Promise<Setup> {
+async function prepare(given: Config): Promise<Setup> {
   let logFile: LogFile | undefined;
-  const log = stderrLog({ json: config.jsonLog, copy: (line) => logFile?.append(line) });
+  const log = stderrLog({ json: given.jsonLog, copy: (line) => logFile?.append(line) });
+  const config = await withFoundDocker(given, log);
   const gpus = orRefuse(await findGpus(config, log));
   closeInheritedDescriptors();
   const work = orRefuse(await takeWorkDirectory(config.workDirectory), describeWorkDirectoryError);

@@ -18,6 +18,7 @@ import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { agentCapabilities } from "./core/registration.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
+import { findDocker } from "./discovery/docker.ts";
 import { discoverGpus } from "./discovery/gpus.ts";
 import { readMachine, withDiscovered } from "./discovery/machine.ts";
 import { type Config, UNIT } from "./options/config.ts";
@@ -52,6 +53,12 @@ export interface Setup {
   readonly outward: Outward;
   readonly counters: Counters;
   readonly log: Log;
+}
+
+/** Adds the Docker containerizer if the agent looks for a daemon, and finds one. */
+export async function withFoundDocker(config: Config, log: Log): Promise<Config> {
+  const isFound = config.looksForDocker && (await findDocker(config.docker, log));
+  return isFound ? { ...config, containerizers: ["mesos", "docker"] } : config;
 }
 
 /** The GPUs that a containerizer can hand out. */

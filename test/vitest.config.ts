@@ -26,8 +26,13 @@ const sharedModules = {
 
 const realPrograms = {
   globalSetup: ["test/support/bundle-first.ts"],
-  // Node parses extra certificates at every start, and these tests start it hundreds of times.
-  env: { NODE_EXTRA_CA_CERTS: "", REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? "" },
+  env: {
+    // Node parses extra certificates at every start, and these tests start it hundreds of times.
+    NODE_EXTRA_CA_CERTS: "",
+    REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? "",
+    // Agents look for a daemon by themselves. They must find only one that a test has started.
+    RIMROCK_AGENT_DOCKER_SOCKET: fileURLToPath(new URL("../dist/no-docker.sock", import.meta.url)),
+  },
 };
 
 const slow = ["test/**/*.slow.test.ts"];

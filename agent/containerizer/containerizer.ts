@@ -135,6 +135,8 @@ export interface ImageSpec {
   readonly cached: boolean;
   /** The task's registry credentials: JSON as `docker login` writes it. */
   readonly credentials?: string;
+  /** The working directory if the image has none. Default: the sandbox. */
+  readonly defaultDirectory?: string;
 }
 
 /** A file system that replaces the host's in a container. */

@@ -20,6 +20,8 @@ import {
   dockerPart,
 } from "./docker-spec.ts";
 
+const DEFAULT_DIRECTORY = "rimrock.default-workdir";
+
 /** The sentence says what the task has to change; undefined: nothing. */
 export function imageObstacle({ type, docker }: mesos.Image): string | undefined {
   if (type !== "DOCKER") {
@@ -46,7 +48,9 @@ export function withoutDocker(task: mesos.TaskInfo, limits: AgentLimits = {}): m
     docker: { ...login?.image?.docker, name: docker.image },
     cached: docker.force_pull_image !== true,
   };
-  return { ...task, container: { ...rest, type: "MESOS", mesos: { image } } };
+  // Docker starts an image without a working directory in its root. The stored task must say so.
+  const kept = { image: docker.image, parameters: [{ key: DEFAULT_DIRECTORY, value: "/" }] };
+  return { ...task, container: { ...rest, type: "MESOS", mesos: { image }, docker: kept } };
 }
 
 /** The parts of a spec that an image overrides. The task has passed `launchObstacle`. */
@@ -75,7 +79,13 @@ export function imageOf(container: mesos.ContainerInfo | undefined): ImageSpec |
   if (image?.docker === undefined) return undefined;
   const { docker, cached = true } = image;
   const credentials = credentialsOf(docker);
-  return { name: docker.name, cached, ...(credentials !== undefined && { credentials }) };
+  const directory = container?.docker?.parameters?.find(({ key }) => key === DEFAULT_DIRECTORY);
+  return {
+    name: docker.name,
+    cached,
+    ...(credentials !== undefined && { credentials }),
+    ...(directory && { defaultDirectory: directory.value }),
+  };
 }
 
 export function hasImage(container: mesos.ContainerInfo | undefined): boolean {

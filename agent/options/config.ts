@@ -15,6 +15,7 @@ import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
 import { outwardAddress } from "../discovery/machine.ts";
 import { type ExtraHeaders, readHeaders } from "../outward/headers.ts";
 import {
+  looksForDocker,
   readContainerizer,
   readImageOptions,
   readIsolationOptions,
@@ -118,7 +119,7 @@ function readContainerOptions(given: GivenOptions, user: { readonly isRoot: bool
   const read = readContainerizer(given, isolation, user);
   if (!read.ok) given.mistakes.push(read.error);
   const { kind, reason } = read.ok ? read.value : ({ kind: "process", reason: "NAMED" } as const);
-  const containerizers = given.value("containerizers");
+  const containerizers = given.value("containerizers") ?? ["mesos"];
   const unbounded = unboundedOption(given, kind, containerizers);
   if (unbounded !== undefined) given.mistakes.push(unbounded);
   const docker: DockerOptions = {
@@ -128,7 +129,14 @@ function readContainerOptions(given: GivenOptions, user: { readonly isRoot: bool
     allowPrivileged: given.has("docker-allow-privileged"),
     allowVulnerable: given.has("docker-allow-vulnerable"),
   };
-  return { containerizer: kind, containerizerReason: reason, containerizers, isolation, docker };
+  return {
+    containerizer: kind,
+    containerizerReason: reason,
+    containerizers,
+    looksForDocker: looksForDocker(given),
+    isolation,
+    docker,
+  };
 }
 
 export const UNIT = "/etc/systemd/system/rimrock-agent.service";

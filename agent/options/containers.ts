@@ -7,6 +7,7 @@ import type { ImageSource } from "../containerizer/images/options.ts";
 import { type MesosContainerizerKind, mesosContainerizerKinds } from "../containerizer/index.ts";
 import type { Isolator } from "../containerizer/isolators.ts";
 import type { GivenOptions } from "./sources.ts";
+import type { OptionName } from "./table.ts";
 import { commaList } from "./values.ts";
 
 /** What chose the containerizer: its name, `--isolation`, or the agent's privileges. */
@@ -42,6 +43,16 @@ export function readContainerizer(
     );
   }
   return ok({ kind, reason: "NAMED" });
+}
+
+/** Docker's containers would not be subject to these. */
+const RESTRICTIONS = ["isolation", "allowed-capabilities", "seccomp-profile-name"] as const;
+
+/** An operator who has restricted what tasks may do must ask for Docker by name. */
+export function looksForDocker(given: GivenOptions): boolean {
+  const isNamed = (name: OptionName): boolean => given.text(name) !== undefined;
+  const hasNoImages = given.text("image-providers")?.toUpperCase() === "NONE";
+  return !isNamed("containerizers") && !RESTRICTIONS.some(isNamed) && !hasNoImages;
 }
 
 /** Options that the process containerizer would leave without effect. */

@@ -203,7 +203,7 @@ export const agentOptions = {
   containerizers: {
     placeholder: "LIST",
     help: "container types to accept: mesos (as --containerizer says), docker, or both: mesos,docker",
-    fallback: "mesos",
+    otherwise: "mesos, and docker if a daemon answers at --docker-socket",
     parse: values.containerizerNames,
   },
   "docker-socket": {

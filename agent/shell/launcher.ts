@@ -115,9 +115,13 @@ export class Launcher {
     this.#fetched.delete(launch.containerId);
     const ports = hostPortsOf(launch.task);
     const busy = ports.length === 0 ? [] : await busyPorts(ports, this.#options.state.facts.ip);
-    if (busy.length > 0) return err(busyPortsText(busy));
     const sandbox = fetched === undefined ? this.#makeSandbox(launch) : ok(fetched);
     if (!sandbox.ok) return sandbox;
+    if (busy.length > 0) {
+      this.#linkLatest(launch);
+      tellTask(sandbox.value, `The task was not started: ${busyPortsText(busy)}`);
+      return err(busyPortsText(busy));
+    }
     const { containerizer, executorApi, specs } = this.#options;
     const own = executorEnvironment(executorApi, launch);
     if (!own.ok) return own;

@@ -22,6 +22,19 @@ export const AGENT_FEATURES = [
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
 
+/** For a list of what an agent lacks. */
+export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
+  secrets: "secrets",
+  several_checks: "several checks",
+  mesos: "tasks outside Docker",
+  cgroups: "cgroups",
+  images: "images without Docker",
+  docker: "Docker",
+  privileged: "privileged containers",
+  relative_uris: "relative URIs",
+  strict_isolation: "strict isolation",
+};
+
 /** `any_image` is met by `docker` as well as by `images`. */
 export type Ability = AgentFeature | "any_image";
 

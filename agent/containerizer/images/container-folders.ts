@@ -63,7 +63,8 @@ export class ContainerFolders {
     const folder = this.#store.containerFolder(containerId);
     // It must be in use, because recovery has removed any leftovers.
     if (existsSync(folder)) return err({ code: "CONTAINER_EXISTS", containerId });
-    const workingDirectory = config.workingDirectory || DOCKER_SANDBOX;
+    const workingDirectory =
+      config.workingDirectory || spec.image?.defaultDirectory || DOCKER_SANDBOX;
     const { diffIds, user, env, stopSignal } = config;
     const { sandboxDirectory } = spec;
     const record = {

@@ -2,6 +2,7 @@ import { afterAll, afterEach, describe, expect, test } from "vitest";
 import {
   type ContainerizerChoice,
   describeChoice,
+  looksForDocker,
   readContainerizer,
   readIsolationOptions,
   unboundedOption,
@@ -96,4 +97,15 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent run as root without opt
     const { message } = await master.state("t1", "TASK_FAILED");
     expect(message).toBe("Command exited with status 3");
   });
+});
+
+test.for([
+  [[], true],
+  [["--containerizer", "process"], true],
+  [["--containerizers", "mesos"], false],
+  [["--isolation", "cgroups/cpu"], false],
+  [["--allowed-capabilities", "CHOWN"], false],
+  [["--image-providers", "NONE"], false],
+] as const)("with %j, whether the agent looks for Docker is %s", ([args, expected]) => {
+  expect(looksForDocker(givenOf(...args))).toBe(expected);
 });

@@ -187,6 +187,36 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(refused.message).toMatch(/the host port 1 is not among the task's `ports`/);
   });
 
+  test("an agent finds the daemon by itself, and needs it while its containers run", async () => {
+    const { master, agent, args } = await joined("--docker-socket", daemon.socketPath);
+    expect(master.registrations[0]?.limits).toMatchObject({ lacks_docker: false });
+    master.run("t1", "", inContainer({ value: "exec sleep 1000" }));
+    await master.state("t1", "TASK_RUNNING");
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    const without = await startAgent([
+      ...args,
+      "--docker-socket",
+      join(temporaryDirectory(), "no"),
+    ]);
+    expect(await without.ended).toEqual([1, null]);
+    expect(without.log()).toMatch(/tasks of this work directory may be running/);
+    await startAgent(args);
+    await master.until("it registers again", () => master.registrations[1]);
+    expect(master.registrations[1]?.tasks).toMatchObject([{ task: { state: "TASK_RUNNING" } }]);
+  });
+
+  test("a check at the task's address reaches a bridged container that listens only there", async () => {
+    const { master } = await joined(...flags);
+    const address = "$(ip -4 addr show eth0 | sed -n 's/.*inet \\([0-9.]*\\).*/\\1/p')";
+    master.run("t1", "", {
+      ...inContainer({ value: `exec httpd -f -p ${address}:8080` }, { network: "BRIDGE" }),
+      health_check: { type: "TCP", delay_seconds: 0, interval_seconds: 0.2, tcp: { port: 8080 } },
+      rimrock: { at_address: [0] },
+    });
+    await master.until("it is healthy", () => master.updates.find(({ status }) => status.healthy));
+  });
+
   test("an agent without a daemon does not start, and says what to do", async () => {
     const { args } = await beforeStart("--containerizers", "mesos,docker");
     const agent = await startAgent([...args, "--docker-socket", join(temporaryDirectory(), "no")]);

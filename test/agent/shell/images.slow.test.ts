@@ -63,6 +63,36 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     await master.state("t1", "TASK_FINISHED");
   });
 
+  test("stands in for a DOCKER container that needs nothing of Docker", async () => {
+    const { master, workDirectory } = await joined("--containerizer", "cgroups");
+    expect(master.registrations[0]?.limits).toMatchObject({
+      lacks_docker: true,
+      lacks_images: false,
+    });
+    const docker = { image: `${registry.host}/public/shell:1` };
+    master.run("t1", "", { command: { shell: false }, container: { type: "DOCKER", docker } });
+    // As in a database's definition, a relative host path mounts the persistent volume.
+    master.run("t2", "pwd > /var/db/rows", {
+      resources: [volumeOf(master)],
+      container: {
+        type: "DOCKER",
+        docker,
+        volumes: [{ container_path: "/var/db", host_path: "data", mode: "RW" }],
+      },
+    });
+    master.run("t3", "true", {
+      container: { type: "DOCKER", docker: { ...docker, network: "BRIDGE" } },
+    });
+    for (const id of ["t1", "t2"]) await master.state(id, "TASK_FINISHED");
+    expect(readFileSync(join(sandboxOf(workDirectory, "t1"), "stdout"), "utf8")).toBe(
+      "of the image\n",
+    );
+    expect(readFileSync(join(workDirectory, "volumes/roles/r/v/rows"), "utf8")).toBe("/\n");
+    expect((await master.state("t3", "TASK_FAILED")).message).toContain(
+      "runs no Docker containers",
+    );
+  });
+
   test("runs in it, with the agent's credentials, its volumes and its checks", async () => {
     const { master, workDirectory } = await joined(...flags);
     const persistent: mesos.Resource = {

@@ -77,6 +77,9 @@ test.for([
 
 test("a run that no agent can start says so, attached or not", async () => {
   const { operator, start } = await openShell({ agents: [PROCESS] });
+  expect((await start("agent show process").end()).out).toMatch(
+    /lacks +cgroups, images without Docker, Docker,/,
+  );
   const why = expect.stringContaining("1 agent without image support");
   expect(await operator.runs.plan({ command: "true", image: "nginx" })).toMatchObject({
     starts: "NEVER",

@@ -67,7 +67,7 @@ test("a rollback that leaves a wrong secret in place says so", async () => {
   await cluster.advance(30_000);
   expect(await restart.end()).toMatchObject({
     code: 1,
-    err: expect.stringContaining("/web: 2 instances have an old value"),
+    out: expect.stringContaining("Warning for /web: 2 instances have an old value"),
   });
 });
 

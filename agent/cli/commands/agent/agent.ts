@@ -1,3 +1,4 @@
+import { type AgentFeature, FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -97,11 +98,19 @@ const agentShow = defineCommand({
     const tasks = (await allTasks(operator)).filter(
       ({ agent_id, state }) => agent_id.value === agent.id && !isTerminal(state),
     );
-    return printPage(pageOf(agent, tasks), context);
+    // Mesos and older releases cannot say.
+    const listed = await operator.records
+      .search("agents", { agent: agent.id, fields: ["lacks"] })
+      .catch(() => undefined);
+    return printPage(pageOf(agent, tasks, listed?.agents[0]?.lacks), context);
   },
 });
 
-function pageOf(agent: KnownAgent, tasks: readonly mesos.Task[]): Page {
+function pageOf(
+  agent: KnownAgent,
+  tasks: readonly mesos.Task[],
+  lacks: readonly AgentFeature[] | undefined,
+): Page {
   const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
   const ago = since && ` for ${span((Date.now() - Date.parse(since)) / 1_000)}`;
   return {
@@ -115,6 +124,7 @@ function pageOf(agent: KnownAgent, tasks: readonly mesos.Task[]): Page {
       used: resourcesText(allocated),
       offered: resourcesText(offered),
       attributes: attributesText(agent),
+      lacks: lacks?.map((feature) => FEATURE_NAMES[feature]).join(", ") || undefined,
       version,
       registered: agent.registered_at ?? undefined,
     },
@@ -127,6 +137,7 @@ function pageOf(agent: KnownAgent, tasks: readonly mesos.Task[]): Page {
     next: nextOf(agent),
     json: {
       ...agent,
+      lacks,
       tasks: tasks.map(({ task_id, framework_id, name, state: taskState }) => {
         return { id: task_id.value, framework_id: framework_id.value, name, state: taskState };
       }),

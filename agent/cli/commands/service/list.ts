@@ -47,7 +47,7 @@ export const list = defineList({
         CPUS: ({ resources }) => String(resources.cpus),
         MEM: ({ resources }) => String(resources.mem),
         CHANGED: ({ version }) => version,
-        WHY: ({ why, warnings = [] }) => why ?? warnings.join(" "),
+        WHY: ({ why, warnings = [] }) => [why ?? [], warnings].flat().join(" "),
       },
       wide: {
         KIND: ({ kind }) => kind,

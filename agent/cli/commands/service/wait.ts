@@ -57,8 +57,6 @@ export async function conclude(
       const last = await follow(context, deployment, signal);
       const back = last.rolled_back_by;
       const roll_back = back && (await follow(context, { id: back }, signal));
-      const final = roll_back || last;
-      if (final.state === "succeeded") await warnOfServices(context, final, signal);
       if (context.json) printJson(context, { ...answer, deployment: last, roll_back });
       return exitCodeOf(last);
     } finally {
@@ -68,18 +66,17 @@ export async function conclude(
 }
 
 /** A roll-back restores definitions. It does not restore a secret, which may be the cause. */
-async function warnOfServices(
-  context: CommandContext,
+async function warningsOf(
+  { operator }: CommandContext,
   { services = [] }: Known,
   signal: AbortSignal,
-): Promise<void> {
-  for (const { id } of services
-    .filter(({ action }) => action !== "delete")
-    .slice(0, SERVICES_READ)) {
-    // The result is known, and a cluster that fails now must not change the exit code.
-    const service = await context.operator.services.get(id, { signal }).catch(() => undefined);
-    for (const warning of service?.warnings ?? []) warn(context, printable(`${id}: ${warning}`));
-  }
+): Promise<readonly string[]> {
+  const kept = services.filter(({ action }) => action !== "delete").slice(0, SERVICES_READ);
+  // The result is known, and a cluster that fails now must not change the exit code.
+  const read = await Promise.all(
+    kept.map(({ id }) => operator.services.get(id, { signal }).catch(() => undefined)),
+  );
+  return read.flatMap((it) => it?.warnings?.map((text) => `Warning for ${it.id}: ${text}`) ?? []);
 }
 
 function exitCodeOf({ state }: Partial<Deployment>): number {
@@ -121,7 +118,8 @@ async function follow(context: CommandContext, first: Known, signal: AbortSignal
   } finally {
     clearTimeout(stall);
   }
-  const verdict = printable(verdictOf(last));
+  const warnings = last.state === "succeeded" ? await warningsOf(context, last, signal) : [];
+  const verdict = [verdictOf(last), ...warnings].map((line) => printable(line)).join("\n");
   if (last.state !== "succeeded") warn(context, verdict);
   else if (!context.json) context.terminal.out(`${verdict}\n`);
   return last;

@@ -44,7 +44,7 @@ export function serviceWarnings(
     const named = [...new Set(stale.flat())].map((name) => `'${name}'`).join(", ");
     warnings.push(
       `${formatCount(stale.length, "instance has", "instances have")} an old value of secret ${named}; ` +
-        `new instances get the current one. To update all: rimrock service restart ${spec.id}`,
+        `new instances get the current one. To update all, run 'rimrock service restart ${spec.id}'.`,
     );
   }
   const local = instances.filter(({ launch }) =>

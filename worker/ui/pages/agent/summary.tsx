@@ -1,4 +1,5 @@
 /** The first view of an agent. */
+import { FEATURE_NAMES } from "../../../protocol/abilities.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { pageLink } from "../../client/links.ts";
 import { Facts, Section } from "../../parts/page.tsx";
@@ -48,6 +49,7 @@ function Machine({
   region,
   zone,
   attributes,
+  lacks = [],
   version,
   registered,
   state,
@@ -72,6 +74,7 @@ function Machine({
                 ))}
               </span>
             ),
+          Lacks: lacks.map((feature) => FEATURE_NAMES[feature]).join(", "),
           Version: version,
           Joined: <Time at={registered} exact />,
         }}
