@@ -106,7 +106,7 @@ export function overShare(name: TotalName, growth: Growth): string | undefined {
   return (
     `Limit reached for ${what}: ${who} ${shown(own)}, and ${shown(added)} more would exceed ` +
     `the share of ${shown(share)} (the cluster's total is ${shown(total)}, and other ` +
-    `principals use ${shown(others)}). ${advice}`
+    `principals hold ${shown(others)} of it). ${advice}`
   );
 }
 

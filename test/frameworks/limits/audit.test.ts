@@ -71,17 +71,17 @@ test("our API logs each change of a service once, without its definition", async
 test("Marathon's API logs deploys, kills, cancellations and deletions", async () => {
   const { modest, logged } = await begin();
   expect(await logged("POST", "/v2/apps", { ...web, id: "/shop/web" })).toMatch(
-    /^modest DEPLOY_SERVICE: service \/shop\/web .*group \/shop action - > saved$/,
+    /^modest DEPLOY_SERVICE: service \/shop\/web .*group \/shop state - > saved$/,
   );
   expect(await logged("DELETE", "/v2/apps/shop/web/tasks")).toMatch(
-    /^modest KILL_INSTANCES: instance shop_web\S+ action - > killed$/,
+    /^modest KILL_INSTANCES: instance shop_web\S+ state - > killed$/,
   );
   const { deploymentId } = (await modest("PUT", "/v2/apps/shop/web", { cpus: 99 })).json;
   expect(await logged("DELETE", `/v2/deployments/${deploymentId}`)).toContain(
-    `modest CANCEL_DEPLOYMENT: deployment ${deploymentId} action - > rolled back, service /shop/web version`,
+    `modest CANCEL_DEPLOYMENT: deployment ${deploymentId} state - > rolled back, service /shop/web version`,
   );
   expect(await logged("DELETE", "/v2/groups/shop")).toMatch(
-    /^modest DELETE_SERVICE: service \/shop\/web .*group \/shop action - > deleted$/,
+    /^modest DELETE_SERVICE: service \/shop\/web .*group \/shop state - > deleted$/,
   );
 });
 
@@ -101,16 +101,16 @@ test("both APIs of jobs log changes and manual runs, but not scheduled runs", as
     await logged("PUT", "/v1/scheduler/job/c"),
     await logged("DELETE", "/v1/scheduler/job/c"),
   ]).toEqual([
-    "modest SAVE_JOB: job a action - > created",
+    "modest SAVE_JOB: job a state - > created",
     "",
-    "modest SAVE_JOB: job a action - > changed",
-    "modest PAUSE_JOB: job a action - > paused",
-    "modest KILL_JOB_RUNS: job a run T - > killed",
-    "modest RUN_JOB: job a run T - > started",
-    "modest DELETE_JOB: job a action - > deleted",
-    "modest SAVE_JOB: job c action - > created",
-    "modest RUN_JOB: job c run T - > started",
-    "modest DELETE_JOB: job c action - > deleted",
+    "modest SAVE_JOB: job a state - > changed",
+    "modest PAUSE_JOB: job a state - > paused",
+    "modest KILL_JOB_RUNS: job a run T state - > killed",
+    "modest RUN_JOB: job a run T state - > started",
+    "modest DELETE_JOB: job a state - > deleted",
+    "modest SAVE_JOB: job c state - > created",
+    "modest RUN_JOB: job c run T state - > started",
+    "modest DELETE_JOB: job c state - > deleted",
   ]);
 });
 
@@ -120,7 +120,7 @@ test("a run is logged when it is created and when it is killed", async () => {
   const [, id] = /^modest CREATE_RUN: run (\S+) instances - > 1$/.exec(created) ?? [];
   expect(await logged("POST", "/runs?key=k", { command: "work" })).toBe("");
   expect(await logged("POST", `/runs/${id}/kill`)).toBe(
-    `modest KILL_RUN: run ${id} action - > killed`,
+    `modest KILL_RUN: run ${id} state - > killed`,
   );
 });
 

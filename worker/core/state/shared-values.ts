@@ -6,9 +6,12 @@
 import { equals } from "../../resources/algebra.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { unreachable } from "../../std/assert.ts";
+import { textHash } from "../../std/text-hash.ts";
 
 /** Distinct values per cache; a cluster of similar machines has a few dozen. */
 const VALUES_MAX = 2_000;
+/** Values with one hash that are compared. A tenant could make thousands. */
+const ALIKE_MAX = 16;
 
 export class SharedValues {
   readonly #texts = new Map<string, string>();
@@ -66,7 +69,7 @@ class Bucket<V> {
     }
     this.#size++;
     const others = this.#values.get(hash) ?? [];
-    this.#values.set(hash, [...others, value]);
+    this.#values.set(hash, [...others.slice(1 - ALIKE_MAX), value]);
     return value;
   }
 }
@@ -81,8 +84,12 @@ function hashOfAll(resources: Resources): number {
 }
 
 function hashOf(entry: Resource): number {
-  const { name, reservations } = entry;
-  const facts = mixed(name.length, name.charCodeAt(0) + reservations.length);
+  const { name, reservations, disk } = entry;
+  let facts = mixed(name.length, name.charCodeAt(0) + reservations.length);
+  // The reservations and volumes of stateful instances differ only in these.
+  const { role = "", labels } = reservations.at(-1) ?? {};
+  if (role !== "") facts = mixed(facts, textHash(role + (disk?.persistence?.id ?? "")));
+  for (const { value = "" } of labels?.labels ?? []) facts = mixed(facts, textHash(value));
   switch (entry.kind) {
     case "SCALAR":
       return mixed(facts, entry.thousandths);

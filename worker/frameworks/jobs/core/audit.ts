@@ -28,14 +28,18 @@ export function obeyAudited(
   if (!reply.ok) return reply;
   const subject = `job ${command.name}`;
   const log = (call: WorkloadCall, after: string): void =>
-    audit(turn, caller, call, [{ subject, field: "action", after }]);
+    audit(turn, caller, call, [{ subject, field: "state", after }]);
   if (command.type === "DELETE") log("DELETE_JOB", "deleted");
   else if (command.type === "PAUSE" && command.paused) log("PAUSE_JOB", "paused");
   else if (command.type === "PAUSE") log("RESUME_JOB", "resumed");
   else {
     const [call, after] = ON_RUNS[command.type];
-    const fields = reply.value.runs.map(({ dueMs }) => `run ${new Date(dueMs).toISOString()}`);
-    const changes = fields.map((field) => ({ subject, field, after }));
+    const times = reply.value.runs.map(({ dueMs }) => new Date(dueMs).toISOString());
+    const changes = times.map((time) => ({
+      subject: `${subject} run ${time}`,
+      field: "state",
+      after,
+    }));
     if (changes.length > 0) audit(turn, caller, call, changes);
     else log(call, after);
   }
@@ -76,5 +80,5 @@ function differences(
     !before?.paused !== !after.paused && (after.paused ? "paused" : "resumed"),
   ];
   const subject = `job ${after.name}`;
-  return actions.flatMap((action) => (action ? { subject, field: "action", after: action } : []));
+  return actions.flatMap((action) => (action ? { subject, field: "state", after: action } : []));
 }

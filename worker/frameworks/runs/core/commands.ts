@@ -67,7 +67,7 @@ export function killRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["
     return err({ status: 403, message: `Not authorized to kill the run '${id}'.` });
   if (run.stop || run.endedMs !== undefined) return found;
   stopRun(turn, run, { state: "KILLED", message: `Killed by ${caller.value ?? "an operator"}` });
-  audit(turn, caller, "KILL_RUN", [{ subject: `run ${id}`, field: "action", after: "killed" }]);
+  audit(turn, caller, "KILL_RUN", [{ subject: `run ${id}`, field: "state", after: "killed" }]);
   return ok(turn.state.run(id));
 }
 

@@ -102,5 +102,5 @@ function differences({ id, before, after }: Sides): readonly AuditedChange[] {
 }
 
 function action(subject: string, after: string): AuditedChange {
-  return { subject, field: "action", after };
+  return { subject, field: "state", after };
 }
