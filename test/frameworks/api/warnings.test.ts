@@ -126,4 +126,6 @@ test("checks go to the task's address, and those of an earlier release also pass
   );
   await deploy(web("v2", "/health"));
   expect(sent()).toEqual([[[1, 2], undefined]]);
+  await run("rollback web");
+  expect(sent()).toEqual([[[1, 2], true]]);
 });

@@ -45,7 +45,7 @@ export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version 
   for (const change of plan.services) {
     const { id, spec, before } = change;
     if (before) noteOldService(state, before, version);
-    const after = spec && nextDefinition(change, spec, version, saving);
+    const after = spec && nextDefinition(state, change, spec, version, saving);
     state.cold.definitions.put(`${id} ${version}`, after ?? "DELETED");
     if (after === undefined) {
       state.services.delete(id);
@@ -71,6 +71,7 @@ export function reportSaved(turn: Turn, plan: ChangePlan, { value }: Author): vo
 }
 
 function nextDefinition(
+  state: State,
   change: ServiceChange,
   spec: RunSpec,
   version: Version,
@@ -91,7 +92,7 @@ function nextDefinition(
     createdAt,
     lastConfigChangeAt: isSameConfig ? before.lastConfigChangeAt : version,
     lastScalingAt: isSameCount ? before.lastScalingAt : version,
-    checksAddress: allowsLoopback(restored ?? before, spec) ? undefined : true,
+    checksAddress: allowsLoopback(state, restored ?? before, spec) ? undefined : true,
     owner,
     author: nextAuthor((restored ?? saving).author, before?.author),
     stoppedCount:
@@ -101,14 +102,20 @@ function nextDefinition(
   };
 }
 
-/** Checks that an earlier release stored go on passing on loopback until they are changed. */
-function allowsLoopback(stored: Definition | undefined, spec: RunSpec): boolean {
+/** Checks that an earlier release stored go on passing on loopback, also after a rollback. */
+function allowsLoopback({ cold }: State, stored: Definition | undefined, spec: RunSpec): boolean {
   const checksOf = (it: RunSpec) => (isPod(it) ? [] : [it.healthChecks, it.readinessChecks]);
-  return (
-    stored !== undefined &&
-    !stored.checksAddress &&
-    isSameJson(checksOf(stored.spec), checksOf(spec))
-  );
+  const isSame = (it: Definition): boolean => isSameJson(checksOf(it.spec), checksOf(spec));
+  if (stored === undefined) return false;
+  if (isSame(stored)) return !stored.checksAddress;
+  // That release's versions are the oldest, so for most services this reads only one.
+  for (const version of storedVersions(cold.definitions, spec.id).toReversed()) {
+    const old = cold.definitions.get(`${spec.id} ${version}`);
+    if (old === undefined || old === "DELETED") continue;
+    if (old.checksAddress) return false;
+    if (isSame(old)) return true;
+  }
+  return false;
 }
 
 function saveGroups(state: State, plan: ChangePlan, version: Version, author: Author): void {
