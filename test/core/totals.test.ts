@@ -71,6 +71,41 @@ test("a launch beyond its author's share is a TASK_ERROR, and another team's tas
   expect(await run(modest)).toContain('"RUNNING"');
 });
 
+test("the executors, operations and volumes of services count for their own team", async () => {
+  const { cluster, greedy, modest } = await startTeams({ agents: 1 });
+  const { holdings } = cluster.plane.state.index.usage;
+  fill(holdings, "taskBytes");
+  const container = {
+    name: "c",
+    resources: { cpus: 1, mem: 64 },
+    exec: { command: { shell: "./x" } },
+  };
+  const volumes = [{ containerPath: "data", mode: "RW", persistent: { size: 10 } }];
+  for (const [name, team] of Object.entries({ greedy, modest })) {
+    const pod = { id: `/${name}-pod`, containers: [container] };
+    const database = {
+      id: `/${name}-db`,
+      role: `${name}/db`,
+      cmd: "./db",
+      container: { type: "MESOS", volumes },
+    };
+    expect((await team("POST", "/services", [pod, database])).status).toBe(200);
+  }
+  await cluster.advance(10_000);
+  expect(
+    cluster
+      .tasks()
+      .map(({ id }) => id.split(".")[0])
+      .sort(),
+  ).toEqual(["modest-db", "modest-pod"]);
+  const holdersOf = (name: TotalName) =>
+    Array.from(holdings.tally(name).entries(), ([holder]) => holder);
+  expect([holdersOf("tasks"), holdersOf("reservationBytes")]).toEqual([
+    ["modest"],
+    ["role modest"],
+  ]);
+});
+
 test("long statuses count, and are cut once their principal's share is used", async () => {
   const { cluster, greedy } = await startTeams({ agents: 1 });
   await greedy("POST", "/runs", { command: "./work" });

@@ -23,7 +23,7 @@ import { enqueueNumbered } from "../relay/commands.ts";
 import type { Principal } from "../state/input.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
-import type { Turn } from "../state/turn.ts";
+import { authorField, type Turn } from "../state/turn.ts";
 import { addReservations, claimantOf, isClaimed } from "../state/usage.ts";
 
 export interface Applicable {
@@ -55,6 +55,7 @@ export function applyOperation(
     frameworkId: framework?.id,
     agentId: agent.id,
     operationId,
+    ...authorField(turn),
     info: encodeJson("mesos.v1.Offer.Operation", operation),
     status: encodeJson("mesos.v1.OperationStatus", status),
     state: status.state,

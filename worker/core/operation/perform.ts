@@ -14,7 +14,7 @@ import { auditRefusal } from "../state/audit-log.ts";
 import { countOperation } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
-import { frameworkCaller } from "../state/turn.ts";
+import { authorField, frameworkCaller } from "../state/turn.ts";
 import { applyOperation, forbiddenAction, operationFacts, totalAfter } from "./apply.ts";
 import { sendStatus } from "./feedback.ts";
 
@@ -70,7 +70,9 @@ export function performOperation(
   // Giving something back must work at the limit too. Only a row with an id can stay for long.
   const isExempt = operation.id === undefined && (type === "UNRESERVE" || type === "DESTROY");
   const taskBytes = encodeJson("mesos.v1.Offer.Operation", operation).length;
-  const full = !isExempt && holdings.refusal(framework.principal, { tasks: 1, taskBytes });
+  const full =
+    !isExempt &&
+    holdings.refusal(authorField(turn).author ?? framework.principal, { tasks: 1, taskBytes });
   if (full) return fail(full);
   const total = totalAfter(holdings, pool.agent, conversion.value);
   if (!total.ok) return fail(describeOperationError(total.error));

@@ -221,6 +221,8 @@ export interface Timeline {
 
 /** A custom executor, or the default executor of task groups. Command tasks have no row here. */
 export interface ExecutorRow extends Row {
+  /** The principal for which a built-in framework has started it. */
+  readonly author?: string;
   readonly frameworkId: FrameworkId;
   readonly id: ExecutorId;
   readonly agentId: AgentId;
@@ -237,6 +239,8 @@ export interface OperationRow extends Row {
   /** Absent if an operator requested it. */
   readonly frameworkId?: FrameworkId;
   readonly agentId: AgentId;
+  /** The principal for which a built-in framework has started it. */
+  readonly author?: string;
   /** Chosen by the framework; absent if it wants no feedback. */
   readonly operationId?: string;
   /** Offer.Operation as wire JSON. */

@@ -110,6 +110,11 @@ export function frameworkCaller({ principal: caller }: Turn, named: string | und
   return caller.value === undefined ? { ...caller, value: named } : caller;
 }
 
+/** For the rows that a built-in framework adds in the name of a definition's author. */
+export function authorField({ authors, principal }: Turn): { readonly author?: string } {
+  return authors && principal.value ? { author: principal.value } : {};
+}
+
 export function nanoseconds(ms: number): mesos.TimeInfo {
   return { nanoseconds: BigInt(Math.round(ms)) * 1_000_000n };
 }

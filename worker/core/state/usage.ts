@@ -1,5 +1,6 @@
 /** What each principal holds in the master. It follows the Changes of the tables. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Holder, Holdings, type Usage } from "../../api/totals.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { memorySize } from "../../std/memory-size.ts";
@@ -121,6 +122,9 @@ export function isClaimed({ reservations, disk }: Resource): boolean {
   return disk?.persistence !== undefined || reservations.at(-1)?.type === "DYNAMIC";
 }
 
+/** The reservations of services have one principal, so the top-level role stands for a team. */
 export function claimantOf({ reservations, disk }: Resource): Holder {
-  return (disk?.persistence ?? reservations.at(-1))?.principal;
+  const last = reservations.at(-1);
+  const principal = (disk?.persistence ?? last)?.principal;
+  return builtInOfPrincipal(principal) ? `role ${last?.role.split("/")[0]}` : principal;
 }

@@ -26,7 +26,7 @@ import type { SecretUse } from "../state/secret-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
 import { executorKey } from "../state/tables.ts";
-import { frameworkCaller, sendEvent, type Turn, timestamp } from "../state/turn.ts";
+import { authorField, frameworkCaller, sendEvent, type Turn, timestamp } from "../state/turn.ts";
 import { confined, confinementRefusal } from "./confine.ts";
 import { overShares } from "./room.ts";
 import { secretUseOf } from "./secrets.ts";
@@ -221,7 +221,6 @@ export function addTask(
   state.cold.put("taskBody", seq, encodeJson("mesos.v1.TaskInfo", withRole(task, pool.role)));
   const user = task.command?.user || task.executor?.command?.user;
   const { traceparent } = turn.principal;
-  const author = turn.authors && turn.principal.value;
   state.tables.task.put({
     seq,
     frameworkId: framework.id,
@@ -236,7 +235,7 @@ export function addTask(
     group: group && { executorId, taskIds: group.taskIds },
     name: task.name,
     ...(user && { user }),
-    ...(author && { author }),
+    ...authorField(turn),
     role: pool.role,
     resources,
     state: "TASK_STAGING",
@@ -464,6 +463,7 @@ export function addExecutor(
     id: info.executor_id.value as ExecutorId,
     agentId: pool.agent.id,
     info: encodeJson("mesos.v1.ExecutorInfo", info),
+    ...authorField(turn),
     role: pool.role,
     resources,
   });

@@ -4,7 +4,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { memorySize } from "../../std/memory-size.ts";
 import type { FrameworkRow } from "../state/rows.ts";
-import type { Turn } from "../state/turn.ts";
+import { authorField, type Turn } from "../state/turn.ts";
 import { taskBytesOf } from "../state/usage.ts";
 
 interface Launched {
@@ -13,21 +13,18 @@ interface Launched {
   readonly isGroup?: true;
 }
 
-/** A task of a built-in framework counts for its author, and an executor for its framework. */
+/** What a built-in framework launches counts for the author of its definition. */
 export function overShares(
-  { state, authors, principal }: Turn,
+  turn: Turn,
   framework: FrameworkRow,
   { tasks, executor, isGroup }: Launched,
 ): string | undefined {
-  const { holdings } = state.index.usage;
-  const holder = (authors && principal.value) || framework.principal;
+  const { holdings } = turn.state.index.usage;
+  const holder = authorField(turn).author ?? framework.principal;
   let taskBytes = isGroup ? tasks.length * memorySize(tasks.map((it) => it.task_id.value)) : 0;
   for (const { name, command, executor: own } of tasks)
     taskBytes += taskBytesOf({ name, user: command?.user || own?.command?.user, statuses: [] });
-  const ofTasks =
-    holdings.tally("tasks").refusal(holder, tasks.length) ??
-    holdings.tally("taskBytes").refusal(holder, taskBytes);
-  if (ofTasks !== undefined || !executor?.isNew) return ofTasks;
-  const { length } = encodeJson("mesos.v1.ExecutorInfo", executor.info);
-  return holdings.refusal(framework.principal, { tasks: 1, taskBytes: length });
+  const isNew = executor?.isNew === true;
+  if (isNew) taskBytes += encodeJson("mesos.v1.ExecutorInfo", executor.info).length;
+  return holdings.refusal(holder, { tasks: tasks.length + Number(isNew), taskBytes });
 }
