@@ -54,6 +54,7 @@ import { type Inspected, memoryLimitation, statisticsOf, terminationOf } from ".
 import { LogPump } from "./log-pump.ts";
 import { ranOutOfMemory } from "./out-of-memory.ts";
 import { DockerRecords } from "./records.ts";
+import { startDockerWatchdog } from "./watchdog.ts";
 
 const KILL_RETRY_MIN_MS = 20;
 const KILL_RETRY_MAX_MS = 2_000;
@@ -156,6 +157,7 @@ export class DockerContainerizer implements Containerizer {
     const order = { spec, docker, owner: this.#ownerId() };
     const started = await makeAndStart(container, order, this.#tools);
     if (started.ok) {
+      await this.#watchLimit(spec, container.dockerId);
       this.#watchDisk(spec);
       this.#run(container, started.value);
     } else {
@@ -212,6 +214,8 @@ export class DockerContainerizer implements Containerizer {
 
   /** Docker kills the remaining processes when init exits. */
   terminate(id: ContainerId): Promise<Result<void, KillError>> {
+    // The agent is up, and a grace period may outlast the time limit.
+    this.#records.endLimit(id);
     return this.kill(id, "SIGTERM");
   }
 
@@ -345,9 +349,20 @@ export class DockerContainerizer implements Containerizer {
     const written = this.#records.write(id, { stage, sandboxDirectory });
     // Not fatal: Docker reports the termination again while it has the container.
     if (!written.ok) this.#log(describeLaunchError(written.error));
+    this.#records.endLimit(id);
     this.#tools.gpus.release(id);
     this.#disk?.delete(id);
     container.end(termination);
+  }
+
+  /** If this fails, the limit holds only while the agent runs. */
+  async #watchLimit({ containerId, killAfterMs }: ContainerSpec, dockerId: string): Promise<void> {
+    if (killAfterMs === undefined) return;
+    const { socketPath } = this.#options;
+    const marker = this.#records.limitMarker(containerId);
+    const started = await startDockerWatchdog({ marker, socketPath, dockerId, killAfterMs });
+    if (!started.ok)
+      this.#log(`container ${containerId} has no watchdog: ${describeLaunchError(started.error)}`);
   }
 
   /** If this fails the container still runs, but its disk usage is unknown. */

@@ -4,6 +4,7 @@
  *   docker-owner      this agent's id in Docker labels; created once
  *   <id>.docker       how far the container got, and how it ended
  *   <id>.docker-log   how much of its output is in its sandbox
+ *   <id>.docker-limit its time limit is in force: see `watchdog.ts`
  */
 import { randomUUID } from "node:crypto";
 import { existsSync, linkSync, rmSync, writeFileSync } from "node:fs";
@@ -45,6 +46,7 @@ export interface LogPosition {
 
 const RECORD = ".docker";
 const POSITION = ".docker-log";
+const LIMIT = ".docker-limit";
 export const OWNER_FILE = "docker-owner";
 
 export class DockerRecords {
@@ -105,9 +107,17 @@ export class DockerRecords {
     return this.#read(id + POSITION);
   }
 
+  limitMarker(id: ContainerId): string {
+    return join(this.directory, id + LIMIT);
+  }
+
+  endLimit(id: ContainerId): void {
+    rmSync(this.limitMarker(id), { force: true });
+  }
+
   remove(id: ContainerId): void {
-    // `gpu-pool.ts` and `disk-watch.ts` write the middle two.
-    for (const suffix of [POSITION, ".gpus", ".disk", RECORD])
+    // `gpu-pool.ts` and `disk-watch.ts` write `.gpus` and `.disk`.
+    for (const suffix of [POSITION, ".gpus", ".disk", LIMIT, RECORD])
       rmSync(join(this.directory, id + suffix), { force: true });
   }
 

@@ -73,6 +73,20 @@ export function dockerSuite(common: Checks): Checks {
 const exits = (code: number) => ({ kind: "EXITED", code, waitStatus: code << 8 });
 
 const dockerChecks: Checks = {
+  "the watchdog kills a container at its time limit, but not in a grace period": (kind) =>
+    inLab(kind, async (lab) => {
+      const command = 'trap "" TERM; echo up; while :; do sleep 0.2; done';
+      const stopping = await start(lab, command, { killAfterMs: 3_000 });
+      await until("it is up", () => output(stopping, "stdout") !== "");
+      await lab.containerizer.terminate(stopping.containerId);
+      const limited = await start(lab, command, { killAfterMs: 3_000 });
+      assert.deepEqual(
+        await within(20_000, lab.containerizer.wait(limited.containerId)),
+        exits(137),
+      );
+      assert.equal(await lab.containerizer.hasEnded(stopping.containerId), false);
+    }),
+
   "a signal is reported as Docker's exit status for it": (kind) =>
     inLab(kind, async (lab) => {
       const ran = await run(lab, "sh -c 'kill -TERM $$'; exit $?");

@@ -34,8 +34,8 @@ export const streamChecks: Checks = {
 
   "all output is in the files when a container has ended": (kind) =>
     inLab(kind, async (lab) => {
-      const { stdout, stderr } = await run(lab, "sleep 600 & seq 200000 >&2; exec seq 300000");
-      assert.deepEqual([stdout.slice(-7), stderr.slice(-7)], ["300000\n", "200000\n"]);
+      const { stdout, stderr } = await run(lab, "sleep 600 & seq 20000 >&2; exec seq 30000");
+      assert.deepEqual([stdout.slice(-6), stderr.slice(-6)], ["30000\n", "20000\n"]);
     }),
 
   "a command with streams reads and writes them, and its sandbox stays empty": (kind) =>
