@@ -119,10 +119,13 @@ export function randomFile(world: World, shape: Shape, quality: "GOOD" | "BAD"):
       scheduling: { upgrade, unreachableStrategy, backoff: { backoffFactor: 2 } },
     };
   }
-  const volumes = [{ containerPath: "data", mode: "RW", persistent: { size: 16 } }] as const;
+  // An update also resizes.
+  const [size, mem] = hasVolume ? [pick(16, 16, 24), pick(32, 32, 48)] : [16, SIZES.mem];
+  const volumes = [{ containerPath: "data", mode: "RW", persistent: { size } }] as const;
   const readiness = { portName: "http", intervalSeconds: 4, timeoutSeconds: 3 };
   return {
     ...{ id, role, cmd, instances, dependencies, rimrock, unreachableStrategy, ...SIZES },
+    mem,
     upgradeStrategy: upgrade,
     backoffFactor: 2,
     portDefinitions: [{ port: 0, name: "http" }],

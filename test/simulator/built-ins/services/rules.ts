@@ -6,7 +6,8 @@
  * 2. A healthy process gets a signal only after such a decision, and after its drain time.
  * 3. A deleted service launches nothing, and its deletion ends only after its reachable processes.
  * 4. No two processes share a volume, nor a member's number unless that member was given up.
- * 5. A volume keeps its data until it is given up.
+ * 5. No volume is lost: it keeps its data until a user wipes it, or deletes it or its service.
+ *    A service gets no new volume while one of its stopped instances has one.
  * 6. A program that must not run twice never does, unless the earlier copy was given up.
  * 7. A version that has run in full never stops to wait for a person.
  */
@@ -37,10 +38,15 @@ export class Rules {
   /** What each service is moving towards. It lags behind while a deployment's earlier steps run. */
   readonly #aims = new Map<string, Aim>();
   readonly #instances = new Map<string, rows.InstanceRow | undefined>();
+  readonly #seen = new Set<string>();
   /** By task id. */
   readonly #launches = new Map<string, Launch>();
   /** The instances that a user has wiped or deleted. */
   readonly #givenUp = new Set<string>();
+  /** The instances whose data a user has asked to destroy. */
+  readonly #destroyed = new Set<string>();
+  /** The services that a user has replaced an instance of, which detaches its volumes. */
+  readonly replaced = new Set<string>();
   /** By inverse offer, the agents that the framework is leaving. */
   readonly #drains = new Map<string, string>();
 
@@ -53,6 +59,7 @@ export class Rules {
     const command = input.type === "COMMAND" ? input.command : undefined;
     if (command?.type === "KILL" && command.wipe)
       for (const id of command.instanceIds) this.#givenUp.add(id);
+    if (command) this.#noteDestruction(command, changes);
     const named =
       command?.type === "KILL"
         ? command.instanceIds
@@ -65,6 +72,7 @@ export class Rules {
     for (const [id, row] of rowsOf<rows.TargetRow>(changes, "target")) this.#aim(id, row);
     for (const [id, row] of rowsOf<rows.InstanceRow>(changes, "instance"))
       this.#instances.set(id, row);
+    for (const [, row] of rowsOf<rows.InstanceRow>(changes, "instance")) this.#checkNew(row);
     const stopped = rowsOf<rows.InstanceRow>(changes, "instance").flatMap(
       ([, row]) => (row && this.#follow(row, nowMs)) ?? [],
     );
@@ -105,7 +113,8 @@ export class Rules {
 
   checkVolumes(): void {
     for (const launch of this.#launches.values()) {
-      for (const { agent, volumeIds, taskId } of this.#isGivenUp(launch) ? [] : launch.processes) {
+      if (this.#destroyed.has(launch.instanceId)) continue;
+      for (const { agent, volumeIds, taskId } of launch.processes) {
         const lost = volumeIds.find((id) => !agent.machine.volumes.get(id)?.includes(taskId));
         if (lost !== undefined)
           throw new Violation(`${lost} is destroyed, and nobody asked for it`);
@@ -117,6 +126,30 @@ export class Rules {
     return [...this.#versions.values()].some(
       (spec) => spec.id === id && spec.rimrock.set?.replaceAfterSeconds !== undefined,
     );
+  }
+
+  /** Call it before the step's rows are taken over. */
+  #noteDestruction(command: ServicesKinds["command"], changes: readonly Change[]): void {
+    if (command.type === "KILL" && command.wipe) {
+      for (const id of command.instanceIds) {
+        if (command.keepsVolumes) this.replaced.add(this.#instances.get(id)?.serviceId);
+        else this.#destroyed.add(id);
+      }
+    }
+    // A file never destroys: the workload's deletions have no definitions, and its files have some.
+    if (command.type !== "CHANGE" || command.change.specs.length > 0) return;
+    for (const [serviceId, row] of rowsOf<rows.ServiceRow>(changes, "service"))
+      for (const it of row ? [] : this.#instances.values())
+        if (it?.serviceId === serviceId) this.#destroyed.add(it.id);
+  }
+
+  #checkNew(row: rows.InstanceRow | undefined): void {
+    if (row === undefined || this.#seen.has(row.id)) return;
+    this.#seen.add(row.id);
+    if (row.member !== undefined || row.site !== undefined) return;
+    for (const other of this.#instances.values())
+      if (other?.serviceId === row.serviceId && other.goal === "STOPPED")
+        throw new Violation(`${row.id} starts empty, although ${other.id} has data`);
   }
 
   #notice(notice: ServicesKinds["notice"]): void {

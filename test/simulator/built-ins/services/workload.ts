@@ -2,7 +2,7 @@
 import { brokenInvariant } from "../../../../worker/frameworks/services/core/invariants.ts";
 import type { ServicesKinds, State } from "../../../../worker/frameworks/services/core/state.ts";
 import type { KillMode, Service, Stray } from "../../../../worker/protocol/services/answers.ts";
-import { instancesOf, tasksOf } from "../../../../worker/protocol/services/run-spec.ts";
+import { instancesOf, isPod, tasksOf } from "../../../../worker/protocol/services/run-spec.ts";
 import { Violation } from "../../world.ts";
 import type { Process } from "../process.ts";
 import type { Stage, Step, Workload } from "../workload.ts";
@@ -68,12 +68,15 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     const { client } = this.#stage;
     for (const id of [...this.#rules.specs.keys()])
       await client.post("/services/delete", { id, force: true });
-    // The volumes of a member that was replaced by its time limit wait for an operator.
+    // The volumes of a replaced instance, and those of a removed service, wait for an operator.
     for (const { id, service } of (await client.get<{ strays: Stray[] }>("/services/strays"))
       ?.strays ?? []) {
-      if (!this.#rules.hadTimeLimit(service)) throw new Violation(`${id} has become a stray`);
+      if (!this.#rules.hadTimeLimit(service) && !this.#rules.replaced.has(service))
+        throw new Violation(`${id} has become a stray`);
       await client.post("/services/kill", { id: service, instance: id, mode: "wipe" });
     }
+    for (const { id } of (await client.get("/volumes"))?.volumes ?? [])
+      await client.post("/volumes/delete", { id });
   }
 
   #deploy(shapes: readonly Shape[], quality: "GOOD" | "BAD"): Promise<unknown> {
@@ -100,7 +103,13 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     ]);
     const kill = () =>
       client.post("/services/kill", { id, mode, instance: world.pick("user", instances).id });
+    const leaveOut = () => {
+      const others = [...this.#rules.specs.values()].filter((it) => it.id !== id);
+      const file = { id: "/", apps: others.filter((it) => !isPod(it)), pods: others.filter(isPod) };
+      return others.length > 0 ? client.post("/services", how, file) : scale();
+    };
     return [
+      ...(service.volumes ? [leaveOut, leaveOut] : []),
       ...[update, update, scale, scale],
       () => this.#deploy([shape], "BAD"),
       () => this.#deploy([shape], "BAD"),

@@ -1,0 +1,54 @@
+/** The commands of docs/volumes.md, with PostgreSQL on two real agents. */
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { Operator } from "../../../worker/sdk/index.ts";
+import {
+  endEverything,
+  freePort,
+  newFolder,
+  ROOT,
+  startAgent,
+  startCluster,
+  startProcess,
+  succeed,
+  textOf,
+  until,
+} from "../../e2e/harness.ts";
+import { requirement } from "../../support/require.ts";
+
+const [postgres, root] = [requirement("postgres"), requirement("root")];
+const guide = readFileSync(join(ROOT, "docs/volumes.md"), "utf8");
+const blocksOf = (language: string) =>
+  [...guide.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "gs"))].map(([, text]) => text);
+
+afterAll(endEverything);
+
+test.skipIf(postgres.missing || root.missing)(
+  postgres.title("the guide backs up PostgreSQL and moves it to another agent"),
+  async () => {
+    const cluster = await startCluster({ agents: 0 });
+    const operator = new Operator({ master: cluster.url });
+    const cwd = newFolder();
+    chmodSync(cwd, 0o755);
+    for (const name of ["node1", "node2"]) {
+      mkdirSync(join(cwd, name));
+      const port = String(await freePort());
+      startAgent(cluster.url, join(cwd, name), ["--hostname", name, "--port", port]);
+    }
+    await until(async () => (await operator.records.search("agents", {})).count === 2, {
+      what: () => "both agents have registered",
+    });
+    writeFileSync(join(cwd, "db.yaml"), blocksOf("yaml")[0]);
+    const script = blocksOf("sh")
+      .join("")
+      .replaceAll("npx rimrock", `"${process.execPath}" "${ROOT}/agent/bin/rimrock.mjs"`);
+    const env = { RIMROCK_MASTER: cluster.url };
+    const ran = await succeed(startProcess("sh", ["-exc", script], { cwd, env }));
+    expect(textOf(ran)).toMatch(/answer\s+-+\s+42/);
+    expect((await operator.volumes.list()).volumes).toMatchObject([
+      { service: "/db", hostname: "node2", state: "in-use" },
+    ]);
+  },
+  180_000,
+);
