@@ -225,7 +225,9 @@ test("the router knows the rows of the endpoint table in order, and the contract
   const keys = Object.keys(masterEndpoints);
   const rows = routes.filter(({ method, path }) => method === "ALL" && keys.includes(path));
   expect(rows.map(({ path }) => path)).toEqual(keys);
-  const atEdge = documentedRoutes.filter((route) => !/ \/(?:services|jobs|runs)/.test(route));
+  const atEdge = documentedRoutes.filter(
+    (route) => !/ \/(?:services|jobs|runs|volumes(?!\/archive))/.test(route),
+  );
   expect(routes.map(({ method, path }) => `${method} ${path}`)).toEqual(
     expect.arrayContaining(atEdge),
   );

@@ -15,6 +15,7 @@ const table = [
   ["TASK_LOST", "REASON_INVALID_OFFERS", "*", "always"],
   ["TASK_GONE", "REASON_RECONCILIATION", "*", "always"],
   ["TASK_DROPPED", "REASON_AGENT_DRAINING", "*", "always"],
+  ["TASK_DROPPED", "REASON_AGENT_DISCONNECTED", "*", "always"],
   ["TASK_DROPPED", "*", "*", "with every drop"],
   ["TASK_LOST", "REASON_RECONCILIATION", "SOURCE_AGENT", "with every drop"],
 ];

@@ -21,7 +21,7 @@ done
 wait "$timer" || exit
 while [ -e "$marker" ] && ! "$@"; do sleep 5; done`;
 
-/** Only the daemon may signal its containers, and Node is the one HTTP client that we can count on. */
+/** Only the daemon may signal its containers, and Node is the one HTTP client that must exist. */
 const KILL = `const [socketPath, id] = process.argv.slice(1);
 const path = "/containers/" + id + "/kill";
 require("http")
