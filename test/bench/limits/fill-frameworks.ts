@@ -114,7 +114,7 @@ export async function fillJobs(file: string): Promise<Holdings> {
       );
       await inBatches([1], ([at = 0]) =>
         send(`/jobs/run?name=${job(at % 2_500).name}`, {
-          parameters: { TEXT: String(at).padEnd(880) },
+          parameters: { TEXT: String(at).padEnd(1_020) },
         }),
       );
     },

@@ -36,18 +36,25 @@ export function fillMaster(file: string): Holdings {
     }
   };
   for (const team of TEAMS) untilFull("frameworks", 1, () => subscribe(master, team, turns));
-  for (const team of TEAMS) {
+  const idOf = (team: string): string => {
     const framework = master.state.tables.framework.rows().find((it) => it.principal === team);
-    const { id } = defined(framework, "the team has subscribed");
+    return defined(framework, "the team has subscribed").id;
+  };
+  for (const team of TEAMS) {
     untilFull("reservationBytes", 100, (agents) =>
-      master.accept(id, agents, () => reservation(team, turns)),
+      master.accept(idOf(team), agents, () => reservation(team, turns)),
     );
+  }
+  // The agents acknowledge the operations with their next task, and those rows go.
+  master.launchOn(idOf("team-0"), master.state.tables.agent.rows(), {});
+  for (const id of TEAMS.map(idOf)) {
     // Long names stand for executors and operations, which are texts too.
     untilFull("taskBytes", 10, (agents) =>
       master.launchOn(id, agents, { name: String(turns).padEnd(10_000) }),
     );
-    untilFull("tasks", 500, (agents) => master.launchOn(id, agents, {}));
   }
+  for (const id of TEAMS.map(idOf))
+    untilFull("tasks", 500, (agents) => master.launchOn(id, agents, {}));
   const entries = [...tables].flatMap((table) =>
     cells.all(table).map(([number, text]): Stored<number> => [table, number, text]),
   );
