@@ -350,3 +350,9 @@ test.each(["", " --now"])(
     expect(await shell.inUse()).toEqual(before);
   },
 );
+
+test("stopping a job or a volume suggests nothing that deletes", async () => {
+  const { start } = await openShell();
+  expect((await start("job stop nightly").end()).err).toContain("job kill");
+  expect((await start("volume stop db").end()).err).toContain("service stop");
+});

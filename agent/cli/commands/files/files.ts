@@ -257,6 +257,13 @@ function explainMissing(operator: Operator, { agentId, path }: AgentPlace) {
     const [folder, name] = [posix.dirname(path), posix.basename(path)];
     const files = await listFolder(operator, { agentId, path: folder }).catch(() => undefined);
     if (files === undefined) fail(`there is no folder ${folder} on agent ${agentId}`);
+    // The agent lists a link to a volume, but does not follow it.
+    const isListed = files.some((file) => posix.basename(file.path) === name);
+    if (isListed)
+      fail(
+        `"${name}" leads out of ${folder} on agent ${agentId}. ` +
+          "If it is a persistent volume, use: rimrock volume download --live SERVICE FILE",
+      );
     const others = files.map((file) => posix.basename(file.path)).filter((other) => other !== name);
     const near = nearest(name, others);
     const hint = near === undefined ? "rimrock files ls shows what is" : `did you mean "${near}"?`;

@@ -129,7 +129,7 @@ function Cancel({ serviceId, deployment: { id, services } }: OfDeployment) {
       </p>
       <div>
         {!keep && created.length > 0 && (
-          <p class="warning">{`This deletes the services that it created, with their volumes: ${created.join(", ")}`}</p>
+          <p class="warning">{`This deletes the services that it created, and keeps their volumes: ${created.join(", ")}`}</p>
         )}
       </div>
       <label>

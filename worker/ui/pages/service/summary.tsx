@@ -17,6 +17,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { deploymentActions } from "./actions.tsx";
 import { Instances } from "./instances.tsx";
+import { Volumes } from "./volumes.tsx";
 
 export function Summary({ service }: { readonly service: Service }) {
   const { id, why, obstacles, last_deployment: last, last_failure, framework_id = "" } = service;
@@ -65,6 +66,7 @@ export function Summary({ service }: { readonly service: Service }) {
         )}
       </div>
       <Instances service={service} />
+      <Volumes service={service} />
       <div>{!isFailing && failure}</div>
     </div>
   );
