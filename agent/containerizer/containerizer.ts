@@ -462,7 +462,7 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
     case "NOT_SUPPORTED":
       return `This agent cannot give the container ${error.what}: ${error.why}`;
     case "FORBIDDEN":
-      return `The container is refused: ${error.why}`;
+      return `Strict isolation does not allow ${error.why}`;
     case "SANDBOX_UNUSABLE":
       return `Failed to write to the sandbox ${error.path}: ${error.errno}`;
     case "USER_UNKNOWN":

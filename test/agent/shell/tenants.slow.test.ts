@@ -269,7 +269,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
         };
         const call = { type: "LAUNCH_CONTAINER", launch_container };
         const { status, text } = await callAgent(api.port, call, api.headers);
-        expect([status, text]).toEqual([400, expect.stringContaining("strict isolation")]);
+        expect([status, text]).toEqual([400, expect.stringMatching(/strict isolation/i)]);
       }
     });
 

@@ -26,7 +26,7 @@ import { type Found, findBeneath } from "./beneath.ts";
 import type { HostFacts } from "./host-facts.ts";
 
 export function strictError(problem: string): LaunchError {
-  return { code: "FORBIDDEN", why: clause(problem) };
+  return { code: "FORBIDDEN", why: problem };
 }
 
 /** Undefined if the container is not confined, or asks for nothing that it may not have. */
