@@ -62,15 +62,15 @@ export const TOTALS = {
   runRoles: count("roles of live runs", 150, "Use a role that another run has"),
   frameworks: count("frameworks", 4_500, REMOVE_FRAMEWORKS),
   frameworkRoles: count("roles of frameworks", 15_000, REMOVE_FRAMEWORKS),
-  frameworkBytes: size("framework descriptions", 6 * MB, REMOVE_FRAMEWORKS),
+  frameworkBytes: size("framework descriptions", 3 * MB, REMOVE_FRAMEWORKS),
   offerConstraints: size(
     "offer constraints",
     1.5 * MB,
     "Send fewer, or filter offers in the framework",
   ),
   tasks: count("tasks, executors and operations", 75_000, END_TASKS),
-  taskBytes: size("executors, operations, task groups and long statuses", 18 * MB, END_TASKS),
-  reservationBytes: size("reservations and volumes", 18 * MB, UNRESERVE),
+  taskBytes: size("executors, operations, task groups and long statuses", 9 * MB, END_TASKS),
+  reservationBytes: size("reservations and volumes", 12 * MB, UNRESERVE),
   agentReservationBytes: size("reservations and volumes on one agent", 450 * 1024, UNRESERVE),
 } as const satisfies Record<string, Total>;
 

@@ -69,7 +69,7 @@ function subscribe(master: BusyMaster, principal: string, number: number): void 
   ];
   const framework_info: mesos.FrameworkInfo = {
     user: "root",
-    name: `framework-${number}`.padEnd(1_090),
+    name: `framework-${number}`.padEnd(400),
     principal,
     failover_timeout: 1e6,
     roles,
