@@ -8,7 +8,7 @@ import type { Operator } from "../../../worker/sdk/operator.ts";
 import { type CommandContext, orFail } from "./command.ts";
 import { warn } from "./print.ts";
 import { aliasesOf, withoutMember, workloadNamesOf } from "./task-aliases.ts";
-import { allTasks, chooseTask, findTask, isSame, longName, pickTask } from "./task-place.ts";
+import { allTasks, chooseTask, isSame, longName, namesAny, pickTask } from "./task-place.ts";
 
 /** Bounds the search among namesakes, and through pages that hide everything from the caller. */
 const PAGES_MAX = 10;
@@ -31,6 +31,24 @@ export async function lookUpTask(context: CommandContext, word: string): Promise
   return await findTask(context, word);
 }
 
+/** Finds a task by id, name, alias or id prefix, or fails. Picks the newest of namesakes. */
+export async function findTask(context: CommandContext, word: string): Promise<mesos.Task> {
+  const { all, alias } = await candidatesFor(context.operator, word);
+  return chooseTask(context, all, alias);
+}
+
+/** Mesos' list hides a tenant's own services and jobs, whose framework is not the tenant's. */
+async function candidatesFor(
+  operator: Operator,
+  word: string,
+): Promise<{ readonly all: readonly mesos.Task[]; readonly alias: string }> {
+  const listed = await allTasks(operator);
+  const alias = await withoutMember(operator, listed, word);
+  if (namesAny(listed, alias)) return { all: listed, alias };
+  const all = [...((await search(operator, "GET /tasks/search", {})) ?? []), ...listed];
+  return { all, alias: await withoutMember(operator, all, word) };
+}
+
 /**
  * For filters, which the master matches with a task's id or name. A service or a job becomes the
  * name of its tasks, and an instance the id of its newest task. Any other word stays as it is.
@@ -40,8 +58,7 @@ export async function taskFilterOf(operator: Operator, word: string): Promise<st
     const found = await operator.records.search("tasks", { [parameter]: word, limit: 1 });
     if (found.count > 0) return word;
   }
-  const all = await allTasks(operator);
-  const alias = await withoutMember(operator, all, word);
+  const { all, alias } = await candidatesFor(operator, word);
   const [first, ...others] = all.filter((task) => aliasesOf(task).includes(alias));
   if (first === undefined) return word;
   const isWhole = workloadNamesOf(first).includes(alias);
@@ -107,9 +124,11 @@ function unknownEndpoint(error: unknown): undefined {
   throw error;
 }
 
-/** As much of the task as choosing it and finding its sandbox take. */
+/** As much of the task as choosing it, showing it and finding its sandbox take. */
 function taskOf(record: TaskRecord): mesos.Task {
   const { name, state, executor_id, container_id, parent_container_id, launched = "" } = record;
+  const { role, resources, status } = record;
+  const seconds = (time: string): number => Date.parse(time) / 1_000 || 0;
   const task_id = { value: record.id };
   const parent = parent_container_id ? { value: parent_container_id } : undefined;
   const container_status = container_id ? { container_id: { value: container_id, parent } } : {};
@@ -120,6 +139,18 @@ function taskOf(record: TaskRecord): mesos.Task {
     framework_id: { value: record.framework.id },
     agent_id: { value: record.agent.id },
     executor_id: executor_id ? { value: executor_id } : undefined,
-    statuses: [{ task_id, state, timestamp: Date.parse(launched) / 1_000 || 0, container_status }],
+    user: record.user,
+    resources: Object.entries(resources).map(([name, value]) => {
+      return { name, type: "SCALAR", scalar: { value }, allocation_info: { role } };
+    }),
+    statuses: [
+      {
+        task_id,
+        state: status ? "TASK_STAGING" : state,
+        timestamp: seconds(launched),
+        container_status,
+      },
+      ...(status ? [{ ...status, task_id, timestamp: seconds(status.time) }] : []),
+    ],
   };
 }

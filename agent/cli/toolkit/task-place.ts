@@ -11,7 +11,7 @@ import type { CommandContext, Terminal } from "./command.ts";
 import { orFail } from "./command.ts";
 import { lastOf, matching, type Noun, onlyOne } from "./names.ts";
 import { paint, printable, warn } from "./print.ts";
-import { aliasesOf, withoutMember } from "./task-aliases.ts";
+import { aliasesOf } from "./task-aliases.ts";
 
 /** How to choose among tasks that share a name. */
 export type Several =
@@ -39,13 +39,7 @@ export function longName({ framework_id, task_id }: mesos.Task): string {
   return `${shortId(framework_id.value)}/${task_id.value}`;
 }
 
-/** Finds a task by id, name, alias or id prefix, or fails. Picks the newest of namesakes. */
-export async function findTask(context: CommandContext, word: string): Promise<mesos.Task> {
-  const all = await allTasks(context.operator);
-  return chooseTask(context, all, await withoutMember(context.operator, all, word));
-}
-
-/** The same among `all`, which has the oldest first. */
+/** Fails unless the word names one of `all`, which has the oldest first. Picks the newest. */
 export function chooseTask(
   context: CommandContext,
   all: readonly mesos.Task[],
@@ -68,6 +62,10 @@ export async function allTasks(operator: Operator): Promise<readonly mesos.Task[
   const { get_tasks: answer = {} } = await operator.ask({ type: "GET_TASKS" });
   const { completed_tasks = [], unreachable_tasks = [], tasks = [] } = answer;
   return [...completed_tasks, ...unreachable_tasks, ...tasks];
+}
+
+export function namesAny(all: readonly mesos.Task[], word: string): boolean {
+  return matching(word, all, tasks).ok;
 }
 
 export function pickTask(

@@ -55,3 +55,18 @@ test("task kill takes one member, and refuses to guess among a service's instanc
   const live = cluster.tasks().map(({ id }) => id);
   expect(db.map(({ tasks }) => live.includes(tasks[0].id))).toEqual([true, false]);
 });
+
+test("a team finds the tasks of its own services by every name, and no other team's", async () => {
+  const { cluster, start } = await openShell({ secure: true });
+  const tokenOf = (principal) => cluster.token({ kind: "framework", principal });
+  const [token, other] = [await tokenOf("team"), await tokenOf("other")];
+  await cluster.request("POST", "/services", app("shop/web"), { token });
+  await cluster.advance(5_000);
+  const [{ id }] = cluster.tasks();
+  const show = (word, RIMROCK_TOKEN) =>
+    start(`task show ${word}`, { environment: { RIMROCK_TOKEN } }).end();
+  for (const word of [id, "/shop/web", id.split("instance-")[1].slice(0, 8)]) {
+    expect((await show(word, token)).out, word).toMatch(/TASK_RUNNING for.*cpus.1.*history/s);
+    expect((await show(word, other)).err, word).toContain("there is no task");
+  }
+});

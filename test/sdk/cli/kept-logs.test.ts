@@ -10,6 +10,7 @@ const task = {
   state: "TASK_FAILED",
   framework: { id: "F" },
   agent: { id: "A" },
+  resources: {},
   container_id: "c",
 };
 const kept = () => new Response("one\ntwo\n", { headers: { "Rimrock-Skipped-Bytes": "7" } });

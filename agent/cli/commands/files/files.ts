@@ -13,7 +13,8 @@ import { printListing } from "../../toolkit/list/listing.ts";
 import { counted, plainTime, printable, printJson, warn } from "../../toolkit/print.ts";
 import { readPieces } from "../../toolkit/read-pieces.ts";
 import { TASK_HELP } from "../../toolkit/task-aliases.ts";
-import { findTask, sandboxOf } from "../../toolkit/task-place.ts";
+import { findTask } from "../../toolkit/task-lookup.ts";
+import { sandboxOf } from "../../toolkit/task-place.ts";
 import { fetchFile, makeFolder, pathIn } from "./download.ts";
 
 const filesLs = defineList({

@@ -24,14 +24,8 @@ import {
   timeOf,
 } from "../../toolkit/print.ts";
 import { TASK_HELP, withoutMember } from "../../toolkit/task-aliases.ts";
-import {
-  allTasks,
-  findTask,
-  isSame,
-  longName,
-  pickTask,
-  sandboxOf,
-} from "../../toolkit/task-place.ts";
+import { findTask } from "../../toolkit/task-lookup.ts";
+import { allTasks, isSame, longName, pickTask, sandboxOf } from "../../toolkit/task-place.ts";
 import { failIfWaiting } from "../../toolkit/waiting-run.ts";
 import { taskList } from "./list.ts";
 
