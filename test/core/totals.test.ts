@@ -6,6 +6,7 @@ import { appendStatus, withShortStatuses } from "../../worker/core/task/complete
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { fill, startTeams } from "../frameworks/limits/teams.ts";
+import { play } from "../scenarios/play.ts";
 import { subscribeAs } from "../scenarios/raw-calls.ts";
 import { World } from "../scenarios/world.ts";
 
@@ -125,4 +126,51 @@ test("long statuses count, and are cut once their principal's share is used", as
     true,
     "TASK_RUNNING",
   ]);
+});
+
+test("updates beyond a principal's share stay on the agent, and arrive later in order", () => {
+  const world = new World();
+  for (const line of [
+    "agent a1 cpus=1 mem=64",
+    "framework f1",
+    "accept f1 o1 launch t1 cpus=1 mem=32",
+  ])
+    play(world, line);
+  const agent = world.agents.get("a1");
+  const agent_id = { value: agent.id };
+  const task_id = { value: "t1" };
+  const updates = [1, 1, 1, 1, 1, 0].map((megabytes, at) => ({
+    framework_id: { value: world.frameworkId("f1") },
+    run_number: world.runs.get("f1/t1").run,
+    latest_state: "TASK_RUNNING",
+    status: {
+      task_id,
+      agent_id,
+      state: "TASK_RUNNING",
+      message: `m${at}`,
+      data: new Uint8Array(megabytes * 900_000),
+      uuid: world.newUuid(),
+    },
+  }));
+  const { tables, index } = world.host.state;
+  const queued = () => tables.update.rows().map(({ status }) => JSON.parse(status).message);
+  const report = (from) =>
+    world.relay("a1", {
+      type: "REPORT",
+      report: {
+        agent_id,
+        session_id: agent.sessionId,
+        report_number: 1,
+        updates: updates.slice(from),
+      },
+    });
+  const acknowledge = ({ status: { uuid } }) =>
+    world.call("f1", { type: "ACKNOWLEDGE", acknowledge: { agent_id, task_id, uuid } });
+  report(0);
+  expect(queued()).toEqual(["m0", "m1", "m2"]);
+  updates.slice(0, 3).forEach(acknowledge);
+  report(3);
+  expect(queued()).toEqual(["m3", "m4", "m5"]);
+  updates.slice(3).forEach(acknowledge);
+  expect(index.usage.holdings.tally("updateBytes").sum).toBe(0);
 });

@@ -269,6 +269,8 @@ export interface UpdateRow extends Row {
   readonly deliveredMs?: number;
   /** The stream on which it was sent or is queued. */
   readonly streamId?: StreamId;
+  /** Set unless it is one of the few short updates that the total of tasks covers. */
+  readonly chargedTo?: { readonly holder: string | undefined };
 }
 
 /** A command that the agent has not acknowledged. Its number is its `seq`. */

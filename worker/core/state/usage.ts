@@ -40,6 +40,12 @@ export class MasterUsage {
           this.#count(row, sign, row.info.length),
         );
         break;
+      case "update":
+        each<Rows["update"]>(({ chargedTo, status }, sign) => {
+          if (chargedTo)
+            this.holdings.tally("updateBytes").add(chargedTo.holder, sign * status.length);
+        });
+        break;
       case "framework":
         each<FrameworkRow>((row, sign) => {
           this.holdings.add(row.principal, usageOfFramework(row), sign);

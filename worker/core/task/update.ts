@@ -31,13 +31,17 @@ import {
 
 /** Agents retry after 10 s or more; an earlier copy only accompanies a new update. */
 const REDELIVER_AFTER_MS = 5_000;
+/** The total of tasks covers this many queued updates of a task, of this length. */
+const PLAIN_UPDATES = { count: 4, length: 2_000 };
+/** Acknowledged uuids that are remembered for each task, to recognize them in a stale report. */
+const ACKNOWLEDGED_MAX = 100;
 
 export function updatesReported(
   turn: Turn,
   agent: AgentRow,
   updates: readonly link.StatusUpdate[],
 ): void {
-  const report: ReportProgress = { delivered: new Set(), ends: new Map() };
+  const report: ReportProgress = { delivered: new Set(), deferred: new Set(), ends: new Map() };
   for (const { framework_id, status } of updates) {
     if (!isTerminal(status.state)) continue;
     report.ends.set(taskKey(framework_id.value, status.task_id.value), status);
@@ -45,9 +49,11 @@ export function updatesReported(
   for (const update of updates) updateReported(turn, agent, update, report);
 }
 
-/** Both by task key. */
+/** All by task key. */
 interface ReportProgress {
   readonly delivered: Set<string>;
+  /** An update was not queued, so the later ones must wait for the agent's retry too. */
+  readonly deferred: Set<string>;
   /** Terminal statuses, collected first: an earlier update's `latest_state` may end the task. */
   readonly ends: Map<string, mesos.TaskStatus>;
 }
@@ -56,7 +62,7 @@ function updateReported(
   turn: Turn,
   agent: AgentRow,
   update: link.StatusUpdate,
-  { delivered, ends }: ReportProgress,
+  { delivered, deferred, ends }: ReportProgress,
 ): void {
   const { status } = update;
   const uuid = status.uuid;
@@ -83,7 +89,10 @@ function updateReported(
       acknowledgeToAgent(turn, agent, task.frameworkId, task.id, uuid);
       return;
     }
-    queueUpdate(turn, task, update, text);
+    if (deferred.has(key) || !queueUpdate(turn, task, update, { uuid: text, ahead: rows.length })) {
+      deferred.add(key);
+      return;
+    }
     // Apply the latest state now, to free an ended task's resources before the acknowledgement.
     const state = isTerminal(task.state) ? task.state : update.latest_state;
     const totals = totalsIn(update, task);
@@ -110,18 +119,35 @@ function totalsIn(
   return used && !task.used && isTerminal(latest_state) ? { used: taskUseOf(used) } : undefined;
 }
 
-function queueUpdate(turn: Turn, task: TaskRow, update: link.StatusUpdate, uuid: string): void {
+/** False if the task's principal has used up its share. The agent keeps the update. */
+function queueUpdate(
+  turn: Turn,
+  task: TaskRow,
+  update: link.StatusUpdate,
+  { uuid, ahead }: { readonly uuid: string; readonly ahead: number },
+): boolean {
   // An agent cannot report in another agent's name.
   const agent_id = update.status.agent_id && { value: task.agentId };
+  const status = encodeJson(
+    "mesos.v1.TaskStatus",
+    withKiller(task, { ...update.status, agent_id }),
+  );
+  const { usage } = turn.state.index;
+  const isPlain = ahead < PLAIN_UPDATES.count && status.length <= PLAIN_UPDATES.length;
+  const chargedTo = isPlain ? undefined : { holder: usage.holderOf(task) };
+  if (chargedTo && usage.holdings.refusal(chargedTo.holder, { updateBytes: status.length }))
+    return false;
   turn.state.tables.update.put({
     seq: newSeq(turn.state),
     frameworkId: task.frameworkId,
     taskId: task.id,
     agentId: task.agentId,
     uuid,
-    status: encodeJson("mesos.v1.TaskStatus", withKiller(task, { ...update.status, agent_id })),
+    status,
     state: update.status.state,
+    ...(chargedTo && { chargedTo }),
   });
+  return true;
 }
 
 /** Sends the update to its framework and records it in the task's row. */
@@ -186,8 +212,8 @@ export function acknowledge(
     return;
   }
   if (head !== undefined) {
-    const earlier = acknowledged.get(task.seq);
-    acknowledged.set(task.seq, earlier === undefined ? uuid : [earlier, uuid].join());
+    const earlier = acknowledged.get(task.seq)?.split(",") ?? [];
+    acknowledged.set(task.seq, [...earlier.slice(1 - ACKNOWLEDGED_MAX), uuid].join());
     tables.update.delete(String(head.seq));
   }
   deliverNext(turn, framework, task);
