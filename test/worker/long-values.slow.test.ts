@@ -164,7 +164,9 @@ test("an agent gets tasks that are too long for one answer in several", {
       const value = `t${accept}-${at}`;
       wanted.push(value);
       return {
-        name: "n".repeat(1_450_000),
+        // Names this long would exceed the principal's share of the master's memory.
+        name: value,
+        labels: { labels: [{ key: "long", value: "n".repeat(1_450_000) }] },
         task_id: { value },
         agent_id: offer.agent_id,
         resources: [scalar("cpus", 0.1), scalar("mem", 32)],
