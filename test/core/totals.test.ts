@@ -132,7 +132,7 @@ test("updates beyond a principal's share stay on the agent, and arrive later in 
   const world = new World();
   for (const line of [
     "agent a1 cpus=1 mem=64",
-    "framework f1",
+    "framework f1 --principal=greedy",
     "accept f1 o1 launch t1 cpus=1 mem=32",
   ])
     play(world, line);
@@ -166,11 +166,13 @@ test("updates beyond a principal's share stay on the agent, and arrive later in 
     });
   const acknowledge = ({ status: { uuid } }) =>
     world.call("f1", { type: "ACKNOWLEDGE", acknowledge: { agent_id, task_id, uuid } });
+  fill(index.usage.holdings, "updateBytes", 4 * 1024 ** 2);
+  const before = index.usage.holdings.tally("updateBytes").sum;
   report(0);
   expect(queued()).toEqual(["m0", "m1", "m2"]);
   updates.slice(0, 3).forEach(acknowledge);
   report(3);
   expect(queued()).toEqual(["m3", "m4", "m5"]);
   updates.slice(3).forEach(acknowledge);
-  expect(index.usage.holdings.tally("updateBytes").sum).toBe(0);
+  expect(index.usage.holdings.tally("updateBytes").sum).toBe(before);
 });

@@ -70,7 +70,7 @@ export const TOTALS = {
   ),
   tasks: count("tasks, executors and operations", 75_000, END_TASKS),
   taskBytes: size("executors, operations, task groups and long statuses", 9 * MB, END_TASKS),
-  updateBytes: size("unacknowledged updates beyond the plain ones", 6 * MB, END_TASKS),
+  updateBytes: size("unacknowledged updates beyond the plain ones", 24 * MB, END_TASKS),
   reservationBytes: size("reservations and volumes", 12 * MB, UNRESERVE),
   agentReservationBytes: size("reservations and volumes on one agent", 450 * 1024, UNRESERVE),
 } as const satisfies Record<string, Total>;
