@@ -1,4 +1,4 @@
-/** docs/compatibility.md lists every call, endpoint, event and capability. */
+/** docs/reference/compatibility.md lists every call, endpoint, event and capability. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { agentCalls, agentEndpoints, executorCalls } from "../worker/api/agent-calls.ts";
@@ -7,7 +7,7 @@ import { listedPaths } from "../worker/api/master-endpoints.ts";
 import { enumRows } from "../worker/protocol/descriptors.ts";
 import { defined } from "../worker/std/assert.ts";
 
-const page = readFileSync(new URL("../docs/compatibility.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../docs/reference/compatibility.md", import.meta.url), "utf8");
 
 test.each([
   ["Scheduler events", "mesos.v1.scheduler.Event.Type"],

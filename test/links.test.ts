@@ -15,10 +15,10 @@ function mentions(paths: readonly string[], pattern: RegExp): { path: string; ta
   );
 }
 
-test("docs/semantics.md has every section that the code cites, and no other", () => {
+test("docs/internals/semantics.md has every section that the code cites, and no other", () => {
   const code = files.filter((path) => /\.(ts|mjs|txt|tsv|go)$/.test(path));
   const cited = mentions(code, /semantics\.md#([\w-]+)/g).map(({ target }) => target);
-  const sections = mentions(["docs/semantics.md"], /^### (.+)$/gm).map(({ target }) =>
+  const sections = mentions(["docs/internals/semantics.md"], /^### (.+)$/gm).map(({ target }) =>
     target.toLowerCase().replaceAll(" ", "-"),
   );
   expect([...new Set(cited)].sort()).toEqual(sections.sort());

@@ -65,7 +65,8 @@ export const HELP = `Deploy the control plane to your Cloudflare account, or upg
 Usage: npm run deploy -- [flags]
 
 The first run needs a location or a jurisdiction, and asks if no flag gives one. Neither can be
-changed later. Later runs keep the state, secrets, variables and addresses. See docs/deploying.md.
+changed later. Later runs keep the state, secrets, variables and addresses.
+See docs/guides/deploying.md.
 
 Flags:
 ${flagLines(FLAGS).join("\n")}`;

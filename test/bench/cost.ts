@@ -1,6 +1,6 @@
 /**
  * Counts what the platform bills, with the production master, relay and agents on virtual time.
- * docs/deploying.md explains the result.
+ * docs/guides/deploying.md explains the result.
  */
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";

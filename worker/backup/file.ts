@@ -1,5 +1,5 @@
 /**
- * The lines of a backup file (docs/formats.md): a header, parts with records, and an end.
+ * The lines of a backup file (docs/internals/formats.md): a header, parts with records, and an end.
  *
  * 1. A line's digest covers its part and the digest before it, so a line that is changed, moved or
  *    missing breaks the chain.

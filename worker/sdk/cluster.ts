@@ -57,7 +57,7 @@ export class Clusters extends RouteGroup {
   }
 }
 
-/** `operator.backups`. docs/formats.md describes the file. */
+/** `operator.backups`. docs/internals/formats.md describes the file. */
 export class Backups extends RouteGroup {
   /** The response's body is the file, unread. The caller bounds the wait. */
   export(request: rimrock.Export, { signal }: Required<CallOptions>): Promise<Response> {

@@ -1,4 +1,4 @@
-/** The example of docs/policies.md is a policy, which compiles here and keeps the contract. */
+/** The example of docs/guides/policies.md compiles here and keeps the policy contract. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { policies } from "../../../worker/core/allocator/policies/index.ts";
@@ -6,7 +6,7 @@ import { Cluster } from "./cluster.ts";
 import { memory } from "./memory.ts";
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
-const page = read("../../../docs/policies.md");
+const page = read("../../../docs/guides/policies.md");
 
 test("the page shows the file, as it would be in the folder of policies", () => {
   const file = read("./memory.ts")

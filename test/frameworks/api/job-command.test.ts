@@ -71,7 +71,7 @@ test("flags become a definition that can be added again, and the manual's file i
   });
   expect(input.secrets[input.env.S.secret]).toEqual({ source: "db:key" });
   expect((await job("add -", { input })).out).toBe("= a  By hand; paused\nNothing has changed.\n");
-  const page = readFileSync(new URL("../../../docs/jobs.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/guides/jobs.md", import.meta.url), "utf8");
   expect((await job("add -", { answer: /```yaml\n(.*?)```/s.exec(page)?.[1] })).out).toContain(
     "Saved 2 jobs.",
   );

@@ -1,4 +1,4 @@
-/** The commands of docs/volumes.md, with PostgreSQL on two real agents. */
+/** The commands of docs/guides/volumes.md, with PostgreSQL on two real agents. */
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -18,7 +18,7 @@ import {
 import { requirement } from "../../support/require.ts";
 
 const [postgres, root] = [requirement("postgres"), requirement("root")];
-const guide = readFileSync(join(ROOT, "docs/volumes.md"), "utf8");
+const guide = readFileSync(join(ROOT, "docs/guides/volumes.md"), "utf8");
 const blocksOf = (language: string) =>
   [...guide.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "gs"))].map(([, text]) => text);
 

@@ -1,4 +1,4 @@
-/** The tables of docs/limits.md equal the constants. */
+/** The tables of docs/reference/limits.md equal the constants. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { formatTotal, shareOf, TOTALS, type TotalName } from "../../../worker/api/totals.ts";
@@ -20,7 +20,7 @@ import { SECRETS_PER_CLUSTER } from "../../../worker/protocol/secrets.ts";
 import { DAY_MS } from "../../../worker/std/periods.ts";
 import { formatNumber } from "../../../worker/std/readable.ts";
 
-const page = readFileSync(new URL("../../../docs/limits.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/reference/limits.md", import.meta.url), "utf8");
 const MB = 1024 ** 2;
 
 function tableOf(heading: string): string[][] {

@@ -60,7 +60,10 @@ test("a damaged sample is refused with a reason, or is as sound as the sample", 
 });
 
 test("the examples of the manual are sound", () => {
-  const page = readFileSync(new URL("../../../docs/service-files.md", import.meta.url), "utf8");
+  const page = readFileSync(
+    new URL("../../../docs/reference/service-files.md", import.meta.url),
+    "utf8",
+  );
   const files = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = ""]) => parse(text));
   accepted(changeFile(files, rimrock())).specs.forEach(expectSound);
 });

@@ -1,6 +1,6 @@
 /**
  * After an import or a restore, the rows of an agent and its tasks describe the past. The agent is
- * *stale* until it registers again (docs/backup.md).
+ * *stale* until it registers again (docs/guides/backup.md).
  */
 
 import type { SessionId } from "../../protocol/ids.ts";

@@ -1,4 +1,4 @@
-/** `rimrock cluster export`, `import`, `restore` and `delete`: see docs/backup.md. */
+/** `rimrock cluster export`, `import`, `restore` and `delete`: see docs/guides/backup.md. */
 
 import { randomBytes } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** The checker of jobs holds the evidence against docs/jobs.md. It imports nothing of the core. */
+/** Checks the evidence against docs/guides/jobs.md. It imports nothing of the core. */
 import { attemptProblems, executionProblems } from "./attempts.ts";
 import { dueTimeProblems, dueTimes } from "./due-times.ts";
 import type { JobEvidence, Problems } from "./evidence.ts";
