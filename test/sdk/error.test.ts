@@ -82,7 +82,7 @@ test("a refusal carries the master's sentence, the status and the URL", async ()
   await expect(asked.post(GET_HEALTH, {})).rejects.toMatchObject({
     code: "INVALID_CALL",
     status: 400,
-    message: "http://m:1/c/blue/api/v1 answered 400: no such call",
+    message: "no such call (HTTP 400 from http://m:1/c/blue/api/v1)",
   });
 });
 

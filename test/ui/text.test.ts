@@ -1,6 +1,8 @@
 /** The parts of the web UI that compute. */
+
 import { afterEach, expect, test, vi } from "vitest";
 import { isStarved, outboxConcerns, taskConcerns } from "../../worker/sdk/attention/concerns.ts";
+import { responseError } from "../../worker/sdk/error.ts";
 import { formatAge, formatAmounts } from "../../worker/std/readable.ts";
 import { shellLine } from "../../worker/std/shell-words.ts";
 import { Refresher } from "../../worker/ui/client/refresher.ts";
@@ -20,9 +22,8 @@ test("a name cannot reverse the sentence around it, and ids and commands stay as
 });
 
 test("an agent's error is shown without the request's address", () => {
-  expect(sentenceOf(new Error("http://h/agent/S1/api/v1 answered 503: It is away."))).toBe(
-    "It is away.",
-  );
+  const response = { url: "http://h/agent/S1/api/v1", status: 503, body: "It is away." };
+  expect(sentenceOf(responseError(response))).toBe("It is away.");
 });
 
 test("a log's characters and lines may be cut anywhere, and a huge line is broken", () => {

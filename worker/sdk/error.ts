@@ -59,6 +59,10 @@ export class SchedulerError extends Error {
   readonly retryAfterMs: number | undefined;
   /** Finds the request in the control plane's log. */
   readonly requestId: string | undefined;
+  /** The URL of the request, if the server responded with an error status. */
+  readonly url: string | undefined;
+  /** The text of that error response, without the status and URL that `message` adds. */
+  readonly serverMessage: string | undefined;
 
   constructor(
     code: SchedulerErrorCode,
@@ -67,6 +71,8 @@ export class SchedulerError extends Error {
       readonly status?: number;
       readonly retryAfterMs?: number;
       readonly requestId?: string;
+      readonly url?: string;
+      readonly serverMessage?: string;
       readonly cause?: unknown;
     } = {},
   ) {
@@ -75,6 +81,8 @@ export class SchedulerError extends Error {
     this.status = options.status;
     this.retryAfterMs = options.retryAfterMs;
     this.requestId = options.requestId;
+    this.url = options.url;
+    this.serverMessage = options.serverMessage;
   }
 
   /** True: trying again later may succeed. False: something has to be changed first. */
@@ -85,6 +93,19 @@ export class SchedulerError extends Error {
   static is(error: unknown, code?: SchedulerErrorCode): error is SchedulerError {
     return error instanceof SchedulerError && (code === undefined || error.code === code);
   }
+}
+
+/** The error for an HTTP error response. Its message begins with the server's own text. */
+export function responseError(
+  response: { readonly url: string; readonly status: number; readonly body: string },
+  details: { readonly retryAfterMs?: number; readonly requestId?: string } = {},
+): SchedulerError {
+  const { url, status, body } = response;
+  const serverMessage = body.slice(0, 1_000);
+  const origin = `HTTP ${status} from ${url}`;
+  const message = body === "" ? origin : `${serverMessage} (${origin})`;
+  const options = { ...details, status, url, serverMessage };
+  return new SchedulerError(codeOfStatus(status, body), message, options);
 }
 
 /** The code for an answer that is not a success. `body` is the master's sentence. */

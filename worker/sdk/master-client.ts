@@ -9,7 +9,7 @@ import { REQUEST_ID_HEADER } from "../protocol/trace.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
 import { pause, retryAfterMsOf } from "./back-off.ts";
 import { type AccessOptions, withAccess } from "./credentials.ts";
-import { codeOfStatus, SchedulerError } from "./error.ts";
+import { responseError, SchedulerError } from "./error.ts";
 import { abortable, type Transport } from "./transport.ts";
 
 /** Mesos redirects once, to the leader; more than this is a loop. */
@@ -201,13 +201,13 @@ export class MasterClient {
     if (response.ok) return response;
     const body = (await response.text().catch(() => "")).trim();
     const sentence = this.#explainRedirect(response, url) ?? body;
-    const code = codeOfStatus(response.status, sentence);
-    const said = sentence === "" ? "" : `: ${sentence.slice(0, 1_000)}`;
-    throw new SchedulerError(code, `${url} answered ${response.status}${said}`, {
-      status: response.status,
-      retryAfterMs: retryAfterMsOf(response),
-      requestId: response.headers.get(REQUEST_ID_HEADER) ?? undefined,
-    });
+    throw responseError(
+      { url, status: response.status, body: sentence },
+      {
+        retryAfterMs: retryAfterMsOf(response),
+        requestId: response.headers.get(REQUEST_ID_HEADER) ?? undefined,
+      },
+    );
   }
 
   /** Explains a refusal that a redirect has caused. */

@@ -128,7 +128,7 @@ export function errorLine(error: unknown): string {
   const message = (error instanceof Error ? error.message : String(error)).trim();
   const oneLine = message.replaceAll(/\s*\n\s*/g, " ");
   if (!SchedulerError.is(error)) return `rimrock: ${oneLine}`;
-  const refusal = refusalIn(error, oneLine);
+  const refusal = refusalIn(error);
   if (refusal !== undefined) return `rimrock: ${refusal}`;
   const hint = hintFor(error);
   const request = error.status === 500 && error.requestId ? ` (request ${error.requestId})` : "";
@@ -136,8 +136,9 @@ export function errorLine(error: unknown): string {
 }
 
 /** The master's own message, if it sent one. A bare 404 may come from any server. */
-function refusalIn({ status }: SchedulerError, line: string): string | undefined {
-  const [, sentence = ""] = /^\S+ answered 4\d\d: (.+)$/.exec(line) ?? [];
+function refusalIn({ status = 0, serverMessage = "" }: SchedulerError): string | undefined {
+  if (status < 400 || status >= 500) return undefined;
+  const sentence = serverMessage.replaceAll(/\s*\n\s*/g, " ");
   const isNothing = sentence === "" || sentence.startsWith("There is nothing at ");
   if (isNothing || status === 401 || (status !== 400 && !isSentence(sentence))) return undefined;
   return COMMANDS.reduce((text, [advice, command]) => text.replace(advice, command), sentence);
@@ -149,18 +150,19 @@ function isSentence(text: string): boolean {
 }
 
 /** A master that answers with a sentence is running and gives its own advice. */
-function hintFor({ code, status, message }: SchedulerError): string {
+function hintFor(error: SchedulerError): string {
+  const { code, status, message, url = "", serverMessage: said = "" } = error;
+  const missing = status === 404 || status === 501 ? url : "";
   const isOurs =
-    /\/(kill-task|policy|priorities|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b\S* answered (404|501)/.test(
-      message,
+    /\/(kill-task|policy|priorities|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b/.test(
+      missing,
     );
-  if (/\/drain-agent\S* answered (404|501)/.test(message))
+  if (missing.includes("/drain-agent"))
     return "this master cannot move services first; --now kills the agent's tasks at once";
   if (isOurs) return "a master of Mesos has no such call, and one of an older Rimrock may not";
   if (code === "REFUSED" && message.includes("Not authorized")) {
     return "rimrock whoami shows your roles, and rimrock run takes --role";
   }
-  const [, said = ""] = / answered \d+: (.+)$/.exec(message.trim()) ?? [];
   if (status === 429 || message.startsWith("cannot get a token")) return "";
   const mayAdvise = code === "UNAVAILABLE" || code === "UNAUTHENTICATED";
   return mayAdvise && status !== undefined && isSentence(said) ? "" : HINTS[code];

@@ -1,20 +1,17 @@
 /** What a failure is to the user: one line, and a next step that helps. */
 import { expect, test } from "vitest";
 import { errorLine } from "../../../agent/cli/toolkit/cli.ts";
-import { codeOfStatus, SchedulerError } from "../../../worker/sdk/error.ts";
+import { responseError, SchedulerError } from "../../../worker/sdk/error.ts";
 import { processOutput } from "../../../worker/sdk/process-stream.ts";
 
 test("an unreachable agent is not reported as an unreachable master", () => {
-  const answered =
-    "http://h/agent/c-S1/api/v1 answered 503: Agent c-S1 is not connected. Try again.";
-  const away = new SchedulerError("UNAVAILABLE", answered, { status: 503 });
-  expect(errorLine(away)).toBe(`rimrock: ${answered}`);
+  expect(answered(503, "Agent c-S1 is not connected. Try again.", "/agent/c-S1/api/v1")).toBe(
+    "rimrock: Agent c-S1 is not connected. Try again. (HTTP 503 from http://h/agent/c-S1/api/v1)",
+  );
   const noMaster = new SchedulerError("UNAVAILABLE", "no answer from http://h/agent/c-S1/api/v1");
   expect(errorLine(noMaster)).toContain("start one with: rimrock start");
-  const restarting =
-    "http://h/api/v1 answered 503: The control plane is restarting. Send it again.";
-  const busy = new SchedulerError("UNAVAILABLE", restarting, { status: 503 });
-  expect(errorLine(busy)).toBe(`rimrock: ${restarting}`);
+  const restarting = "The control plane is restarting. Send it again.";
+  expect(answered(503, restarting)).toBe(`rimrock: ${restarting} (HTTP 503 from http://h/api/v1)`);
 });
 
 test("output that breaks off, in a record or with its connection, is reported as such", async () => {
@@ -30,10 +27,9 @@ test("output that breaks off, in a record or with its connection, is reported as
   }
 });
 
-const answered = (status: number, sentence: string, path = "/api/v1") => {
-  const message = `http://h${path} answered ${status}: ${sentence}`;
-  return errorLine(new SchedulerError(codeOfStatus(status, sentence), message, { status }));
-};
+function answered(status: number, body: string, path = "/api/v1"): string {
+  return errorLine(responseError({ url: `http://h${path}`, status, body }));
+}
 
 test.each([
   [

@@ -167,7 +167,7 @@ test.each([
     expect(await cli.run("agent", "list")).toBe(1);
     expect(cli.out).toBe("");
     expect(cli.err).toBe(
-      `rimrock: http://master.test:5050/api/v1 answered ${status}: first second: ${hint}\n`,
+      `rimrock: first second (HTTP ${status} from http://master.test:5050/api/v1): ${hint}\n`,
     );
   },
 );

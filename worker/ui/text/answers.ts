@@ -1,5 +1,7 @@
 /** Prepares the API's answers and errors for a page. */
 
+import { SchedulerError } from "../../sdk/error.ts";
+
 /** These reverse the rest of the line, which would include our own words after a name. */
 const DIRECTIONS = /[\u202a-\u202e\u2066-\u2069]/g;
 /** Other fields may be ids or definitions, which go back to the API as they came. */
@@ -15,7 +17,7 @@ function straightened(key: string, value: unknown): unknown {
     : value;
 }
 
-/** The SDK begins with the request's URL and status, which mean nothing on a page. */
-export function sentenceOf({ message }: Error): string {
-  return message.replace(/^https?:\S+ answered \d+: /, "");
+/** Leaves out the request's URL and status, which mean nothing on a page. */
+export function sentenceOf(error: Error): string {
+  return (SchedulerError.is(error) && error.serverMessage) || error.message;
 }
