@@ -157,7 +157,7 @@ describe("the calendar", () => {
         unavailability: { start: { nanoseconds: 60_000_000_000n } },
       },
     ];
-    expect(planVerdict(planOf(windows, {}), 0)).toBe("The next maintenance begins in 60 s");
+    expect(planVerdict(planOf(windows, {}), 0)).toBe("The next maintenance starts in 60 s");
     expect(planVerdict(planOf(windows, {}), 60_000)).toBe("1 machine is due for maintenance");
     expect(planVerdict(planOf(windows, { down_machines: [{ hostname: "a" }] }), 0)).toBe(
       "1 machine is down for maintenance",

@@ -4,6 +4,7 @@ import { instanceIdOf, taskIdOf } from "../../worker/frameworks/services/model/i
 import { serviceOf } from "../../worker/protocol/services/framework.ts";
 import { differencesOf } from "../../worker/ui/text/differences.ts";
 import { listVerdict } from "../../worker/ui/text/services.ts";
+import { taskName } from "../../worker/ui/text/task-verdict.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
 import { surveyOf } from "./surveyor.ts";
 
@@ -61,4 +62,18 @@ test("the overview asks for services only in a cluster that has some, and names 
     "failed: /app9 is in a crash loop",
     "failed: /huge is still being deployed",
   ]);
+});
+
+test("a task is shown under the name of its service or job", () => {
+  const instance = instanceIdOf("/shop/web", crypto.randomUUID());
+  const shown = (id: string, name: string, principal: string) =>
+    taskName({ id, name, framework: { id: "f", name: "f", user: "", principal } });
+  const services = principalOfBuiltIn("services");
+  expect([
+    shown(taskIdOf(instance, "_app", 3), "web.shop", services),
+    shown(taskIdOf(instance, "proxy", 1), "proxy", services),
+    shown("ct:1000:0:backup:", "ChronosTask:backup", principalOfBuiltIn("jobs")),
+    shown(taskIdOf(instance, "_app", 3), "web.shop", "another"),
+    shown("task-1", "", "another"),
+  ]).toEqual(["/shop/web", "/shop/web (proxy)", "backup", "web.shop", "task-1"]);
 });

@@ -28,22 +28,22 @@ export const journeys: Journeys = {
     });
     await visit("agents?name=worn-1");
     await page.getByRole("link", { name: "worn-1", exact: true }).click();
-    await verdict(page, "worn-1 runs 2 tasks");
-    await page.getByText("Agent up for").waitFor();
+    await verdict(page, "worn-1 is running 2 tasks");
+    await page.getByText("Agent uptime").waitFor();
     await inspect("agent");
 
     await button(page, "Drain…").click();
-    await page.getByText("This ends 2 tasks of 1 framework.").waitFor();
-    await page.getByText("room for all of them").waitFor();
+    await page.getByText("This stops 2 tasks from 1 framework.").waitFor();
+    await page.getByText("capacity for all of them").waitFor();
     await page.getByLabel("Deadline").fill("soon");
-    await page.getByRole("button", { name: "Drain and end", disabled: true }).waitFor();
+    await page.getByRole("button", { name: "Drain and stop", disabled: true }).waitFor();
     await page.getByLabel("Deadline").fill("20m");
-    await page.getByLabel("Longest grace period").fill("1h");
+    await page.getByLabel("Maximum grace period").fill("1h");
     await inspect("agent-drain");
     // A paused agent keeps the drain open for as long as the test looks at it.
     process.child.kill("SIGSTOP");
     try {
-      await confirm(page, "Drain and end 2 tasks");
+      await confirm(page, "Drain and stop 2 tasks");
       await verdict(page, "worn-1 is draining: 2 tasks left");
       await page.getByText("The deadline is in").waitFor();
       await page.getByLabel("Remaining tasks").getByText(MARKUP).waitFor();
@@ -66,7 +66,7 @@ export const journeys: Journeys = {
     await confirm(page, "Deactivate");
     await verdict(page, "worn-1 is deactivated");
     await button(page, "Mark gone…").click();
-    await page.getByText("This ends").waitFor();
+    await page.getByText("No tasks are affected").waitFor();
     expect(await button(page, "Mark gone").isDisabled()).toBe(true);
     await page.getByLabel("to confirm").fill("worn-1");
     await confirm(page, "Mark gone");
@@ -87,7 +87,7 @@ export const journeys: Journeys = {
       .waitFor();
     const map = page.getByRole("application");
     await map.press("Home");
-    await map.getByText(/node-1.*of 8 GB mem asked/).waitFor();
+    await map.getByText(/node-1.*of 8 GB mem allocated/).waitFor();
     await inspect("agents-map");
     await map.press("ArrowRight");
     await map.getByText("node-2").waitFor();
@@ -124,11 +124,11 @@ export const journeys: Journeys = {
     await visit("maintenance");
     await button(page, "Schedule…").click();
     await page.getByRole("checkbox", { name: "dusty-1" }).check();
-    await page.getByLabel("Lasts").fill("30m");
+    await page.getByLabel("Duration").fill("30m");
     const command = await page.getByText(/^rimrock maintenance schedule.*30m/).innerText();
     await confirm(page, "Schedule 1 machine");
     await page.getByLabel("Calendar").getByText("dusty-1").waitFor();
-    await page.getByText("No framework has answered").waitFor();
+    await page.getByText("No framework has responded").waitFor();
     await inspect("maintenance");
 
     const row = page.getByRole("table", { name: "Machines" }).getByRole("row", { name: "dusty-1" });
@@ -138,8 +138,8 @@ export const journeys: Journeys = {
 
     await succeed(rimrock([...command.split(" ").slice(1), "--master", scene.cluster.url]));
     await button(page, "Take down dusty-1").click();
-    await page.getByText("This is early").waitFor();
-    await confirm(page, "Take down 1 machine and end 1 task");
+    await page.getByText("window has not started yet").waitFor();
+    await confirm(page, "Take down 1 machine and stop 1 task");
     await verdict(page, "down for maintenance");
     await button(page, "Bring up dusty-1").click();
     await confirm(page, "Bring up 1 machine");

@@ -27,7 +27,7 @@ export const journeys: Journeys = {
     expect(await page.getByRole("link", { name: "before" }).count()).toBe(1);
     await inspect("lost");
     await late.getByRole("link", { name: "Maintenance" }).click();
-    await late.getByText("opens as soon as the control plane answers").waitFor();
+    await late.getByText("will load when the connection is restored").waitFor();
     await startCluster({ agents: 0, dataDir, port: Number(new URL(url).port) });
     await weigh("after");
     await page.getByRole("link", { name: "after" }).waitFor();

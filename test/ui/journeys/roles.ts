@@ -16,16 +16,16 @@ export const journeys: Journeys = {
     await inspect("frameworks");
     await page.getByRole("link", { name: "training" }).click();
     await page.getByText("The role 'research' may have cpus:0").first().waitFor();
-    await page.getByLabel("It launched tasks of").fill("cpus=1 mem=1GB");
+    await page.getByLabel("Task size").fill("cpus=1 mem=1GB");
     await page.getByText("0 of 1 task would start").waitFor();
     await inspect("framework");
-    await page.getByRole("link", { name: "Try another limit" }).first().click();
+    await page.getByRole("link", { name: "Edit the quota" }).first().click();
     const [limit, save] = [
       page.getByLabel("Limit", { exact: true }),
       page.getByRole("button", { name: "Save" }),
     ];
     await limit.fill("cpus=many");
-    await page.getByText("is not an amount").waitFor();
+    await page.getByText("is not a resource amount").waitFor();
     expect(await save.isDisabled()).toBe(true);
     await limit.fill("cpus=1, mem=1 GB");
     await page.getByText("training would be offered").waitFor();

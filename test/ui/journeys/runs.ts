@@ -10,19 +10,19 @@ export const journeys: Journeys = {
   }) => {
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const heading = (name: string) => page.getByRole("heading", { name }).waitFor();
-    const json = page.getByLabel("The same as JSON");
+    const json = page.getByLabel("Definition as JSON");
     const command = page.getByLabel("Command", { exact: true });
     await visit("runs");
-    await press("Run something…");
+    await press("New run…");
     await json.fill("{");
-    await page.getByText("The definition is not JSON").waitFor();
+    await page.getByText("The definition is not valid JSON").waitFor();
     await json.fill('{"name": "greet", "cpus": 9999}');
     await expect.poll(() => page.getByLabel("CPUs").inputValue()).toBe("9999");
     await command.fill(`echo '${MARKUP}'`);
     await page.reload();
-    await page.getByText(/It would wait.*less than 9,999 cpus/).waitFor();
+    await page.getByText(/The run would be pending.*less than 9,999 cpus/).waitFor();
     await press("Run");
-    await heading("greet is waiting");
+    await heading("greet is pending");
     await page.getByText(/less than 9,999 cpus/).waitFor();
     await visit("runs?state=waiting");
     const link = page.getByRole("link", { name: /^greet-/ });
@@ -35,7 +35,7 @@ export const journeys: Journeys = {
 
     await press("Run again…");
     await page.getByLabel("CPUs").fill("0.01");
-    await page.getByLabel("Only on agents with").fill("hostname=node-2");
+    await page.getByLabel("Required agent attributes").fill("hostname=node-2");
     await press("Add a task");
     await command.nth(1).fill("true");
     await page.getByText("It can start now").waitFor();

@@ -70,7 +70,7 @@ export const journeys: Journeys = {
     await confirm("Restart");
     await heading("waits for its canaries");
     await button("Cancel…").click();
-    await confirm("Take it back");
+    await confirm("Cancel and roll back");
     await page.getByText("was rolled back").waitFor();
     await heading("has 2 of 2");
     await expect
@@ -124,7 +124,11 @@ export const journeys: Journeys = {
     await page.keyboard.press(":");
     await page.getByRole("combobox").fill("indexer");
     await page.getByRole("option", { name: "Service /trouble/indexer" }).click();
-    await page.getByRole("table", { name: "Obstacles" }).getByText("cpus").first().waitFor();
+    await page
+      .getByRole("table", { name: "Placement failures" })
+      .getByText("cpus")
+      .first()
+      .waitFor();
     await inspect("service-waiting");
     await follow("Services");
     await page.getByRole("row", { name: /mailer/ }).waitFor();

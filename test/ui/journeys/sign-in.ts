@@ -73,7 +73,7 @@ export const journeys: Journeys = {
     await inspect("sign-in");
     await page.getByLabel("Token or password").fill(token);
     await button("Sign in").click();
-    await page.getByText("Could not read the credentials").waitFor();
+    await page.getByText("Could not load the credentials").waitFor();
     await page.goto(`${url}/ui/roles?role=web`);
     await page.getByLabel("Weight").fill("2");
     await button("Save").click();

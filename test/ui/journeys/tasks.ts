@@ -92,7 +92,7 @@ export const journeys: Journeys = {
     await page.getByRole("heading", { name: "1 matching task" }).waitFor();
     await keyboard.type("js");
     const screen = page.locator(".xterm-rows");
-    await screen.getByText("Enter opens a shell").waitFor();
+    await screen.getByText("Press Enter to open a shell").waitFor();
     await keyboard.type("\necho $((6*7))-ok; exit 3\n");
     for (const text of ["42-ok", "exited with code 3"])
       await screen.filter({ hasText: text }).waitFor();

@@ -39,7 +39,7 @@ function mayUseCode(): boolean {
   const principal = now.state === "IN" && now.caller?.principal;
   return (
     !principal ||
-    confirm(`You are signed in as ${principal}. Use the credentials of this link instead?`)
+    confirm(`You are signed in as ${principal}. Switch to the credentials in this link?`)
   );
 }
 
@@ -72,13 +72,13 @@ async function askWhoIsIn(): Promise<void> {
 export async function signIn(headers: Readonly<Record<string, string>>): Promise<void> {
   if (!isSecureContext)
     throw new Error(
-      "Browsers keep a session only over HTTPS or on localhost. Use such an address, or an SSH tunnel.",
+      "Signing in requires HTTPS or localhost. Use an HTTPS address or an SSH tunnel.",
     );
   await request(PREFIX + pathOf("POST /session", {}), { method: "POST", headers });
   restartLive();
   await check();
   if (session.get().state === "OUT")
-    throw new Error("The browser has not kept the session. Allow cookies for this address.");
+    throw new Error("The browser did not store the session cookie. Allow cookies for this site.");
 }
 
 export async function signOut(): Promise<void> {

@@ -11,7 +11,7 @@ interface BarProps {
 
 export function Bar({ name, total = 0, allocated = 0, offered = 0, measured }: BarProps) {
   const width = (value = 0) => ({ width: `${total && Math.min(100, (100 * value) / total)}%` });
-  const label = Object.entries({ "in use by tasks": allocated, offered, measured, "in all": total })
+  const label = Object.entries({ allocated, offered, used: measured, total })
     .flatMap(([what, value]) => (value === undefined ? [] : `${formatAmount(name, value)} ${what}`))
     .join(", ");
   return (

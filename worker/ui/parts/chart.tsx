@@ -56,7 +56,7 @@ export function Chart(props: ChartProps) {
   useEffect(() => plot.current?.setData(data), [time]);
   const words = lines.map(
     ({ label, values }) =>
-      `${label}: ${formatAmount(resource, values.at(-1))}, at most ${formatAmount(resource, Math.max(0, ...values))}`,
+      `${label}: ${formatAmount(resource, values.at(-1))}, peak ${formatAmount(resource, Math.max(0, ...values))}`,
   );
   return (
     <div

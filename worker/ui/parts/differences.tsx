@@ -17,7 +17,7 @@ export function Differences({
       {of.map(({ field, before, after, restarts }) => (
         <div key={field}>
           <dt>
-            {field} {restarts && <small>(restarts)</small>}
+            {field} {restarts && <small>(restarts instances)</small>}
           </dt>
           <dd>
             {before && <del>{`− ${cut(before)}`}</del>}

@@ -32,16 +32,16 @@ function linkOf(event: ClusterEvent): string {
 }
 
 const columns: readonly Column<ClusterEvent>[] = [
-  { head: "When", cell: ({ time }) => <Time at={time} /> },
+  { head: "Time", cell: ({ time }) => <Time at={time} /> },
   { head: "Type", cell: (event) => <a href={linkOf(event)}>{event.type}</a> },
-  { head: "What happened", kind: "text", cell: describeEvent },
+  { head: "Message", kind: "text", cell: describeEvent },
 ];
 
 export function EventTable({ events }: EventPage) {
   return (
     <div class="last-wide">
       {events.length === 0 ? (
-        <Empty>No such events are kept.</Empty>
+        <Empty>No events found.</Empty>
       ) : (
         <Table
           label="Events"

@@ -4,6 +4,7 @@ import type { TaskRecord } from "../../protocol/records/records.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { formatCount } from "../../std/readable.ts";
 import { send } from "../client/api.ts";
+import { taskName } from "../text/task-verdict.ts";
 import { Confirm, openDialog } from "./dialog.tsx";
 import { notify } from "./notice.tsx";
 
@@ -17,7 +18,7 @@ export function taskOperand({ framework, id }: Pick<TaskRecord, "framework" | "i
 export function confirmKill(given: readonly TaskRecord[]): void {
   const tasks = given.filter(({ state }) => !isTerminal(state));
   if (tasks.length === 0) {
-    notify("There is nothing to kill: it has ended.");
+    notify("Nothing to kill: the selected tasks have already exited.");
     return;
   }
   const count = formatCount(tasks.length, "task");
@@ -43,13 +44,13 @@ export function confirmKill(given: readonly TaskRecord[]): void {
       act={act}
     >
       <ul>
-        {tasks.slice(0, NAMED).map(({ name, framework, agent }) => (
-          <li>{`${name} of ${framework.name} on ${agent.hostname}`}</li>
+        {tasks.slice(0, NAMED).map((task) => (
+          <li>{`${taskName(task)} on ${task.agent.hostname} (framework ${task.framework.name})`}</li>
         ))}
       </ul>
       <p>
-        A task's whole group ends with it. Its framework learns that you killed it, and may launch
-        it again.
+        Killing a task also kills the other tasks in its pod or task group. The task's framework is
+        notified and may restart it.
       </p>
     </Confirm>,
   );

@@ -10,7 +10,7 @@ import { Time } from "./time.tsx";
 
 interface ReadProps<T> {
   readonly read: Read<T>;
-  /** Continues "Could not read ...". */
+  /** Continues "Could not load ...". */
   readonly what: string;
 }
 
@@ -35,13 +35,13 @@ export function ReadProblem<T>({
   if (!error || !isCurrent || (isLost && readMs !== undefined && isRetried(error)))
     return <span hidden />;
   return (
-    <Problem error={error} lead={`Could not read ${what}.`}>
+    <Problem error={error} lead={`Could not load ${what}.`}>
       {readMs !== undefined && (
         <span>
-          Last read <Time at={readMs} />.{" "}
+          Last updated <Time at={readMs} />.{" "}
         </span>
       )}
-      {isRetried(error) && `Trying every ${RETRY_MS / 1_000} s. `}
+      {isRetried(error) && `Retrying every ${RETRY_MS / 1_000} s. `}
       <button type="button" class="link" onClick={refresh}>
         Try again
       </button>
@@ -62,7 +62,7 @@ export function Problem({
     <p class="problem" role="alert">
       <strong>{lead}</strong> {sentenceOf(error)}{" "}
       {SchedulerError.is(error, "FORBIDDEN") &&
-        "The administrator may, and so may operators unless an access list excludes them. "}
+        "This requires the admin token, or an operator token that the access control lists allow. "}
       {children}
     </p>
   );

@@ -21,7 +21,7 @@ export function PlanView<Step>({ read: { data, error }, steps, show, children }:
       <div class={data || error ? "" : "loading"}>{steps.slice(0, STEPS_SHOWN).map(show)}</div>
       <p class="muted">
         {steps.length > STEPS_SHOWN && `And ${steps.length - STEPS_SHOWN} more.`}
-        {data !== undefined && !error && steps.length === 0 && "Nothing would change."}
+        {data !== undefined && !error && steps.length === 0 && "No changes."}
       </p>
       <div>{children}</div>
     </div>

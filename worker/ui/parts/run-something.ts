@@ -4,8 +4,8 @@ import { navigate } from "../client/location.ts";
 import type { PageAction } from "./page.tsx";
 
 export const runSomething: PageAction = {
-  label: "Run something…",
-  title: "Run something",
+  label: "New run…",
+  title: "Run a command once",
   keys: ["+"],
   run: () => navigate(runLink(NEW_RUN)),
 };

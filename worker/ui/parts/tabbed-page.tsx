@@ -57,7 +57,7 @@ export function TabbedPage<Thing extends Defined>({
   const show = (shown: Thing) => (
     <div>
       <Tabs
-        label={`Views of the ${noun}`}
+        label={`Views of this ${noun}`}
         parameter="tab"
         tabs={Object.fromEntries(views.map(({ tab, title }) => [tab, title]))}
       />
@@ -75,7 +75,7 @@ export function TabbedPage<Thing extends Defined>({
         <p class="summary">{thing && props.outlineOf(thing)}</p>
         {isUnknown ? (
           <Empty>
-            {`The cluster has no such ${noun}, or you may not see it. `}
+            {`There is no such ${noun}, or you do not have permission to view it. `}
             <a href={pageLink(`${noun}s`)}>{`All ${noun}s`}</a>
           </Empty>
         ) : (

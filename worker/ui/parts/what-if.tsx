@@ -35,7 +35,7 @@ export function Consequence({ trial }: { readonly trial: Trial }) {
     <div aria-live="polite" class={trial.isCurrent ? "" : "muted"}>
       <Loaded
         read={trial}
-        what="what would follow"
+        what="the simulation result"
         show={(answer) => answer && <Answer {...answer} />}
       />
     </div>
@@ -55,12 +55,12 @@ function Answer({
     ...frameworks.flatMap(({ client, before, after }) =>
       offered(before) === offered(after)
         ? []
-        : `${client.framework_name} would be offered ${offered(after)}; now: ${offered(before)}.`,
+        : `${client.framework_name} would be offered ${offered(after)} (currently ${offered(before)}).`,
     ),
     ...roles.flatMap(({ role, after: { unmet = {} } }) =>
       Object.keys(unmet).length === 0
         ? []
-        : `${role} would lack ${formatAmounts(unmet)} of its guarantee.`,
+        : `Role ${role} would be ${formatAmounts(unmet)} short of its quota guarantee.`,
     ),
   ];
   return (
@@ -69,7 +69,8 @@ function Answer({
         <div>
           <p>
             <strong>{`${placed} of ${formatCount(count, "task")} would start`}</strong>
-            {if_declined > 0 && `, and ${if_declined} more if others declined their offers`}
+            {if_declined > 0 &&
+              `, and ${if_declined} more if other frameworks declined the resources offered to them`}
           </p>
           <Reasons
             groups={groups}
@@ -77,7 +78,11 @@ function Answer({
           />
         </div>
       ))}
-      <p>{`${formatCount(offers_made, "offer")} would be made and ${offers_rescinded} rescinded${is_complete ? "" : ", at least"}. Running tasks stay.`}</p>
+      <p>
+        {!is_complete && "At least "}
+        {formatCount(offers_made, "resource offer")} would be made and {offers_rescinded} withdrawn.
+        Running tasks are not affected.
+      </p>
       {lines.slice(0, LISTED).map((line) => (
         <div>{line}</div>
       ))}

@@ -23,16 +23,18 @@ export function Why({ question }: { readonly question: rimrock.Why }) {
     return all.length > 0 ? (
       <Reasons groups={all} agents={agents} />
     ) : (
-      <Empty>{agents > 0 ? "No framework wants offers." : "The cluster has no agents."}</Empty>
+      <Empty>
+        {agents > 0 ? "No framework is requesting resources." : "The cluster has no agents."}
+      </Empty>
     );
   };
   return (
     <div>
       <Loaded read={read} what="the reasons" show={show} />
       <small>
-        Asked <Time at={read.readMs} />{" "}
+        Updated <Time at={read.readMs} />{" "}
         <button type="button" class="link" onClick={read.refresh}>
-          Ask again
+          Refresh
         </button>
       </small>
     </div>
@@ -89,7 +91,7 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
               <a href={agentLink(id)}>{hostname}</a>
             ))}
             {count > agents.length && `and ${count - agents.length} more`}
-            <span class="muted">for</span>
+            <span class="muted">for frameworks</span>
             {clients.map(({ framework_id: id, framework_name: name }) => (
               <a href={frameworkLink(id)}>{name || id}</a>
             ))}
@@ -98,8 +100,8 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
       )}
       {reason === "QUOTA_LIMIT" ? (
         <p>
-          {`Has ${formatAmount(kind, consumed)}, may have ${formatAmount(kind, limit)}, needs ${formatAmount(kind, wanted)} more ${kind}. `}
-          <a href={pageLink("roles", { role })}>Try another limit</a>
+          {`Quota for ${kind}: ${formatAmount(kind, consumed)} allocated, limit ${formatAmount(kind, limit)}, ${formatAmount(kind, wanted)} more needed. `}
+          <a href={pageLink("roles", { role })}>Edit the quota</a>
         </p>
       ) : (
         <p class="muted">{help}</p>

@@ -89,16 +89,16 @@ function Reloading() {
   }, []);
   return (
     <p class="warning" role="status">
-      This page opens as soon as the control plane answers.
+      Cannot reach the master. This page will load when the connection is restored.
     </p>
   );
 }
 
 function Unknown() {
   return (
-    <Page title="There is no such page" command={["help"]}>
+    <Page title="Page not found" command={["help"]}>
       <Empty>
-        <a href={pageLink("")}>To the overview</a>
+        <a href={pageLink("")}>Go to the overview</a>
       </Empty>
     </Page>
   );
@@ -107,7 +107,7 @@ function Unknown() {
 /** A deployment removes the files of the release before it. */
 function broken(error: Error) {
   return (
-    <Problem error={error} lead="This page failed, perhaps because Rimrock was updated.">
+    <Problem error={error} lead="This page failed to load, possibly because Rimrock was upgraded.">
       <button type="button" onClick={() => location.reload()}>
         Reload
       </button>

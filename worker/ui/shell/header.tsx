@@ -13,8 +13,8 @@ import { exactTime, useNowMs, zone } from "../parts/time.tsx";
 import { pages } from "./pages.ts";
 import { KeyHelp, Palette } from "./palette.tsx";
 
-const openPalette = (): void => openDialog("Go to, or do", <Palette />);
-const openHelp = (): void => openDialog("Keys", <KeyHelp />);
+const openPalette = (): void => openDialog("Search and commands", <Palette />);
+const openHelp = (): void => openDialog("Keyboard shortcuts", <KeyHelp />);
 const switchZone = (): void => zone.set(zone.get() === "UTC" ? "local" : "UTC");
 
 export function Header({
@@ -26,26 +26,31 @@ export function Header({
 }) {
   const { cluster = "default", principal, kind, open } = caller ?? {};
   useActions([
-    { title: "Open the palette", keys: [":", "Ctrl-k"], isMovement: true, run: openPalette },
-    { title: "Show the keys", keys: ["?"], run: openHelp },
+    {
+      title: "Open the command palette",
+      keys: [":", "Ctrl-k"],
+      isMovement: true,
+      run: openPalette,
+    },
+    { title: "Show keyboard shortcuts", keys: ["?"], run: openHelp },
     { title: "Switch between local time and UTC", run: switchZone },
   ]);
   return (
     <header class="top">
       <button type="button" class="skip" onClick={() => document.querySelector("main")?.focus()}>
-        Skip to the page
+        Skip to content
       </button>
       <strong>{cluster === "default" ? "Rimrock" : `Rimrock / ${cluster}`}</strong>
       <Menu page={page} />
       <div class="top-tools">
         <Liveness />
         <button type="button" title="Ctrl-K" onClick={openPalette}>
-          Find
+          Search
         </button>
         <button type="button" title="?" onClick={openHelp}>
-          Keys
+          Shortcuts
         </button>
-        <button type="button" title="The zone of exact times" onClick={switchZone}>
+        <button type="button" title="Switch between local time and UTC" onClick={switchZone}>
           {useStore(zone) === "UTC" ? "UTC" : "Local"}
         </button>
         {principal && (

@@ -41,8 +41,8 @@ const shared: readonly Action[] = [
   movement("Clear the search", ["Escape"], () => setParameters({ text: "" })),
   movement("Next row", ["j"], () => moveRow(1)),
   movement("Previous row", ["k"], () => moveRow(-1)),
-  movement("Open the row", ["o", "d"], () => find("[data-row]:focus-within a")?.click()),
-  movement("Go up", ["u"], goUp),
+  movement("Open the selected row", ["o", "d"], () => find("[data-row]:focus-within a")?.click()),
+  movement("Go to the parent page", ["u"], goUp),
 ];
 
 /** A page's own come first, and hide shared ones of the same title. */

@@ -13,6 +13,7 @@ import { useStore } from "../client/store.ts";
 import { closeDialog, fieldValue } from "../parts/dialog.tsx";
 import { ReadProblem } from "../parts/loaded.tsx";
 import { stateWord } from "../text/states.ts";
+import { taskName } from "../text/task-verdict.ts";
 import { allActions, singleKeys } from "./keys.ts";
 
 async function findThings(text: string): Promise<readonly Action[]> {
@@ -42,7 +43,11 @@ async function findThings(text: string): Promise<readonly Action[]> {
       opening(`Framework ${name}`, state, frameworkLink(id)),
     ),
     ...tasks.map((task) =>
-      opening(`Task ${task.name} of ${task.framework.name}`, task.state, taskLink(task)),
+      opening(
+        `Task ${taskName(task)} (framework ${task.framework.name})`,
+        task.state,
+        taskLink(task),
+      ),
     ),
   ];
 }
@@ -75,8 +80,8 @@ export function Palette() {
     <div class="palette">
       <input
         role="combobox"
-        aria-label="A page, an action or a name"
-        placeholder="A page, an action or a name"
+        aria-label="Search pages, actions and names"
+        placeholder="Search pages, actions and names"
         aria-expanded="true"
         aria-controls="entries"
         aria-activedescendant={`entry-${chosen}`}
@@ -97,7 +102,7 @@ export function Palette() {
           </button>
         ))}
       </div>
-      <ReadProblem read={things} what="the names" />
+      <ReadProblem read={things} what="the search results" />
     </div>
   );
 }
@@ -122,7 +127,7 @@ export function KeyHelp() {
             checked={isOn}
             onChange={() => singleKeys.set(isOn ? "off" : "on")}
           />{" "}
-          Single keys work
+          Enable single-key shortcuts
         </label>
         <button type="button" onClick={closeDialog}>
           Close

@@ -26,7 +26,7 @@ export function SignIn({ why }: { readonly why: string | undefined }) {
     <main class="sign-in">
       <h1>Sign in to Rimrock</h1>
       <p>
-        <Command words={["ui"]} /> opens this page signed in.
+        To sign in with your CLI credentials, run <Command words={["ui"]} />
       </p>
       <div>
         {issuers.map((issuer) => (
@@ -39,7 +39,7 @@ export function SignIn({ why }: { readonly why: string | undefined }) {
       </div>
       <form onSubmit={submit}>
         <Field label="Token or password" isSecret onText={setSecret} />
-        <Field label="Principal, only with a password" onText={setPrincipal} />
+        <Field label="Principal (user name; only for a password)" onText={setPrincipal} />
         <div role="alert">{problem && <p class="problem">{problem}</p>}</div>
         <div class="controls">
           <button type="submit" class="primary">
@@ -48,10 +48,10 @@ export function SignIn({ why }: { readonly why: string | undefined }) {
           <button
             type="button"
             onClick={() =>
-              signOut().then(() => setProblem("This cluster needs credentials."), report)
+              signOut().then(() => setProblem("This cluster requires authentication."), report)
             }
           >
-            Go on without
+            Continue without signing in
           </button>
         </div>
       </form>

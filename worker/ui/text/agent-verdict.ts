@@ -11,8 +11,8 @@ export function agentVerdict({
 }: Pick<ListedAgent, "hostname" | "id" | "state" | "tasks">): string {
   const load = formatCount(tasks, "task");
   const phrases: { readonly [S in AgentState]: string } = {
-    ACTIVE: tasks > 0 ? `runs ${load}` : "is idle",
-    DEACTIVATED: tasks > 0 ? `is deactivated and still runs ${load}` : "is deactivated",
+    ACTIVE: tasks > 0 ? `is running ${load}` : "is idle",
+    DEACTIVATED: tasks > 0 ? `is deactivated and still running ${load}` : "is deactivated",
     DRAINING: tasks > 0 ? `is draining: ${load} left` : "is draining",
     DRAINED: "is drained",
     OBSTRUCTED: "cannot start tasks",
@@ -26,15 +26,17 @@ export function agentVerdict({
 
 /** What a state means, and what to do about it. */
 export const agentAdvice: { readonly [S in AgentState]?: string } = {
-  DEACTIVATED: "It is not offered to frameworks until you reactivate it.",
+  DEACTIVATED: "No new tasks are scheduled on this agent until you reactivate it.",
   DRAINED:
-    "Its last task has ended, and the frameworks know. Reactivate it when the machine is ready again.",
-  OBSTRUCTED: "Its tasks keep running. It is offered again as soon as the obstacle is gone.",
+    "All tasks on this agent have stopped, and their frameworks were notified. Reactivate the agent when the machine is ready again.",
+  OBSTRUCTED:
+    "Existing tasks keep running. New tasks are scheduled on this agent again as soon as the problem is fixed.",
   STOPPED:
-    "The agent's process has ended; its tasks may still run. Start it again on the machine, or it becomes unreachable.",
+    "The agent process has exited, but its tasks may still be running. Restart the agent on the machine, or it will be marked unreachable.",
   UNREACHABLE:
-    "The master hears nothing from it; its tasks may still run. Check the machine and its network. If it will never return, mark it gone.",
-  GONE: "It cannot return under this id. To use the machine again, add it with an empty work directory.",
+    "The master has lost contact with this agent, but its tasks may still be running. " +
+    "Check the machine and its network. If the machine will never return, mark the agent gone.",
+  GONE: "This agent was removed permanently and cannot reconnect with this ID. To use the machine again, start an agent with an empty work directory.",
 };
 
 /** "40 agents: 1 unreachable, 2 draining". Gone agents do not count. */

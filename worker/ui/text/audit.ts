@@ -4,8 +4,10 @@ import type { AuditRecord } from "../../protocol/records/records.ts";
 export type AuditChange = AuditRecord["changes"][number];
 
 export function changeText({ field, before, after }: AuditChange): string {
-  if (after === undefined) return `${field} removed; it was ${before}`;
-  return before === undefined ? `${field} set to ${after}` : `${field} from ${before} to ${after}`;
+  if (after === undefined) return `${field} removed (was ${before})`;
+  return before === undefined
+    ? `${field} set to ${after}`
+    : `${field} changed from ${before} to ${after}`;
 }
 
 /** The words after `rimrock`, where one command does it. */

@@ -46,7 +46,7 @@ export function planVerdict(plan: readonly PlannedWindow[], nowMs: number): stri
     formatCount(length, "machine is", "machines are");
   if (down.length > 0) return `${subject(down)} down for maintenance`;
   if (due.length > 0) return `${subject(due)} due for maintenance`;
-  return `The next maintenance begins ${formatAge(next.startMs, nowMs)}`;
+  return `The next maintenance starts ${formatAge(next.startMs, nowMs)}`;
 }
 
 /** One machine's name, or the number of several. */

@@ -20,6 +20,12 @@ export type HeatAgent = Pick<ListedAgent, (typeof heatFields)[number]>;
 
 export const measures = ["asked", "free", "measured"] as const;
 
+export const MEASURE_WORDS: ReadonlyMap<string, string> = new Map([
+  ["asked", "allocated"],
+  ["free", "free"],
+  ["measured", "used"],
+]);
+
 export interface Scale {
   readonly resource: string;
   readonly measure: (typeof measures)[number];
@@ -130,9 +136,9 @@ export function stepOf(heat: Heat): number | undefined {
   );
 }
 
-/** "3 of 8 cpus asked" */
+/** "3 of 8 cpus allocated" */
 export function describeHeat({ amount, total }: Heat, { resource, measure }: Scale): string {
-  if (amount === undefined) return `${resource} not measured`;
+  if (amount === undefined) return `${resource} usage not measured`;
   if (total === 0) return `no ${resource}`;
-  return `${formatAmount(resource, amount)} of ${formatAmount(resource, total)} ${resource} ${measure}`;
+  return `${formatAmount(resource, amount)} of ${formatAmount(resource, total)} ${resource} ${MEASURE_WORDS.get(measure)}`;
 }

@@ -28,12 +28,12 @@ export function jobVerdict(job: ListedJob, nowMs: number): string {
   const untilMs = Date.parse(job.next_due ?? "") - nowMs;
   const verdicts: Record<JobState, string> = {
     running: "is running",
-    waiting: "waits to run",
+    waiting: "has a pending run",
     paused: "is paused",
     failing: failuresOf(job),
-    scheduled: untilMs >= 1_000 ? `is due in ${formatSpan(untilMs)}` : "is due now",
-    finished: "has no due time left",
-    idle: job.parents?.length ? "runs after its parents" : "runs by hand",
+    scheduled: untilMs >= 1_000 ? `runs next in ${formatSpan(untilMs)}` : "is about to run",
+    finished: "has no more scheduled runs",
+    idle: job.parents?.length ? "runs after its parent jobs" : "runs only when started manually",
   };
   return `${job.name} ${verdicts[job.state]}`;
 }
@@ -46,7 +46,7 @@ export function runWord({ state, exit_code, late, span }: JobRun): string {
 }
 
 export function starterOf({ cause, by }: JobRun): string {
-  return by ?? { schedule: "its schedule", parents: "its parents", hand: "hand" }[cause];
+  return by ?? { schedule: "schedule", parents: "parent jobs", hand: "manual request" }[cause];
 }
 
 export function durationMsOf(
@@ -80,18 +80,18 @@ export function rulesOf(job: Job): Record<string, string | undefined> {
   const overlaps = {
     skip: "Skip the new run",
     queue: `Queue up to ${formatCount(job.queueLimit, "run")}`,
-    replace: "Kill the earlier run",
+    replace: "Kill the previous run",
     allow: "Run both",
   };
   const misses = {
-    latest: "Run the latest due time",
-    all: "Run every due time",
-    none: "Skip what was missed",
+    latest: "Catch up the latest missed run",
+    all: "Catch up every missed run",
+    none: "Skip missed runs",
   };
   const causes = [
     alarms.failures && formatCount(alarms.failures, "failure"),
-    alarms.lateSeconds && `${span(alarms.lateSeconds)} of delay`,
-    alarms.longSeconds && `${span(alarms.longSeconds)} of running`,
+    alarms.lateSeconds && `${span(alarms.lateSeconds)} of start delay`,
+    alarms.longSeconds && `${span(alarms.longSeconds)} of run time`,
     alarms.silentSeconds && `${span(alarms.silentSeconds)} without a success`,
   ];
   return {
@@ -106,6 +106,6 @@ export function rulesOf(job: Job): Record<string, string | undefined> {
         .join(" ")
         .trim(),
     "Pauses after": failures ? `${formatCount(failures, "failure")} in a row` : undefined,
-    "Alarm after": causes.filter(Boolean).join(", or "),
+    "Alert after": causes.filter(Boolean).join(", or "),
   };
 }

@@ -82,7 +82,7 @@ export function parseAmounts(text: string): Result<Amounts, string> {
     const bytes = name === "mem" || name === "disk" ? parseBytes(value) : undefined;
     const amount = bytes?.ok ? bytes.value / 1024 ** 2 : Number(value || Number.NaN);
     if (!Number.isFinite(amount))
-      return err(`'${word}' is not an amount; write them like cpus=2 mem=4GB.`);
+      return err(`'${word}' is not a resource amount. Example: cpus=2 mem=4GB`);
     amounts.set(name, amount);
   }
   return ok(Object.fromEntries(amounts));

@@ -32,14 +32,14 @@ export const taskFields: readonly DraftField[] = [
   { key: "image", label: "Image", hint: "none" },
   { key: "cpus", label: "CPUs", hint: String(RUN_DEFAULTS.cpus), read: readNumber },
   { key: "mem", label: "Memory (MB)", hint: String(RUN_DEFAULTS.mem), read: readMegabytes },
-  { key: "env", label: "Variables", hint: "NAME=value, one a line", ...pairs },
+  { key: "env", label: "Environment variables", hint: "NAME=value, one per line", ...pairs },
   { key: "secrets", flag: "secret", label: "Secrets", hint: "NAME=stored-secret", ...pairs },
 ];
 
 const sharedFields: readonly DraftField[] = [
   { key: "instances", label: "Instances", hint: "1", read: readNumber },
   { key: "role", label: "Role", hint: RUN_DEFAULTS.role },
-  { key: "user", label: "User", hint: "the agent's" },
+  { key: "user", label: "User", hint: "the agent's user" },
   {
     key: "timeoutSeconds",
     flag: "timeout",
@@ -50,14 +50,14 @@ const sharedFields: readonly DraftField[] = [
   {
     key: "attributes",
     flag: "agent-attribute",
-    label: "Only on agents with",
+    label: "Required agent attributes",
     hint: "rack=r1",
     ...pairs,
   },
 ];
 
 export function runFields(draft: Draft): readonly DraftField[] {
-  return isGroup(draft) ? [...sharedFields, { ...name, label: "Name of the group" }] : sharedFields;
+  return isGroup(draft) ? [...sharedFields, { ...name, label: "Group name" }] : sharedFields;
 }
 
 export function parseDraft(text: string): Result<Draft, string> {
@@ -67,7 +67,7 @@ export function parseDraft(text: string): Result<Draft, string> {
     if (repeated !== undefined) return err(`Invalid definition: ${repeated}.`);
     return isObject(value) ? ok(value) : err("The definition must be a JSON object.");
   } catch (error) {
-    return err(`The definition is not JSON. ${error instanceof Error ? error.message : ""}`);
+    return err(`The definition is not valid JSON. ${error instanceof Error ? error.message : ""}`);
   }
 }
 

@@ -1,13 +1,23 @@
 /** A task's story: its verdict, and where the time went. */
+import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
+import { serviceOf } from "../../protocol/services/framework.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { formatSpan } from "../../std/readable.ts";
 import { stateWord } from "./states.ts";
 
+/** The task of a service or job has the name that the user gave to the service or job. */
+export function taskName(task: Pick<TaskRecord, "id" | "name" | "framework">): string {
+  const service = serviceOf(task);
+  if (service === undefined) return jobOf(task)?.name ?? (task.name || task.id);
+  return /\._app\.\d+$/.test(task.id) ? service : `${service} (${task.name})`;
+}
+
 /** "import-3 failed after 3 s: exit code 7" */
-export function taskVerdict({ id, name, state, status, launched }: TaskRecord): string {
-  const [who, word] = [name || id, stateWord(state)];
-  if (state === "TASK_ERROR") return `${who} was refused`;
+export function taskVerdict(task: TaskRecord): string {
+  const { state, status, launched } = task;
+  const [who, word] = [taskName(task), stateWord(state)];
+  if (state === "TASK_ERROR") return `${who} was rejected`;
   if (state === "TASK_KILLING") return `${who} is being killed`;
   if (!isTerminal(state))
     return `${who} is ${word}${status?.healthy === false ? ", but unhealthy" : ""}`;

@@ -18,7 +18,7 @@ import { Empty, Page, type PageAction } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time } from "../../parts/time.tsx";
-import { agentVerdict } from "../../text/agent-verdict.ts";
+import { agentVerdict, isConnected } from "../../text/agent-verdict.ts";
 import { usePlan } from "../maintenance/plan.ts";
 import { scheduleMaintenance } from "../maintenance/schedule-dialog.tsx";
 import { serviceActions } from "./service-actions.tsx";
@@ -44,9 +44,11 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
       keys: ["l"],
       run: () => navigate(agentLink(name, { tab: "log" })),
     },
-    { title: "Describe the agent", keys: ["d"], run: () => navigate(agentLink(name)) },
-    { title: "Copy the agent's id", keys: ["c"], run: () => copy(id) },
+    { title: "Show the agent's summary", keys: ["d"], run: () => navigate(agentLink(name)) },
+    { title: "Copy the agent's ID", keys: ["c"], run: () => copy(id) },
   ]);
+  // A host name may also belong to a newer agent than one that has left.
+  const operand = (agent && isConnected(agent) && agent.hostname) || id;
   const commands = new Map([
     ["tasks", ["task", "list", "--agent"]],
     ["log", ["agent", "logs", "-f"]],
@@ -55,7 +57,7 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
   return (
     <Page
       title={agent?.hostname || "Agent"}
-      heading={agent ? agentVerdict(agent) : read.data && "The cluster has no such agent"}
+      heading={agent ? agentVerdict(agent) : read.data && "Agent not found"}
       summary={
         <span>
           {agent && <State state={agent.state} />}{" "}
@@ -67,18 +69,19 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
           <Id id={id} />
         </span>
       }
-      command={[...(commands.get(tab) ?? ["agent", "show"]), id]}
+      command={[...(commands.get(tab) ?? ["agent", "show"]), operand]}
       actions={agent ? [...(window ? [] : scheduleAction(agent)), ...serviceActions(agent)] : []}
     >
       <div>
         {window && (
           <p class="warning">
-            Its machine is scheduled for <a href={pageLink("maintenance")}>maintenance</a>,
-            beginning <Time at={window.startMs} />. It cannot be drained while it is scheduled.
+            This machine is scheduled for <a href={pageLink("maintenance")}>maintenance</a>,
+            starting <Time at={window.startMs} />. To drain the agent, unschedule the maintenance
+            first.
           </p>
         )}
       </div>
-      <Tabs label="Views of the agent" parameter="tab" tabs={TABS} />
+      <Tabs label="Agent views" parameter="tab" tabs={TABS} />
       <Loaded
         read={read}
         what="the agent"
@@ -95,8 +98,8 @@ function viewOf(tab: string, id: string, agent: ListedAgent | undefined) {
   if (!agent)
     return (
       <Empty>
-        It was removed, the id is wrong, or you may not see it. Look at{" "}
-        <a href={agentLink(id, { tab: "events" })}>its events</a> or at{" "}
+        The agent was removed, the ID is wrong, or you do not have permission to view it. See{" "}
+        <a href={agentLink(id, { tab: "events" })}>its events</a> or{" "}
         <a href={pageLink("agents")}>all agents</a>.
       </Empty>
     );
@@ -104,7 +107,8 @@ function viewOf(tab: string, id: string, agent: ListedAgent | undefined) {
   if (agent.state === "GONE")
     return (
       <Empty>
-        The log stayed on the machine, in <code>meta/log</code> of the work directory.
+        This agent is gone. Its log is still on the machine, in <code>meta/log</code> under the
+        agent's work directory.
       </Empty>
     );
   return <LogView files={[fileAt({ agentId: id, path: AGENT_LOG_PATH })]} />;
@@ -116,7 +120,7 @@ function scheduleAction({ hostname, ip, drain }: ListedAgent): readonly PageActi
   return [
     {
       title: `Schedule maintenance of ${hostname}`,
-      label: "Schedule…",
+      label: "Schedule maintenance…",
       run: () => scheduleMaintenance({ machines: [{ hostname, ip }] }),
     },
   ];

@@ -44,7 +44,7 @@ export function DrainDialog({
   ];
   return (
     <Confirm
-      label={count > 0 ? `Drain and end ${formatCount(count, "task")}` : "Drain"}
+      label={count > 0 ? `Drain and stop ${formatCount(count, "task")}` : "Drain"}
       isDestructive
       isReady={isValid && read.data !== undefined}
       typed={marksGone || count > UNTYPED_TASKS_MAX ? hostname : undefined}
@@ -53,7 +53,11 @@ export function DrainDialog({
     >
       <EvictionPreview read={read} plan={plan.data} />
       {!isNow && <Loaded read={plan} what="the effect on services" show={servicesText} />}
-      {isKilling && <p>Tasks that are stopping already cannot get more time, only less.</p>}
+      {isKilling && (
+        <p>
+          The tasks are already stopping. You can shorten their grace period, but not extend it.
+        </p>
+      )}
       {!isKilling && (
         <label>
           <input type="checkbox" checked={isNow} onInput={() => setIsNow(!isNow)} /> Kill all tasks
@@ -66,19 +70,19 @@ export function DrainDialog({
           value={deadline}
           onInput={setDeadline}
           isValid={deadlineMs !== undefined}
-          help="Service instances that have not moved by then are stopped."
+          help="Service instances that have not moved to another agent by the deadline are stopped."
         />
       )}
       <DurationField
-        label="Longest grace period"
+        label="Maximum grace period"
         value={grace}
         onInput={setGrace}
         isValid={isGraceValid}
-        help="The remaining tasks are asked to stop together. Each is killed after its own grace period or after this time, whichever is shorter."
+        help="All remaining tasks are asked to stop at once. Each is force-killed after its own grace period or this maximum, whichever is shorter."
       />
       <label>
-        <input type="checkbox" checked={marksGone} onInput={() => setMarksGone(!marksGone)} /> Then
-        mark the agent gone, for good
+        <input type="checkbox" checked={marksGone} onInput={() => setMarksGone(!marksGone)} /> After
+        the drain, mark the agent gone (removes it permanently)
       </label>
     </Confirm>
   );
@@ -119,9 +123,7 @@ function servicesText({ services }: DrainPlan) {
   const moved = services.filter((it) => it.action === "move" && !it.disrupted).length;
   return (
     <div>
-      {moved > 0 && (
-        <p>{formatCount(moved, "service moves", "services move")} without an outage.</p>
-      )}
+      {moved > 0 && <p>{formatCount(moved, "service")} will move without downtime.</p>}
       {disrupted.map(({ id, message }) => (
         <p key={id} class="warning">
           <a href={serviceLink(id)}>{id}</a>: {message}
@@ -146,7 +148,7 @@ function DurationField(field: {
         aria-invalid={field.isValid ? "false" : "true"}
         onInput={(event) => field.onInput(fieldValue(event))}
       />
-      <small>{field.isValid ? field.help : `Write ${DURATION_FORM}.`}</small>
+      <small>{field.isValid ? field.help : `Enter ${DURATION_FORM}.`}</small>
     </label>
   );
 }

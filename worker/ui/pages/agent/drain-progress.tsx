@@ -11,6 +11,7 @@ import { TaskState } from "../../parts/state.tsx";
 import { Table } from "../../parts/table.tsx";
 import { Time, useNowMs } from "../../parts/time.tsx";
 import { isConnected } from "../../text/agent-verdict.ts";
+import { taskName } from "../../text/task-verdict.ts";
 
 export function DrainProgress({
   agent,
@@ -23,9 +24,9 @@ export function DrainProgress({
   const nowMs = useNowMs();
   const { started, deadline, moving_until } = drain;
   return (
-    <Section title="What the drain waits for">
+    <Section title="Drain in progress">
       <p class="warning">
-        It began <Time at={started} />.{" "}
+        The drain started <Time at={started} />.{" "}
         {moving_until ? (
           <strong>
             Services are moving to other agents. The deadline is <Time at={moving_until} />.
@@ -35,17 +36,20 @@ export function DrainProgress({
             The deadline {Date.parse(deadline) > nowMs ? "is" : "was"} <Time at={deadline} />.
           </strong>
         ) : (
-          "It has no deadline: each task gets its whole grace period."
+          "There is no deadline: each task gets its full grace period."
         )}
-        {!isConnected(agent) && " It cannot finish until the agent returns."}
-        {drain.mark_gone && " Afterwards the agent is marked gone."}
+        {!isConnected(agent) && " The drain cannot finish until the agent reconnects."}
+        {drain.mark_gone &&
+          " After the drain, the agent will be marked gone (removed permanently)."}
       </p>
       <Loaded
         read={read}
         what="the remaining tasks"
         show={(tasks) =>
           tasks.length === 0 ? (
-            <Empty>The frameworks have yet to acknowledge the last tasks or operations.</Empty>
+            <Empty>
+              No tasks are left. Waiting for frameworks to acknowledge the last status updates.
+            </Empty>
           ) : (
             <Table
               label="Remaining tasks"
@@ -56,7 +60,7 @@ export function DrainProgress({
                 {
                   head: "Task",
                   kind: "name",
-                  cell: (task) => <a href={taskLink(task)}>{task.name || task.id}</a>,
+                  cell: (task) => <a href={taskLink(task)}>{taskName(task)}</a>,
                 },
                 {
                   head: "Framework",
@@ -66,11 +70,11 @@ export function DrainProgress({
                   ),
                 },
                 {
-                  head: "Waits for",
+                  head: "Waiting for",
                   kind: "text",
                   cell: ({ state }) =>
                     isTerminal(state)
-                      ? "its framework to acknowledge the end"
+                      ? "its framework to acknowledge the final status"
                       : moving_until
                         ? "services to move"
                         : "its processes to stop",

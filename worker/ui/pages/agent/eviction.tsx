@@ -1,4 +1,5 @@
 /** What taking agents out of service ends, and whether that fits elsewhere. */
+import { taskName } from "../../text/task-verdict.ts";
 import "./eviction.css";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { DrainPlan } from "../../../protocol/services/answers.ts";
@@ -60,11 +61,11 @@ export function EvictionPreview({
   return (
     <Loaded
       read={read}
-      what="what this would end"
+      what="the affected tasks"
       show={(eviction) =>
         eviction.count === 0 ? (
           <p>
-            <strong>This ends no tasks.</strong>
+            <strong>No tasks are affected.</strong>
           </p>
         ) : (
           <Places {...eviction} plan={plan} />
@@ -78,7 +79,8 @@ function Places({ plan, ...eviction }: Eviction & { readonly plan: DrainPlan | u
   const { count, places, instancesWithVolumes } = eviction;
   const pinned = new Set(plan?.services.filter((it) => it.action === "stop").map(({ id }) => id));
   const pinOf = ({ task }: Eviction["places"][number]): string | undefined => {
-    if (instancesWithVolumes.some((id) => task.id.startsWith(id))) return "pinned by its volume";
+    if (instancesWithVolumes.some((id) => task.id.startsWith(id)))
+      return "pinned by its persistent volume";
     return pinned.has(serviceOf(task) ?? "") ? "pinned to this agent" : undefined;
   };
   const frameworks = new Set(places.map(({ task }) => task.framework.id)).size;
@@ -86,39 +88,39 @@ function Places({ plan, ...eviction }: Eviction & { readonly plan: DrainPlan | u
   const homeless = places.filter((it) => !it.agent && !pinOf(it)).length;
   const movable = stuck > 0 ? "the rest" : count === 1 ? "it" : "all of them";
   const room =
-    homeless > 0 ? `no room for ${formatCount(homeless, "task")}` : `room for ${movable}`;
+    homeless > 0 ? `no capacity for ${formatCount(homeless, "task")}` : `capacity for ${movable}`;
   const isWhole = places.length === count;
   return (
     <div>
       <p class={homeless + stuck > 0 ? "warning" : ""}>
         <strong>
-          This ends {formatCount(count, "task")} of {isWhole ? "" : "at least "}
+          This stops {formatCount(count, "task")} from {isWhole ? "" : "at least "}
           {formatCount(frameworks, "framework")}.
         </strong>{" "}
-        {!isWhole && `The list has the first ${formatNumber(places.length)}. `}
+        {!isWhole && `Showing the first ${formatNumber(places.length)}. `}
         {stuck > 0 && `${formatCount(stuck, "task")} cannot move. `}
         {stuck < places.length && `Other agents have ${room}.`}
       </p>
       <div class="eviction-tasks">
         <Table
-          label="Tasks that would end"
+          label="Tasks that would stop"
           rows={places}
           keyOf={({ task }) => taskLink(task)}
           columns={[
             {
               head: "Task",
               kind: "name",
-              cell: ({ task }) => <a href={taskLink(task)}>{task.name || task.id}</a>,
+              cell: ({ task }) => <a href={taskLink(task)}>{taskName(task)}</a>,
             },
             { head: "Framework", kind: "text", cell: ({ task }) => task.framework.name },
-            { head: "Asks for", cell: ({ task }) => formatAmounts(task.resources) },
+            { head: "Requests", cell: ({ task }) => formatAmounts(task.resources) },
             {
-              head: "Elsewhere",
+              head: "Can move",
               cell: (place) =>
                 place.agent && !pinOf(place) ? (
-                  `fits on ${place.agent.hostname}`
+                  `to ${place.agent.hostname}`
                 ) : (
-                  <State state="FAILED" word={pinOf(place) ?? "no room"} />
+                  <State state="FAILED" word={pinOf(place) ?? "no capacity"} />
                 ),
             },
           ]}
@@ -126,8 +128,9 @@ function Places({ plan, ...eviction }: Eviction & { readonly plan: DrainPlan | u
       </div>
       <p>
         <small>
-          Each framework decides whether to start its tasks again. This estimate counts resources
-          and reservations, but not ports, quota, constraints or other frameworks' volumes.
+          Each task's framework (its scheduler) decides whether to restart it. This estimate
+          considers free resources and reservations, but not ports, quotas, placement constraints or
+          the volumes of third-party frameworks.
         </small>
       </p>
     </div>

@@ -23,7 +23,7 @@ export function Health({ id }: { readonly id: string }) {
     >
       <Loaded
         read={read}
-        what="its metrics"
+        what="the agent's metrics"
         show={(metrics) => (
           <div>
             <Facts facts={healthFacts(metrics)} />
@@ -58,7 +58,7 @@ function healthFacts(metrics: Metrics) {
       .map((value) => format(value))
       .join(between);
   return {
-    "Load over 1, 5, 15 min": show([1, 5, 15].map((minutes) => `system/load_${minutes}min`)),
+    "Load (1, 5, 15 min)": show([1, 5, 15].map((minutes) => `system/load_${minutes}min`)),
     Cores: show(["system/cpus_total"]),
     Memory: show(["system/mem_free_bytes", "system/mem_total_bytes"], formatBytes, " free of "),
     Disk: show(
@@ -66,9 +66,9 @@ function healthFacts(metrics: Metrics) {
       formatBytes,
       " free of ",
     ),
-    "Agent up for": show(["slave/uptime_secs"], (seconds) => formatSpan(seconds * 1_000)),
+    "Agent uptime": show(["slave/uptime_secs"], (seconds) => formatSpan(seconds * 1_000)),
     "Failed tasks": show(["slave/tasks_failed"]),
     "Failed launches": show(["slave/container_launch_errors"]),
-    "Failed fetches": show(["containerizer/fetcher/task_fetches_failed"]),
+    "Failed downloads": show(["containerizer/fetcher/task_fetches_failed"]),
   };
 }

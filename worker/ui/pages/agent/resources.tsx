@@ -14,6 +14,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { resourceNames } from "../../text/agent-verdict.ts";
 import { measuredOn } from "../../text/heat.ts";
+import { taskName } from "../../text/task-verdict.ts";
 
 export function Resources({ agent }: { readonly agent: ListedAgent }) {
   const { total, allocated, offered, free, reserved, measured } = agent;
@@ -29,7 +30,7 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
   const columns: Column<string>[] = [
     { head: "Resource", kind: "name", cell: (name) => name },
     {
-      head: "Share",
+      head: "Allocation",
       kind: "text",
       cell: (name) => (
         <div class="agent-bar">
@@ -43,13 +44,13 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
         </div>
       ),
     },
-    sum("In use by tasks", allocated),
+    sum("Allocated", allocated),
     sum("Offered", offered),
     sum("Free", free),
-    sum("In all", total),
+    sum("Total", total),
     sum("Reserved", ...Object.values(reserved)),
     {
-      head: "Measured",
+      head: "Used",
       kind: "number",
       cell: (name) =>
         measuredOn(agent, name) === undefined ? "–" : formatAmount(name, measuredOn(agent, name)),
@@ -61,7 +62,7 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
       aside={
         measured && (
           <small>
-            Measured <Time at={measured.time} />
+            Usage measured <Time at={measured.time} />
           </small>
         )
       }
@@ -83,20 +84,20 @@ export function ByRole({ agent }: { readonly agent: ListedAgent }) {
   const columns: Column<string>[] = [
     { head: "Role", kind: "name", cell: (role) => <a href={roleLink(role)}>{role}</a> },
     {
-      head: "In use by tasks",
+      head: "Allocated",
       kind: "text",
       cell: (role) => formatAmounts(allocated.get(role) ?? {}),
     },
     {
-      head: "Reservation",
+      head: "Reserved",
       kind: "text",
-      cell: (role) => `${formatAmounts(reserved.get(role) ?? {})} reserved`,
+      cell: (role) => formatAmounts(reserved.get(role) ?? {}),
     },
   ];
   return (
     <Section title="By role">
       {roles.length === 0 ? (
-        <Empty>No role uses or reserves anything here.</Empty>
+        <Empty>No resources are allocated or reserved on this agent.</Empty>
       ) : (
         <Table label="Resources by role" columns={columns} rows={roles} keyOf={(role) => role} />
       )}
@@ -138,10 +139,10 @@ export function ByTask({
     >
       <Loaded
         read={read}
-        what="its tasks"
+        what="the agent's tasks"
         show={({ tasks }) =>
           tasks.length === 0 ? (
-            <Empty>No task runs here.</Empty>
+            <Empty>No tasks are running on this agent.</Empty>
           ) : (
             <Table<TaskRecord>
               label="Resources by task"
@@ -152,7 +153,7 @@ export function ByTask({
                 {
                   head: "Task",
                   kind: "name",
-                  cell: (task) => <a href={taskLink(task)}>{task.name || task.id}</a>,
+                  cell: (task) => <a href={taskLink(task)}>{taskName(task)}</a>,
                 },
                 { head: "Role", kind: "text", cell: ({ role }) => role },
                 ...amounts,

@@ -33,7 +33,7 @@ export function serviceActions(agent: Agent): readonly PageAction[] {
     ACTIVE: [drain, deactivate],
     DEACTIVATED: [drain, reactivate],
     DRAINING: [
-      { ...drain, label: "Drain sooner…" },
+      { ...drain, label: "Speed up drain…" },
       ...(agent.drain?.moving_until ? [reactivate] : []),
     ],
     DRAINED: [reactivate],
@@ -52,8 +52,8 @@ function Deactivate({ id, hostname, tasks }: Agent) {
   return (
     <Confirm label="Deactivate" command={["agent", "deactivate", id]} act={act}>
       <p>
-        Frameworks lose their offers of this agent and get no new ones.{" "}
-        {tasks > 0 && `Its ${formatCount(tasks, "task keeps", "tasks keep")} running.`}
+        No new tasks will be scheduled on this agent, and its outstanding resource offers are
+        withdrawn. {tasks > 0 && `Its ${formatCount(tasks, "task keeps", "tasks keep")} running.`}
       </p>
     </Confirm>
   );
@@ -66,7 +66,7 @@ function Reactivate({ id, hostname }: Agent) {
   };
   return (
     <Confirm label="Reactivate" command={["agent", "reactivate", id]} act={act}>
-      <p>Frameworks are offered this agent again, and may start tasks on it.</p>
+      <p>New tasks can be scheduled on this agent again.</p>
     </Confirm>
   );
 }
@@ -80,7 +80,7 @@ function Gone({ id, hostname }: Agent) {
   };
   return (
     <Confirm
-      label={count > 0 ? `Mark gone and end ${formatCount(count, "task")}` : "Mark gone"}
+      label={count > 0 ? `Mark gone and stop ${formatCount(count, "task")}` : "Mark gone"}
       isDestructive
       isReady={read.data !== undefined}
       typed={hostname}
@@ -88,8 +88,9 @@ function Gone({ id, hostname }: Agent) {
       act={act}
     >
       <p>
-        This cannot be undone. The agent shuts down and is refused if it returns. The cluster
-        forgets its reservations and volumes.
+        This permanently removes the agent from the cluster and cannot be undone. The agent shuts
+        down and cannot reconnect. The cluster deletes its records of the agent's reservations and
+        persistent volumes.
       </p>
       <EvictionPreview read={read} />
     </Confirm>

@@ -29,7 +29,7 @@ export function Summary({ agent }: { readonly agent: ListedAgent }) {
             <div>
               <ByTask agent={agent} />
               <ByRole agent={agent} />
-              <Section title="Who is offered it, and why not">
+              <Section title="Resource offers to frameworks">
                 <Why question={{ agent: id }} />
               </Section>
             </div>
@@ -60,7 +60,7 @@ function Machine({
     <Section title="Machine">
       <Facts
         facts={{
-          "Set to": service && service !== state && stateWord(service),
+          "Scheduling state": service && service !== state && stateWord(service),
           Address: ip,
           Region: region,
           Zone: zone,
@@ -74,7 +74,7 @@ function Machine({
                 ))}
               </span>
             ),
-          Lacks: lacks.map((feature) => FEATURE_NAMES[feature]).join(", "),
+          "Unsupported features": lacks.map((feature) => FEATURE_NAMES[feature]).join(", "),
           Version: version,
           Joined: <Time at={registered} exact />,
         }}

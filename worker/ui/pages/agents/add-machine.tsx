@@ -32,7 +32,7 @@ async function invite(): Promise<Invitation> {
   const [{ open }, [newest]] = await Promise.all([get("GET /whoami", {}), newestAgents()]);
   const token = open?.includes("agents")
     ? undefined
-    : await send("POST /tokens", {}, { kind: "join", description: "made in the web UI" });
+    : await send("POST /tokens", {}, { kind: "join", description: "created in the web UI" });
   return { token, after: newest?.registered ?? "" };
 }
 
@@ -44,7 +44,7 @@ function AddMachine() {
     <div>
       <Loaded
         read={read}
-        what="a fresh join token"
+        what="a new join token"
         show={(invitation) => <Instructions {...invitation} />}
       />
       <div class="buttons">
@@ -67,7 +67,10 @@ function Instructions({ token, after }: Invitation) {
     <div>
       <label>
         Name (optional)
-        <input placeholder="its host name" onInput={(event) => setName(fieldValue(event).trim())} />
+        <input
+          placeholder="the machine's hostname"
+          onInput={(event) => setName(fieldValue(event).trim())}
+        />
       </label>
       <label>
         Attributes (optional)
@@ -78,8 +81,8 @@ function Instructions({ token, after }: Invitation) {
       </label>
       <p>
         {isLocal(master)
-          ? "Only this computer can reach the cluster at this address. Run this in Rimrock's folder; each further agent needs its own --work-dir."
-          : "Run this on the machine. It needs Linux, Node 20.19 or newer, and no open port."}
+          ? "Only this computer can reach the cluster. Run this command in the Rimrock directory. Each additional agent needs its own --work-dir."
+          : "Run this command on the new machine. It requires Linux and Node 20.19 or newer. No inbound port is needed."}
       </p>
       <p class="agents-join">
         <Copyable text={command} />
@@ -89,16 +92,18 @@ function Instructions({ token, after }: Invitation) {
       </p>
       {token ? (
         <p class="muted">
-          The token admits one machine, and {expiresMs > nowMs ? "expires" : "expired"}{" "}
+          This join token is valid for one machine and {expiresMs > nowMs ? "expires" : "expired"}{" "}
           <Time at={expiresMs} />.{" "}
           <button type="button" class="link" onClick={addMachine}>
-            Make another
+            Create another
           </button>
-          , or one for many:{" "}
+          , or create a token for many machines:{" "}
           <Command words={["token", "create", "--kind", "join", "--uses", "40"]} />
         </p>
       ) : (
-        <p class="muted">This cluster admits any agent, so it needs no token.</p>
+        <p class="muted">
+          Agent authentication is disabled on this cluster, so no join token is needed.
+        </p>
       )}
       <Arrivals after={after} />
     </div>

@@ -31,7 +31,7 @@ export function AgentsPage() {
       <Empty>
         No machine has joined yet.{" "}
         <button type="button" class="link" onClick={addMachine}>
-          Add one
+          Add a machine
         </button>
       </Empty>
     );
@@ -42,7 +42,7 @@ export function AgentsPage() {
       command={["agent", "list", ...filterFlags(list.filters)]}
       actions={[{ title: "Add a machine", label: "Add a machine…", keys: ["n"], run: addMachine }]}
     >
-      <Tabs label="Views of the agents" parameter="view" tabs={{ "": "Table", map: "Heat map" }} />
+      <Tabs label="Agent list views" parameter="view" tabs={{ "": "Table", map: "Heat map" }} />
       {isMap ? (
         <div>
           <FilterBar what="agents" names={listFilters.agents} states={states} />

@@ -26,7 +26,7 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
       </a>
     ),
   },
-  { head: "Id", kind: "extra", width: "120px", cell: ({ id }) => <Id id={id} /> },
+  { head: "ID", kind: "extra", width: "120px", cell: ({ id }) => <Id id={id} /> },
   { head: "State", width: "116px", sort: "state", cell: ({ state }) => <State state={state} /> },
   {
     head: "Zone or rack",
@@ -41,8 +41,8 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
     sort: "-tasks",
     cell: ({ tasks }) => formatNumber(tasks),
   },
-  { head: "Cpus", kind: "text", width: "2.8fr", ...amount("cpus") },
-  { head: "Mem", kind: "extra", width: "4fr", ...amount("mem") },
+  { head: "CPUs", kind: "text", width: "2.8fr", ...amount("cpus") },
+  { head: "Memory", kind: "extra", width: "4fr", ...amount("mem") },
   { head: "Disk", kind: "extra", width: "4fr", ...amount("disk") },
   {
     head: "Joined",
@@ -77,12 +77,12 @@ function amount(name: string): Pick<ListColumn<ListedAgent>, "sort" | "cell"> {
 
 export const agentActions: readonly RowAction<ListedAgent>[] = [
   {
-    title: "Open the row's log",
+    title: "Open the selected agent's log",
     key: "l",
     run: ({ id }) => navigate(agentLink(id, { tab: "log" })),
   },
-  { title: "Drain the row's agent", ...serviceKey("D") },
-  { title: "Deactivate or reactivate the row's agent", ...serviceKey("C") },
+  { title: "Drain the selected agent", ...serviceKey("D") },
+  { title: "Deactivate or reactivate the selected agent", ...serviceKey("C") },
 ];
 
 function serviceKey(key: string): Omit<RowAction<ListedAgent>, "title"> {

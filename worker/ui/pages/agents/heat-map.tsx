@@ -20,6 +20,7 @@ import {
   type HeatGroup,
   heatFields,
   heatOf,
+  MEASURE_WORDS,
   measures,
   stepOf,
   sumHeat,
@@ -50,9 +51,9 @@ export function HeatMap({ filter, empty }: { readonly filter: ListFilter; readon
         ) : (
           <ChosenMap agents={agents}>
             <span>
-              Read <Time at={read.readMs} />.{" "}
+              Updated <Time at={read.readMs} />.{" "}
               <button type="button" class="link" onClick={read.refresh}>
-                Read again
+                Refresh
               </button>
             </span>
           </ChosenMap>
@@ -81,7 +82,13 @@ function ChosenMap({
       <div class="controls heat-choices">
         <Choice label="Group by" parameter="by" chosen={by} values={ways} />
         <Choice label="Resource" parameter="resource" chosen={resource} values={resources} />
-        <Choice label="Show what is" parameter="measure" chosen={measure} values={measures} />
+        <Choice
+          label="Show"
+          parameter="measure"
+          chosen={measure}
+          values={measures}
+          words={MEASURE_WORDS}
+        />
       </div>
       <small class="controls heat-legend">
         {HEAT_STEPS.map((text, step) => (
@@ -92,7 +99,7 @@ function ChosenMap({
         ))}
         <span>
           <i class="heat-unknown" />
-          none, or not measured
+          no data
         </span>
         <span>
           <i class="heat-inactive" />
@@ -102,10 +109,10 @@ function ChosenMap({
       </small>
       <HeatCanvas groups={groups} scale={{ resource, measure }} />
       <Section
-        title="The map in numbers"
+        title="Totals by group"
         aside={
           <small>
-            How many agents have which share of their {resource} {measure}
+            Number of agents by percentage of {resource} {MEASURE_WORDS.get(measure)}
           </small>
         }
       >
@@ -120,16 +127,18 @@ interface ChoiceProps {
   readonly parameter: string;
   readonly chosen: string;
   readonly values: readonly string[];
+  /** For values that are not shown as they are. */
+  readonly words?: ReadonlyMap<string, string>;
 }
 
-function Choice({ label, parameter, chosen, values }: ChoiceProps) {
+function Choice({ label, parameter, chosen, values, words }: ChoiceProps) {
   return (
     <label>
       {label}{" "}
       <select value={chosen} onInput={(event) => setParameters({ [parameter]: fieldValue(event) })}>
         {[...new Set([...values, chosen])].map((value) => (
           <option key={value} value={value} selected={value === chosen}>
-            {attributeOf(value) ?? value}
+            {words?.get(value) ?? attributeOf(value) ?? value}
           </option>
         ))}
       </select>
@@ -171,8 +180,8 @@ function GroupTable({ groups, scale, by }: HeatProps & { readonly by: string }) 
     },
     count("Agents", () => true),
     count("Not active", ({ state }) => state !== "ACTIVE"),
-    sum(`${scale.resource} ${scale.measure}`, "amount"),
-    sum("of", "total"),
+    sum(`${scale.resource} ${MEASURE_WORDS.get(scale.measure)}`, "amount"),
+    sum("Total", "total"),
     ...HEAT_STEPS.map((head, step) =>
       count(head, (agent) => stepOf(heatOf(agent, scale)) === step),
     ),

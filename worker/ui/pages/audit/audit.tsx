@@ -24,9 +24,9 @@ import { filterFlags, filtersIn } from "../../text/filters.ts";
 const names: FilterNames<"GET /history/audit"> = [...historyParameters.audit, "since", "until"];
 
 const columns: readonly Column<HistoryEntry<"audit">>[] = [
-  { head: "When", cell: ({ time }) => <Time at={time} /> },
+  { head: "Time", cell: ({ time }) => <Time at={time} /> },
   {
-    head: "Who",
+    head: "Principal",
     cell: ({ principal = "anonymous", source }) => (
       <span>
         {principal} <small>{source}</small>
@@ -35,13 +35,13 @@ const columns: readonly Column<HistoryEntry<"audit">>[] = [
   },
   { head: "Call", cell: ({ call }) => call },
   {
-    head: "What",
+    head: "Result",
     kind: "text",
     cell: ({ refusal, changes, left_out }) => (
       <div>
         {refusal && (
           <span>
-            <State state="FAILED" word="refused:" /> {refusal}
+            <State state="FAILED" word="denied:" /> {refusal}
           </span>
         )}
         {changes.map((change) => (
@@ -63,7 +63,7 @@ export function AuditPage() {
   });
   const show = ({ audit }: HistoryPage<"audit">) =>
     audit.length === 0 ? (
-      <Empty>No such change or refusal is on record.</Empty>
+      <Empty>No audit entries found.</Empty>
     ) : (
       <Table
         label="Audit"
@@ -75,12 +75,12 @@ export function AuditPage() {
   return (
     <Page
       title="Audit"
-      summary="Who changed what, and who was refused."
+      summary="Changes to the cluster and denied requests, with the user or program that made them."
       command={["history", "audit", ...filterFlags(filters)]}
     >
-      <FilterBar what="the audit" names={names} />
+      <FilterBar what="the audit log" names={names} />
       <div class="last-wide">
-        <Loaded read={read} what="the audit" show={show} />
+        <Loaded read={read} what="the audit log" show={show} />
       </div>
       <Older next={read.data?.next} />
     </Page>

@@ -35,7 +35,7 @@ export function EventsPage() {
   return (
     <Page
       title="Events"
-      summary="Newest first. Offers and usage appear when a filter names their type."
+      summary="Newest first. Offer and usage events are hidden unless you filter by their type."
       command={
         isHooks ? ["hook", "list"] : ["events", "--follow", ...filterFlags({ type, ...others })]
       }

@@ -55,7 +55,7 @@ export function FrameworkPage({ ids: [id = ""] }: { readonly ids: readonly strin
           framework ? (
             live && <Standing {...live} />
           ) : (
-            <Empty>The cluster does not know this framework, or you may not see it.</Empty>
+            <Empty>Framework not found, or you do not have permission to view it.</Empty>
           )
         }
       />
@@ -71,8 +71,8 @@ function verdictOf(framework: ListedFramework): string {
   if (state !== "CONNECTED")
     return `${name} ${state === "REMOVED" ? "was removed" : "is disconnected"}`;
   return isStarved(framework, Date.now())
-    ? `${name} gets no offers`
-    : `${name} runs ${formatCount(tasks, "task")}`;
+    ? `${name} is not receiving resource offers`
+    : `${name} is running ${formatCount(tasks, "task")}`;
 }
 
 function Standing(framework: ListedFramework) {
@@ -92,10 +92,10 @@ function Standing(framework: ListedFramework) {
   } = framework;
   const refused = Object.values(filters).reduce((sum, count) => sum + count, 0);
   const offering = {
-    "Offers in hand": offers > 0 ? `${offers}: ${formatAmounts(offered)}` : "none",
+    "Outstanding offers": offers > 0 ? `${offers}: ${formatAmounts(offered)}` : "none",
     "Last offer": last_offer ? <Time at={last_offer} exact /> : "none since the master started",
-    Refuses: refused > 0 ? `${formatCount(refused, "agent")}, for now` : "no agent",
-    "Wants none for": suppressed_roles.join(", "),
+    "Declined agents": refused > 0 ? `${refused} (temporarily not offered)` : "none",
+    "Offers suppressed for roles": suppressed_roles.join(", "),
   };
   const holding = {
     Roles: (
@@ -107,11 +107,11 @@ function Standing(framework: ListedFramework) {
         ))}
       </span>
     ),
-    "In use": formatAmounts(allocated),
+    Allocated: formatAmounts(allocated),
     Share: `${Math.round(share * 100)} % of the cluster${dominant_resource ? `'s ${dominant_resource}` : ""}`,
     Principal: framework.principal,
-    "Is removed": deadline && <Time at={deadline} exact />,
-    "Own page": /^https?:\/\//i.test(url) ? (
+    "Removed unless it reconnects": deadline && <Time at={deadline} exact />,
+    "Web UI": /^https?:\/\//i.test(url) ? (
       <a href={url} rel="noreferrer">
         {url}
       </a>
@@ -123,10 +123,10 @@ function Standing(framework: ListedFramework) {
     <div class="columns">
       <Facts facts={holding} />
       <Facts facts={offering} />
-      <Section title={offers > 0 ? "What it is offered, and why" : "Why no offers"}>
+      <Section title={offers > 0 ? "Resource offers by agent" : "Why this framework has no offers"}>
         <Why question={{ framework: id }} />
       </Section>
-      <Section title="What if">
+      <Section title="Simulate a launch">
         <Trial framework={framework} />
       </Section>
     </div>
@@ -136,7 +136,7 @@ function Standing(framework: ListedFramework) {
 function confirmTeardown({ id, name, tasks }: ListedFramework): void {
   const act = () =>
     call({ type: "TEARDOWN", teardown: { framework_id: { value: id } } }).then(
-      () => `${name} is torn down`,
+      () => `Tore down ${name}`,
     );
   openDialog(
     `Tear down ${name}?`,
@@ -147,7 +147,10 @@ function confirmTeardown({ id, name, tasks }: ListedFramework): void {
       command={["framework", "teardown", id]}
       act={act}
     >
-      <p>This cannot be undone: its scheduler has to subscribe as a new framework.</p>
+      <p>
+        This removes the framework and kills its tasks. It cannot be undone: the scheduler must
+        register again as a new framework.
+      </p>
     </Confirm>,
   );
 }

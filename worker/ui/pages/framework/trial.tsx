@@ -41,27 +41,27 @@ export function Trial({
     <div>
       <div class="fields">
         <Field
-          label="It launched tasks of"
+          label="Task size"
           initial={each}
           hint="cpus=1 mem=1GB"
           onText={(text) => setParameters({ each: text })}
         />
         <Field
-          label="So many"
+          label="Count"
           initial={count}
           hint="1"
           onText={(text) => setParameters({ count: text.replace(/\D/g, "") })}
         />
         {role !== "*" && (
           <Field
-            label="Its quota were the limit"
+            label="Quota limit"
             initial={limits}
             hint="cpus=8"
             onText={(text) => setParameters({ limits: text })}
           />
         )}
       </div>
-      <p class="muted">{mistake ?? "The master tries it and takes it back; nothing changes."}</p>
+      <p class="muted">{mistake ?? "This is a simulation: nothing in the cluster changes."}</p>
       <Consequence trial={trial} />
     </div>
   );

@@ -17,7 +17,7 @@ const columns: readonly ListColumn<ListedFramework>[] = [
     sort: "state",
     cell: (row) =>
       isStarved(row, Date.now()) ? (
-        <span class="mark waiting">gets no offers</span>
+        <span class="mark waiting">no offers</span>
       ) : (
         <State state={row.state} />
       ),
@@ -38,14 +38,14 @@ const columns: readonly ListColumn<ListedFramework>[] = [
     cell: ({ tasks }) => formatNumber(tasks),
   },
   {
-    head: "Cpus",
+    head: "CPUs",
     kind: "number",
     width: "60px",
     sort: "-allocated.cpus",
     cell: ({ allocated }) => formatAmount("cpus", allocated.cpus),
   },
   {
-    head: "Mem",
+    head: "Memory",
     kind: "number",
     width: "80px",
     sort: "-allocated.mem",
@@ -84,6 +84,7 @@ export function FrameworksPage() {
         data &&
         `${formatCount(data.states.CONNECTED ?? 0, "framework is", "frameworks are")} connected`
       }
+      summary="A framework is a scheduler: it accepts offers of free resources and launches tasks. Built in: marathon (services), chronos (jobs) and runs."
       command={["framework", "list", "--all", ...filterFlags(list.filters)]}
     >
       <List
@@ -91,7 +92,7 @@ export function FrameworksPage() {
         columns={columns}
         empty={
           <Empty command={["run", "--", "echo", "hello"]}>
-            No framework has subscribed yet. This command is one:
+            No frameworks have registered yet. This command registers one and runs a task:
           </Empty>
         }
       />

@@ -36,12 +36,13 @@ function switchOf({ paused }: ShownJob) {
   return paused
     ? {
         label: "Resume",
-        effect: "It runs again from its next due time. Skipped due times stay skipped.",
+        effect:
+          "The job runs again at its next scheduled time. Runs that were skipped while it was paused are not caught up.",
       }
     : {
         label: "Pause",
         effect:
-          "Its due times are skipped until you resume it. Running tasks go on, and you can still run it by hand.",
+          "Scheduled runs are skipped until you resume the job. Running tasks keep running, and you can still start the job manually.",
       };
 }
 
@@ -68,9 +69,9 @@ function confirmDelete({ name, counts, children }: ShownJob): void {
   openDialog(
     `Delete ${name}?`,
     <Confirm label="Delete" isDestructive typed={name} command={["job", "delete", name]} act={act}>
-      <p>{`This deletes the job with its history${live > 0 ? `, and kills ${formatCount(live, "run")}` : ""}.`}</p>
+      <p>{`This deletes the job and its history${live > 0 ? `, and kills ${formatCount(live, "run")}` : ""}.`}</p>
       {children.length > 0 && (
-        <p class="warning">{`These jobs lose it as a parent: ${children.join(", ")}`}</p>
+        <p class="warning">{`These jobs depend on it, and will lose it as a parent: ${children.join(", ")}`}</p>
       )}
     </Confirm>,
   );
@@ -90,7 +91,7 @@ function confirmKill({ job: name, due }: JobRun): void {
   openDialog(
     `Kill this run of ${name}?`,
     <Confirm label="Kill 1 run" isDestructive command={["job", "kill", name, due]} act={act}>
-      <p>{`The run that was due ${exactTime(due)} ends without a retry.`}</p>
+      <p>{`The run scheduled for ${exactTime(due)} is killed and not retried.`}</p>
     </Confirm>,
   );
 }
@@ -101,11 +102,15 @@ export function confirmRestart({ job: name, due, state, cause }: JobRun): void {
     setParameters({ due, attempt: "" });
     return `Restarted ${formatCount(runs.length, "run")}`;
   };
-  const origin = state === "skipped" && cause === "parents" ? "where it stopped" : name;
+  const origin =
+    state === "skipped" && cause === "parents" ? "the upstream job that did not succeed" : name;
   openDialog(
     `Restart from ${origin}?`,
     <Confirm label="Restart" command={["job", "retry", name, due]} act={act}>
-      <p>{`The due time ${exactTime(due)} runs again from ${origin}, and the jobs that were held up follow. Runs that succeeded are not repeated.`}</p>
+      <p>
+        This repeats the run scheduled for {exactTime(due)}, starting from {origin}, followed by the
+        downstream jobs that were blocked. Runs that succeeded are not repeated.
+      </p>
     </Confirm>,
   );
 }

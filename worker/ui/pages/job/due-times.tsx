@@ -6,7 +6,7 @@ import { Time } from "../../parts/time.tsx";
 export function DueTimes({ next, warnings }: SchedulePreview) {
   return (
     <div>
-      <ol class="job-times" aria-label="Next due times">
+      <ol class="job-times" aria-label="Next scheduled times">
         {next.map(({ time, local, clockChange }) => (
           <li key={time}>
             <code>{local}</code> <Time at={time} />

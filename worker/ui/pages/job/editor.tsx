@@ -28,9 +28,9 @@ retries: 2
 `;
 
 const BOXES = {
-  yes: "Run it more than 60 times an hour",
-  anyway: "Save it, although it cannot run yet",
-  paused: "Create it paused",
+  yes: "Allow this job to run more than 60 times an hour",
+  anyway: "Save the job even though it cannot run yet",
+  paused: "Create the job paused",
 };
 
 export function openEditor(job?: ShownJob): void {
@@ -94,8 +94,8 @@ function Step({ name, action, words, fields, preview, misfit, warnings = [] }: S
   return (
     <div>
       <p>
+        {action === "create" ? "Create job " : "Update job "}
         <strong>{name}</strong>
-        {` ${action === "create" ? "is new" : "replaces the saved job"}.`}
         <br />
         <span class="muted">{words}</span>
       </p>

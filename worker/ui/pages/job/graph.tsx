@@ -20,10 +20,14 @@ export function Graph({ name, due }: { readonly name: string; readonly due: stri
   const shownDue = read.data?.due;
   return (
     <Section
-      title="Graph"
-      aside={<span class="muted">{shownDue && `due ${exactTime(shownDue)}`}</span>}
+      title="Dependencies"
+      aside={<span class="muted">{shownDue && `scheduled for ${exactTime(shownDue)}`}</span>}
     >
-      <Loaded read={read} what="the graph" show={(graph) => <Picture {...graph} name={name} />} />
+      <Loaded
+        read={read}
+        what="the dependency graph"
+        show={(graph) => <Picture {...graph} name={name} />}
+      />
       <small>{read.data?.truncated && "The graph has more jobs than are shown."}</small>
     </Section>
   );
@@ -46,7 +50,7 @@ function Picture({ nodes, name }: JobGraph & { readonly name: string }) {
       <svg aria-hidden="true" width={(columns - 1) * STEP.x} height={rows * STEP.y}>
         <path d={edges.map(arrowOf).join("")} />
       </svg>
-      <ul aria-label="Graph">{placed.map((node) => boxOf(node, name, nowMs))}</ul>
+      <ul aria-label="Dependency graph">{placed.map((node) => boxOf(node, name, nowMs))}</ul>
     </div>
   );
 }

@@ -30,10 +30,10 @@ export function History({ name }: { readonly name: string }) {
   const columns: readonly Column<JobRun>[] = [
     { head: "State", cell: (run) => <RunState run={run} /> },
     {
-      head: "Due",
+      head: "Scheduled time",
       cell: ({ due }) => <a href={jobLink(name, { due })}>{exactTime(due, inZone)}</a>,
     },
-    { head: "Took", kind: "number", cell: (run) => durationOf(run, nowMs) },
+    { head: "Duration", kind: "number", cell: (run) => durationOf(run, nowMs) },
     { head: "Host", cell: hostOf },
     { head: "Started by", kind: "extra", cell: (run) => run.state !== "skipped" && starterOf(run) },
     {
@@ -43,19 +43,19 @@ export function History({ name }: { readonly name: string }) {
           <a href={jobLink(name, { tab: "logs", due })}>{length > 1 ? `${length} logs` : "log"}</a>
         ),
     },
-    { head: "Why", kind: "text", cell: ({ why }) => why },
+    { head: "Reason", kind: "text", cell: ({ why }) => why },
   ];
   return (
     <div class="last-wide">
       <div class="controls">
-        <Tabs label="States of runs" parameter="state" tabs={STATES} />
+        <Tabs label="Run state" parameter="state" tabs={STATES} />
       </div>
       <Loaded
         read={read}
         what="the history"
         show={({ runs }) =>
           runs.length === 0 ? (
-            <Empty>Its history has no such runs.</Empty>
+            <Empty>No runs found in this job's history.</Empty>
           ) : (
             <Table label="History" columns={columns} rows={runs} keyOf={({ due }) => due} />
           )

@@ -52,8 +52,7 @@ export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] 
 function outlineOf({ state, role, definition: { cpus, mem }, saved, author }: ShownJob) {
   return (
     <span>
-      <State state={state} mark={jobMarks[state]} /> job in the role{" "}
-      <a href={roleLink(role)}>{role}</a>
+      <State state={state} mark={jobMarks[state]} /> job in role <a href={roleLink(role)}>{role}</a>
       {`, ${formatAmounts({ cpus, mem })}, saved `}
       <Time at={saved} />
       {author && ` by ${author}`}

@@ -22,7 +22,7 @@ export function Logs({ job }: { readonly job: ShownJob }) {
       {due ? (
         <WithRun job={job} due={due} show={(run) => <RunLog run={run} launched={launched} />} />
       ) : (
-        <Empty>None of its latest runs has started a task.</Empty>
+        <Empty>No logs: none of this job's recent runs started a task.</Empty>
       )}
     </div>
   );
@@ -74,7 +74,7 @@ function RunLog({ run, launched }: { readonly run: JobRun; readonly launched: re
         {task ? (
           <NamedTaskLog key={task.id} {...task} />
         ) : (
-          <Empty>{`This run has started no task. ${run.why ?? ""}`}</Empty>
+          <Empty>{`No logs: this run has not started a task. ${run.why ?? ""}`}</Empty>
         )}
       </div>
     </div>

@@ -22,7 +22,7 @@ export function RunNow({
   const act = async (): Promise<string> => {
     const { due } = await changeJobs("POST /jobs/run", { name, key }, input);
     navigate(jobLink(name, { due }));
-    return `Added a run of ${name}`;
+    return `Queued a run of ${name}`;
   };
   const flags = [...given].flatMap((pair) => ["--param", pair.join("=")]);
   return (
@@ -36,9 +36,10 @@ export function RunNow({
     >
       <p>
         {counts.running + counts.waiting > 0 && definition.overlap !== "allow"
-          ? "It starts once the earlier run has ended."
-          : "It starts as soon as an agent has room."}
-        {children.length > 0 && ` Its success can start ${children.join(", ")}.`}
+          ? "The run starts after the previous run finishes."
+          : "The run starts as soon as an agent has enough free resources."}
+        {children.length > 0 &&
+          ` If it succeeds, it can trigger these downstream jobs: ${children.join(", ")}.`}
       </p>
       <div>
         {declared.map(([each, parameter]) =>
@@ -46,9 +47,9 @@ export function RunNow({
         )}
       </div>
       <details>
-        <summary>Append arguments to its command</summary>
+        <summary>Append arguments to the command</summary>
         <label>
-          One argument on each line
+          One argument per line
           <textarea
             spellcheck={false}
             onInput={(event) => setWords(fieldValue(event).split("\n").filter(Boolean))}

@@ -34,7 +34,7 @@ function OlderRun({ job: { name }, due, show }: WithRunProps) {
   return (
     <div>
       {SchedulerError.is(read.error, "NOT_FOUND") ? (
-        <Empty>Its history has no run of this due time.</Empty>
+        <Empty>This job's history has no run for that scheduled time.</Empty>
       ) : (
         <Loaded read={read} what="the run" show={show} />
       )}
@@ -70,12 +70,15 @@ export function RunSummary({
     </button>
   ));
   return (
-    <Section title={`Run due ${exactTime(due, useStore(zone))}`} aside={<span>{buttons}</span>}>
+    <Section
+      title={`Run scheduled for ${exactTime(due, useStore(zone))}`}
+      aside={<span>{buttons}</span>}
+    >
       <Facts
         facts={{
           State: <RunState run={run} />,
-          Why: why !== said && why !== last?.message && why,
-          Until: span && exactTime(span.last),
+          Reason: why !== said && why !== last?.message && why,
+          "Last scheduled time": span && exactTime(span.last),
           "Started by": run.state !== "skipped" && starterOf(run),
           Input: input && <code>{input}</code>,
         }}
@@ -98,7 +101,7 @@ export function RunSummary({
 function attemptColumns({ job, due }: JobRun, nowMs: number): readonly Column<JobAttempt>[] {
   return [
     {
-      head: "Log of",
+      head: "Log",
       cell: ({ number }) => (
         <a href={jobLink(job, { tab: "logs", due, attempt: number })}>{`attempt ${number}`}</a>
       ),
@@ -109,7 +112,7 @@ function attemptColumns({ job, due }: JobRun, nowMs: number): readonly Column<Jo
       cell: ({ agent_id, hostname }) => <a href={agentLink(agent_id)}>{hostname}</a>,
     },
     { head: "Started", kind: "extra", cell: ({ started }) => <Time at={started} /> },
-    { head: "Took", kind: "number", cell: (attempt) => durationOf(attempt, nowMs) },
+    { head: "Duration", kind: "number", cell: (attempt) => durationOf(attempt, nowMs) },
     { head: "Message", kind: "text", cell: ({ message }) => message },
   ];
 }

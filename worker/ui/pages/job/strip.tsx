@@ -24,8 +24,8 @@ export function Strip({
     if (to) setParameters({ due: to.due, attempt: "" });
   };
   useActions([
-    { title: "Show the run before", keys: ["["], run: step(1) },
-    { title: "Show the run after", keys: ["]"], run: step(-1) },
+    { title: "Show the previous run", keys: ["["], run: step(1) },
+    { title: "Show the next run", keys: ["]"], run: step(-1) },
   ]);
   const bar = (run: JobRun) => {
     const title = [exactTime(run.due), runWord(run), durationOf(run, nowMs)]
@@ -51,8 +51,8 @@ export function Strip({
         {shown.toReversed().map(bar)}
       </nav>
       <small>
-        The first was due <Time at={shown.at(-1)?.due} />
-        {longestMs > 0 ? `. The tallest bar is ${formatSpan(longestMs)}.` : "."}
+        The oldest run shown was scheduled <Time at={shown.at(-1)?.due} />
+        {longestMs > 0 ? `. Bar height is duration (longest: ${formatSpan(longestMs)}).` : "."}
       </small>
     </div>
   );

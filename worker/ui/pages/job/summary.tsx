@@ -15,14 +15,14 @@ export function Summary({ job }: { readonly job: ShownJob }) {
   const { name, why, runs, counts, parents = [], children } = job;
   const due = useParameters().get("due") ?? mainRun(runs)?.due;
   const totals = (
-    <span class="muted">{`${formatNumber(counts.succeeded)} succeeded and ${formatNumber(counts.failed)} failed in all`}</span>
+    <span class="muted">{`${formatNumber(counts.succeeded)} succeeded and ${formatNumber(counts.failed)} failed in total`}</span>
   );
   return (
     <div>
       <div>{why && <p class={job.state === "failing" ? "problem" : "warning"}>{why}</p>}</div>
       <Section title="Latest runs" aside={counts.succeeded + counts.failed > 0 && totals}>
         {runs.length === 0 ? (
-          <Empty command={["job", "run", name]}>It has not run yet.</Empty>
+          <Empty command={["job", "run", name]}>This job has not run yet.</Empty>
         ) : (
           <Strip runs={runs} due={due} />
         )}
@@ -52,13 +52,13 @@ function Rules({
   return (
     <div class="columns">
       <Section
-        title={paused ? "When it runs, once resumed" : "When it runs"}
+        title={paused ? "Schedule (paused)" : "Schedule"}
         aside={schedule && <code>{"cron" in schedule ? schedule.cron : schedule.interval}</code>}
       >
         <p>{words}</p>
         <div>{preview && <DueTimes {...preview} />}</div>
       </Section>
-      <Section title="What it does">
+      <Section title="Settings">
         <Facts
           facts={{
             Description: description,

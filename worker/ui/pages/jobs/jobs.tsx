@@ -31,19 +31,19 @@ const columns: readonly Column<ListedJob>[] = [
       </a>
     ),
   },
-  { head: "When", kind: "text", cell: ({ words }) => words },
+  { head: "Schedule", kind: "text", cell: ({ words }) => words },
   { head: "Next run", kind: "number", cell: ({ next_due }) => next_due && <Time at={next_due} /> },
   {
     head: "Last run",
     cell: ({ name, last_run: run }) =>
       run && (
         <a class={`job-last mark ${runMarks[run.state]}`} href={jobLink(name, { due: run.due })}>
-          {run.ended ? run.state : run.started ? "started" : "due"}{" "}
+          {run.ended ? run.state : run.started ? "started" : "scheduled"}{" "}
           <Time at={run.ended ?? run.started ?? run.due} />
         </a>
       ),
   },
-  { head: "Why", kind: "text", cell: ({ why, last_run }) => why ?? last_run?.why },
+  { head: "Reason", kind: "text", cell: ({ why, last_run }) => why ?? last_run?.why },
 ];
 
 export function JobsPage() {
@@ -51,13 +51,13 @@ export function JobsPage() {
   const pager = usePager(filters);
   const read = useJobs("GET /jobs", { ...filters, cursor: pager.cursor, limit: 100 });
   const onlyFaults = (): void => setParameters({ state: filters.state ? "" : "troubled" });
-  useActions([{ title: "Show only troubled jobs, or all", keys: ["!"], run: onlyFaults }]);
+  useActions([{ title: "Toggle: only jobs that need attention", keys: ["!"], run: onlyFaults }]);
   const show = ({ jobs, next }: JobPage) => {
     if (jobs.length > 0)
       return <Table label="Jobs" columns={columns} rows={jobs} keyOf={({ name }) => name} />;
-    if (next || pager.cursor) return <Empty>No job in this part of the list matches.</Empty>;
+    if (next || pager.cursor) return <Empty>No job on this page matches the filters.</Empty>;
     if (Object.keys(filters).length === 0)
-      return <Empty command={["job", "add", "job.yaml"]}>No jobs yet.</Empty>;
+      return <Empty command={["init", "job"]}>No jobs yet.</Empty>;
     return (
       <Empty>
         No job matches <Chips names={FILTERS} />

@@ -84,7 +84,7 @@ function Day({
     <td aria-current={day === today ? "date" : "false"}>
       <button
         type="button"
-        aria-label={`Schedule for ${name}`}
+        aria-label={`Schedule maintenance on ${name}`}
         disabled={day < today}
         onClick={schedule}
       >

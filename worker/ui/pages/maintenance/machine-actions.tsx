@@ -30,8 +30,8 @@ export function machineActions(window: PlannedWindow): readonly PageAction[] {
   const machines = [...up, ...down];
   return [
     {
-      title: `Move ${nameMachines(machines)} to another time`,
-      label: "Move…",
+      title: `Reschedule ${nameMachines(machines)}`,
+      label: "Reschedule…",
       run: () => scheduleMaintenance({ ...window, machines }),
     },
     ...asking("Unschedule", up, Unschedule),
@@ -51,7 +51,10 @@ function Unschedule({ machines }: Chosen) {
       command={["maintenance", "cancel", ...machines.map(machineText)]}
       act={act}
     >
-      <p>Frameworks are no longer asked to leave, and their answers are forgotten.</p>
+      <p>
+        This cancels the maintenance. Frameworks are no longer asked to move their tasks, and their
+        responses are discarded.
+      </p>
     </Confirm>
   );
 }
@@ -74,22 +77,26 @@ function Down({ machines, window }: Chosen) {
   };
   return (
     <Confirm
-      label={`Take down ${formatCount(machines.length, "machine")}${count > 0 ? ` and end ${formatCount(count, "task")}` : ""}`}
+      label={`Take down ${formatCount(machines.length, "machine")}${count > 0 ? ` and stop ${formatCount(count, "task")}` : ""}`}
       isDestructive
       isReady={read.data !== undefined}
       typed={count > UNTYPED_TASKS_MAX ? nameMachines(machines) : undefined}
       command={["maintenance", "start", ...machines.map(machineText)]}
       act={act}
     >
-      <p>The agents there shut down now. None may join until you bring its machine up.</p>
+      <p>
+        The agents on these machines shut down now, and cannot rejoin until you bring the machines
+        up.
+      </p>
       {window.startMs > Date.now() && (
         <p class="warning">
-          This is early: the window begins <Time at={window.startMs} />.
+          The maintenance window has not started yet. It starts <Time at={window.startMs} />.
         </p>
       )}
       {unwilling.size > 0 && (
         <p class="warning">
-          {formatCount(unwilling.size, "framework has", "frameworks have")} not agreed to leave.
+          {formatCount(unwilling.size, "framework has", "frameworks have")} not agreed to move tasks
+          off these machines.
         </p>
       )}
       <EvictionPreview read={read} />

@@ -57,7 +57,7 @@ export function MachinePicker({ given, chosen, onChoose }: PickerProps) {
       <p class="muted">
         {read.data &&
           found.length === 0 &&
-          "No agent matches. Write HOSTNAME/IP for a machine without one."}
+          "No agent matches. For a machine that has no agent, enter HOSTNAME/IP."}
         {found.length > 1 && (
           <button
             type="button"
@@ -65,10 +65,10 @@ export function MachinePicker({ given, chosen, onChoose }: PickerProps) {
             disabled={!read.isCurrent}
             onClick={() => onChoose(distinct([...chosen, ...found]))}
           >
-            Choose these {formatCount(found.length, "machine")}
+            Select these {formatCount(found.length, "machine")}
           </button>
         )}
-        {read.data?.hasMore && " More match: narrow the search."}
+        {read.data?.hasMore && " More machines match. Narrow the search to see them."}
       </p>
     </div>
   );

@@ -23,7 +23,13 @@ export function MaintenancePage() {
     <Page
       title="Maintenance"
       heading={read.data && planVerdict(read.data, nowMs)}
-      summary="Choose a day to ask frameworks to leave machines. No task ends until you take its machine down."
+      summary={
+        <span>
+          Select a day to schedule maintenance. Services start moving to other machines 5 minutes
+          before the window, and other frameworks may move their tasks earlier. Tasks that remain
+          are stopped when you take the machine down.
+        </span>
+      }
       command={["maintenance", "status"]}
       actions={[
         {

@@ -61,7 +61,7 @@ function ScheduleDialog(draft: Draft) {
       <MachinePicker given={draft.machines} chosen={machines} onChoose={setMachines} />
       <div class="maintenance-period">
         <label>
-          Begins ({zoneName(zone.get())})
+          Start ({zoneName(zone.get())})
           <input
             type="datetime-local"
             ref={preset}
@@ -72,19 +72,19 @@ function ScheduleDialog(draft: Draft) {
           </small>
         </label>
         <label>
-          Lasts
+          Duration{" "}
           <input
             value={length}
-            placeholder="no end"
+            placeholder="indefinite"
             aria-invalid={isLengthValid ? "false" : "true"}
             onInput={(event) => setLength(fieldValue(event))}
           />
-          <small>{isLengthValid ? "like 30m, 4h or 2d" : `Write ${DURATION_FORM}.`}</small>
+          <small>{isLengthValid ? "For example 30m, 4h or 2d" : `Enter ${DURATION_FORM}.`}</small>
         </label>
       </div>
       <p>
-        Frameworks with tasks there are asked to leave by then. A machine that is scheduled already
-        moves to this window.
+        Frameworks are asked to move their tasks off these machines before the window starts. A
+        machine that already has a maintenance window is rescheduled to this one.
       </p>
     </Confirm>
   );

@@ -21,9 +21,9 @@ interface WindowProps {
 
 const MACHINES_AT_ONCE = 50;
 const ANSWERS = {
-  ACCEPT: { state: "FINISHED", phrase: "will leave" },
-  DECLINE: { state: "FAILED", phrase: "declined" },
-  UNKNOWN: { state: "STARTING", phrase: "has not answered" },
+  ACCEPT: { state: "FINISHED", phrase: "agreed to move its tasks" },
+  DECLINE: { state: "FAILED", phrase: "declined to move its tasks" },
+  UNKNOWN: { state: "STARTING", phrase: "has not responded" },
 };
 
 export function WindowSection({ window, anchor, names }: WindowProps) {
@@ -53,7 +53,7 @@ export function WindowSection({ window, anchor, names }: WindowProps) {
         isDown ? <State state="DOWN" /> : <State state="DRAINING" word={word} />,
     },
     {
-      head: "Frameworks' answers",
+      head: "Framework responses",
       kind: "text",
       cell: (machine) => <Answers {...machine} names={names} />,
     },
@@ -67,7 +67,7 @@ export function WindowSection({ window, anchor, names }: WindowProps) {
   const title = (
     <span>
       {exactTime(startMs, useStore(zone))},{" "}
-      {durationMs === undefined ? "with no end" : `for ${formatSpan(durationMs)}`}{" "}
+      {durationMs === undefined ? "indefinitely" : `for ${formatSpan(durationMs)}`}{" "}
       <small>
         {isOver && "should have ended "}
         <Time at={isOver ? startMs + durationMs : startMs} />
@@ -100,7 +100,7 @@ function Answers({ answers, isDown, names }: PlannedMachine & Pick<WindowProps, 
     <div>
       {answers.length === 0 && (
         <span class="muted">
-          {isDown ? "Its agents have shut down." : "No framework has answered."}
+          {isDown ? "Its agents have shut down." : "No framework has responded."}
         </span>
       )}
       {answers.map(({ status, framework_id: { value } }) => (

@@ -25,7 +25,7 @@ export function Resources() {
     const all = Object.entries(resources)
       .filter(([, { total }]) => total.some(Boolean))
       .sort(([a], [b]) => FIRST.indexOf(b) - FIRST.indexOf(a));
-    if (all.length === 0) return <Empty>They appear when a machine has joined.</Empty>;
+    if (all.length === 0) return <Empty>No resources yet. Add a machine to see them here.</Empty>;
     return (
       <div class="levels">
         {all.map(([name, columns]) => (
@@ -52,22 +52,22 @@ function Level({
 }) {
   const { total, allocated, offered, free, unavailable, reserved, measured } = columns;
   const lines: Line[] = [
-    { label: "in use", colour: "--heat-3", isFilled: true, values: allocated },
+    { label: "allocated", colour: "--heat-3", isFilled: true, values: allocated },
     { label: "offered", colour: "--waiting", dash: [6, 3], values: offered },
     { label: "free", colour: "--field", dash: [2, 3], values: free },
     ...(unavailable
-      ? [{ label: "out of service", colour: "--failed", dash: [8, 3, 2, 3], values: unavailable }]
+      ? [{ label: "unavailable", colour: "--failed", dash: [8, 3, 2, 3], values: unavailable }]
       : []),
     ...(reserved.some(Boolean)
       ? [{ label: "reserved", colour: "--away", dash: [12, 4], values: reserved }]
       : []),
-    ...(measured ? [{ label: "measured", colour: "--text", values: measured }] : []),
+    ...(measured ? [{ label: "used", colour: "--text", values: measured }] : []),
   ];
   return (
     <div>
       <p>
         <strong>{name}</strong>{" "}
-        {`${formatAmount(name, allocated.at(-1))} of ${formatAmount(name, total.at(-1))} in use by tasks`}
+        {`${formatAmount(name, allocated.at(-1))} of ${formatAmount(name, total.at(-1))} allocated to tasks`}
       </p>
       <Bar
         name={name}

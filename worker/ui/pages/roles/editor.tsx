@@ -76,7 +76,7 @@ function Form({
             key={label}
             label={label}
             initial={initial}
-            hint={/^[GL]/.test(label) ? "none, or like cpus=2 mem=4GB" : ""}
+            hint={/^[GL]/.test(label) ? "none; example: cpus=2 mem=4GB" : ""}
             onText={(text) => setTexts((old) => ({ ...old, [label]: text }))}
           />
         ))}
@@ -87,8 +87,8 @@ function Form({
           Save
         </button>
         <label hidden={!question?.quotas.length}>
-          <input type="checkbox" onChange={() => setForce(!force)} /> force: even below what it has,
-          or beyond the cluster
+          <input type="checkbox" onChange={() => setForce(!force)} /> Force: allow a limit below the
+          current allocation, or guarantees above the cluster's capacity
         </label>
       </div>
     </form>
@@ -100,8 +100,9 @@ function settingsIn(role: string, texts: Texts): Result<Settings, string> {
   const [weight, priority] = [Number(texts.Weight), Number(texts.Priority)];
   if (!guarantees.ok) return guarantees;
   if (!limits.ok) return limits;
-  if (!(weight > 0 && Number.isFinite(weight))) return err("The weight is a number above 0.");
-  if (!Number.isInteger(priority)) return err("The priority is a whole number.");
+  if (!(weight > 0 && Number.isFinite(weight)))
+    return err("Weight must be a number greater than 0.");
+  if (!Number.isInteger(priority)) return err("Priority must be an integer.");
   return ok({
     role,
     quota: { guarantees: guarantees.value, limits: limits.value },

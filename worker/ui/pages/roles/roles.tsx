@@ -37,8 +37,8 @@ export function RolesPage() {
   const limited = nodes.filter(limitReached).length;
   const heading =
     limited > 0
-      ? `${formatCount(limited, "role is at its", "roles are at their")} limit`
-      : `${formatCount(nodes.length, "role")}, none at a limit`;
+      ? `${formatCount(limited, "role is at its", "roles are at their")} quota limit`
+      : `${formatCount(nodes.length, "role")}, none at a quota limit`;
   const show = () => (
     <div>
       <div>
@@ -53,7 +53,10 @@ export function RolesPage() {
         {nodes.length > 0 ? (
           <Table label="Roles" columns={columnsOf(total)} rows={nodes} keyOf={({ name }) => name} />
         ) : (
-          <Empty>A role appears when a framework subscribes with it, or when you set one up.</Empty>
+          <Empty>
+            No roles yet. A role appears when a workload uses it, or when you set its quota, weight
+            or priority.
+          </Empty>
         )}
       </div>
     </div>
@@ -62,9 +65,14 @@ export function RolesPage() {
     <Page
       title="Roles"
       heading={read.data && heading}
-      summary="A bar is the share that tasks hold. The arrow marks its due by weight, brackets its guarantee and limit. Choose a role to change it."
+      summary={
+        <span>
+          A role groups workloads for quotas and fair sharing. Bar: allocated share of the cluster.
+          Arrow: fair share. Brackets: quota guarantee and limit. Select a role to edit it.
+        </span>
+      }
       command={["role", "list"]}
-      actions={[{ label: "New role…", title: "Set up a role", keys: ["n"], run: askName }]}
+      actions={[{ label: "New role…", title: "Configure a role", keys: ["n"], run: askName }]}
     >
       <Loaded read={read} what="the roles" show={show} />
     </Page>
@@ -78,7 +86,7 @@ function askName(): void {
     return "";
   };
   openDialog(
-    "Set up a role",
+    "Configure a role",
     <Confirm label="Continue" act={act}>
       <Field
         label="Name"
@@ -105,7 +113,7 @@ function columnsOf(total: Amounts): readonly Column<RoleNode>[] {
     },
     { head: "Share", cell: (node) => <Share node={node} total={total} /> },
     {
-      head: "In use",
+      head: "Allocated",
       kind: "text",
       cell: ({ name, held }) =>
         ifAny(held) && <a href={pageLink("tasks", { role: name, state: "live" })}>{ifAny(held)}</a>,
@@ -115,10 +123,10 @@ function columnsOf(total: Amounts): readonly Column<RoleNode>[] {
       kind: "text",
       cell: (node) => (
         <span>
-          {[ifAny(node.quota.guarantee, "at least "), ifAny(node.quota.limit, "at most ")]
+          {[ifAny(node.quota.guarantee, "guarantee "), ifAny(node.quota.limit, "limit ")]
             .filter(Boolean)
             .join("; ")}{" "}
-          {limitReached(node) && <strong class="mark waiting">reached</strong>}
+          {limitReached(node) && <strong class="mark waiting">limit reached</strong>}
         </span>
       ),
     },
@@ -155,7 +163,7 @@ function Share({
         {bracket("guarantee")}
         {bracket("limit")}
       </span>
-      {share} <small>{`due ${percent(due)}`}</small>
+      {share} <small>{`fair share ${percent(due)}`}</small>
     </span>
   );
 }

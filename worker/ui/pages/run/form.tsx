@@ -42,10 +42,10 @@ export function RunForm({ draft }: { readonly draft: Draft }) {
         <button type="button" onClick={() => setDraft(withAnotherTask(draft))}>
           Add a task
         </button>
-        <span class="muted">A group's tasks start together on one agent.</span>
+        <span class="muted">Multiple tasks start together on the same agent, like a pod.</span>
       </p>
       <fieldset>
-        <legend>Where and how many</legend>
+        <legend>Instances and placement</legend>
         <Fields fields={runFields(draft)} of={draft} set={setDraft} />
       </fieldset>
     </div>

@@ -17,7 +17,7 @@ import { RunForm, SharedField } from "./form.tsx";
 
 /** Each plan reads the agents, so it waits for a pause in the typing. */
 const PAUSE_MS = 300;
-const JSON_FIELD = { key: "json", label: "The same as JSON", hint: "", hasLines: true } as const;
+const JSON_FIELD = { key: "json", label: "Definition as JSON", hint: "", hasLines: true } as const;
 
 export function NewRun() {
   const text = useStore(draftText);
@@ -27,8 +27,8 @@ export function NewRun() {
   const draft = lastValid.current ?? {};
   return (
     <Page
-      title="Run something"
-      summary="It runs once, and goes on when you close this page."
+      title="New run"
+      summary="Runs a command once on the cluster. The run continues after you close this page."
       command={["run", "--help"]}
     >
       <div class="columns run-new">
@@ -38,7 +38,8 @@ export function NewRun() {
         <div>
           <SharedField field={JSON_FIELD} text={text} onText={(next) => draftText.set(next)} />
           <p class="muted">
-            JSON also takes disk, gpus, workdir, volumes, files, secretFiles and imageSecret.
+            The JSON also accepts these fields: disk, gpus, workdir, volumes, files, secretFiles and
+            imageSecret.
           </p>
           <Start draft={draft} mistake={parsed.ok ? undefined : parsed.error} />
         </div>
@@ -73,7 +74,7 @@ function Start({
           <Fit plan={plan} />
         ) : (
           <p class={mistake ? "problem" : "muted"}>
-            {mistake ?? "Give each task a command to see where it would start."}
+            {mistake ?? "Enter a command for each task to see which agents can run it."}
           </p>
         )}
       </div>
@@ -81,7 +82,7 @@ function Start({
         {outcome instanceof Error && (
           <Problem
             error={outcome}
-            lead={isRetried(outcome) ? "It is safe to try again." : "It was refused."}
+            lead={isRetried(outcome) ? "It is safe to try again." : "The run was rejected."}
           />
         )}
       </div>
@@ -114,10 +115,12 @@ function usePlan(json: string): Read<RunFit | null> {
 
 function Fit({ plan: { data, error } }: { readonly plan: Read<RunFit | null> }) {
   if (error) return <p class="problem">{error.message}</p>;
-  if (!data) return <p class="muted">Looking for room…</p>;
+  if (!data) return <p class="muted">Checking for free resources…</p>;
   return (
     <p class={data.starts === "NOW" ? "controls" : "controls warning"}>
-      <span>{data.starts === "NOW" ? data.sentence : `It would wait. ${data.sentence}`}</span>
+      <span>
+        {data.starts === "NOW" ? data.sentence : `The run would be pending. ${data.sentence}`}
+      </span>
       {data.agents.map(({ id, hostname }) => (
         <a key={id} href={agentLink(id)}>
           {hostname}

@@ -22,7 +22,7 @@ import { NewRun } from "./new-run.tsx";
 const TASKS_SHOWN = 20;
 const POLL_MS = { first: 1_000, later: 10_000, waiting: 60_000 };
 const VERDICTS: Readonly<Record<Run["state"], string>> = {
-  WAITING: "is waiting",
+  WAITING: "is pending",
   RUNNING: "is running",
   KILLING: "is being killed",
   FINISHED: "has finished",
@@ -89,7 +89,7 @@ function actionsOf(run: Run, refresh: () => void): readonly PageAction[] {
     openDialog(
       `Kill ${name}?`,
       <Confirm label="Kill the run" isDestructive command={["runs", "kill", id]} act={act}>
-        <p>{`Its instances: ${countsText(run)}. Those that wait will not start.`}</p>
+        <p>{`Instances: ${countsText(run)}. Running instances are killed, and pending instances will not start.`}</p>
       </Confirm>,
     );
   const again = { label: "Run again…", title: `Run ${name} again`, run: edit };
@@ -120,7 +120,7 @@ function Details({ run }: { readonly run: Run }) {
       <div>{why && <p class="warning">{why}</p>}</div>
       <Facts
         facts={{
-          Id: <Id id={id} />,
+          ID: <Id id={id} />,
           Command:
             definition &&
             tasksOf(definition).map((task) => (
@@ -133,7 +133,7 @@ function Details({ run }: { readonly run: Run }) {
           Owner: owner,
           Created: <Time at={created} />,
           "Time limit": !ended && deadline && <Time at={deadline} />,
-          Ended: ended && <Time at={ended} />,
+          Finished: ended && <Time at={ended} />,
         }}
       />
       <div>{logged && <Tasks run={run} />}</div>
@@ -145,7 +145,7 @@ function Details({ run }: { readonly run: Run }) {
 function Tasks({ run: { id: runId, tasks, frameworkId = "" } }: { readonly run: Run }) {
   const framework = { id: frameworkId, name: "runs", user: "" };
   const all = tasks.length > TASKS_SHOWN && (
-    <a href={pageLink("tasks", { label: `run=${runId}` })}>All of them</a>
+    <a href={pageLink("tasks", { label: `run=${runId}` })}>All tasks</a>
   );
   return (
     <Section title={formatCount(tasks.length, "task")} aside={all}>
@@ -184,8 +184,8 @@ function Log({ framework, id }: { readonly framework: string; readonly id: strin
           task === undefined || task.state === "TASK_STAGING" ? (
             <Empty>
               {task
-                ? "It has not started yet."
-                : "The master does not list this task. Its own page also looks in the history."}
+                ? "The task has not started yet."
+                : "The master no longer lists this task. Open the task to look it up in the history."}
             </Empty>
           ) : (
             <TaskLog task={task} isBrief />

@@ -30,7 +30,7 @@ const columns: readonly Column<ListedRun>[] = [
     head: "Message",
     kind: "text",
     cell: ({ id, state, message }) =>
-      message ?? (state === "WAITING" && <a href={runLink(id)}>Why it waits</a>),
+      message ?? (state === "WAITING" && <a href={runLink(id)}>Why is it pending?</a>),
   },
 ];
 
@@ -48,7 +48,7 @@ export function RunsPage() {
     <Page
       title="Runs"
       heading={read.data && formatCount(read.data.count, noun)}
-      summary="Commands that run once, with nobody attached."
+      summary="One-off commands that run in the background."
       command={["runs", "list", "--all"]}
       actions={[runSomething]}
     >

@@ -54,7 +54,7 @@ function Scale({ service: { id, definition } }: { readonly service: Service }) {
       command={["service", "scale", id, instances]}
     >
       <Field
-        label={definition.rimrock.everyAgent ? "Instances on each agent: 1 or 0" : "Instances"}
+        label={definition.rimrock.everyAgent ? "Instances per agent (1 or 0)" : "Instances"}
         initial={instances}
         onText={(text) => setInstances(text.trim())}
       />
@@ -98,11 +98,11 @@ export function deploymentActions(of: OfDeployment): readonly PageAction[] {
 function Promote({ serviceId, deployment: { id } }: OfDeployment) {
   const act = () =>
     send("POST /services/deployments/:deployment/promote", { deployment: id }).then(
-      () => "The update goes on",
+      () => "Promoted the canaries",
     );
   return (
     <Confirm label="Promote" command={["service", "promote", serviceId]} act={act}>
-      <p>The new version replaces the remaining instances.</p>
+      <p>The deployment continues: the remaining instances are updated to the new version.</p>
     </Confirm>
   );
 }
@@ -111,29 +111,30 @@ function Cancel({ serviceId, deployment: { id, services } }: OfDeployment) {
   const [keep, setKeep] = useState(false);
   const act = () =>
     send("POST /services/deployments/:deployment/cancel", { deployment: id, keep }).then(
-      () => "The deployment is cancelled",
+      () => "Canceled the deployment",
     );
   const created = services.filter(({ action }) => action === "create").map((service) => service.id);
   return (
     <Confirm
       typed={keep ? "" : created[0]}
-      label={keep ? "Stop it here" : "Take it back"}
+      label={keep ? "Cancel and keep changes" : "Cancel and roll back"}
       isDestructive
       command={["service", "cancel", serviceId, ...(keep ? ["--keep"] : [])]}
       act={act}
     >
       <p>
         {keep
-          ? "The deployment ends, and the new definitions stay."
-          : "Every service that it changed returns to its earlier definition."}
+          ? "The deployment stops, and the services keep their new definitions."
+          : "Every service that this deployment changed is rolled back to its previous definition."}
       </p>
       <div>
         {!keep && created.length > 0 && (
-          <p class="warning">{`This deletes the services that it created, and keeps their volumes: ${created.join(", ")}`}</p>
+          <p class="warning">{`The services that this deployment created are deleted, but their volumes are kept: ${created.join(", ")}`}</p>
         )}
       </div>
       <label>
-        <input type="checkbox" onChange={() => setKeep(!keep)} /> Keep what it has changed
+        <input type="checkbox" onChange={() => setKeep(!keep)} /> Keep the changes instead of
+        rolling back
       </label>
     </Confirm>
   );

@@ -45,7 +45,11 @@ function Editor({ original, draft }: Draft) {
       command={command}
       onDone={onDone}
     >
-      <FileEditor what="An app, a pod or a group" original={original} draft={draft} />
+      <FileEditor
+        what="A service, a pod or a group of services"
+        original={original}
+        draft={draft}
+      />
     </Planned>
   );
 }

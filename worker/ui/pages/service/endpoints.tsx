@@ -52,15 +52,15 @@ function Addresses({ id, ports, instances }: ServiceEndpoints) {
     <div class="last-wide">
       <Facts
         facts={{
-          "Name in DNS": <Copyable text={dnsNameOf(id)} />,
+          "DNS name": <Copyable text={dnsNameOf(id)} />,
           "Service ports": ports.flatMap(({ servicePort }) => servicePort ?? []).join(", "),
-          "For a proxy": ports.length > 0 && (
+          "HAProxy configuration": ports.length > 0 && (
             <Command words={["service", "proxy", "--haproxy", id]} />
           ),
         }}
       />
       <Section
-        title="Ready for requests"
+        title="Ready instances"
         aside={instances.length > SHOWN && `The first ${SHOWN} of ${instances.length}`}
       >
         {instances.length === 0 ? (

@@ -21,14 +21,14 @@ export function History({ service: { id, version: newest } }: { readonly service
   const chosen = useParameters().get("version") ?? newest;
   const rollBack = (
     <button type="button" class="link" onClick={() => confirmRollBack(id, chosen)}>
-      Roll back to it…
+      Roll back to this version…
     </button>
   );
   return (
     <div class="last-wide">
       <div class="columns">
         <Versions id={id} chosen={chosen} />
-        <Section title="What this version changed" aside={chosen !== newest && rollBack}>
+        <Section title="Changes in this version" aside={chosen !== newest && rollBack}>
           <Changes key={chosen} id={id} version={chosen} />
         </Section>
       </div>
@@ -49,8 +49,8 @@ function Versions({ id, chosen }: { readonly id: string; readonly chosen: string
         </a>
       ),
     },
-    { head: "By", cell: ({ author }) => author },
-    { head: "Changed", kind: "text", cell: ({ changed }) => changed.join(", ") },
+    { head: "Author", cell: ({ author }) => author },
+    { head: "Changed fields", kind: "text", cell: ({ changed }) => changed.join(", ") },
   ];
   return (
     <Section title="Versions">
@@ -95,8 +95,8 @@ function Changes({ id, version }: { readonly id: string; readonly version: strin
         ) : (
           <Empty>
             {differences
-              ? "Its definition equals the one before."
-              : "It is the oldest version that is kept."}
+              ? "The definition is the same as in the previous version."
+              : "This is the oldest stored version, so there is nothing to compare it with."}
           </Empty>
         )
       }
@@ -123,12 +123,12 @@ function Deployments({ id }: { readonly id: string }) {
     },
     { head: "Started", cell: ({ started }) => <Time at={started} /> },
     {
-      head: "Took",
+      head: "Duration",
       kind: "number",
       cell: ({ started, ended }) => ended && formatSpan(Date.parse(ended) - Date.parse(started)),
     },
-    { head: "By", cell: ({ author }) => author },
-    { head: "Why", kind: "text", cell: ({ why }) => why },
+    { head: "Author", cell: ({ author }) => author },
+    { head: "Reason", kind: "text", cell: ({ why }) => why },
   ];
   return (
     <Section title="Deployments">

@@ -26,18 +26,20 @@ export function Instances({ service }: { readonly service: Service }) {
   );
   const killRow = () =>
     document.querySelector<HTMLElement>("[data-row]:focus-within .danger")?.click();
-  useActions([{ title: "Kill the row's instance", keys: ["x"], isMovement: true, run: killRow }]);
+  useActions([
+    { title: "Kill the selected instance", keys: ["x"], isMovement: true, run: killRow },
+  ]);
   return (
     <Section
       title="Instances"
-      aside={<a href={pageLink("tasks", taskFilter(service))}>All its tasks</a>}
+      aside={<a href={pageLink("tasks", taskFilter(service))}>All tasks</a>}
     >
       <Loaded
         read={read}
         what="the instances"
         show={({ instances }) =>
           instances.length === 0 ? (
-            <Empty>It has no instances.</Empty>
+            <Empty>This service has no instances.</Empty>
           ) : (
             <Table
               label="Instances"
@@ -89,11 +91,11 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
     },
     { head: "Since", cell: ({ since }) => <Time at={since} /> },
     {
-      head: "Why",
+      head: "Reason",
       kind: "text",
       cell: ({ why, old_secrets }) =>
         (why !== service.why && why) ||
-        (old_secrets && `Has an old value of secret ${old_secrets.join(", ")}.`),
+        (old_secrets && `Still uses an old value of secret ${old_secrets.join(", ")}.`),
     },
     {
       head: "Action",
@@ -117,10 +119,10 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
 }
 
 const CONSEQUENCES: Readonly<Record<KillMode, string>> = {
-  restart: "Start it again",
+  restart: "Restart the instance",
   scale: "Scale the service down by one",
-  wipe: "Destroy its volumes, and start a new instance",
-  replace: "Start a new instance elsewhere, and keep any old volumes detached",
+  wipe: "Delete the instance's persistent volumes and their data, and start a new instance",
+  replace: "Start a new instance on another agent, and keep any old volumes as detached volumes",
 };
 
 function modesOf(

@@ -31,7 +31,7 @@ export function Logs({ service }: { readonly service: Service }) {
   shownId.current = task?.id ?? null;
   const show = () =>
     task === undefined ? (
-      <Empty>The master knows no task of this service.</Empty>
+      <Empty>No logs: this service has no recent tasks.</Empty>
     ) : (
       <div>
         <div class="controls">
@@ -46,7 +46,7 @@ export function Logs({ service }: { readonly service: Service }) {
             ))}
           </select>
           <a href={taskLink(task)}>Open the task</a>
-          <a href={pageLink("tasks", filter)}>All its tasks</a>
+          <a href={pageLink("tasks", filter)}>All tasks</a>
         </div>
         <TaskLog key={`${task.id} ${task.container_id}`} task={task} />
       </div>

@@ -39,7 +39,7 @@ export function Planned({ label, request, file, command, onDone, children }: Pla
   const act = async (): Promise<string> => {
     const { plan, deployment } = await request(needs);
     onDone?.(plan);
-    return deployment ? "The deployment has begun" : "Nothing had to change";
+    return deployment ? "Deployment started" : "No changes";
   };
   return (
     <Confirm
@@ -59,8 +59,8 @@ export function Planned({ label, request, file, command, onDone, children }: Pla
 }
 
 const CONSENTS = {
-  force: "Replace the deployment that is under way",
-  anyway: "Save it anyway, and wait for agents that fit",
+  force: "Replace the deployment in progress",
+  anyway: "Deploy anyway: instances stay pending until an agent can run them",
 };
 
 function Step({ id, summary, fields, misfit, destroys_data, warnings = [] }: PlannedService) {
@@ -73,7 +73,9 @@ function Step({ id, summary, fields, misfit, destroys_data, warnings = [] }: Pla
         <strong>{id}</strong> {summary.charAt(0).toLowerCase() + summary.slice(1)}
       </p>
       <Differences of={differences} />
-      {destroys_data && <p class="problem">The data on its persistent volumes is destroyed.</p>}
+      {destroys_data && (
+        <p class="problem">This deletes the data on the service's persistent volumes.</p>
+      )}
       <div>
         {warnings.map((warning) => (
           <p class="warning">{warning}</p>

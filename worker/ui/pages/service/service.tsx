@@ -63,9 +63,9 @@ export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
 function outlineOf({ state, kind, role, resources: { cpus, mem }, version, author }: Service) {
   return (
     <span>
-      <span class={`mark ${serviceMarks[state]}`}>{state}</span> {kind} in the role{" "}
-      <a href={roleLink(role)}>{role}</a>
-      {`, ${formatAmounts({ cpus, mem })} each, changed `}
+      <span class={`mark ${serviceMarks[state]}`}>{state}</span>{" "}
+      {kind === "pod" ? "pod" : "service"} in role <a href={roleLink(role)}>{role}</a>
+      {`, ${formatAmounts({ cpus, mem })} per instance, updated `}
       <Time at={version} />
       {author && ` by ${author}`}
     </span>

@@ -42,7 +42,7 @@ export function Summary({ service }: { readonly service: Service }) {
         {!service.deployment && service.counts.outdated > 0 && (
           <p class="warning">
             {formatCount(service.counts.outdated, "instance runs", "instances run")} an older
-            version. A restart brings the service up to date.
+            version. Restart the service to update all instances.
           </p>
         )}
       </div>
@@ -55,9 +55,9 @@ export function Summary({ service }: { readonly service: Service }) {
       <div>{last && !last.ended && <Progress service={service} deployment={last} />}</div>
       <div>
         {obstacles.length > 0 && (
-          <Section title="Why it waits">
+          <Section title="Why instances are pending">
             <Table
-              label="Obstacles"
+              label="Placement failures"
               columns={obstacleColumns}
               rows={obstacles}
               keyOf={({ reason }) => reason}
@@ -85,10 +85,10 @@ function Setback({
   });
   return (
     <p class="problem">
-      <strong>{`The last change ${data?.rolled_back_by ? "was rolled back" : "did not succeed"}.`}</strong>
+      <strong>{`The last deployment ${data?.rolled_back_by ? "was rolled back" : "failed"}.`}</strong>
       {` ${data?.why ?? ""} `}
       <a href={serviceLink(serviceId, { tab: "history", version: data?.version })}>
-        See what it changed
+        View its changes
       </a>
     </p>
   );
@@ -98,7 +98,7 @@ const obstacleColumns: readonly Column<Obstacle>[] = [
   { head: "Agents", kind: "number", cell: ({ agents }) => formatNumber(agents) },
   { head: "Reason", kind: "text", cell: ({ reason }) => reason },
   {
-    head: "Which",
+    head: "Hosts",
     kind: "text",
     cell: ({ agents, hostnames }) => (
       <span class="words">
@@ -123,7 +123,7 @@ const progressColumns: readonly Column<DeployedService>[] = [
     kind: "number",
     cell: ({ counts }) => counts && `${counts.ready} of ${counts.wanted}`,
   },
-  { head: "Old", kind: "number", cell: ({ counts }) => counts && String(counts.outdated) },
+  { head: "Outdated", kind: "number", cell: ({ counts }) => counts && String(counts.outdated) },
   {
     head: "Progress",
     kind: "text",
@@ -157,7 +157,7 @@ function Progress({
   ));
   return (
     <Section
-      title={rolls_back ? "Roll-back under way" : "Deployment under way"}
+      title={rolls_back ? "Rollback in progress" : "Deployment in progress"}
       aside={<span class="words">{buttons}</span>}
     >
       <div class="last-wide">
@@ -165,9 +165,9 @@ function Progress({
       </div>
       <Facts
         facts={{
-          "Further services":
+          "Services not shown":
             services.length + (deployment.services_left_out ?? 0) - rows.length || undefined,
-          Now: services.length > 1 && why,
+          Status: services.length > 1 && why,
           Started: (
             <span>
               <Time at={started} />

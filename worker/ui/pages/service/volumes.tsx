@@ -24,7 +24,7 @@ export function Volumes({ service: { volumes } }: { readonly service: Service })
             ),
           },
           { head: "Size", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
-          { head: "Why", kind: "text", cell: ({ why }) => why },
+          { head: "Reason", kind: "text", cell: ({ why }) => why },
         ]}
       />
     </Section>

@@ -33,14 +33,14 @@ const columns: readonly Column<ListedService>[] = [
     cell: ({ counts }) => `${formatNumber(counts.ready)} of ${formatNumber(counts.wanted)}`,
   },
   {
-    head: "Each takes",
+    head: "Per instance",
     kind: "extra",
     cell: ({ resources: { cpus, mem } }) =>
       `${formatAmount("cpus", cpus)} cpus, ${formatAmount("mem", mem)}`,
   },
   { head: "Role", kind: "extra", cell: ({ role }) => role },
-  { head: "Changed", kind: "extra", cell: ({ version }) => <Time at={version} /> },
-  { head: "Why", kind: "text", cell: ({ why, warnings }) => why ?? warnings?.join(" ") },
+  { head: "Updated", kind: "extra", cell: ({ version }) => <Time at={version} /> },
+  { head: "Reason", kind: "text", cell: ({ why, warnings }) => why ?? warnings?.join(" ") },
 ];
 
 export function ServicesPage() {
@@ -53,14 +53,16 @@ export function ServicesPage() {
   );
   const onlyFaults = (): void =>
     setParameters({ state: filters.state ? "" : troubledStates.join() });
-  useActions([{ title: "Show only troubled services, or all", keys: ["!"], run: onlyFaults }]);
+  useActions([
+    { title: "Toggle: only services that need attention", keys: ["!"], run: onlyFaults },
+  ]);
   const empty =
     Object.keys(filters).length > 0 ? (
       <Empty>
         No service matches <Chips names={FILTERS} />
       </Empty>
     ) : (
-      <Empty command={["service", "deploy", "service.json"]}>No services yet.</Empty>
+      <Empty command={["init", "service"]}>No services yet.</Empty>
     );
   return (
     <Page
@@ -93,8 +95,8 @@ export function ServicesPage() {
         <div>
           {read.data?.strays && (
             <p class="warning">
-              {`No instance owns ${formatCount(read.data.strays, "task or volume", "tasks or volumes")}. `}
-              <Command words={["service", "strays"]} />
+              {`Found ${formatCount(read.data.strays, "orphaned task or volume", "orphaned tasks or volumes")} (not owned by any service instance). `}
+              <Command words={["service", "orphans"]} />
             </p>
           )}
         </div>

@@ -18,7 +18,7 @@ export function Definition({ task }: OfTask) {
     <div>
       <div>
         {isTerminal(task.state) ? (
-          <p class="muted">The master keeps a command only while its task lives.</p>
+          <p class="muted">The command is not shown: the master discards it when the task exits.</p>
         ) : (
           <CommandLine task={task} />
         )}

@@ -60,7 +60,7 @@ function Folder({ agentId, root, path }: Readonly<Record<"agentId" | "root" | "p
       kind: "number",
       cell: (file) => !isFolder(file) && formatBytes(Number(file.size ?? 0)),
     },
-    { head: "Changed", cell: ({ mtime }) => <Time at={Number(mtime?.nanoseconds) / 1e6} exact /> },
+    { head: "Modified", cell: ({ mtime }) => <Time at={Number(mtime?.nanoseconds) / 1e6} exact /> },
     { head: "Owner", kind: "extra", cell: ({ uid }) => uid },
   ];
   const show = (files: readonly mesos.FileInfo[]) => (
@@ -68,12 +68,12 @@ function Folder({ agentId, root, path }: Readonly<Record<"agentId" | "root" | "p
       {files.length > 0 ? (
         <Table label="Files" columns={columns} rows={files.slice(0, SHOWN)} keyOf={nameOf} />
       ) : (
-        <Empty>This folder is empty.</Empty>
+        <Empty>This directory is empty.</Empty>
       )}
       {files.length > SHOWN && (
-        <Empty>{`The command above lists the other ${formatNumber(files.length - SHOWN)}.`}</Empty>
+        <Empty>{`Run the command above to list the other ${formatNumber(files.length - SHOWN)} entries.`}</Empty>
       )}
     </div>
   );
-  return <Loaded read={read} what="the folder" show={show} />;
+  return <Loaded read={read} what="the directory" show={show} />;
 }

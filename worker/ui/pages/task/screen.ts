@@ -23,9 +23,9 @@ export function openScreen(element: HTMLElement, task: TaskRecord, signal: Abort
     shell = new Shell(task, signal);
     const end = await shell
       .run(size(), (bytes) => new Promise((resolve) => terminal.write(bytes, resolve)))
-      .catch((thrown: unknown) => `The shell is lost: ${errorOf(thrown).message}`);
+      .catch((thrown: unknown) => `Lost the connection to the shell: ${errorOf(thrown).message}`);
     shell = undefined;
-    if (!signal.aborted) terminal.writeln(`\r\n${end}\r\nEnter opens a new shell.`);
+    if (!signal.aborted) terminal.writeln(`\r\n${end}\r\nPress Enter to open a new shell.`);
   };
   terminal.loadAddon(fit);
   terminal.open(element);
@@ -34,7 +34,7 @@ export function openScreen(element: HTMLElement, task: TaskRecord, signal: Abort
   terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey));
   terminal.onData((text) => (shell ? shell.type(text) : text === "\r" && void start()));
   terminal.onResize(() => shell?.resize(size()));
-  terminal.writeln("Enter opens a shell in this task.");
+  terminal.writeln("Press Enter to open a shell in this task.");
   terminal.focus();
   addEventListener("beforeunload", (event) => shell && event.preventDefault(), { signal });
   signal.addEventListener("abort", () => {

@@ -74,10 +74,10 @@ export class Shell {
     });
     const status = ended?.exit_status;
     if (status === undefined)
-      return `The shell has ended: ${ended?.message ?? "the cause is unknown"}.`;
+      return `The shell exited: ${ended?.message ?? "the cause is unknown"}.`;
     return status & 127
-      ? `Signal ${status & 127} has ended the shell.`
-      : `The shell has exited with code ${status >> 8}.`;
+      ? `The shell was killed by signal ${status & 127}.`
+      : `The shell exited with code ${status >> 8}.`;
   }
 
   type(text: string): void {

@@ -24,9 +24,9 @@ export interface OfTask {
 
 const stepColumns: readonly Column<Step>[] = [
   { head: "State", cell: (status) => <TaskState task={{ state: status.state, status }} /> },
-  { head: "From", cell: ({ time }) => exactTime(time) },
+  { head: "Time", cell: ({ time }) => exactTime(time) },
   {
-    head: "For",
+    head: "Duration",
     kind: "number",
     cell: ({ lastedMs }) => lastedMs !== undefined && formatSpan(lastedMs),
   },
@@ -48,13 +48,13 @@ export function Summary({ task }: OfTask) {
     <div>
       <TaskLog task={task} isBrief />
       <p>
-        <a href={taskLink(task, "log")}>The whole log</a>
+        <a href={taskLink(task, "log")}>Full log</a>
       </p>
       <Section
         title="Timeline"
         aside={
           task.statuses_left_out && (
-            <small>{`${task.statuses_left_out} statuses in the middle are not kept`}</small>
+            <small>{`${task.statuses_left_out} intermediate status updates were not stored`}</small>
           )
         }
       >
@@ -103,9 +103,9 @@ function Use({ task }: OfTask) {
       resource={name}
       time={series.time}
       lines={[
-        { label: `${name} measured`, colour: "--heat-3", isFilled: true, values: series[name] },
+        { label: `${name} used`, colour: "--heat-3", isFilled: true, values: series[name] },
         {
-          label: "asked for",
+          label: "allocated",
           colour: "--text",
           dash: [6, 3],
           values: series.time.map(() => resources[name] ?? 0),
@@ -116,22 +116,22 @@ function Use({ task }: OfTask) {
   const none = (
     <p class="muted">
       {isTerminal(state)
-        ? "No samples over time are kept."
-        : "Waiting for its agent's first sample."}
+        ? "No usage samples are stored for this task."
+        : "Waiting for the first usage sample from the agent."}
     </p>
   );
   return (
     <div>
       <Facts
         facts={{
-          "Asked for": formatAmounts(resources),
-          "Processor time": cpu_seconds !== undefined && formatSpan(cpu_seconds * 1_000),
-          "Most memory": mem_peak && formatAmount("mem", mem_peak),
+          Allocated: formatAmounts(resources),
+          "CPU time": cpu_seconds !== undefined && formatSpan(cpu_seconds * 1_000),
+          "Peak memory": mem_peak && formatAmount("mem", mem_peak),
         }}
       />
       <Loaded
         read={read}
-        what="the measurements"
+        what="the resource usage"
         show={(series) =>
           series?.time.length ? (
             <div class="columns">
@@ -154,16 +154,19 @@ function Siblings({ task }: OfTask) {
   });
   const others = read.data?.tasks.filter(({ id, run }) => id !== task.id || run !== task.run) ?? [];
   return (
-    <Section title="Siblings" aside={<a href={pageLink("tasks", filter)}>All siblings</a>}>
+    <Section
+      title="Related tasks"
+      aside={<a href={pageLink("tasks", filter)}>All related tasks</a>}
+    >
       <Loaded
         read={read}
-        what="the siblings"
+        what="the related tasks"
         show={() =>
           others.length === 0 ? (
-            <Empty>Its framework has no other task of such a name.</Empty>
+            <Empty>No other task in this framework has a similar name.</Empty>
           ) : (
             <Table
-              label="Siblings"
+              label="Related tasks"
               columns={taskColumns}
               rows={others}
               keyOf={({ id, run, launched }) => `${id} ${run} ${launched}`}

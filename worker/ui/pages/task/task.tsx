@@ -27,7 +27,7 @@ import { notify } from "../../parts/notice.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
-import { taskVerdict } from "../../text/task-verdict.ts";
+import { taskName, taskVerdict } from "../../text/task-verdict.ts";
 import { Definition } from "./definition.tsx";
 import { Files } from "./files.tsx";
 import { Summary } from "./summary.tsx";
@@ -48,20 +48,20 @@ export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: rea
   const kill = task &&
     !isTerminal(task.state) && {
       label: "Kill…",
-      title: `Kill ${task.name}`,
+      title: `Kill ${taskName(task)}`,
       keys: ["x"],
       isDestructive: true,
       run: () => confirmKill([task]),
     };
   const unknown = (
     <Empty>
-      The cluster does not know this task, or you may not see it.{" "}
+      Task not found, or you do not have permission to view it.{" "}
       <a href={pageLink("tasks")}>All tasks</a>
     </Empty>
   );
   return (
     <Page
-      title={task?.name || id}
+      title={task ? taskName(task) : id}
       heading={task && taskVerdict(task)}
       summary={task && <Whereabouts task={task} />}
       command={commands.get(tab) ?? ["task", "show", operand]}
@@ -82,20 +82,19 @@ function Whereabouts({ task }: { readonly task: TaskRecord }) {
   const job = jobOf(task);
   return (
     <span>
-      <TaskState task={task} /> on <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>{" "}
-      for{" "}
+      <TaskState task={task} /> on <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>,{" "}
       {service && (
         <span>
-          the service <a href={serviceLink(service)}>{service}</a> of{" "}
+          service <a href={serviceLink(service)}>{service}</a>,{" "}
         </span>
       )}
       {job && (
         <span>
-          the job{" "}
-          <a href={jobLink(job.name, { due: new Date(job.dueMs).toISOString() })}>{job.name}</a> of{" "}
+          job <a href={jobLink(job.name, { due: new Date(job.dueMs).toISOString() })}>{job.name}</a>
+          ,{" "}
         </span>
       )}
-      <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a> in the role{" "}
+      framework <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a>, role{" "}
       <a href={roleLink(role)}>{role}</a> <Id id={id} />
     </span>
   );
@@ -116,7 +115,7 @@ function Views({ task, tab }: { readonly task: TaskRecord; readonly tab: string 
     run: () => navigate(taskLink(task, name)),
   });
   const earlier = {
-    title: "Open the run before this one",
+    title: "Open the previous launch of this task",
     keys: ["p"],
     run: () => void openEarlier(task).catch(({ message }: Error) => notify(message)),
   };
@@ -131,7 +130,7 @@ function Views({ task, tab }: { readonly task: TaskRecord; readonly tab: string 
   return (
     <div>
       <Tabs
-        label="Views of the task"
+        label="Task views"
         parameter="tab"
         tabs={{
           "": "Summary",
@@ -155,5 +154,5 @@ async function openEarlier({ framework, name, run = 0 }: TaskRecord): Promise<vo
   });
   const before = tasks.find((other) => (other.run ?? run) < run);
   if (before) navigate(taskLink(before, "log"));
-  else notify("No earlier run is known.");
+  else notify("No earlier launch of this task was found.");
 }

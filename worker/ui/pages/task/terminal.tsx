@@ -16,7 +16,7 @@ export function Terminal({ task }: OfTask) {
       {hasRun.current ? (
         <Screen task={task} />
       ) : (
-        <Empty>{`A shell needs a running task, and this one is ${stateWord(task.state)}.`}</Empty>
+        <Empty>{`Cannot open a shell: the task is not running (state: ${stateWord(task.state)}).`}</Empty>
       )}
     </div>
   );
@@ -43,7 +43,10 @@ function Screen({ task }: OfTask) {
       {error ? (
         <Problem error={error} lead="The terminal did not load." />
       ) : (
-        <p class="muted">Shift-Tab leaves the terminal. The shell ends when you leave this view.</p>
+        <p class="muted">
+          Press Shift-Tab to move the focus out of the terminal. The shell exits when you leave this
+          tab.
+        </p>
       )}
     </div>
   );

@@ -31,11 +31,12 @@ function Tasks() {
   const noun = Object.keys(filters).length > 0 ? "matching task" : "task";
   const summary = data?.reaches_back_to ? (
     <span>
-      Live and finished. The oldest ended <Time at={data.reaches_back_to} />.{" "}
+      Active and recently finished tasks. The oldest one listed finished{" "}
+      <Time at={data.reaches_back_to} />.{" "}
       <a href={pageLink("tasks", { view: "history", text: filters.text })}>Search the history</a>
     </span>
   ) : (
-    "Live and finished."
+    "Active and recently finished tasks."
   );
   return (
     <Page
@@ -64,7 +65,7 @@ function History() {
   const { source, reaches_back_to, next } = read.data ?? {};
   const summary = reaches_back_to && (
     <span>
-      The {source === "database" ? "database" : "master"} has them back to{" "}
+      The history in the {source === "database" ? "database" : "master"} starts{" "}
       <Time at={reaches_back_to} exact />
     </span>
   );

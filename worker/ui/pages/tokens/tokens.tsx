@@ -22,14 +22,18 @@ const SHOWN = 200;
 const NAMED = 20;
 
 const columnsOf = (all: readonly rimrock.Token[]): readonly Column<rimrock.Token>[] => [
-  { head: "Holder", kind: "name", cell: ({ machine, principal }) => machine ?? principal },
+  {
+    head: "Principal or machine",
+    kind: "name",
+    cell: ({ machine, principal }) => machine ?? principal,
+  },
   { head: "Kind", cell: ({ kind, form }) => `${kind} ${form}` },
   {
-    head: "For",
+    head: "Roles and description",
     kind: "text",
     cell: ({ roles = [], description }) => [...roles, description].filter(Boolean).join(", "),
   },
-  { head: "Id", kind: "extra", cell: ({ id }) => <Id id={id} /> },
+  { head: "ID", kind: "extra", cell: ({ id }) => <Id id={id} /> },
   { head: "Created", kind: "number", cell: ({ created }) => <Time at={created * 1_000} /> },
   {
     head: "Expires",
@@ -81,7 +85,9 @@ export function TokensPage() {
               keyOf={({ id }) => id}
             />
           ) : (
-            <Empty>There are none. A token admits a person or a framework.</Empty>
+            <Empty>
+              No credentials found. Create a token to give a person or a framework access.
+            </Empty>
           )
         }
       />
@@ -116,11 +122,14 @@ function Revoke({
       command={["token", "revoke", id, ...(recursive ? ["--recursive"] : [])]}
       act={act}
     >
-      <p>Its sessions and connections end at once. This cannot be undone.</p>
+      <p>
+        All sessions and connections that use this credential are closed immediately. This cannot be
+        undone.
+      </p>
       {tokens.length > 0 && (
         <div>
           <p>
-            It has created:{" "}
+            It was used to create these credentials:{" "}
             {tokens
               .slice(0, NAMED)
               .map((it) => `${it.principal} (${it.kind})`)
@@ -137,7 +146,9 @@ function Revoke({
         </div>
       )}
       {keys > 0 && (
-        <p>The keys of {formatCount(keys, "machine")} that joined through it stay valid.</p>
+        <p>
+          The keys of {formatCount(keys, "machine")} that joined with this credential stay valid.
+        </p>
       )}
     </Confirm>
   );
@@ -150,14 +161,14 @@ function NewToken() {
   const { kind, principal } = terms;
   const act = async (): Promise<string> => {
     const lifetime = terms.lifetime ? parseDurationMs(terms.lifetime) : undefined;
-    if (lifetime?.ok === false) throw new Error(`Write the lifetime as ${DURATION_FORM}.`);
+    if (lifetime?.ok === false) throw new Error(`Enter the lifetime as ${DURATION_FORM}.`);
     const roles = kind === "framework" && terms.roles ? terms.roles.split(/[\s,]+/) : undefined;
     const lifetime_seconds = (lifetime?.value ?? 0) / 1_000;
     const { token } = await send("POST /tokens", {}, { kind, principal, roles, lifetime_seconds });
     openDialog(
-      `The token of ${principal}`,
+      `Token for ${principal}`,
       <div>
-        <p>Copy it now. It is not shown again.</p>
+        <p>Copy the token now. It will not be shown again.</p>
         <Copyable text={token} />
         <div class="buttons">
           <button type="button" onClick={closeDialog}>
@@ -170,7 +181,7 @@ function NewToken() {
   };
   return (
     <Confirm label="Create" isReady={principal !== ""} act={act}>
-      <Field label="Principal" onText={set("principal")} />
+      <Field label="Principal (user or program name)" onText={set("principal")} />
       <label>
         Kind
         <select onChange={(event) => set("kind")(fieldValue(event))}>
@@ -179,7 +190,7 @@ function NewToken() {
           ))}
         </select>
       </label>
-      <Field label="Lifetime" initial="30d" hint="for ever" onText={set("lifetime")} />
+      <Field label="Lifetime" initial="30d" hint="never expires" onText={set("lifetime")} />
       <div>
         {kind === "framework" && <Field label="Roles" hint="web, batch" onText={set("roles")} />}
       </div>

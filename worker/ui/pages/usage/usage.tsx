@@ -28,12 +28,13 @@ export function UsagePage() {
       title="Usage"
       heading={
         total &&
-        `Tasks held ${hours(total, "allocated", "cpus")} core-hours and took ${hours(total, "used", "cpus")}`
+        `${hours(total, "allocated", "cpus")} core-hours allocated, ${hours(total, "used", "cpus")} used`
       }
       summary={
         reaches_back_to && (
           <span>
-            Read <Time at={read.readMs} />. The records begin <Time at={reaches_back_to} exact />
+            Updated <Time at={read.readMs} />. Usage records start{" "}
+            <Time at={reaches_back_to} exact />
           </span>
         )
       }
@@ -74,9 +75,13 @@ function nameOf({ role, framework, agent, day, hour }: Line) {
 
 function Report({ usage, total, prices, next, incomplete }: UsageReport) {
   if (usage.length === 0)
-    return <Empty command={["run", "--", "sleep", "60"]}>Nothing was held in this time.</Empty>;
-  const amount = (word: string, measure: UsageMeasure, name: string): Column<Line> => ({
-    head: `${name} ${word}, ${isSize(name) ? "GB-h" : "h"}`,
+    return (
+      <Empty command={["run", "--", "sleep", "60"]}>
+        No resources were allocated in this period.
+      </Empty>
+    );
+  const amount = (measure: UsageMeasure, name: string): Column<Line> => ({
+    head: `${name} ${measure} (${isSize(name) ? "GB-h" : "h"})`,
     kind: "number",
     cell: (line) => hours(line, measure, name),
   });
@@ -92,10 +97,10 @@ function Report({ usage, total, prices, next, incomplete }: UsageReport) {
       cell: (line) => (line === total ? <strong>Total</strong> : nameOf(line)),
     },
     ...Object.keys(total.allocated).flatMap((name) => [
-      amount("held", "allocated", name),
-      ...(name in total.used ? [amount("measured", "used", name)] : []),
+      amount("allocated", name),
+      ...(name in total.used ? [amount("used", name)] : []),
     ]),
-    amount("offered", "offered", "cpus"),
+    amount("offered", "cpus"),
     ...(prices ? [cost] : []),
   ];
   return (
@@ -104,7 +109,7 @@ function Report({ usage, total, prices, next, incomplete }: UsageReport) {
         <p class="warning">Some usage is missing: the database has not caught up yet.</p>
       )}
       {next && (
-        <p class="warning">{`These are the first ${formatNumber(usage.length)} groups. The command prints all.`}</p>
+        <p class="warning">{`Showing the first ${formatNumber(usage.length)} groups. Run the command above to list all of them.`}</p>
       )}
       <Table
         label="Usage"
@@ -114,7 +119,7 @@ function Report({ usage, total, prices, next, incomplete }: UsageReport) {
       />
       {!prices && (
         <p class="muted">
-          Set <code>RIMROCK_PRICES</code> to see what it cost.
+          Set <code>RIMROCK_PRICES</code> on the master to see costs.
         </p>
       )}
     </div>

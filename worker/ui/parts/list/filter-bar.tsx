@@ -75,7 +75,7 @@ export function Chips({ names }: { readonly names: readonly string[] }) {
         values.map((value) => (
           <a
             key={name + value}
-            title="Drop this filter"
+            title="Remove this filter"
             href={linkWith({ [name]: values.filter((other) => other !== value) })}
           >
             {`${name}: ${value.replace(/^[0-9a-f-]{36}-/, "…")} ×`}
@@ -89,9 +89,9 @@ export function Chips({ names }: { readonly names: readonly string[] }) {
 const HINTS: Readonly<Record<string, string>> = {
   state: "live, ended, or a state",
   types: "task.failed, agent",
-  framework: "name or id",
-  agent: "host name or id",
-  task: "name or id",
+  framework: "name or ID",
+  agent: "hostname or ID",
+  task: "name or ID",
   group: "/shop",
   label: "key or key=value",
   attribute: "rack=7",

@@ -47,7 +47,7 @@ export function useListKeys<Row>({ body, count, actions, rowAt }: ListKeys<Row>)
     keys: [key],
     run: () => {
       const row = rowAt(selected());
-      if (row === undefined) notify("Choose a row first, with j or k.");
+      if (row === undefined) notify("Select a row first: press j or k.");
       else run(row);
     },
   });

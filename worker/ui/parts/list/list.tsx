@@ -37,7 +37,7 @@ export function List<K extends ListKind>({ children, empty, ...props }: ListProp
   const faulty = kind === "frameworks" ? "away" : "faulty";
   useActions([
     {
-      title: "Show only faults, or all",
+      title: `Toggle: only ${kind} with problems`,
       keys: ["!"],
       run: () => setParameters({ state: filters.state?.includes(faulty) ? "" : faulty }),
     },
@@ -93,7 +93,10 @@ function Rows<K extends ListKind>({ list, page, columns, actions = [] }: RowsPro
     body,
     count,
     rowAt,
-    actions: [{ title: "Copy the row's id", key: "c", run: ({ id }) => copy(id) }, ...actions],
+    actions: [
+      { title: "Copy the selected row's ID", key: "c", run: ({ id }) => copy(id) },
+      ...actions,
+    ],
   });
   const indexes = Array.from({ length: end - first }, (_, at) => first + at);
   return (

@@ -8,6 +8,7 @@ import { agentLink, frameworkLink, type TaskTab, taskLink } from "../../client/l
 import { newEvents } from "../../client/live.ts";
 import { navigate } from "../../client/location.ts";
 import { Store, useStore } from "../../client/store.ts";
+import { taskName } from "../../text/task-verdict.ts";
 import { confirmKill } from "../kill.tsx";
 import { Empty } from "../page.tsx";
 import { TaskState } from "../state.tsx";
@@ -35,7 +36,7 @@ function unmarkEnded(): void {
 
 function Name({ task }: { readonly task: TaskRecord }) {
   const isMarked = useStore(marked).some((other) => isSame(task, other));
-  return <a href={taskLink(task)}>{(isMarked ? "☑ " : "") + (task.name || task.id)}</a>;
+  return <a href={taskLink(task)}>{(isMarked ? "☑ " : "") + taskName(task)}</a>;
 }
 
 export const taskColumns: readonly ListColumn<TaskRecord>[] = [
@@ -73,7 +74,7 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
 ];
 
 const opening = (key: string, tab: TaskTab): RowAction<TaskRecord> => ({
-  title: `Open the row's ${tab}`,
+  title: `Open the selected task's ${tab}`,
   key,
   run: (task) => navigate(taskLink(task, tab)),
 });
@@ -82,9 +83,9 @@ const actions: readonly RowAction<TaskRecord>[] = [
   opening("l", "log"),
   opening("s", "terminal"),
   opening("y", "definition"),
-  { title: "Mark the row", key: " ", run: toggleMark },
+  { title: "Mark or unmark the selected task", key: " ", run: toggleMark },
   {
-    title: "Kill the row's task, or the marked ones",
+    title: "Kill the selected task, or all marked tasks",
     key: "x",
     run: (task) => confirmKill(marked.get().length > 0 ? marked.get() : [task]),
   },
@@ -114,5 +115,5 @@ export function TaskTable({
 }
 
 export function TaskList({ filter }: { readonly filter: ListFilter }) {
-  return <TaskTable list={useList("tasks", filter)} empty={<Empty>It has no tasks.</Empty>} />;
+  return <TaskTable list={useList("tasks", filter)} empty={<Empty>No tasks.</Empty>} />;
 }

@@ -36,7 +36,8 @@ export async function download({ name, find }: LogFile): Promise<void> {
 async function* bytesOf(found: FoundOutput): AsyncGenerator<Uint8Array, void> {
   if (found.source === "BUCKET") return yield found.data;
   const { agentId, path, size } = found;
-  if (size > DOWNLOAD_BYTES) throw new Error(`it has ${formatBytes(size)}; use rimrock files get`);
+  if (size > DOWNLOAD_BYTES)
+    throw new Error(`${formatBytes(size)} is too large for the browser; use rimrock files get`);
   const whole = await openFile(operator, found, { from: 0, to: size });
   if (whole) return yield* whole;
   // Older agents send a piece at a time.

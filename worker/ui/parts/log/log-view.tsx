@@ -37,7 +37,7 @@ export function LogView({ files, hasEnded = false, isBrief }: LogProps) {
   const wanted = (!isBrief && parameters.get("text")) || "";
   const wraps = parameters.get("wrap") !== "no";
   const toggleWrap = (): void => setParameters({ wrap: wraps ? "no" : "" });
-  useActions([{ title: "Wrap long lines, or not", keys: ["w"], run: toggleWrap }]);
+  useActions([{ title: "Toggle line wrapping", keys: ["w"], run: toggleWrap }]);
   return (
     <div class={`log-view${isBrief ? " brief" : ""}${wraps ? " wraps" : ""}`}>
       {!isBrief && (
@@ -95,9 +95,7 @@ function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
             <Lines key={chunk.key} chunk={chunk} wanted={wanted} />
           ))}
         </div>
-        <div class="muted">
-          {isRead && chunks.length === 0 && !log.problem ? "Nothing is written." : ""}
-        </div>
+        <div class="muted">{isRead && chunks.length === 0 && !log.problem ? "No output." : ""}</div>
       </div>
       <div class="log-new">
         {unseen > 0 && (
@@ -118,7 +116,8 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
     return (
       isKept && (
         <p class="warning">
-          The sandbox is out of reach. This is the end that the bucket has kept.
+          The task's files on the agent are unavailable. Showing the end of the log, which was saved
+          to object storage.
         </p>
       )
     );
@@ -126,7 +125,7 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
     return (
       <Problem
         error={problem.error}
-        lead={arrived > 0 ? "Not current." : "Could not read the log."}
+        lead={arrived > 0 ? "The log has stopped updating." : "Could not read the log."}
       >
         {" "}
         Since <Time at={problem.sinceMs} exact />
@@ -135,8 +134,8 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
   return (
     <p class="warning">
       {hasEnded
-        ? "There is no such file: it was never written, or is gone with its sandbox."
-        : "The agent has no such file yet."}
+        ? "File not found: it was never written, or was deleted with the task's sandbox directory."
+        : "The file does not exist on the agent yet."}
     </p>
   );
 }

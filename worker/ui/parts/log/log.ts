@@ -103,7 +103,7 @@ export class Log {
         length: start - offset,
       });
       if (size < start)
-        throw new Error("The log was rotated; its earlier parts are among the files.");
+        throw new Error("The log was rotated. Its earlier parts are in the Files tab.");
       if (reader.start !== start) continue;
       const splitter = new LineSplitter();
       const lines = splitter.push(fromWholeLine(reader, offset, data));
@@ -130,7 +130,9 @@ export class Log {
         { signal },
       );
       const onGap = (): void =>
-        this.#add(reader.name, ["[some output was rotated away before it could be read]"]);
+        this.#add(reader.name, [
+          "[some output is missing: the log was rotated before it could be read]",
+        ]);
       reader.place = found;
       reader.log = new RotatedLog(operator, {
         ...found,

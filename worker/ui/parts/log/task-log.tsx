@@ -16,7 +16,7 @@ export function TaskLog({
   readonly isBrief?: boolean;
 }) {
   if (task.state === "TASK_ERROR")
-    return <p class="problem">It never started. {task.status?.message}</p>;
+    return <p class="problem">The task never started. {task.status?.message}</p>;
   const files = (["stdout", "stderr"] as const).map((name) => ({
     name,
     find: () => findOutput(operator, task, name),
