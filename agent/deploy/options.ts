@@ -9,7 +9,7 @@ import {
 import { type Flags, type FlagValues, failUsage, orFail } from "../cli/toolkit/command.ts";
 import { flagLines } from "../cli/toolkit/help.ts";
 import { describeArgumentError, valuesOf } from "../cli/toolkit/parse.ts";
-import { splitArguments } from "../options/arguments.ts";
+import { spellingsOf, splitArguments } from "../options/arguments.ts";
 import type { Ports } from "./ports.ts";
 
 const FLAGS = {
@@ -97,7 +97,7 @@ export function parseOptions(args: readonly string[], environment: Ports["enviro
 
 /** Without `--`, npm keeps a flag for itself: `npm run deploy --dry-run` would deploy. */
 function refuseSwallowedFlags(environment: Ports["environment"]): void {
-  for (const flag of Object.keys(FLAGS)) {
+  for (const flag of Object.keys(FLAGS).flatMap(spellingsOf)) {
     const value = environment[`npm_config_${flag.replace("-", "_")}`];
     // People set `force` for npm itself, and losing ours does no harm.
     if (!value || value === "false" || flag === "force") continue;

@@ -22,6 +22,20 @@ export type ArgumentError =
   | { readonly code: "UNKNOWN"; readonly typed: string; readonly near: string | undefined }
   | { readonly code: "NO_VALUE" | "VALUE_IS_OPTION" | "SWITCH_WITH_VALUE"; readonly name: string };
 
+/** Other names that an option of this name has, in every command. */
+const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["plan", ["dry-run"]],
+  ["dry-run", ["plan"]],
+  ["check", ["dry-run", "plan"]],
+  ["zone", ["timezone"]],
+  ["schedule", ["cron"]],
+]);
+
+/** An option's name, then its synonyms. */
+export function spellingsOf(name: string): readonly string[] {
+  return [name, ...(SYNONYMS.get(name) ?? [])];
+}
+
 /** A value follows "=", or is the next word unless that word matches `notAValue`. */
 export function splitArguments(
   args: readonly string[],
@@ -47,11 +61,15 @@ export function splitArguments(
       continue;
     }
     const [typed = "", inline] = word.split(/=(.*)/s);
-    const name = byLetter(typed.slice(1)) ?? names.find((name) => typed === `--${name}`);
+    const name =
+      byLetter(typed.slice(1)) ??
+      names.find((name) => spellingsOf(name).some((spelling) => typed === `--${spelling}`));
     if (name === undefined) {
-      return err({ code: "UNKNOWN", typed, near: nearest(typed.replace(/^-+/, ""), names) });
+      const near = nearest(typed.replace(/^-+/, ""), names.flatMap(spellingsOf));
+      return err({ code: "UNKNOWN", typed, near });
     }
-    if (isSwitch(name) && inline !== undefined) return err({ code: "SWITCH_WITH_VALUE", name });
+    if (isSwitch(name) && inline !== undefined)
+      return err({ code: "SWITCH_WITH_VALUE", name: typed.length > 2 ? typed.slice(2) : name });
     const value = isSwitch(name) ? "true" : (inline ?? rest.shift());
     if (value === undefined) return err({ code: "NO_VALUE", name });
     if (inline === undefined && notAValue.test(value))

@@ -41,7 +41,7 @@ test.each([
   [SITE, "hunter2\nhunter2", /blanks or characters/],
   [`${SITE} hunter2`, "", /address only/],
   ["https://me:hunter2@master.example", "", /address only/],
-  [`${SITE} --token hunter2`, "", /can read a command line/],
+  [`${SITE} --token hunter2`, "", /can read command lines/],
   [`${SITE} --header Key:hunter2`, "", /can read a command line/],
   [`${SITE} --token-file eyJhunter2.a.b`, "", /not the token/],
   [`${SITE} --cluster ../x`, "", /not a cluster's name/],

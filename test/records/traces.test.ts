@@ -79,7 +79,7 @@ test("a failure is logged under the answer's id and the caller's trace, without 
     master: "http://master.example",
     transport: { send: async () => answer },
   });
-  expect(await operator.whoami().catch(errorLine)).toContain(`(request ${request_id})`);
+  expect(await operator.whoami().catch(errorLine)).toContain(`(request ID ${request_id})`);
 });
 
 test("the local log is text, in which a message cannot pose as a line or command a terminal", () => {

@@ -1,5 +1,6 @@
 /** Shell completion. The scripts only call back, so they never fall behind the command table. */
 
+import { spellingsOf } from "../../options/arguments.ts";
 import { expandAliases } from "../toolkit/aliases.ts";
 import {
   type Command,
@@ -50,11 +51,17 @@ complete -c rimrock -f -a '(__rimrock)'`,
 export const completion = defineCommand({
   name: "completion",
   summary: "Print the completion script for bash, zsh or fish",
-  description: `Completes commands, flags, and the names of tasks, services and the like. Load it from the
-shell's start file: source <(rimrock completion bash), likewise for zsh; in fish,
-rimrock completion fish | source.`,
+  description: `The script completes commands, flags, and the names of services, jobs, tasks and agents.
+To enable it, add one line to your shell's startup file:
+
+  ~/.bashrc                    source <(rimrock completion bash)
+  ~/.zshrc                     source <(rimrock completion zsh)
+  ~/.config/fish/config.fish   rimrock completion fish | source`,
   flags: {
-    candidates: { kind: "switch", help: "for the scripts: complete the last of the words" },
+    candidates: {
+      kind: "switch",
+      help: "print the completions of the last argument (used by the scripts)",
+    },
   },
   operands: { kind: "words", placeholder: "SHELL" },
   examples: ["rimrock completion bash"],
@@ -66,7 +73,7 @@ rimrock completion fish | source.`,
     const fits = (word: string): boolean => word.startsWith(typed) && /^[\w@%+,./-]+$/.test(word);
     const lines = candidates
       ? new Set((await candidatesAfter(words.slice(0, -1), typed, context)).filter(fits))
-      : [scripts.get(words.join(" ")) ?? failUsage("name one shell: bash, zsh or fish")];
+      : [scripts.get(words.join(" ")) ?? failUsage("specify one shell: bash, zsh or fish")];
     for (const line of lines) context.terminal.out(`${line}\n`);
     return 0;
   },
@@ -91,17 +98,21 @@ async function candidatesAfter(
   const flags: Flags = { ...command?.flags, ...GLOBAL_FLAGS };
   const [name = "", flag] =
     Object.entries(flags).find(([long, { short }]) =>
-      [`--${long}`, `-${short}`].includes(line.at(-1) ?? ""),
+      [...longFlags(long), `-${short}`].includes(line.at(-1) ?? ""),
     ) ?? [];
   if (flag?.kind === "text" && flag.choices) return flag.choices;
   if (flag?.placeholder === "FORM") return ["wide", "json", "name"];
   if (flag?.placeholder) return await namesOf(name, { line, typed }, context);
-  if (typed.startsWith("-")) return Object.keys(flags).map((long) => `--${long}`);
+  if (typed.startsWith("-")) return Object.keys(flags).flatMap(longFlags);
   if (command === undefined)
     return further.flatMap((whole) => whole.slice(begun.length).split(" ", 1));
   if (command.name === "top") return kinds;
   const state = OF_LIVE_ONES.includes(command.name) ? "live" : undefined;
   return await namesOf(nounOf(command), { line, typed, state }, context);
+}
+
+function longFlags(name: string): readonly string[] {
+  return spellingsOf(name).map((spelling) => `--${spelling}`);
 }
 
 const OF_LIVE_ONES = ["exec", "task kill", "runs kill"];

@@ -1,26 +1,27 @@
-import { nearest } from "../../../worker/std/nearest.ts";
-import { expandAliases } from "../toolkit/aliases.ts";
+import { adviseOn, expandAliases, noun } from "../toolkit/aliases.ts";
 import { defineCommand, failUsage } from "../toolkit/command.ts";
-import { helpOf, helpOfAll } from "../toolkit/help.ts";
+import { helpAbout, helpOfAll } from "../toolkit/help.ts";
+import { unknownCommand } from "../toolkit/parse.ts";
 
 export const help = defineCommand({
   name: "help",
-  summary: "Show help for all commands, a group or one command",
-  operands: { kind: "words", placeholder: "[command]" },
-  examples: ["rimrock help", "rimrock help agent", "rimrock help agent list"],
+  summary: "Show an overview of the commands, or the help of one command",
+  flags: { all: { kind: "switch", short: "a", help: "list every command and the global flags" } },
+  operands: { kind: "words", placeholder: "[COMMAND]" },
+  examples: ["rimrock help", "rimrock help agent", "rimrock help agent list", "rimrock help --all"],
   isLocal: true,
-  run: async (_values, { terminal, commands, operands: { words } }) => {
+  run: async ({ all }, { terminal, commands, operands: { words } }) => {
     const names = commands.map(({ name }) => name);
-    const isGroup = commands.some(({ name }) => name.startsWith(`${words.join(" ")} `));
-    const asked = (isGroup ? words : expandAliases(words, names)).join(" ");
-    const command = commands.find(({ name }) => name === asked);
-    const several = commands.filter(({ name }) => asked === "" || name.startsWith(`${asked} `));
-    if (command !== undefined || several.length > 0) {
-      terminal.out(command === undefined ? helpOfAll(several) : helpOf(command));
-      return 0;
+    const text =
+      all && words.length === 0
+        ? helpOfAll(commands)
+        : (helpAbout(noun(words.join(" ")), commands) ??
+          helpAbout(expandAliases(words, names).join(" "), commands));
+    if (text === undefined) {
+      const problem = adviseOn(words, names) ?? unknownCommand(words, commands);
+      failUsage(`${problem}\nRun "rimrock help --all" to list all commands.`);
     }
-    const near = nearest(asked, names);
-    const hint = near === undefined ? "see: rimrock help" : `did you mean "${near}"?`;
-    failUsage(`there is no command "${asked}": ${hint}`);
+    terminal.out(text);
+    return 0;
   },
 });

@@ -4,6 +4,7 @@
  * Real command names are never rewritten. Irreversible commands have no aliases, except that their
  * words may come in either order.
  */
+import { adviceFor } from "./guesses.ts";
 import { commandStart } from "./parse.ts";
 
 /** Plurals, and other tools' names for our nouns. */
@@ -52,6 +53,11 @@ const VERBS: Readonly<Record<string, readonly string[]>> = {
   describe: ["show"],
   inspect: ["show"],
   info: ["show"],
+  history: ["history", "versions"],
+  strays: ["orphans"],
+  cordon: ["deactivate"],
+  uncordon: ["reactivate"],
+  dispatch: ["run"],
 };
 
 /** Other tools' one-word commands, and some of ours without their noun. */
@@ -63,7 +69,19 @@ const WHOLE: Readonly<Record<string, string>> = {
   teardown: "framework teardown",
   show: "task show",
   policy: "policy show",
+  inspect: "describe",
+  cordon: "agent deactivate",
+  uncordon: "agent reactivate",
 };
+
+/** These commands accept the name of a service or a run as well as that of a task. */
+const WITHOUT_NOUN = ["service exec", "runs logs", "runs exec"];
+
+/** The nouns of objects that have names. */
+const NAMED = ["service", "job", "runs", "task", "agent", "framework", "volume"];
+
+/** Without `--`, "run list" means "runs list", not a program called "list". */
+const RUNS_VERBS = ["list", "show", "wait", "submit", "logs"];
 
 /** Replaces a leading alias with the command's name. */
 export function expandAliases(
@@ -72,6 +90,23 @@ export function expandAliases(
 ): readonly string[] {
   const start = commandStart(line);
   const words = line.slice(start);
+  if (words.length === 2 && /^(--help|-h)$/.test(words[1] ?? "")) {
+    const asked = noun(words[0] ?? "");
+    if (names.some((name) => name.startsWith(`${asked} `))) return [asked, "--help"];
+  }
+  const afterFlags = (at: number): number => at + commandStart(words.slice(at));
+  const verbAt = afterFlags(1);
+  const verb = words[verbAt] ?? "";
+  if (words[0] === "run" && RUNS_VERBS.includes(verb) && !words.includes("--")) {
+    const others = words.slice(1).toSpliced(verbAt - 1, 1);
+    return expandAliases([...line.slice(0, start), "runs", verb, ...others], names);
+  }
+  // "describe service web" is "service show web", but "describe app" names something called "app".
+  const kind = noun(words[1] ?? "");
+  if (words[0] === "describe" && names.includes(`${kind} show`)) {
+    if (!NAMED.includes(kind) || afterFlags(2) < words.length)
+      return [...line.slice(0, start), kind, "show", ...words.slice(2)];
+  }
   const length = words.findIndex((word) => word.startsWith("-"));
   const plain = length < 0 ? words : words.slice(0, length);
   const meant = expandWords(plain, names);
@@ -91,6 +126,8 @@ function expandWords(
     return [noun(first), "show", ...rest];
   }
   if (isKnown(first) || isKnown(`${first} ${second}`)) return undefined;
+  if (WITHOUT_NOUN.includes(`${noun(first)} ${second}`)) return [second, ...rest];
+  if (second === "why" && NAMED.includes(noun(first))) return ["why", noun(first), ...rest];
   const orders = [
     [noun(first), second],
     [noun(second), first],
@@ -134,11 +171,25 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   context: "logout",
 };
 
-/** Whoever only wants to stop something must not be sent to a command that deletes it. */
+/** A user who wants to stop something must not be sent to a command that deletes it. */
 const STOP_COMMANDS: Readonly<Record<string, string>> = {
   job: "job kill",
+  service: "service stop",
   volume: "service stop",
 };
+
+/** The error for a line that names no command, if it shows what the user wants. */
+export function adviseOn(line: readonly string[], names: readonly string[]): string | undefined {
+  const words = line.slice(commandStart(line));
+  const [first = "", second = ""] = words;
+  const pair = adviceFor(`${noun(first)} ${second}`) ?? adviceFor(`${noun(second)} ${first}`);
+  const advice = pair ?? adviceFor(first);
+  const isNoun = names.some((name) => name.startsWith(`${noun(first)} `));
+  const typed = pair || isNoun ? `${first} ${second}` : first;
+  if (advice !== undefined) return `unknown command "${typed}". ${advice}`;
+  const meant = suggestCommand(words, names);
+  return meant && `unknown command "${typed}". Did you mean "${meant}"?`;
+}
 
 /** The command that the user probably meant. It is only suggested, never run. */
 export function suggestCommand(
@@ -163,7 +214,8 @@ function suggestRemoval([first = "", second = ""]: readonly string[]): string | 
   return lookUp(REMOVE_COMMANDS, noun(word)) ?? (verb === first ? REMOVE_COMMANDS.task : undefined);
 }
 
-function noun(word: string): string {
+/** Our noun for a plural or for another tool's word. */
+export function noun(word: string): string {
   return lookUp(NOUNS, word) ?? word;
 }
 

@@ -5,10 +5,11 @@
 
 import { version } from "../../../package.json";
 import { SchedulerError, type SchedulerErrorCode } from "../../../worker/sdk/error.ts";
-import { expandAliases, suggestCommand } from "./aliases.ts";
+import { defined } from "../../../worker/std/assert.ts";
+import { adviseOn, expandAliases } from "./aliases.ts";
 import type { Command, CommandContext, Terminal } from "./command.ts";
 import { CommandExit, type Environment, EXIT_FAILED, EXIT_USAGE } from "./command.ts";
-import { helpOf, helpOfAll } from "./help.ts";
+import { helpAbout } from "./help.ts";
 import { parseCommandLine } from "./parse.ts";
 import { printable, warn } from "./print.ts";
 import { safeTerminal } from "./safe-terminal.ts";
@@ -34,10 +35,9 @@ export async function runCli(
   const line = parseCommandLine(expandAliases(argv, names), commands, environment);
   if (!line.ok) {
     const { command } = line.error;
-    const ending = command === undefined ? suggestCommand(argv, names) : undefined;
-    const message = ending === undefined ? line.error.message : `did you mean "${ending}"?`;
+    const message = (command ? undefined : adviseOn(argv, names)) ?? line.error.message;
     const more = command === undefined ? "rimrock help" : `rimrock ${command.name} --help`;
-    terminal.err(`rimrock: ${message}\n(more: ${more})\n`);
+    terminal.err(`rimrock: ${message}\nRun "${more}" for usage.\n`);
     return EXIT_USAGE;
   }
   if (line.value.kind === "VERSION") {
@@ -45,8 +45,7 @@ export async function runCli(
     return 0;
   }
   if (line.value.kind === "HELP") {
-    const { shown } = line.value;
-    terminal.out("name" in shown ? helpOf(shown) : helpOfAll(shown));
+    terminal.out(defined(helpAbout(line.value.topic, commands), "the parser found the topic"));
     return 0;
   }
   const { command, values, operands, json, master, globals } = line.value;
@@ -78,7 +77,9 @@ export async function runCli(
       return error.exitCode;
     }
     const login = SchedulerError.is(error, "UNAUTHENTICATED") && context?.contextName;
-    const advice = login ? ` (context "${login}": log in again, or log out)` : "";
+    const advice = login
+      ? ` (The credentials came from the saved context "${login}". Run "rimrock login URL" again, or "rimrock logout".)`
+      : "";
     terminal.err(`${errorLine(error)}${advice}\n`);
     // Print a stack trace for bugs, but not for expected failures.
     const isBug =
@@ -91,29 +92,30 @@ export async function runCli(
 /** The next step for each code. The error's message says what happened and where. */
 const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
   INVALID_CALL: "",
-  UNAUTHENTICATED: "this cluster requires credentials",
-  FORBIDDEN: "ask the cluster's operator for permission",
+  UNAUTHENTICATED: 'this cluster requires authentication; log in with "rimrock login URL"',
+  FORBIDDEN: "ask a cluster administrator for permission",
   NOT_SUBSCRIBED: "",
-  FRAMEWORK_UNKNOWN: "it may have been torn down; start again",
+  FRAMEWORK_UNKNOWN: "the framework may have been removed; run the command again",
   REFUSED: "",
-  FAILED_OVER: "another program took this framework over",
-  FRAMEWORK_REMOVED: "an operator tore it down, or it was away for too long; start again",
-  NOT_FOUND: "is it a Mesos v1 master? check --master",
-  UNSUPPORTED: "is it a Mesos v1 master of a version that serves this? check --master",
-  UNAVAILABLE: "is it running? start one with: rimrock start",
-  HEARTBEAT_LOST: "is the master, or a proxy in front of it, hanging?",
-  STREAM_ENDED: "does a proxy in front of the master cut off long responses?",
-  PROTOCOL: "is it a Mesos v1 master? check --master",
+  FAILED_OVER: "another scheduler connected with the same framework ID and replaced this one",
+  FRAMEWORK_REMOVED:
+    "an administrator removed the framework, or it was disconnected for too long; run the command again",
+  NOT_FOUND: "check that --master is the URL of a Rimrock or Mesos cluster",
+  UNSUPPORTED: "the server does not support this request; check --master and the cluster's version",
+  UNAVAILABLE: "check that the cluster is running, or start a local one with: rimrock start",
+  HEARTBEAT_LOST: "check whether the master, or a proxy in front of it, has stopped responding",
+  STREAM_ENDED: "check whether a proxy in front of the master closes long-running responses",
+  PROTOCOL: "check that --master is the URL of a Rimrock or Mesos cluster",
   ABORTED: "",
 };
 
 /** Translates the API calls named in the master's advice into commands. */
 const COMMANDS: readonly (readonly [advice: RegExp, command: string])[] = [
   [/'(rimrock [a-z ]+)' \([A-Z_]+\)/g, "$1"],
-  [/\bset '(force|anyway)'/g, "give --$1"],
+  [/\bset '(force|anyway)'/g, "use --$1"],
   [
     /\broll it back, or force the change/g,
-    "take it back (rimrock service cancel), or give --force",
+    "roll it back with rimrock service cancel, or use --force",
   ],
   [/\bGET_QUOTA\b/g, "rimrock quota list"],
   [/\bUPDATE_QUOTA\b/g, "rimrock quota set"],
@@ -131,7 +133,7 @@ export function errorLine(error: unknown): string {
   const refusal = refusalIn(error);
   if (refusal !== undefined) return `rimrock: ${refusal}`;
   const hint = hintFor(error);
-  const request = error.status === 500 && error.requestId ? ` (request ${error.requestId})` : "";
+  const request = error.status === 500 && error.requestId ? ` (request ID ${error.requestId})` : "";
   return `rimrock: ${oneLine}${hint && `: ${hint}`}${request}`;
 }
 
@@ -158,10 +160,11 @@ function hintFor(error: SchedulerError): string {
       missing,
     );
   if (missing.includes("/drain-agent"))
-    return "this master cannot move services first; --now kills the agent's tasks at once";
-  if (isOurs) return "a master of Mesos has no such call, and one of an older Rimrock may not";
+    return "this master cannot move services off an agent before draining it; use --now to kill the agent's tasks immediately";
+  if (isOurs)
+    return "Apache Mesos does not support this request, and an older Rimrock may not either";
   if (code === "REFUSED" && message.includes("Not authorized")) {
-    return "rimrock whoami shows your roles, and rimrock run takes --role";
+    return 'list your roles with "rimrock whoami", and choose one with "rimrock run --role ROLE"';
   }
   if (status === 429 || message.startsWith("cannot get a token")) return "";
   const mayAdvise = code === "UNAVAILABLE" || code === "UNAUTHENTICATED";

@@ -217,5 +217,7 @@ export function oneOperand({ operands }: CommandContext, usage: string): string 
 
 /** Returns the operands, or ends the command if there are none. */
 export function someOperands({ operands }: CommandContext, noun: string): readonly string[] {
-  return operands.words.length > 0 ? operands.words : failUsage(`name at least one ${noun}`);
+  return operands.words.length > 0
+    ? operands.words
+    : failUsage(`missing an argument: specify at least one ${noun}`);
 }

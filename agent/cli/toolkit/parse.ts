@@ -10,7 +10,12 @@ import { BYTES_FORM, parseBytes } from "../../../worker/std/bytes.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../../worker/std/duration.ts";
 import { nearest } from "../../../worker/std/nearest.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { type ArgumentError, type Arguments, splitArguments } from "../../options/arguments.ts";
+import {
+  type ArgumentError,
+  type Arguments,
+  spellingsOf,
+  splitArguments,
+} from "../../options/arguments.ts";
 import type {
   AnyFlagValues,
   Command,
@@ -22,6 +27,7 @@ import type {
   GlobalValues,
   OperandValues,
 } from "./command.ts";
+import { adviceFor } from "./guesses.ts";
 
 export const DEFAULT_MASTER = "http://127.0.0.1:5050";
 
@@ -29,27 +35,35 @@ export const GLOBAL_FLAGS = {
   master: {
     kind: "text",
     placeholder: "URL",
-    help: `the cluster's master (or set RIMROCK_MASTER; else the current context, or ${DEFAULT_MASTER})`,
+    help: `the cluster's URL (default: RIMROCK_MASTER, then the current context, then ${DEFAULT_MASTER})`,
   },
-  context: { kind: "text", placeholder: "NAME", help: "a stored login (or set RIMROCK_CONTEXT)" },
-  cluster: { kind: "text", placeholder: "NAME", help: "another cluster of the same deployment" },
+  context: {
+    kind: "text",
+    placeholder: "NAME",
+    help: "use this saved login (or set RIMROCK_CONTEXT)",
+  },
+  cluster: {
+    kind: "text",
+    placeholder: "NAME",
+    help: "use another cluster of the same Rimrock installation",
+  },
   "token-file": {
     kind: "text",
     placeholder: "FILE",
-    help: "holds the token (or set RIMROCK_TOKEN, or RIMROCK_PRINCIPAL and RIMROCK_PASSWORD)",
+    help: "read the access token from this file (or set RIMROCK_TOKEN, or RIMROCK_PRINCIPAL and RIMROCK_PASSWORD)",
   },
   header: {
     kind: "texts",
     placeholder: "@FILE",
-    help: "lines of 'Name: value' to send, besides those of RIMROCK_HEADERS",
+    help: "send the HTTP headers in this file, one 'Name: value' per line, in addition to RIMROCK_HEADERS",
   },
   ca: {
     kind: "text",
     placeholder: "FILE",
-    help: "PEM certificates to trust besides the public ones (or set RIMROCK_CA)",
+    help: "also trust the CA certificates in this PEM file (or set RIMROCK_CA)",
   },
-  json: { kind: "switch", help: "print JSON instead of text for people" },
-  help: { kind: "switch", short: "h", help: "show help, also for one command" },
+  json: { kind: "switch", help: "print JSON instead of text" },
+  help: { kind: "switch", short: "h", help: "show help" },
 } as const satisfies Flags;
 
 /** These count only without a command, which may have a `-v` of its own. */
@@ -57,8 +71,8 @@ const VERSION_WORDS: readonly string[] = ["--version", "-v", "-V"];
 
 export type CommandLine =
   | { readonly kind: "VERSION" }
-  /** `shown`: the one command asked about, or several (`rimrock agent --help`), or all. */
-  | { readonly kind: "HELP"; readonly shown: Command | readonly Command[] }
+  /** `topic`: a command's name, a noun (`rimrock agent --help`), or "" for the overview. */
+  | { readonly kind: "HELP"; readonly topic: string }
   | {
       readonly kind: "RUN";
       readonly command: Command;
@@ -82,8 +96,8 @@ export function parseCommandLine(
 ): Result<CommandLine, UsageError> {
   const dashes = argv.indexOf("--");
   const own = dashes < 0 ? argv : argv.slice(0, dashes);
-  const group = groupAsked(own, commands);
-  if (group.length > 0) return ok({ kind: "HELP", shown: group });
+  const noun = nounAsked(own, commands);
+  if (noun !== undefined) return ok({ kind: "HELP", topic: noun });
   const found = findCommand(own, commands);
   if (!found.ok) return found;
   const { command, rest } = found.value;
@@ -92,10 +106,11 @@ export function parseCommandLine(
   }
   const flags: Flags = { ...command?.flags, ...GLOBAL_FLAGS };
   const split = splitArguments(command?.respell ? rest.map(command.respell) : rest, flags, /^--/);
-  if (!split.ok) return err({ message: describeArgumentError(split.error, flags), command });
+  if (!split.ok)
+    return err({ message: describeArgumentError(split.error, flags, command?.name), command });
   const { given, words } = split.value;
   if (given.has("help") || command === undefined)
-    return ok({ kind: "HELP", shown: command ?? commands });
+    return ok({ kind: "HELP", topic: command?.name ?? "" });
   const values = valuesOf(flags, given);
   if (!values.ok) return err({ message: values.error, command });
   const afterDashes = dashes >= 0;
@@ -120,13 +135,12 @@ export function parseCommandLine(
   });
 }
 
-/** For a line such as `agent --help`: the commands of that group. */
-function groupAsked(line: readonly string[], commands: readonly Command[]): readonly Command[] {
+/** For a line such as `agent --help`. */
+function nounAsked(line: readonly string[], commands: readonly Command[]): string | undefined {
   const words = line.filter((word) => word !== "--help" && word !== "-h");
   const [word] = words;
-  if (words.length !== 1 || words.length === line.length) return [];
-  if (commands.some(({ name }) => name === word)) return [];
-  return commands.filter(({ name }) => name.startsWith(`${word} `));
+  if (words.length !== 1 || words.length === line.length) return undefined;
+  return commands.some(({ name }) => name.startsWith(`${word} `)) ? word : undefined;
 }
 
 /** Finds the command after the global flags. `rest` is the line without its name. */
@@ -149,29 +163,37 @@ function findCommand(
   return err({ message: unknownCommand(typed, commands), command: undefined });
 }
 
-function unknownCommand(typed: readonly string[], commands: readonly Command[]): string {
+export function unknownCommand(typed: readonly string[], commands: readonly Command[]): string {
   const names = commands.map(({ name }) => name);
-  const [first = ""] = typed;
-  const begins = names.filter((name) => name.startsWith(`${first} `));
-  if (begins.length > 0) {
-    const second = typed[1];
-    const unknown = second === undefined ? "" : `, not "${second}"`;
-    return `"${first}" must be followed by one of: ${begins.join(", ")}${unknown}`;
+  const [first = "", second] = typed;
+  const verbs = names.flatMap((name) =>
+    name.startsWith(`${first} `) ? name.slice(first.length + 1) : [],
+  );
+  if (verbs.length > 0) {
+    if (second === undefined) return `"${first}" needs a subcommand: ${verbs.join(", ")}`;
+    const near = nearest(second, verbs);
+    const hint = near ? `Did you mean "${first} ${near}"?` : `Subcommands: ${verbs.join(", ")}`;
+    return `unknown command "${first} ${second}". ${hint}`;
   }
   const firstWords = names.map((name) => name.split(" ")[0] ?? name);
   const near = nearest(typed.join(" "), names) ?? nearest(first, firstWords);
-  const meant = names.find((name) => name === near || name.startsWith(`${near} `));
-  const hint = meant === undefined ? "see: rimrock help" : `did you mean "${meant}"?`;
-  return `there is no command "${first}": ${hint}`;
+  return `unknown command "${first}".${near === undefined ? "" : ` Did you mean "${near}"?`}`;
 }
 
-export function describeArgumentError(error: ArgumentError, flags: Flags): string {
+export function describeArgumentError(error: ArgumentError, flags: Flags, command = ""): string {
   if (error.code === "UNKNOWN") {
-    if (error.typed === "--token" || error.typed === "--password") {
-      return "other users can read a command line: use rimrock login, --token-file or RIMROCK_TOKEN";
+    const { typed, near } = error;
+    if (typed === "--token" || typed === "--password") {
+      return (
+        `${typed} is not supported, because other users of this machine can read command lines. ` +
+        'Use "rimrock login", --token-file or RIMROCK_TOKEN.'
+      );
     }
-    const hint = error.near === undefined ? "see --help" : `did you mean --${error.near}?`;
-    return `there is no flag ${error.typed}: ${hint}`;
+    const advice = adviceFor(`${command} ${typed}`);
+    if (advice !== undefined) return `unknown flag ${typed}. ${advice}`;
+    if (command !== "" && spellingsOf("plan").includes(typed.slice(2)))
+      return `"rimrock ${command}" does not support ${typed}. Nothing was changed.`;
+    return `unknown flag ${typed}. ${near === undefined ? "See --help." : `Did you mean --${near}?`}`;
   }
   const { code, name } = error;
   if (code === "SWITCH_WITH_VALUE") return `--${name} takes no value`;
@@ -198,10 +220,11 @@ function operandsOf(
   const { operands, name } = command;
   switch (operands.kind) {
     case "none":
-      if (extra !== undefined) return err(`"rimrock ${name}" takes no "${extra}"`);
+      if (extra !== undefined)
+        return err(`unexpected argument "${extra}": "rimrock ${name}" takes no arguments`);
       return argv === undefined
         ? ok({ words: [] })
-        : err(`"rimrock ${name}" takes nothing after --`);
+        : err(`"rimrock ${name}" takes no arguments after --`);
     case "words":
       return ok({ words: [...words, ...(argv ?? [])], ...(argv && { argv }) });
     case "targetArgv":
@@ -211,10 +234,14 @@ function operandsOf(
         return err(`put -- before the command: rimrock ${name} [flags] -- ${words.join(" ")}`);
       }
       if (argv !== undefined && extra !== undefined) {
-        return err(`"${extra}" stands before --: flags come first, then -- and the command`);
+        return err(
+          `unexpected argument "${extra}" before --. Put flags first, then -- and the command.`,
+        );
       }
       if (words.length === 0 && (argv === undefined || argv.length === 0)) {
-        return err(`which command should run? rimrock ${name} [flags] -- ${operands.placeholder}`);
+        return err(
+          `missing the command to run. Usage: rimrock ${name} [flags] -- ${operands.placeholder}`,
+        );
       }
       return ok({ words: argv ?? words });
   }
@@ -227,13 +254,14 @@ function targetOf(
 ): Result<Omit<OperandValues, "afterDashes">, string> {
   const [target, extra] = words;
   const usage = operands.kind === "none" ? "" : `rimrock ${name} [flags] ${operands.placeholder}`;
-  if (target === undefined) return err(`on what? ${usage}`);
+  if (target === undefined) return err(`missing an argument. Usage: ${usage}`);
   if (argv === undefined && extra !== undefined) {
     const rest = words.slice(1).join(" ");
     return err(`put -- before the command: rimrock ${name} [flags] ${target} -- ${rest}`);
   }
-  if (extra !== undefined) return err(`"${extra}" is one too many before --: ${usage}`);
-  if (argv === undefined || argv.length === 0) return err(`which command should run? ${usage}`);
+  if (extra !== undefined) return err(`unexpected argument "${extra}" before --. Usage: ${usage}`);
+  if (argv === undefined || argv.length === 0)
+    return err(`missing the command to run. Usage: ${usage}`);
   return ok({ words, argv });
 }
 
@@ -247,7 +275,7 @@ function masterOf(
   const url = /^https?:\/\//.test(text) ? text : `http://${text}`;
   if (URL.canParse(url)) return ok({ url, source });
   const name = source === "flag" ? "--master" : "RIMROCK_MASTER";
-  return err(`${name} is not a URL: "${text}" (one looks like ${DEFAULT_MASTER})`);
+  return err(`${name} must be a URL such as ${DEFAULT_MASTER}, not "${text}"`);
 }
 
 type FlagOf<K extends Flag["kind"]> = Extract<Flag, { readonly kind: K }>;
@@ -257,7 +285,7 @@ function flagValue(flag: Flag, texts: readonly string[] | undefined): Result<Fla
   if (flag.kind === "switch") return ok(texts !== undefined);
   if (flag.kind === "texts") return ok(texts ?? []);
   const [text, second] = texts ?? [];
-  if (second !== undefined) return err("is given twice");
+  if (second !== undefined) return err("may be given only once");
   if (text === undefined) return ok(flag.fallback);
   switch (flag.kind) {
     case "text":
@@ -275,7 +303,7 @@ function chosenText(flag: FlagOf<"text">, text: string): Result<string, string> 
   if (flag.choices === undefined || flag.choices.includes(text)) return ok(text);
   const near = nearest(text, flag.choices);
   const hint = near === undefined ? "" : ` (did you mean "${near}"?)`;
-  return err(`is one of ${flag.choices.join(", ")}, not "${text}"${hint}`);
+  return err(`must be one of ${flag.choices.join(", ")}, not "${text}"${hint}`);
 }
 
 function numberValue(flag: FlagOf<"number" | "integer">, text: string): Result<number, string> {
@@ -285,7 +313,7 @@ function numberValue(flag: FlagOf<"number" | "integer">, text: string): Result<n
   if (isNumber && number >= flag.minimum && number <= maximum) return ok(number);
   const kind = flag.kind === "integer" ? "a whole number" : "a number";
   const upper = flag.maximum === undefined ? "" : ` and at most ${flag.maximum}`;
-  return err(`is ${kind} of at least ${flag.minimum}${upper}, not "${text}"`);
+  return err(`must be ${kind} of at least ${flag.minimum}${upper}, not "${text}"`);
 }
 
 /** In ms. */
@@ -294,19 +322,19 @@ function durationValue(
   text: string,
 ): Result<number, string> {
   const parsed = parseDurationMs(text, { bareUnit: "secs" });
-  if (!parsed.ok) return err(`is a number of seconds, or ${DURATION_FORM}, not "${text}"`);
+  if (!parsed.ok) return err(`must be a number of seconds, or ${DURATION_FORM}, not "${text}"`);
   if (parsed.value >= minimum && parsed.value <= maximum) return parsed;
   const upper = Number.isFinite(maximum) ? ` and at most ${formatDuration(maximum)}` : "";
-  return err(`is a time of at least ${formatDuration(minimum)}${upper}, not "${text}"`);
+  return err(`must be a duration of at least ${formatDuration(minimum)}${upper}, not "${text}"`);
 }
 
 /** In MB. */
 function sizeValue({ minimum }: FlagOf<"size">, text: string): Result<number, string> {
   const parsed = parseBytes(text, { bareUnit: "MB" });
-  if (!parsed.ok) return err(`is a number of MB, or ${BYTES_FORM}, not "${text}"`);
+  if (!parsed.ok) return err(`must be a number of MB, or ${BYTES_FORM}, not "${text}"`);
   const megabytes = parsed.value / 1024 ** 2;
   if (megabytes >= minimum) return ok(megabytes);
-  return err(`is at least ${minimum}MB, not "${text}"`);
+  return err(`must be at least ${minimum}MB, not "${text}"`);
 }
 
 /** Index of the first word after the leading global flags. */

@@ -30,9 +30,9 @@ describe("a first deployment", () => {
 
   test.each([
     ["", "needs a place"],
-    ["--location europe", "is one of wnam"],
-    ["--location weur --location oc", "given twice"],
-    ["--locaton weur", "did you mean --location"],
+    ["--location europe", "must be one of wnam"],
+    ["--location weur --location oc", "given only once"],
+    ["--locaton weur", "Did you mean --location"],
     ["weur", "npm run deploy -- [flags]"],
     ["--name ../x", "lower-case"],
     ["--domain example.com/path", "a host name of your own"],
@@ -71,6 +71,14 @@ describe("a first deployment", () => {
     expect(await checkout.unchanged()).toContain("Nothing was deployed");
     checkout.environment.npm_config_dry_run = "true";
     expect(await checkout.unchanged("--location weur", 2)).toContain("deploy -- --dry-run");
+    checkout.environment.npm_config_dry_run = undefined;
+    checkout.environment.npm_config_plan = "true";
+    expect(await checkout.unchanged("--location weur", 2)).toContain("deploy -- --plan");
+  });
+
+  test("does not happen with --plan, which is --dry-run", async () => {
+    const printed = await new Checkout().unchanged("--location weur --plan", 0);
+    expect(printed).toContain("dry run");
   });
 
   test("leaves another program's Worker alone", async () => {

@@ -9,7 +9,7 @@ test("an unreachable agent is not reported as an unreachable master", () => {
     "rimrock: Agent c-S1 is not connected. Try again. (HTTP 503 from http://h/agent/c-S1/api/v1)",
   );
   const noMaster = new SchedulerError("UNAVAILABLE", "no answer from http://h/agent/c-S1/api/v1");
-  expect(errorLine(noMaster)).toContain("start one with: rimrock start");
+  expect(errorLine(noMaster)).toContain("start a local one with: rimrock start");
   const restarting = "The control plane is restarting. Send it again.";
   expect(answered(503, restarting)).toBe(`rimrock: ${restarting} (HTTP 503 from http://h/api/v1)`);
 });
@@ -37,7 +37,7 @@ test.each([
     "Role 'a' has no quota. GET_QUOTA lists the roles that have one.",
     "Role 'a' has no quota. rimrock quota list lists the roles that have one.",
   ],
-  [409, "Free some of it first, or set 'force'.", "Free some of it first, or give --force."],
+  [409, "Free some of it first, or set 'force'.", "Free some of it first, or use --force."],
   [
     404,
     "There is no agent 'c-S77' in this cluster. 'rimrock agent list' (GET_AGENTS) shows those that there are.",
@@ -49,7 +49,7 @@ test.each([
 
 test("a 404 without a master's message may come from any server", () => {
   for (const body of ["<html>Not Found.</html>", "404 page not found", ""]) {
-    expect(answered(404, body)).toContain("is it a Mesos v1 master? check --master");
+    expect(answered(404, body)).toContain("check that --master is the URL of a Rimrock");
   }
 });
 

@@ -156,9 +156,9 @@ describe("an empty list says so, and is an empty array in JSON", () => {
 });
 
 test.each([
-  [401, "this cluster requires credentials"],
-  [404, "is it a Mesos v1 master? check --master"],
-  [503, "is it running? start one with: rimrock start"],
+  [401, 'this cluster requires authentication; log in with "rimrock login URL"'],
+  [404, "check that --master is the URL of a Rimrock or Mesos cluster"],
+  [503, "check that the cluster is running, or start a local one with: rimrock start"],
 ])(
   "an answer of %i is one line on stderr with what to do, and exit code 1",
   async (status, hint) => {
@@ -182,7 +182,7 @@ test("version answers also without a master", async () => {
 test("help of an unknown command is exit code 2 with the nearest one", async () => {
   const cli = new FakeCli();
   expect(await cli.run("help", "agent", "lits")).toBe(2);
-  expect(cli.err).toContain('did you mean "agent list"?');
+  expect(cli.err).toContain('Did you mean "agent list"?');
 });
 
 test("columns count wide characters twice, and colours not at all", () => {

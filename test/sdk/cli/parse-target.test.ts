@@ -60,12 +60,12 @@ describe("what is run on something", () => {
   });
 
   test.each([
-    [[], "on what?"],
-    [["--", "ls"], "on what?"],
-    [["web"], "which command should run?"],
-    [["web", "--"], "which command should run?"],
+    [[], "missing an argument"],
+    [["--", "ls"], "missing an argument"],
+    [["web"], "missing the command to run"],
+    [["web", "--"], "missing the command to run"],
     [["web", "ls", "a"], "put -- before the command: rimrock on [flags] web -- ls a"],
-    [["web", "db", "--", "ls"], '"db" is one too many'],
+    [["web", "db", "--", "ls"], 'unexpected argument "db"'],
   ])("%j is refused", (argv, problem) => {
     expect(parsed(...argv)).toContain(problem);
   });

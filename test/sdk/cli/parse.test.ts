@@ -3,7 +3,6 @@ import { commands } from "../../../agent/cli/commands/index.ts";
 import { type Command, defineCommand } from "../../../agent/cli/toolkit/command.ts";
 import { helpOf, helpOfAll } from "../../../agent/cli/toolkit/help.ts";
 import { DEFAULT_MASTER, parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
-import { assert } from "../../../worker/std/assert.ts";
 import { nearest } from "../../../worker/std/nearest.ts";
 
 const sample = defineCommand({
@@ -95,16 +94,14 @@ test("global flags stand before or after the command, and the longest name of a 
 });
 
 test.each([
-  ["", undefined],
-  ["--help", undefined],
-  ["-h", undefined],
+  ["", ""],
+  ["--help", ""],
+  ["-h", ""],
+  ["task --help", "task"],
   ["sample --help", "sample"],
   ["agent list -h", "agent list"],
-])("'%s' asks for help", (line, name) => {
-  const result = parse(line);
-  assert(result.ok && result.value.kind === "HELP", "help is asked for");
-  const { shown } = result.value;
-  expect("name" in shown ? shown.name : undefined).toBe(name);
+])("'%s' asks for help", (line, topic) => {
+  expect(parse(line)).toEqual({ ok: true, value: { kind: "HELP", topic } });
 });
 
 test.each(["--version", "-v", "-V", "--master m:1 --version"])(
@@ -122,56 +119,60 @@ test("behind a command -v is that command's own", () => {
   });
 });
 
-test("--help behind the beginning of several commands asks for those", () => {
-  const result = parse("task --help");
-  assert(result.ok && result.value.kind === "HELP" && !("name" in result.value.shown), "several");
-  expect(result.value.shown.map(({ name }) => name)).toEqual(["task list"]);
-});
-
 describe("a wrong command line gets a correction", () => {
   test.each([
-    ["sampel", 'there is no command "sampel": did you mean "sample"?'],
-    ["tasks", 'there is no command "tasks": did you mean "task list"?'],
-    ["agnet list", 'there is no command "agnet": did you mean "agent list"?'],
-    ["task", '"task" must be followed by one of: task list'],
-    ["task lost", '"task" must be followed by one of: task list, not "lost"'],
-    ["frobnicate", 'there is no command "frobnicate": see: rimrock help'],
-    ["sample --cpu 1 -- x", "there is no flag --cpu: did you mean --cpus?"],
-    ["sample --zzzzzz -- x", "there is no flag --zzzzzz: see --help"],
-    ["sample -x -- x", "there is no flag -x: see --help"],
+    ["sampel", 'unknown command "sampel". Did you mean "sample"?'],
+    ["tasks", 'unknown command "tasks". Did you mean "task"?'],
+    ["agnet list", 'unknown command "agnet". Did you mean "agent list"?'],
+    ["task", '"task" needs a subcommand: list'],
+    ["task lost", 'unknown command "task lost". Did you mean "task list"?'],
+    ["task frobnicate", 'unknown command "task frobnicate". Subcommands: list'],
+    ["frobnicate", 'unknown command "frobnicate".'],
+    ["sample --cpu 1 -- x", "unknown flag --cpu. Did you mean --cpus?"],
+    ["sample --zzzzzz -- x", "unknown flag --zzzzzz. See --help."],
+    ["sample -x -- x", "unknown flag -x. See --help."],
     ["sample --cpus", "--cpus needs a value: --cpus N"],
     ["sample --cpus --quiet -- x", "--cpus needs a value: --cpus N"],
-    ["sample --cpus many -- x", '--cpus is a number of at least 0.01, not "many"'],
-    ["sample --cpus= -- x", '--cpus is a number of at least 0.01, not ""'],
-    ["sample --cpus 0 -- x", '--cpus is a number of at least 0.01, not "0"'],
-    ["sample --cpus Infinity -- x", '--cpus is a number of at least 0.01, not "Infinity"'],
-    ["sample --count 1.5 -- x", '--count is a whole number of at least 1 and at most 9, not "1.5"'],
-    ["sample --count 10 -- x", '--count is a whole number of at least 1 and at most 9, not "10"'],
-    ["sample --cpus 1 --cpus 2 -- x", "--cpus is given twice"],
+    ["sample --cpus many -- x", '--cpus must be a number of at least 0.01, not "many"'],
+    ["sample --cpus= -- x", '--cpus must be a number of at least 0.01, not ""'],
+    ["sample --cpus 0 -- x", '--cpus must be a number of at least 0.01, not "0"'],
+    ["sample --cpus Infinity -- x", '--cpus must be a number of at least 0.01, not "Infinity"'],
+    [
+      "sample --count 1.5 -- x",
+      '--count must be a whole number of at least 1 and at most 9, not "1.5"',
+    ],
+    [
+      "sample --count 10 -- x",
+      '--count must be a whole number of at least 1 and at most 9, not "10"',
+    ],
+    ["sample --cpus 1 --cpus 2 -- x", "--cpus may be given only once"],
     [
       "sample --mem lots -- x",
-      "--mem is a number of MB, or a number with its unit (B, KB, MB, GB or TB), " +
+      "--mem must be a number of MB, or a number with its unit (B, KB, MB, GB or TB), " +
         'like 512MB or 1.5GB, not "lots"',
     ],
-    ["sample --mem 1KB -- x", '--mem is at least 1MB, not "1KB"'],
+    ["sample --mem 1KB -- x", '--mem must be at least 1MB, not "1KB"'],
     [
       "sample --every soon -- x",
-      "--every is a number of seconds, or a number with its unit (ms, s, m, h, d or w), " +
+      "--every must be a number of seconds, or a number with its unit (ms, s, m, h, d or w), " +
         'like 90s, 5m or 1h30m, not "soon"',
     ],
-    ["sample --wait -5s -- x", '--wait is a time of at least 0secs, not "-5s"'],
+    ["sample --wait -5s -- x", '--wait must be a duration of at least 0secs, not "-5s"'],
     ["sample --quiet=yes -- x", "--quiet takes no value"],
-    ["sample --colour rde -- x", '--colour is one of red, green, not "rde" (did you mean "red"?)'],
-    ["sample echo hi", "put -- before the command: rimrock sample [flags] -- echo hi"],
-    ["sample x -- y", '"x" stands before --: flags come first, then -- and the command'],
-    ["sample", "which command should run? rimrock sample [flags] -- COMMAND"],
-    ["sample --", "which command should run? rimrock sample [flags] -- COMMAND"],
-    ["version now", '"rimrock version" takes no "now"'],
-    ["version -- now", '"rimrock version" takes nothing after --'],
     [
-      "version --master http://",
-      `--master is not a URL: "http://" (one looks like ${DEFAULT_MASTER})`,
+      "sample --colour rde -- x",
+      '--colour must be one of red, green, not "rde" (did you mean "red"?)',
     ],
+    ["sample echo hi", "put -- before the command: rimrock sample [flags] -- echo hi"],
+    [
+      "sample x -- y",
+      'unexpected argument "x" before --. Put flags first, then -- and the command.',
+    ],
+    ["sample", "missing the command to run. Usage: rimrock sample [flags] -- COMMAND"],
+    ["sample --", "missing the command to run. Usage: rimrock sample [flags] -- COMMAND"],
+    ["version now", 'unexpected argument "now": "rimrock version" takes no arguments'],
+    ["version -- now", '"rimrock version" takes no arguments after --'],
+    ["version --master http://", `--master must be a URL such as ${DEFAULT_MASTER}, not "http://"`],
   ])("'%s'", (line, message) => {
     expect(parse(line)).toMatchObject({ ok: false, error: { message } });
   });
@@ -214,7 +215,7 @@ describe("the real table", () => {
       expect(Object.keys(command.flags)).not.toEqual(
         expect.arrayContaining([expect.stringMatching(/^(master|json|help)$/)]),
       );
-      expect(helpOfAll(commands)).toContain(command.summary);
+      expect(helpOfAll(commands).replaceAll(/\n +/g, " ")).toContain(command.summary);
     },
   );
 });

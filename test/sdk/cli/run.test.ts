@@ -457,7 +457,7 @@ test("without a master it ends at once with what to do", async () => {
   expect(await cli.run("run", "--", "true")).toBe(1);
   expect(cli.err).toBe(
     "rimrock: no answer from http://master.test:5050/api/v1/scheduler: ECONNREFUSED: " +
-      "is it running? start one with: rimrock start\n",
+      "check that the cluster is running, or start a local one with: rimrock start\n",
   );
 });
 

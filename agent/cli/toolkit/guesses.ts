@@ -1,0 +1,72 @@
+/**
+ * Advice for commands and flags that other tools have and `rimrock` lacks. The advice is only
+ * printed. Where a command of ours does the same, `aliases.ts` runs that command instead.
+ */
+
+const CREATE = 'Write a file with "rimrock init", then run "rimrock apply -f FILE".';
+const VALIDATE =
+  'To check a file without changing anything, run "rimrock apply -f FILE --dry-run".';
+const EDIT =
+  'To change a service, edit its file and run "rimrock apply -f FILE". ' +
+  'If you have no file, run "rimrock service show SERVICE --definition > FILE" first.';
+const UPLOAD =
+  'Files cannot be copied into a running task. "rimrock run --file FILE" sends a file with a new ' +
+  'task, and "rimrock volume upload VOLUME FILE" replaces the content of a persistent volume.';
+const RETRY =
+  'Runs are not retried. Submit the run again, or create a job with "rimrock job add --retries N" ' +
+  'and start it with "rimrock job run JOB".';
+const INSTANCES = 'To start N copies of a command, use "rimrock run --instances N".';
+const PREVIOUS =
+  'To see the output of the task that failed last, run "rimrock service logs SERVICE --failed" ' +
+  'or "rimrock job logs JOB --failed".';
+
+/** The keys are a first word, a noun and a verb, or a command and a flag. */
+const ADVICE: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    up: 'To start a local cluster, run "rimrock start". To deploy, run "rimrock apply -f FILE".',
+    down:
+      'To stop a service, run "rimrock service stop SERVICE". ' +
+      'To stop a local cluster, press Ctrl-C in the terminal of "rimrock start".',
+    create: CREATE,
+    validate: VALIDATE,
+    diff: VALIDATE,
+    plan: VALIDATE,
+    edit: EDIT,
+    cp: `To download from a task, run "rimrock files get TASK PATH". ${UPLOAD}`,
+    "port-forward":
+      'Rimrock has no port forwarding. "rimrock service endpoints SERVICE" prints the host and ' +
+      "port of each instance: connect to them directly, or through an SSH tunnel.",
+    rollout:
+      'Use "rimrock service wait", "rimrock service versions", "rimrock service rollback" or ' +
+      '"rimrock service restart".',
+    "service create": CREATE,
+    "service validate": VALIDATE,
+    "service edit": EDIT,
+    "service update": EDIT,
+    "service set-env": EDIT,
+    "secret create": 'To create or replace a secret, run "rimrock secret set NAME".',
+    "job create":
+      'To create a job, run "rimrock job add NAME --schedule SCHEDULE -- COMMAND" or ' +
+      '"rimrock apply -f FILE".',
+    "job validate": VALIDATE,
+    "runs retry": RETRY,
+    "files put": UPLOAD,
+    "job add -f": 'To create a job from a file, run "rimrock apply -f FILE".',
+    "logs --previous": PREVIOUS,
+    "logs -p": PREVIOUS,
+    "service logs --previous": PREVIOUS,
+    "job logs --previous": PREVIOUS,
+    "run --array": `Rimrock has no array jobs. ${INSTANCES}`,
+    "run --parallel": `A run has no limit on parallel tasks. ${INSTANCES}`,
+    "run --retries": RETRY,
+    "run --schedule": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
+    "run --cron": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
+    "run --dry-run":
+      'To check a run without starting it, use "rimrock runs submit FILE --dry-run".',
+    "run --plan": 'To check a run without starting it, use "rimrock runs submit FILE --plan".',
+  }),
+);
+
+export function adviceFor(typed: string): string | undefined {
+  return ADVICE.get(typed);
+}
