@@ -77,3 +77,12 @@ test("a task is shown under the name of its service or job", () => {
     shown("task-1", "", "another"),
   ]).toEqual(["/shop/web", "/shop/web (proxy)", "backup", "web.shop", "task-1"]);
 });
+
+test("a search of tasks finds a service's by the service's id", async () => {
+  const cluster = await startCluster({ agents: 1 });
+  const apps = ["/shop/web", "/shop/db"].map((id) => ({ id, cmd: "serve", cpus: 0.1, mem: 32 }));
+  await cluster.request("POST", "/services", apps);
+  await cluster.settle();
+  const found = await cluster.request("GET", "/tasks/search?text=/shop/web");
+  expect(found.json?.tasks.map(taskName), found.text).toEqual(["/shop/web"]);
+});

@@ -5,6 +5,7 @@ import { attributePairs } from "../../../core/records/agent.ts";
 import { ViewLost } from "../../../core/state/cold.ts";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import type { AgentRef } from "../../../protocol/records/records.ts";
+import { serviceOf } from "../../../protocol/services/framework.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { quantityOf } from "../../../resources/quantities.ts";
@@ -104,10 +105,12 @@ const sorts: TaskList["sorts"] = {
 };
 
 function hasWord(
-  { framework, agent, verdict: { reason, message } }: TaskEntry,
+  { id, framework, agent, verdict: { reason, message } }: TaskEntry,
   word: RegExp,
 ): boolean {
-  return [framework.name, agent.hostname, reason, message].some(
+  // A task's id has its service's id with underscores for the slashes.
+  const service = word.source.includes("/") ? serviceOf({ id, framework }) : undefined;
+  return [framework.name, agent.hostname, reason, message, service].some(
     (text) => text !== undefined && word.test(text),
   );
 }
