@@ -48,7 +48,7 @@ describe("a plan", () => {
       [{ role: "team/a", instances: 2 }, "the role 'team' allows 1"],
     ] as const) {
       const { code, err } = await deploy(app("web", fields));
-      expect([code, err]).toEqual([1, expect.stringMatching(`${why}.*give --anyway`)]);
+      expect([code, err]).toEqual([1, expect.stringMatching(`${why}.*use --anyway`)]);
     }
     expect((await services.list()).count).toBe(0);
     const exact = app("web", { cpus: 8, role: "other", constraints: [["rack", "IS", "2.5"]] });

@@ -13,6 +13,11 @@ export interface Keyed {
   readonly key?: string | undefined;
 }
 
+interface OfVersion {
+  /** A version's number, such as `2`, or its timestamp. */
+  readonly version?: string;
+}
+
 interface OfService {
   /** The service's id. It contains slashes, so it cannot be part of the path. */
   readonly id: string;
@@ -43,7 +48,7 @@ export interface ServiceRoutes {
   };
   /** Get a version of a service's definition, by default the current one */
   "GET /services/definition": {
-    query: OfService & { readonly version?: string };
+    query: OfService & OfVersion;
     response: RunSpec;
   };
   /** List orphaned tasks and volumes */
@@ -78,7 +83,7 @@ export interface ServiceRoutes {
   "POST /services/restart": { query: ServiceChange; response: services.Changed };
   /** Deploy an older version of a service */
   "POST /services/rollback": {
-    query: ServiceChange & { readonly version?: string };
+    query: ServiceChange & OfVersion;
     response: services.Changed;
   };
   /** Delete a service or a group, with its versions and volumes */

@@ -58,6 +58,8 @@ export interface ListedService {
 
 export interface Service extends ListedService {
   readonly definition: RunSpec;
+  /** The number of the current version. Releases before version numbers omit it. */
+  readonly version_number?: number | undefined;
   /** Who saved the definition. */
   readonly author?: string | undefined;
   /** The framework of its tasks, once that has subscribed. */
@@ -132,6 +134,9 @@ export interface InstanceTask {
 
 export interface ServiceVersion {
   readonly version: Time;
+  /** Counts the service's versions from 1, and never changes. The entry of a deletion has none. */
+  readonly number?: number | undefined;
+  /** The principal that made the change, if it was authenticated. */
   readonly author?: string | undefined;
   /** The fields that differ from the version before. */
   readonly changed: readonly string[];
@@ -186,6 +191,8 @@ export interface FieldChange {
 export interface PlannedService {
   readonly id: string;
   readonly action: ServiceAction;
+  /** The number of the version that the change saves. Absent for `delete` and `none`. */
+  readonly version_number?: number | undefined;
   /** One sentence: what happens to its instances. */
   readonly summary: string;
   readonly instances: { readonly before: number; readonly after: number };

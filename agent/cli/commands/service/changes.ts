@@ -20,6 +20,7 @@ import { lastOf } from "../../toolkit/names.ts";
 import { printJson } from "../../toolkit/print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { printPlan } from "./plan-text.ts";
+import { savedVersionsText } from "./versions.ts";
 import { conclude, WAIT_HELP, waitFlags } from "./wait.ts";
 
 export const changeFlags = {
@@ -49,6 +50,7 @@ export async function change(
     await confirmDeletion(context, await send({ plan: true }), values);
   const changed = await send({ plan, force, anyway });
   if (!context.json) printPlan(context.terminal, changed.plan);
+  if (!plan && !context.json) context.terminal.out(savedVersionsText(changed.plan));
   if (!plan) return await conclude(context, changed, values);
   if (context.json) printJson(context, changed);
   return judgePlan(changed.plan, values);
@@ -85,16 +87,22 @@ A definition replaces the stored one, and a group loses the apps that it no long
 Those keep their persistent volumes, and get them back when they are deployed again.
 
 ${WAIT_HELP}`,
-  flags: { ...changeFlags, ...anywayFlag, ...yesFlag },
+  flags: {
+    file: { kind: "texts", short: "f", placeholder: "FILE", help: "the same as the argument FILE" },
+    ...changeFlags,
+    ...anywayFlag,
+    ...yesFlag,
+  },
   operands: { kind: "words", placeholder: "FILE..." },
   examples: [
     "rimrock service deploy web.json --plan",
     "rimrock service deploy db.yaml web.ts --wait",
   ],
   run: async (values, context) => {
+    const files = values.file.length > 0 ? [...values.file, ...context.operands.words] : undefined;
     const text = await readDefinitions(
       context,
-      someOperands(context, "file, or - for standard input"),
+      files ?? someOperands(context, "file, or - for standard input"),
     );
     return await change(context, values, (how) => context.operator.services.deploy(text, how));
   },
@@ -156,15 +164,16 @@ export const rollback = defineCommand({
 It skips definitions that were taken back. To take back a deployment that is still under
 way, use "rimrock service cancel".`,
   flags: {
-    to: { kind: "text", placeholder: "VERSION", help: "this version, as service show lists it" },
+    to: {
+      kind: "text",
+      placeholder: "VERSION",
+      help: 'the number or timestamp of a version in "rimrock service versions"',
+    },
     ...changeFlags,
     ...anywayFlag,
   },
   operands: serviceOperand,
-  examples: [
-    "rimrock service rollback web --plan",
-    "rimrock service rollback web --to 2026-01-31T10:11:12.345Z",
-  ],
+  examples: ["rimrock service rollback web --plan", "rimrock service rollback web --to 2"],
   run: (values, context) =>
     change(context, values, (how) =>
       context.operator.services.rollback(serviceIn(context), { ...how, version: values.to }),

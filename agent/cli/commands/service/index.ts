@@ -9,6 +9,7 @@ import { instances, list, strays } from "./list.ts";
 import { logs } from "./logs.ts";
 import { serviceProxy } from "./proxy.ts";
 import { show } from "./show.ts";
+import { versions } from "./versions.ts";
 
 export const serviceCommands = [
   deploy,
@@ -22,6 +23,7 @@ export const serviceCommands = [
   stop,
   start,
   restart,
+  versions,
   rollback,
   wait,
   promote,

@@ -35,7 +35,7 @@ export const list = defineList({
     const items = await allPages<"services", ListedService>("services", async (page) => {
       const found = await context.operator.services.list({ ...filter, ...page });
       if (found.strays && !found.next)
-        warn(context, "some tasks or volumes belong to no instance: rimrock service strays");
+        warn(context, "some tasks or volumes belong to no instance: rimrock service orphans");
       return found;
     });
     return printListing(context, {
@@ -90,12 +90,12 @@ export const instances = defineList({
 });
 
 export const strays = defineList({
-  name: "service strays",
+  name: "service orphans",
   changedBy: ["service"],
   summary: "List tasks and volumes that belong to no instance, as after a restore",
   description: `"rimrock service kill SERVICE ID" ends such a task. "rimrock volume list" shows such
 volumes as detached, and "rimrock volume attach" gives one back to its service.`,
-  examples: ["rimrock service strays"],
+  examples: ["rimrock service orphans"],
   run: async (_values, context) =>
     printListing(context, {
       items: (await context.operator.services.strays()).strays,

@@ -13,13 +13,18 @@ import {
 import { volumeColumns } from "../volume.ts";
 import { instanceColumns } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
+import { versionColumns } from "./versions.ts";
 
 export const show = defineCommand({
   name: "service show",
   summary: "Show a service: its instances, what it waits for, and its history",
   flags: {
     definition: { kind: "switch", help: "print only the definition, which can be deployed again" },
-    at: { kind: "text", placeholder: "VERSION", help: "print the definition of this version" },
+    at: {
+      kind: "text",
+      placeholder: "VERSION",
+      help: "print the definition of the version with this number or timestamp",
+    },
     history: {
       kind: "integer",
       placeholder: "N",
@@ -56,11 +61,7 @@ export const show = defineCommand({
         hostnames.join(", "),
       ]),
       deployments: deployments.map((deployment) => deploymentRow(deployment, service.id)),
-      versions: versions.map(({ version, author = "", changed }) => [
-        version,
-        author,
-        changed.join(", "),
-      ]),
+      versions: versions.map((it) => Object.values(versionColumns).map((cell) => cell(it))),
     }).map(([title, rows]) => ({ title, rows }));
     const title = `${service.kind} ${service.id} is ${service.state}`;
     const json = { ...service, versions, deployments };
@@ -76,6 +77,9 @@ function factsOf(service: Service): Record<string, string | undefined> {
   return {
     why,
     warning: service.warnings?.join(" "),
+    version: service.version_number
+      ?.toString()
+      .concat(service.author ? `, saved by ${service.author}` : ""),
     ready: `${counts.ready} of ${counts.wanted}`,
     runs: programOf(service.definition),
     each: formatAmounts(Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0))),
@@ -99,7 +103,13 @@ function deploymentRow(deployment: Deployment, serviceId: string): readonly stri
   return [started, rolls_back ? "roll back" : action, state, state === "running" ? "" : why];
 }
 
-function nextSteps({ id, state, deployment, last_failure, instances }: Service): readonly Next[] {
+export function nextSteps({
+  id,
+  state,
+  deployment,
+  last_failure,
+  instances,
+}: Service): readonly Next[] {
   return applicable([
     [state === "paused", `service promote ${id}`, "go on beyond the canaries"],
     [deployment, `service cancel ${id}`, "take the deployment back"],

@@ -14,6 +14,7 @@ import type { ChangeRequest } from "../core/commands.ts";
 import type { ChangePlan, ServiceChange } from "../core/plan.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { nextNumber } from "../core/version-numbers.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
@@ -84,6 +85,7 @@ function plannedService(state: State, change: Described): PlannedService {
   return {
     id,
     action: ACTIONS[kind],
+    version_number: spec && nextNumber(state, { before }),
     summary: spec
       ? `${summaryOf(change, spec, stopped)}${data.text}`
       : `Is deleted, which stops ${counted(stopped)}${data.text}.`,

@@ -27,6 +27,7 @@ import { parametersOf, refuse } from "../../route.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import { instancesOfService, listServices, ownedOf } from "../core/selectors.ts";
+import { numberOf, versionNumbers } from "../core/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/versions.ts";
 import { whyInstancesWait } from "../core/why.ts";
 import { differences } from "../model/difference.ts";
@@ -120,7 +121,8 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
     ...listedService(state, service, visit.nowMs()),
     warnings: serviceWarnings(state, secrets, service.spec),
     definition: service.spec,
-    author: service.author.value,
+    version_number: numberOf(state, service),
+    author: savedBy(service),
     framework_id: visit.frameworkId(),
     last_deployment: deployment && listedDeployment(visit, deployment, service.id),
     last_failure: failure && shownFailure(failure),
@@ -180,14 +182,25 @@ export function versions(
   } = parametersOf(asking, { id: anyText, cursor: anyText, limit: pageSize });
   const service = serviceNamed(visit, id);
   const rest = versionsOf(visit.state(), service).filter((it) => !cursor || it < cursor);
+  let numbers: ReadonlyMap<string, number> | undefined;
   const shown = rest.slice(0, limit).map((version, at) => {
     const [after, before] = [version, rest[at + 1]].map((it) =>
       it ? seenVersion(visit, service, it) : undefined,
     );
     const changed = before && after ? differences(before.spec, after.spec) : [];
-    return { version, author: after?.author.value, changed: changed.map(({ field }) => field) };
+    if (after?.number === undefined) numbers ??= versionNumbers(visit.state(), service);
+    return {
+      version,
+      number: after?.number ?? numbers?.get(version),
+      author: after && savedBy(after),
+      changed: changed.map(({ field }) => field),
+    };
   });
   return { versions: shown, next: rest.length > limit ? shown.at(-1)?.version : undefined };
+}
+
+function savedBy({ restoredBy, author }: Definition): string | undefined {
+  return restoredBy ?? author.value;
 }
 
 export function definition(asking: Asking<"GET /services/definition">): RunSpec {
@@ -196,16 +209,17 @@ export function definition(asking: Asking<"GET /services/definition">): RunSpec 
   return versionNamed(asking.env, service, version ?? service.version).spec;
 }
 
-export function versionNamed(
-  visit: ServicesVisit,
-  service: ServiceRow,
-  version: string,
-): Definition {
+/** `name` is a version's number or its timestamp. */
+export function versionNamed(visit: ServicesVisit, service: ServiceRow, name: string): Definition {
+  const named = seenVersion(visit, service, name);
+  if (named !== undefined) return named;
+  const numbers = [...versionNumbers(visit.state(), service)];
+  const [version] = numbers.find(([, number]) => String(number) === name) ?? [];
   return (
-    seenVersion(visit, service, version) ??
+    (version === undefined ? undefined : seenVersion(visit, service, version)) ??
     refuse(
       404,
-      `Service '${service.id}' has no version '${cutText(version, 100)}'; its newest is ${service.version}.`,
+      `Service '${service.id}' has no version '${cutText(name, 100)}'. The oldest stored version is ${numbers[0]?.[1]} and the newest is ${numbers.at(-1)?.[1]}. List them with: rimrock service versions ${service.id}`,
     )
   );
 }

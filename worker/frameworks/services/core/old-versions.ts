@@ -10,6 +10,7 @@ import { dropUnlisted } from "./history.ts";
 import type { Definition, GroupRow, OldVersion, Version } from "./rows.ts";
 import { instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";
+import { deleteVersion } from "./version-numbers.ts";
 import { dropVersions, VERSIONS_KEPT } from "./versions.ts";
 
 /** For the keys of a version, and its entry in the history of deployments. */
@@ -29,7 +30,7 @@ export function noteOldGroup(state: State, old: GroupRow, replacedAt: Version): 
 
 export function dropDefinition(state: State, id: string, version: Version): void {
   const stored = state.cold.definitions.get(`${id} ${version}`);
-  state.cold.definitions.delete(`${id} ${version}`);
+  deleteVersion(state, id, version);
   if (stored !== undefined && stored !== "DELETED") forget(state, stored.owner, keyOf(stored));
 }
 
@@ -69,7 +70,7 @@ function drop(state: State, { kind, id, version, replacedAt }: OldVersion): void
   const { definitions, groups, deletions, historyKeys } = state.cold;
   const table = kind === "SERVICE" ? definitions : groups;
   const isEarlier = (each: Version): boolean => each < replacedAt;
-  if (kind === "SERVICE") definitions.delete(`${id} ${version}`);
+  if (kind === "SERVICE") deleteVersion(state, id, version);
   else dropVersions(groups, id, isEarlier);
   // A group that returned to a version without this member would delete it.
   for (const above of ancestorsOf(id)) dropVersions(groups, above, isEarlier);

@@ -20,6 +20,8 @@ export interface Definition {
   readonly id: string;
   readonly spec: RunSpec;
   readonly version: Version;
+  /** Absent if an earlier release stored it: see `version-numbers.ts`. */
+  readonly number?: number | undefined;
   /** Versions whose instances can stand in for each other share a revision. */
   readonly revision: Version;
   readonly createdAt: Version;
@@ -30,6 +32,8 @@ export interface Definition {
   /** The principal that created the service. */
   readonly owner?: string | undefined;
   readonly author: Author;
+  /** The principal whose roll-back saved this version. `author` is then that of the old one. */
+  readonly restoredBy?: string | undefined;
   /** While it is scaled to 0: the number of instances that it had before. */
   readonly stoppedCount?: number | undefined;
 }

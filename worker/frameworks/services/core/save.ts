@@ -20,6 +20,7 @@ import type { Definition, Version } from "./rows.ts";
 import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { announce, notify, type Turn } from "./turn.ts";
+import { nextNumber } from "./version-numbers.ts";
 import { ALL_VERSIONS, dropVersions, storedVersions, VERSIONS_KEPT } from "./versions.ts";
 
 /** For this long, a group can return to a version that has a deleted member. */
@@ -66,7 +67,13 @@ export function reportSaved(turn: Turn, plan: ChangePlan, { value }: Author): vo
     const shown = defined(after ?? before, "a changed service has a definition");
     notify(turn, [ownedOf(shown)], { type: "DEFINITION_CHANGED", id, before, after });
     if (after === undefined) announce(turn, shown, "service.deleted", `Deleted${by}.`);
-    else announce(turn, after, "service.saved", `Version ${after.version} was saved${by}.`);
+    else
+      announce(
+        turn,
+        after,
+        "service.saved",
+        `Version ${after.number} (${after.version}) was saved${by}.`,
+      );
   }
 }
 
@@ -88,6 +95,7 @@ function nextDefinition(
     id,
     spec,
     version,
+    number: nextNumber(state, { before, restored }),
     revision,
     createdAt,
     lastConfigChangeAt: isSameConfig ? before.lastConfigChangeAt : version,
@@ -95,6 +103,7 @@ function nextDefinition(
     checksAddress: allowsLoopback(state, restored ?? before, spec) ? undefined : true,
     owner,
     author: nextAuthor((restored ?? saving).author, before?.author),
+    restoredBy: restored && saving.author.value,
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount
