@@ -10,6 +10,7 @@ export function countsText({ counts }: ListedRun): string {
     .join(", ");
 }
 
-export function commandText({ command }: RunTask): string {
+export function commandText({ command, image }: RunTask): string {
+  if (command.length === 0) return `the default command of ${image}`;
   return typeof command === "string" ? command : shellLine(command);
 }

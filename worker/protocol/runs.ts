@@ -1,5 +1,6 @@
 /** The plain JSON of `<cluster>/runs`: commands that run once, with nobody attached. */
 
+import type { HostPort } from "./services/task-fields.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as const;
@@ -10,7 +11,7 @@ export const RUN_FILES_BYTES = 1024 ** 2;
 export interface RunTask {
   /** Default: the program's. */
   readonly name?: string;
-  /** A line for `sh -c`, or a program and its arguments. */
+  /** A line for `sh -c`, or a program and its arguments. An empty list runs the image's own. */
   readonly command: string | readonly string[];
   readonly cpus?: number;
   /** MB. */
@@ -25,6 +26,7 @@ export interface RunTask {
   readonly secretFiles?: Readonly<Record<string, string>>;
   readonly image?: string;
   readonly imageSecret?: string;
+  readonly ports?: readonly HostPort[];
   readonly volumes?: readonly RunVolume[];
   readonly files?: readonly RunFile[];
   readonly workdir?: string;

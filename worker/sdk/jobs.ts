@@ -14,6 +14,7 @@ import type {
   ShownJob,
 } from "../protocol/jobs/answers.ts";
 import type { JobDefinition, RunInput, Schedule, SchedulePreview } from "../protocol/jobs/job.ts";
+import type { ShortJob } from "../protocol/short-form.ts";
 import type { CallOptions } from "./master-client.ts";
 import { type KeyedOptions, RouteGroup } from "./routes.ts";
 
@@ -43,7 +44,7 @@ export class Jobs extends RouteGroup {
 
   /** Creates or replaces jobs: all of them, or none. A string is their JSON. */
   save(
-    jobs: JobDefinition | readonly JobDefinition[] | string,
+    jobs: JobDefinition | ShortJob | readonly (JobDefinition | ShortJob)[] | string,
     options: SaveParameters & CallOptions = {},
   ): Promise<SavedJobs> {
     return this.routes.call("POST /jobs", options, jobs);

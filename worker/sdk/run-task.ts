@@ -22,8 +22,9 @@ export function isTaskName(name: string): boolean {
   return /^[\w.-][\w. -]*$/.test(name) && name.length <= NAME_LENGTH && !/^\.+$/.test(name);
 }
 
-export function nameOf({ name, command }: RunTask): string {
-  const [program = ""] = typeof command === "string" ? command.trim().split(/\s/) : command;
+export function nameOf({ name, command, image = "" }: RunTask): string {
+  const words = typeof command === "string" ? command.trim().split(/\s/) : command;
+  const [program = image.replace(/@.*|:[^/]*$/g, "")] = words;
   const last = program.split("/").findLast((part) => part !== "") ?? "";
   return name ?? (last.replaceAll(/[^\w.-]/g, "").slice(0, NAME_LENGTH) || "task");
 }

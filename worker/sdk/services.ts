@@ -25,6 +25,7 @@ import type {
   ServiceEndpoints,
 } from "../protocol/services/endpoints.ts";
 import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
+import type { ShortService } from "../protocol/short-form.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
@@ -85,7 +86,7 @@ export class Services extends RouteGroup {
 
   /** Creates or replaces apps, pods and groups, in one deployment. A string is their JSON. */
   deploy(
-    file: ServiceFile | readonly ServiceFile[] | string,
+    file: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[] | string,
     options: ChangeOptions = {},
   ): Promise<Changed> {
     return this.routes.call("POST /services", options, file);

@@ -8,7 +8,7 @@ export type BytesError = { readonly code: "BYTES_MALFORMED"; readonly text: stri
 /** Completes "write ..." in error messages. */
 export const BYTES_FORM = "a number with its unit (B, KB, MB, GB or TB), like 512MB or 1.5GB";
 
-/** Returns whole bytes. "M", "MB" and "MiB" work in any case; a bare number needs `bareUnit`. */
+/** Returns whole bytes. "M", "Mi", "MB" and "MiB" work in any case; a bare number needs `bareUnit`. */
 export function parseBytes(
   text: string,
   { bareUnit }: { readonly bareUnit?: keyof typeof UNIT_BYTES } = {},
@@ -20,7 +20,7 @@ export function parseBytes(
       ? malformed
       : ok(Math.floor(Number(amount) * UNIT_BYTES[bareUnit]));
   }
-  const match = /^(\d+(?:\.\d+)?)(?:([kmgt])(?:i?b)?|b)$/i.exec(amount);
+  const match = /^(\d+(?:\.\d+)?)(?:([kmgt])i?b?|b)$/i.exec(amount);
   if (match === null) return malformed;
   // The pattern matches only the table's units.
   const unit = `${match[2]?.toUpperCase() ?? ""}B` as keyof typeof UNIT_BYTES;

@@ -21,9 +21,17 @@ import {
   SECRET_VARIABLE,
   tasksOf,
 } from "../../sdk/run-task.ts";
+import { withoutUndefined } from "../../std/plain-json.ts";
 import { formatBytes } from "../../std/readable.ts";
 import type { Result } from "../../std/result.ts";
-import { checked, eachBelow, hasDuplicates, type Problems, type Refusal } from "../task/refusal.ts";
+import {
+  below,
+  checked,
+  eachBelow,
+  hasDuplicates,
+  type Problems,
+  type Refusal,
+} from "../task/refusal.ts";
 import {
   amount,
   duration,
@@ -33,13 +41,13 @@ import {
   listOf,
   mapOf,
   megabytes,
-  oneOf,
   parse,
   spelled,
   text,
   textThat,
   whole,
 } from "../task/schema.ts";
+import * as short from "../task/short-fields.ts";
 import { idPart, withoutContents } from "./launch.ts";
 
 /** With the files, a task stays below TASK_INFO_BYTES. */
@@ -55,11 +63,6 @@ const secret = textThat(
   (given) => referenceTo(given) !== undefined,
   "must be SECRET or SECRET:KEY, with the name of a stored secret",
 );
-const volume = fields({
-  hostPath: textThat((path) => path.startsWith("/"), "must be an absolute path"),
-  containerPath: filledText,
-  mode: v.optional(oneOf("RO", "RW")),
-});
 const file = fields({
   name: textThat(
     (path) => isInSandbox(path) && !isOutputFile(path),
@@ -74,17 +77,20 @@ const file = fields({
 
 const task = {
   name,
-  command: v.lazy((given) => (Array.isArray(given) ? listOf(spelled(text)) : text)),
+  command: v.optional(v.lazy((given) => (Array.isArray(given) ? listOf(spelled(text)) : text))),
   cpus: v.optional(amount(0.01)),
   mem: v.optional(megabytes(amount(1))),
   disk: v.optional(megabytes(amount(0))),
   gpus: v.optional(whole(0)),
-  env: v.optional(mapOf(spelled(text))),
+  env: v.optional(mapOf(v.lazy((given) => (isObject(given) ? fields({ secret }) : spelled(text))))),
   secrets: v.optional(mapOf(secret)),
   secretFiles: v.optional(mapOf(secret)),
-  image: v.optional(textThat((given) => imageName(given).ok, "must name an image, like alpine:3")),
+  image: v.optional(
+    textThat((given) => imageName(given).ok, "must be an image name, such as alpine:3"),
+  ),
   imageSecret: v.optional(secret),
-  volumes: v.optional(listOf(volume)),
+  ports: v.optional(short.ports),
+  volumes: v.optional(short.volumes),
   files: v.optional(listOf(file, FILES)),
   workdir: v.optional(filledText),
 };
@@ -100,13 +106,75 @@ const settings = {
   timeoutSeconds: v.optional(duration(amount(0.001))),
 };
 
+type WrittenTask = v.InferOutput<v.ObjectSchema<typeof task, undefined>>;
+
 const single = fields({ ...task, ...settings });
 const group = fields({ ...settings, tasks: listOf(fields(task), GROUP_TASKS) });
 
-export function parseRun(document: unknown): Result<RunDefinition, Refusal> {
-  const isGroup = isObject(document) && "tasks" in document;
-  const parsed = parse<RunDefinition>(isGroup ? group : single, document, "RIMROCK");
+export function parseRun(written: unknown): Result<RunDefinition, Refusal> {
+  const document = short.withoutHeader(written, "run");
+  if (!document.ok) return document;
+  const isGroup = isObject(document.value) && "tasks" in document.value;
+  const parsed = isGroup ? parseGroup(document.value) : parseSingle(document.value);
   return parsed.ok ? checked(parsed.value, runProblems(parsed.value)) : parsed;
+}
+
+function parseSingle(document: unknown): Result<RunDefinition, Refusal> {
+  const parsed = parse(single, document, "RIMROCK");
+  if (!parsed.ok) return parsed;
+  return checked(stored(parsed.value), writtenProblems(parsed.value));
+}
+
+function parseGroup(document: unknown): Result<RunDefinition, Refusal> {
+  const parsed = parse(group, document, "RIMROCK");
+  if (!parsed.ok) return parsed;
+  const { tasks } = parsed.value;
+  const definition = { ...parsed.value, tasks: tasks.map(stored) };
+  return checked(definition, eachBelow("/tasks", tasks, writtenProblems));
+}
+
+/** Moves the secrets in `env` and `volumes` to their own fields. The others keep their order. */
+function stored<Written extends WrittenTask>(written: Written) {
+  const { command = [], env, ports, volumes, secrets, secretFiles } = written;
+  const variables = Object.entries(env ?? {});
+  const plain = variables.flatMap(([name, value]) =>
+    typeof value === "string" ? [[name, value] as const] : [],
+  );
+  const secret = variables.flatMap(([name, value]) =>
+    typeof value === "string" ? [] : [[name, value.secret] as const],
+  );
+  const files = (volumes ?? []).flatMap((mount) =>
+    "secret" in mount ? [[mount.path, mount.secret] as const] : [],
+  );
+  return withoutUndefined({
+    ...written,
+    command,
+    env: env && Object.fromEntries(plain),
+    secrets: secret.length > 0 ? { ...secrets, ...Object.fromEntries(secret) } : secrets,
+    secretFiles: files.length > 0 ? { ...secretFiles, ...Object.fromEntries(files) } : secretFiles,
+    ports: ports && short.hostPortsOf(ports),
+    volumes: volumes?.filter((mount) => "hostPath" in mount),
+  });
+}
+
+function* writtenProblems(written: WrittenTask): Problems {
+  const { command, image, env = {}, volumes = [], secrets = {}, secretFiles = {} } = written;
+  if ((command ?? image) === undefined) yield ["/command", "is required unless there is an image"];
+  yield* below("/ports", short.hostPortProblems(written.ports ?? []));
+  yield* short.persistentProblems(volumes);
+  for (const [name, value] of Object.entries(env)) {
+    if (typeof value === "string" || !Object.hasOwn(secrets, name)) continue;
+    yield [`/env/${name}`, `conflicts with 'secrets.${name}'; give only one of them`];
+  }
+  const paths = new Set<string>();
+  for (const [index, mount] of volumes.entries()) {
+    if (!("secret" in mount)) continue;
+    if (Object.hasOwn(secretFiles, mount.path))
+      yield [`/volumes(${index})`, `conflicts with 'secretFiles' for the path '${mount.path}'`];
+    if (paths.has(mount.path))
+      yield [`/volumes(${index})`, `the path '${mount.path}' is already in use`];
+    paths.add(mount.path);
+  }
 }
 
 function* runProblems(definition: RunDefinition): Problems {
@@ -124,6 +192,8 @@ function* runProblems(definition: RunDefinition): Problems {
   if (files.reduce((sum, { base64 = "" }) => sum + decodedBytes(base64), 0) > RUN_FILES_BYTES) {
     yield ["", `A run's files must not exceed ${formatBytes(RUN_FILES_BYTES)} in all`];
   }
+  if (hasDuplicates(tasks.flatMap(({ ports = [] }) => ports.map(({ port }) => port))))
+    yield ["/tasks", "share the agent's network, so they must not use the same port number"];
   if (tasks.length === 0) yield ["/tasks", "must not be empty"];
   if (hasDuplicates(tasks.map((each) => idPart(nameOf(each)))))
     yield ["/tasks", "must have different names"];
@@ -134,14 +204,16 @@ function* runProblems(definition: RunDefinition): Problems {
 
 function* taskProblems(given: RunTask): Problems {
   const { command, env = {}, secrets = {}, secretFiles = {}, files = [] } = given;
-  if (![command].flat()[0]?.trim()) yield ["/command", "must not be empty"];
+  const runsImage = Array.isArray(command) && command.length === 0 && given.image !== undefined;
+  if (runsImage && given.workdir) yield ["/workdir", "needs a command"];
+  if (!runsImage && ![command].flat()[0]?.trim()) yield ["/command", "must not be empty"];
   if (Object.keys(env).some((variable) => variable === "" || variable.includes("="))) {
-    yield ["/env", "must have names that are not empty and contain no '='"];
+    yield ["/env", "variable names must not be empty or contain '='"];
   }
   if (!Object.keys(secrets).every((variable) => SECRET_VARIABLE.test(variable))) {
-    yield ["/secrets", "must have names of letters, digits and _"];
+    yield ["/secrets", "a variable that holds a secret must have a name of letters, digits and _"];
   }
-  if ("" in secretFiles) yield ["/secretFiles", "must have paths that are not empty"];
+  if ("" in secretFiles) yield ["/secretFiles", "paths must not be empty"];
   if (given.imageSecret && !given.image) yield ["/imageSecret", "needs an image"];
   if (hasDuplicates(files.map((each) => each.name))) yield ["/files", "must have different names"];
 }

@@ -13,6 +13,7 @@ import {
   runVariables,
   tasksOf,
 } from "../../sdk/run-task.ts";
+import { bindPorts, portOnHost, portVariables } from "../task/ports.ts";
 
 /** The least that the master accepts for a group's executor. */
 const EXECUTOR_NEEDS = { scalars: { cpus: 0.01, mem: 32, disk: 1 } };
@@ -54,7 +55,8 @@ export function needsOf(definition: RunDefinition): Needs {
   const { role = RUN_DEFAULTS.role, attributes = {} } = definition;
   const parts = tasksOf(definition).map((task) => {
     const { cpus = RUN_DEFAULTS.cpus, mem = RUN_DEFAULTS.mem, disk = 0, gpus = 0 } = task;
-    return { scalars: { cpus, mem, disk, gpus } };
+    const ports = task.ports?.map(({ port }) => port);
+    return { scalars: { cpus, mem, disk, gpus }, ...(ports && { ports }) };
   });
   return {
     role,
@@ -93,7 +95,8 @@ export function launchOf(
   const id = `${runId}${isAlone ? "" : `.${number}`}${launches === 1 ? "" : `_try${launches}`}`;
   const tasks = tasksOf(definition).map((task, index): mesos.TaskInfo => {
     const name = nameOf(task);
-    const env = runVariables(task, { runId, number });
+    const ports = bindPorts(task.ports?.map(portOnHost) ?? [], parts[index]?.ports ?? []);
+    const env = { ...portVariables(ports), ...runVariables(task, { runId, number }) };
     return {
       name: isAlone ? name : `${name}-${number}`,
       task_id: { value: isGroup ? `${id}.${idPart(name)}` : id },

@@ -1,6 +1,7 @@
 /** The ports of a task once an agent has been chosen. */
 
 import type { Port } from "../../protocol/services/run-spec.ts";
+import type { HostPort } from "../../protocol/services/task-fields.ts";
 
 export interface BoundPort extends Port {
   /** The number on which the task listens, in its own network. */
@@ -9,6 +10,10 @@ export interface BoundPort extends Port {
 
 /** For a port with neither a number nor a host port. Below the kernel's ephemeral range. */
 const FIRST_SPARE_PORT = 20_000;
+
+export function portOnHost({ port, protocol, name }: HostPort): Port {
+  return { name, hostPort: port, protocols: protocol.split(","), labels: {} };
+}
 
 /** `hostPorts` has a number for each port that takes one of the agent. */
 export function bindPorts(ports: readonly Port[], hostPorts: readonly number[]): BoundPort[] {

@@ -23,12 +23,15 @@ const MAP_ENTRIES = 20_000;
 const FIRST_MISTAKE = { abortEarly: true };
 const UNKNOWN_FIELDS_NAMED = 5;
 
+const NO_SIZE = "must be a number of MiB, or a size such as 256M or 2G";
+const NO_DURATION = "must be a number of seconds, or a duration such as 30s or 5m";
+
 /** Marathon's codes for wrong types, and our words for them. */
 const WRONG_TYPES: ReadonlyMap<string, string> = new Map([
   ["error.path.missing", "is required"],
   ["error.expected.jsobject", "must be an object"],
   ["error.expected.jsarray", "must be a list"],
-  ["error.expected.jsstring", "must be text; put it in quotes"],
+  ["error.expected.jsstring", "must be a string; put it in quotes"],
   ["error.expected.jsnumber", "must be a number"],
   ["error.expected.int", "must be a whole number"],
   ["error.expected.jsboolean", "must be true or false"],
@@ -49,17 +52,23 @@ export function parse<Output>(
     (path ?? []).map(({ key }) => (typeof key === "number" ? `(${key})` : `/${key}`)).join(""),
     dialect === "RIMROCK" ? inWords(message) : message,
   ];
-  const mistyped = parsed.issues.filter(({ message }) => WRONG_TYPES.has(message));
+  const mistyped = parsed.issues.filter(
+    ({ message }) => WRONG_TYPES.has(message) || message === NO_SIZE || message === NO_DURATION,
+  );
   if (mistyped.length === 0) return err(invalid(parsed.issues.map(problemOf)));
   return err({ ...invalid(mistyped.map(problemOf)), status: 400, message: "Invalid JSON" });
 }
 
 const anyObject = v.custom<Record<string, unknown>>(isObject, "error.expected.jsobject");
 
-/** An object in which null means "not given". `ignored`: the fields that only answers have. */
+/**
+ * An object in which null means "not given". `ignored`: the fields that only answers have.
+ * `translated`: the fields that were read before, which a misspelled one may have meant.
+ */
 export function fields<const Entries extends v.ObjectEntries>(
   entries: Entries,
   ignored: readonly string[] = [],
+  translated: readonly string[] = [],
 ) {
   return v.pipe(
     anyObject,
@@ -68,7 +77,10 @@ export function fields<const Entries extends v.ObjectEntries>(
       const isUnknown = (key: string) => !Object.hasOwn(entries, key) && !ignored.includes(key);
       const unknown = config.lang === "RIMROCK" ? given.filter(([key]) => isUnknown(key)) : [];
       for (const [key] of unknown.slice(0, UNKNOWN_FIELDS_NAMED)) {
-        addIssue({ message: unknownField(key, Object.keys(entries)), path: [step(input, key)] });
+        addIssue({
+          message: unknownField(key, [...translated, ...Object.keys(entries)]),
+          path: [step(input, key)],
+        });
       }
       return Object.fromEntries(given);
     }),
@@ -97,6 +109,14 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ["concurrent", "overlap"],
   ["epsilon", "startDeadlineSeconds"],
   ["files", "fetch"],
+  ["port", "ports"],
+  ["cpu", "cpus"],
+  ["resources", "cpus"],
+  ["entrypoint", "command"],
+  ["depends_on", "dependencies"],
+  ["healthcheck", "healthChecks"],
+  ["livenessProbe", "healthChecks"],
+  ["readinessProbe", "readinessChecks"],
 ]);
 
 function unknownField(key: string, known: readonly string[]): string {
@@ -132,7 +152,10 @@ export function listOf<Item>(item: v.GenericSchema<unknown, Item>, most: number 
 
 export const text = v.pipe(
   v.string("error.expected.jsstring"),
-  v.check((given) => !/[\0\p{Surrogate}]/u.test(given), "must be valid text without NUL"),
+  v.check(
+    (given) => !/[\0\p{Surrogate}]/u.test(given),
+    "must be valid Unicode without NUL characters",
+  ),
 );
 
 export const filledText = v.pipe(text, v.nonEmpty("must not be empty"));
@@ -191,16 +214,24 @@ export function whole(least: number, most: number = INT_MAX) {
   return v.pipe(anyNumber, v.integer("error.expected.int"), within(least, most, String));
 }
 
-/** Our own API also takes what people write in YAML. `convert` returns other values unchanged. */
+/**
+ * Our own API also takes what people write in YAML. `convert` returns other values unchanged.
+ * `rule` is the error for a string that it leaves, unless the schema accepts it.
+ */
 function lenient<Output>(
   convert: (given: unknown) => unknown,
   schema: v.GenericSchema<unknown, Output>,
+  rule?: string,
 ) {
   return v.pipe(
     v.unknown(),
-    v.rawTransform(({ dataset: { value }, config }) =>
-      config.lang === "RIMROCK" ? convert(value) : value,
-    ),
+    v.rawTransform(({ dataset: { value }, config, addIssue }) => {
+      if (config.lang !== "RIMROCK") return value;
+      const converted = convert(value);
+      if (rule && typeof converted === "string" && !v.is(schema, converted))
+        addIssue({ message: rule });
+      return converted;
+    }),
     schema,
   );
 }
@@ -215,18 +246,26 @@ export function spelled(schema: v.GenericSchema<unknown, string>) {
 
 /** Also a size as in flags: `512M`. */
 export function megabytes<Output>(schema: v.GenericSchema<unknown, Output>) {
-  return lenient((given) => {
-    const bytes = typeof given === "string" ? parseBytes(given) : undefined;
-    return bytes?.ok ? bytes.value / 1024 ** 2 : given;
-  }, schema);
+  return lenient(
+    (given) => {
+      const bytes = typeof given === "string" ? parseBytes(given) : undefined;
+      return bytes?.ok ? bytes.value / 1024 ** 2 : given;
+    },
+    schema,
+    NO_SIZE,
+  );
 }
 
 /** Seconds, or a duration as in flags: `5m`. */
 export function duration(schema: v.GenericSchema<unknown, number>) {
-  return lenient((given) => {
-    const ms = typeof given === "string" ? parseDurationMs(given) : undefined;
-    return ms?.ok ? ms.value / 1_000 : given;
-  }, schema);
+  return lenient(
+    (given) => {
+      const ms = typeof given === "string" ? parseDurationMs(given) : undefined;
+      return ms?.ok ? ms.value / 1_000 : given;
+    },
+    schema,
+    NO_DURATION,
+  );
 }
 
 export const seconds = duration(

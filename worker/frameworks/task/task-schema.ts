@@ -31,7 +31,7 @@ export const word = v.pipe(
   text,
   v.check(
     (given) => utf8Length(given) <= WORD_BYTES,
-    `is longer than the ${WORD_BYTES} bytes that Linux passes to a program; fetch it as a file`,
+    `is longer than ${WORD_BYTES} bytes, the most that Linux passes to a program; put it in a file and download that with 'fetch'`,
   ),
 );
 
@@ -45,7 +45,7 @@ export const variables = mapOf(
 );
 
 /** `NAME:KEY` picks a member of a secret that is a JSON object. */
-const secretSource = v.pipe(
+export const secretSource = v.pipe(
   filledText,
   v.check((source) => SECRET_NAME.test(source.split(":", 1).join()), SECRET_NAME_RULE),
 );
@@ -53,7 +53,10 @@ export const secrets = mapOf(fields({ source: secretSource }));
 
 export const image = v.pipe(
   filledText,
-  v.check((given) => imageName(given).ok, "is not an image name like example.com/team/image:tag"),
+  v.check(
+    (given) => imageName(given).ok,
+    "must be an image name, such as nginx:1.27 or example.com/team/app:v2",
+  ),
 );
 
 const limit = v.lazy((given) => (typeof given === "string" ? oneOf("unlimited") : amount(0)));
@@ -117,7 +120,7 @@ export const persistentDisk = fields({
   type: v.optional(oneOf("root", "path", "mount"), "root"),
   size: megabytes(whole(1)),
   maxSize: v.optional(megabytes(whole(1))),
-  profileName: refused("disk profiles are not supported: agents have no resource providers"),
+  profileName: refused("disk profiles are not supported; remove this field"),
   constraints: v.optional(constraints, []),
 });
 
@@ -159,7 +162,9 @@ const docker = fields({
   privileged: v.optional(flag, false),
   parameters: v.optional(listOf(fields({ key: filledText, value: word })), []),
   pullConfig: v.optional(secretReference),
-  credential: refused("must be empty; name a secret in pullConfig"),
+  credential: refused(
+    "is not supported; store the registry login as a secret, and name it in pullConfig",
+  ),
   // These two are old forms of `networks` and of the container's `portMappings`.
   network: v.optional(oneOf("BRIDGE", "HOST", "NONE", "USER")),
   portMappings: v.optional(portMappings),

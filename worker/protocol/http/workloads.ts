@@ -7,6 +7,7 @@ import type * as services from "../services/answers.ts";
 import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";
 import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
 import type * as volumes from "../services/volumes.ts";
+import type { ShortJob, ShortRun, ShortService } from "../short-form.ts";
 
 export interface Keyed {
   /** Requests with the same key create one run. */
@@ -31,7 +32,7 @@ export interface ServiceRoutes {
   /** Create or replace apps, pods and groups in one deployment */
   "POST /services": {
     query: services.ChangeParameters;
-    body: ServiceFile | readonly ServiceFile[];
+    body: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[];
     response: services.Changed;
   };
   /** Get a service */
@@ -165,7 +166,7 @@ export interface JobRoutes {
   /** Create or replace jobs, all or none */
   "POST /jobs": {
     query: jobs.SaveParameters;
-    body: JobDefinition | readonly JobDefinition[];
+    body: JobDefinition | ShortJob | readonly (JobDefinition | ShortJob)[];
     response: jobs.SavedJobs;
   };
   /** Show the next times of a schedule */
@@ -203,9 +204,14 @@ export interface RunRoutes {
   /** List runs, newest first */
   "GET /runs": { query: runs.RunFilter; response: runs.RunPage };
   /** Start a run */
-  "POST /runs": { query: Keyed; body: runs.RunDefinition; response: runs.ListedRun; status: 201 };
+  "POST /runs": {
+    query: Keyed;
+    body: runs.RunDefinition | ShortRun;
+    response: runs.ListedRun;
+    status: 201;
+  };
   /** Check where a run would be placed, without starting it */
-  "POST /runs/plan": { body: runs.RunDefinition; response: runs.RunFit };
+  "POST /runs/plan": { body: runs.RunDefinition | ShortRun; response: runs.RunFit };
   /** Get a run */
   "GET /runs/:id": { response: runs.Run };
   /** Kill a run */

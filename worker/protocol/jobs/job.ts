@@ -1,6 +1,6 @@
 /** A job's definition, as people write it and as it is stored. */
 
-import type { TaskFields, Written } from "../services/task-fields.ts";
+import type { HostPort, TaskFields, Written } from "../services/task-fields.ts";
 
 /** Due times have at least a second between them. */
 export type Schedule = CronSchedule | IntervalSchedule;
@@ -91,6 +91,8 @@ export interface Job extends TaskFields {
   /** Whom to contact. It grants no rights. */
   readonly owner?: string | undefined;
   readonly role: string;
+  /** Only on the agent's network. Otherwise the container has port mappings. */
+  readonly ports?: readonly HostPort[] | undefined;
   readonly schedule?: Schedule | undefined;
   /** Empty only after the last parent was deleted. */
   readonly parents?: readonly string[] | undefined;

@@ -52,6 +52,14 @@ export interface PortDefinition {
   readonly labels: Labels;
 }
 
+/** A port of a job or run on its agent's network. */
+export interface HostPort {
+  /** 0 means any free port. */
+  readonly port: number;
+  readonly protocol: PortProtocol;
+  readonly name?: string | undefined;
+}
+
 export interface PortMapping {
   /** 0 stands for the number of the host port. */
   readonly containerPort: number;

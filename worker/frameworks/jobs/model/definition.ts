@@ -2,9 +2,11 @@
 
 import type { Job, Schedule } from "../../../protocol/jobs/job.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
-import type { Result } from "../../../std/result.ts";
+import { err, type Result } from "../../../std/result.ts";
+import { longForm, refusalAsWritten } from "../../task/long-form.ts";
 import { checked, type Refusal } from "../../task/refusal.ts";
 import { fields, parse } from "../../task/schema.ts";
+import { withoutHeader } from "../../task/short-fields.ts";
 import { jobProblems, scheduleProblems } from "./job-rules.ts";
 import { JOB_DEFAULTS, jobSchema, scheduleSchema } from "./job-schema.ts";
 import { nextDueMs } from "./schedule.ts";
@@ -12,6 +14,13 @@ import { zonedText } from "./zone.ts";
 
 /** `before` is the stored job of that name. */
 export function parseJob(document: unknown, nowMs: number, before?: Job): Result<Job, Refusal> {
+  const plain = withoutHeader(document, "job");
+  const long = plain.ok ? longForm(plain.value, "job") : plain;
+  const job = long.ok ? parseLongForm(long.value, nowMs, before) : long;
+  return job.ok ? job : err(refusalAsWritten(document, job.error));
+}
+
+function parseLongForm(document: unknown, nowMs: number, before?: Job): Result<Job, Refusal> {
   const parsed = parse(jobSchema, document, "RIMROCK");
   if (!parsed.ok) return parsed;
   const { name, schedule, ...rest } = parsed.value;

@@ -12,6 +12,7 @@ import {
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { nearest } from "../../../std/nearest.ts";
+import { SHORT_FIELDS } from "../../task/long-form.ts";
 import {
   amount,
   duration,
@@ -26,6 +27,7 @@ import {
   textUpTo,
   whole,
 } from "../../task/schema.ts";
+import { hostPortsOf, ports } from "../../task/short-fields.ts";
 import { TASK_DEFAULTS, taskEntries, word } from "../../task/task-schema.ts";
 import { midnightsOf } from "./allowed-hours.ts";
 import { parseCron } from "./cron.ts";
@@ -99,59 +101,64 @@ const description = v.optional(textUpTo(4_096));
 const span = v.optional(duration(amount(0.001)));
 const { backoff, alarms } = JOB_DEFAULTS;
 
-export const jobSchema = fields({
-  name,
-  description,
-  owner: v.optional(textUpTo(1_024)),
-  role: v.optional(text),
-  ...taskEntries,
-  user: v.optional(textUpTo(255)),
-  schedule: v.optional(scheduleSchema),
-  parents: v.optional(listOf(name, PARENTS_MAX)),
-  when: v.optional(oneOf(...parentRules)),
-  parameters: v.optional(
-    mapOf(fields({ default: v.optional(word), choices: v.optional(listOf(word)), description })),
-  ),
-  missed: v.optional(oneOf(...missedPolicies)),
-  overlap: v.optional(oneOf(...overlapPolicies)),
-  queueLimit: v.optional(whole(1, QUEUE_MAX)),
-  retries: v.optional(whole(0, RETRIES_MAX)),
-  backoff: v.optional(
-    v.pipe(
+export const jobSchema = fields(
+  {
+    name,
+    description,
+    owner: v.optional(textUpTo(1_024)),
+    role: v.optional(text),
+    ...taskEntries,
+    ports: v.optional(v.pipe(ports, v.transform(hostPortsOf))),
+    user: v.optional(textUpTo(255)),
+    schedule: v.optional(scheduleSchema),
+    parents: v.optional(listOf(name, PARENTS_MAX)),
+    when: v.optional(oneOf(...parentRules)),
+    parameters: v.optional(
+      mapOf(fields({ default: v.optional(word), choices: v.optional(listOf(word)), description })),
+    ),
+    missed: v.optional(oneOf(...missedPolicies)),
+    overlap: v.optional(oneOf(...overlapPolicies)),
+    queueLimit: v.optional(whole(1, QUEUE_MAX)),
+    retries: v.optional(whole(0, RETRIES_MAX)),
+    backoff: v.optional(
+      v.pipe(
+        fields({
+          seconds: v.optional(seconds, backoff.seconds),
+          factor: v.optional(amount(1), backoff.factor),
+          maxSeconds: v.optional(seconds),
+        }),
+        v.transform((given) => ({
+          ...given,
+          maxSeconds: given.maxSeconds ?? Math.max(given.seconds, backoff.maxSeconds),
+        })),
+      ),
+    ),
+    timeLimitSeconds: span,
+    startDeadlineSeconds: span,
+    allowedHours: v.optional(allowedHours),
+    alarms: v.optional(
       fields({
-        seconds: v.optional(seconds, backoff.seconds),
-        factor: v.optional(amount(1), backoff.factor),
-        maxSeconds: v.optional(seconds),
+        lateSeconds: v.optional(seconds, alarms.lateSeconds),
+        longSeconds: v.optional(seconds, alarms.longSeconds),
+        failures: v.optional(whole(0), alarms.failures),
+        silentSeconds: v.optional(seconds, alarms.silentSeconds),
       }),
-      v.transform((given) => ({
-        ...given,
-        maxSeconds: given.maxSeconds ?? Math.max(given.seconds, backoff.maxSeconds),
-      })),
     ),
-  ),
-  timeLimitSeconds: span,
-  startDeadlineSeconds: span,
-  allowedHours: v.optional(allowedHours),
-  alarms: v.optional(
-    fields({
-      lateSeconds: v.optional(seconds, alarms.lateSeconds),
-      longSeconds: v.optional(seconds, alarms.longSeconds),
-      failures: v.optional(whole(0), alarms.failures),
-      silentSeconds: v.optional(seconds, alarms.silentSeconds),
-    }),
-  ),
-  pauseAfterFailures: v.optional(whole(1)),
-  highPriority: v.optional(flag),
-  softError: v.optional(flag),
-  chronos: v.optional(
-    fields(
-      {
-        ownerName: description,
-        reportsResult: v.optional(flag),
-        dataProcessingJobType: v.optional(flag),
-        executor: v.optional(fields({ command: word, data: text })),
-      },
-      ["sent"],
+    pauseAfterFailures: v.optional(whole(1)),
+    highPriority: v.optional(flag),
+    softError: v.optional(flag),
+    chronos: v.optional(
+      fields(
+        {
+          ownerName: description,
+          reportsResult: v.optional(flag),
+          dataProcessingJobType: v.optional(flag),
+          executor: v.optional(fields({ command: word, data: text })),
+        },
+        ["sent"],
+      ),
     ),
-  ),
-});
+  },
+  [],
+  [...SHORT_FIELDS, "kind"],
+);

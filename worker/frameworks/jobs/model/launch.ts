@@ -11,7 +11,7 @@ import { withoutUndefined } from "../../../std/plain-json.ts";
 import { shellQuoted } from "../../../std/shell-words.ts";
 import { placementConstraints } from "../../task/constraints.ts";
 import { taskAbilities } from "../../task/container-info.ts";
-import { bindPorts, portVariables } from "../../task/ports.ts";
+import { bindPorts, portOnHost, portVariables } from "../../task/ports.ts";
 import { decimal } from "../../task/schema.ts";
 import { durationOf, taskBody } from "../../task/task-info.ts";
 import { withArguments } from "./arguments.ts";
@@ -134,7 +134,8 @@ function parameterVariables(job: Job, input: RunInput | undefined): Record<strin
   );
 }
 
-function portsOf({ container, networks }: Job): readonly Port[] {
+function portsOf({ ports, container, networks }: Job): readonly Port[] {
+  if (ports?.length) return ports.map(portOnHost);
   const isBridged = networks[0]?.mode === "container/bridge";
   return (container?.portMappings ?? []).map(({ protocol, hostPort, ...rest }) => ({
     ...rest,

@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import { CHECKS_PER_TASK } from "../../../protocol/task-checks.ts";
+import { SHORT_FIELDS } from "../../task/long-form.ts";
 import {
   amount,
   fields,
@@ -118,6 +119,7 @@ export const appSchema = fields(
     ),
   },
   READ_ONLY,
+  [...SHORT_FIELDS, "kind", "name"],
 );
 
 export type SentApp = v.InferOutput<typeof appSchema>;

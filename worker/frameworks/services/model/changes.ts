@@ -3,6 +3,7 @@
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
+import { refusalAsWritten } from "../../task/long-form.ts";
 import { checked, type Problems, type Refusal, refusalBelow, refuse } from "../../task/refusal.ts";
 import { parse, text } from "../../task/schema.ts";
 import { findCycle } from "./dependencies.ts";
@@ -65,7 +66,7 @@ export function groupPathOf(sent: Sent): string {
 export function changeFile(file: unknown, reading: Reading): Changed {
   const documents: readonly unknown[] = Array.isArray(file) ? file : [file];
   if (documents.length === 0) return refuse("", "The file defines no service");
-  if (isObject(file) && file.id === undefined && ("app" in file || "apps" in file)) {
+  if (isObject(file) && (file.id ?? file.name) === undefined && ("app" in file || "apps" in file)) {
     const advice = "For a saved answer of Marathon's API, use 'rimrock service import'";
     return refuse("/id", `is required, unless the file is a plain list. ${advice}`);
   }
@@ -162,10 +163,10 @@ function finish(draft: Draft): Changed {
 
 function readSpecs(draft: Draft, reading: Reading): Result<RunSpec[], Refusal> {
   const specs: RunSpec[] = [];
-  for (const { path, read } of draft.specs.values()) {
+  for (const { path, written, read } of draft.specs.values()) {
     const sent = read(reading);
     const spec = sent.ok ? accept(sent.value, reading) : sent;
-    if (!spec.ok) return err(refusalBelow(path, spec.error));
+    if (!spec.ok) return err(refusalBelow(path, refusalAsWritten(written, spec.error)));
     specs.push(spec.value);
   }
   return ok(specs);

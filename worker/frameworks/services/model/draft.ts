@@ -10,8 +10,10 @@ import {
 } from "../../../protocol/services/run-spec.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
+import { refusalAsWritten } from "../../task/long-form.ts";
 import { type Refusal, refusalBelow, refuse } from "../../task/refusal.ts";
 import { amount, fields, flag, listOf, parse, text } from "../../task/schema.ts";
+import { withoutHeader } from "../../task/short-fields.ts";
 import { absoluteId, parentOf, ROOT, segmentsOf } from "./ids.ts";
 import { readApp, readPod, type UpdateMode } from "./read-spec.ts";
 import * as shared from "./shared-schema.ts";
@@ -32,6 +34,8 @@ export interface Draft {
 /** A service is read once all groups are known, because they may give it its role. */
 interface PendingSpec {
   readonly path: string;
+  /** As it was sent, for the field names in errors. */
+  readonly written?: unknown;
   readonly read: (reading: Reading) => Result<RunSpec, Refusal>;
 }
 
@@ -64,10 +68,14 @@ const groupSchema = fields(
 const identified = fields({ id: shared.id });
 
 /** Returns the entry's id. */
-export function addEntry(draft: Draft, entry: Entry): Result<string, Refusal> {
-  const { kind, document, path } = entry;
+export function addEntry(draft: Draft, sent: Entry): Result<string, Refusal> {
+  const { kind, document: written, path } = sent;
+  const plain = draft.reading.dialect === "RIMROCK" ? withId(written) : ok(written);
+  if (!plain.ok) return err(refusalBelow(path, plain.error));
+  const document = plain.value;
+  const entry = { ...sent, document };
   const found = idOf(entry, draft.reading);
-  if (!found.ok) return err(refusalBelow(path, found.error));
+  if (!found.ok) return err(refusalBelow(path, refusalAsWritten(written, found.error)));
   const id = found.value;
   if ((kind === "groups" ? draft.groups : draft.specs).has(id)) {
     return refuse(`${path}/id`, `'${id}' is defined more than once`);
@@ -75,8 +83,19 @@ export function addEntry(draft: Draft, entry: Entry): Result<string, Refusal> {
   if (kind === "groups") return addGroup(draft, id, entry);
   const read = (reading: Reading) =>
     kind === "apps" ? readApp(id, document, reading, draft.mode) : readPod(id, document, reading);
-  draft.specs.set(id, { path, read });
+  draft.specs.set(id, { path, written, read });
   return found;
+}
+
+/** Our own API takes `name` for `id`, as in jobs and runs. */
+function withId(written: unknown): Result<unknown, Refusal> {
+  const plain = withoutHeader(written, "service");
+  if (!plain.ok || !isObject(plain.value)) return plain;
+  const { name = null, ...rest } = plain.value;
+  if (name === null) return ok(rest);
+  return (rest.id ?? null) === null
+    ? ok({ ...rest, id: name })
+    : refuse("/name", "conflicts with 'id'; give either 'name' or 'id'");
 }
 
 function idOf(

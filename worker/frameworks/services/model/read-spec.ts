@@ -11,6 +11,7 @@ import type {
 } from "../../../protocol/services/task-fields.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { ok, type Result } from "../../../std/result.ts";
+import { longForm } from "../../task/long-form.ts";
 import { type Refusal, refuse } from "../../task/refusal.ts";
 import { type Dialect, parse } from "../../task/schema.ts";
 import { isOnHost } from "../../task/task-rules.ts";
@@ -61,7 +62,9 @@ export function readApp(
   mode: UpdateMode,
 ): Result<App, Refusal> {
   const { dialect, tree } = reading;
-  const sent = parse(appSchema, document, dialect);
+  const long = dialect === "RIMROCK" ? longForm(document, "service") : ok(document);
+  if (!long.ok) return long;
+  const sent = parse(appSchema, long.value, dialect);
   if (!sent.ok) return sent;
   const found = tree.spec(id);
   const stored = found === undefined || isPod(found) ? undefined : found;
@@ -75,7 +78,7 @@ export function readApp(
   const isUnmapped =
     update.container?.portMappings?.length && !networking.value.container?.portMappings;
   reading.dropped?.set(id, [
-    ...unknownFieldWarnings(document, sent.value, READ_ONLY),
+    ...unknownFieldWarnings(long.value, sent.value, READ_ONLY),
     ...(isUnmapped ? ["The port mappings are ignored on the host's network."] : []),
   ]);
   const rimrock = { ...(base?.rimrock ?? defaultOptions(dialect, stored)), ...update.rimrock };
