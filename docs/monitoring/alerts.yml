@@ -7,19 +7,19 @@ groups:
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: "The scrape of {{ $labels.instance }} fails."
+          summary: "Prometheus cannot scrape the Rimrock master at {{ $labels.instance }}."
       - alert: RimrockAgentDown
         expr: rimrock_agent_up == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The agent on {{ $labels.hostname }} does not answer."
+          summary: "The agent on {{ $labels.hostname }} is not responding."
       - alert: RimrockAgentDiskFull
         expr: rimrock_agent_disk_available_bytes / rimrock_agent_disk_bytes < 0.05
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.hostname }} has less than 5% left."
+          summary: "The disk of {{ $labels.hostname }} has less than 5% free space."
       - alert: RimrockTasksFailing
         expr: |
           (sum without (state) (increase(rimrock_tasks_ended_total{state=~"failed|error|lost|dropped"}[15m])) >= 5)
@@ -27,7 +27,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "More than a quarter of the tasks that end have failed."
+          summary: "More than 25% of the tasks that terminated in the last 15 minutes failed."
       - alert: RimrockLaunchStuck
         expr: rimrock_oldest_launch_age_seconds > 600
         for: 5m
@@ -39,7 +39,7 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "Tasks hold more than 90% of the cluster's {{ $labels.resource }}."
+          summary: "More than 90% of the cluster's {{ $labels.resource }} is allocated to tasks."
       - alert: RimrockFrameworkDisconnected
         expr: rimrock_framework_disconnected > 0
         for: 5m
@@ -51,19 +51,19 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The master is deciding or writing nearly all the time."
+          summary: "The master is busy more than 80% of the time."
       - alert: RimrockHistoryFailing
         expr: rimrock_history_failing == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "History does not reach its database."
+          summary: "Writes to the history database are failing."
       - alert: RimrockHooksFailing
         expr: rimrock_hooks_failing > 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "A webhook does not reach its receiver."
+          summary: "Deliveries to a webhook are failing."
   - name: rimrock-workloads
     rules:
       - alert: RimrockServiceDown
@@ -77,12 +77,12 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The service {{ $labels.service }} has too few ready instances."
+          summary: "The service {{ $labels.service }} has fewer ready instances than desired."
       - alert: RimrockJobFailing
         expr: rimrock_job_consecutive_failures > 0 and rimrock_job_troubled == 1
         labels: { severity: warning }
         annotations:
-          summary: "The job {{ $labels.job_name }} has failed since its last success."
+          summary: "The job {{ $labels.job_name }} failed its most recent run."
       - alert: RimrockJobBehind
         expr: rimrock_job_troubled == 1 and rimrock_job_consecutive_failures == 0
         for: 15m
@@ -100,7 +100,7 @@ groups:
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "The scrape lacks the series of {{ $labels.name }}, so their alerts cannot fire."
+          summary: "The metrics for {{ $labels.name }} are missing from the scrape, so their alerts cannot fire."
   - name: rimrock-limits
     rules:
       - alert: RimrockAgentsNotScraped
@@ -108,15 +108,15 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The cluster is too large for one scrape; use /metrics/targets."
+          summary: "The cluster is too large for one scrape, so some agents are omitted. Use /metrics/targets for service discovery."
       - alert: RimrockStoreFull
         expr: rimrock_store_size_bytes > 8e9
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "The master's database nears Cloudflare's limit of 10 GB."
+          summary: "The master's database is above 8 GB, close to Cloudflare's limit of 10 GB."
       - alert: RimrockHistoryDropped
         expr: increase(rimrock_history_dropped_events_total[1h]) > 0
         labels: { severity: critical }
         annotations:
-          summary: "The outbox was full, and history has lost events."
+          summary: "Events were dropped because the queue for the history database was full."

@@ -100,7 +100,7 @@ test.each([
   ["run_tasks[0] has the unknown key 'roles'", { run_tasks: list("roles", "p a") }],
   ["run_tasks[0].users is missing", { run_tasks: [{ principals: {} }] }],
   ["unknown key 'value'", { run_tasks: [{ principals: { value: ["p"] } }] }],
-  ["names go into values", { run_tasks: [{ principals: { type: "admin" } }] }],
+  ["put names in 'values'", { run_tasks: [{ principals: { type: "admin" } }] }],
   ["list of strings", { run_tasks: [{ principals: { values: [1] } }] }],
   ["ANY or NONE", { view_flags: list("flags", "p port") }],
   ["may only name", { get_endpoints: list("paths", "p /state") }],
@@ -157,8 +157,8 @@ test("acl check names what decides, and can try a file", async () => {
     out: "denied for batch (framework, a): run_tasks[1] denies it\n",
   });
   expect((await check("RUN_TASK root")).code).toBe(0);
-  expect((await check("register_frameworks b")).out).toContain("does not grant");
+  expect((await check("register_frameworks b")).out).toContain("does not have this permission");
   expect((await check("register_frameworks b --kind mesos")).code).toBe(0);
-  expect((await check("run_tasks")).err).toContain("needs an object");
+  expect((await check("run_tasks")).err).toContain("also specify the object");
   expect((await check("veiw_flags")).err).toContain("view_flags");
 });

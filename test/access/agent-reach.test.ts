@@ -18,13 +18,15 @@ test("an agent that joins later keeps id and tasks, and then nobody else can tak
   const machine = new Machine(deployment, undefined, { agentId: "old" });
   expect([await machine.register(withTask("t")), await machine.report()]).toEqual(["ok", "ok"]);
   const bound = Object.assign(await Machine.joined(deployment), { agentId: "old" });
-  expect(await bound.register()).toContain("not those of agent old");
+  expect(await bound.register()).toContain("do not belong to agent old");
   machine.restart((await deployment.token({ kind: "join" })).token);
   expect(await machine.register(withTask("t"))).toBe("ok");
   expect(deployment.plane().state.index.tasksOfAgent("old")).toMatchObject([
     { state: "TASK_RUNNING" },
   ]);
-  expect(await (await claiming(deployment, "old")).register()).toContain("not those of agent old");
+  expect(await (await claiming(deployment, "old")).register()).toContain(
+    "do not belong to agent old",
+  );
   expect(await new Machine(deployment, undefined, { agentId: "old" }).register()).toContain(
     "has not joined",
   );
@@ -87,7 +89,9 @@ test("a machine without its checkpoint gets a new id, but never has two live age
   for (const _ of [1, 2, 3]) {
     machine.restart();
     machine.agentId = undefined;
-    expect(await machine.register(withTask("t"))).toContain("neither tasks nor executors");
+    expect(await machine.register(withTask("t"))).toContain(
+      "cannot report existing tasks or executors",
+    );
     expect(await machine.register()).toBe("ok");
     ids.push(machine.agentId);
   }
@@ -100,7 +104,7 @@ test("a machine without its checkpoint gets a new id, but never has two live age
     [ids[2], "UNREACHABLE"],
     [ids[3], "CONNECTED"],
   ]);
-  expect(await (await claiming(deployment, ids[2])).register()).toContain("not those of agent");
+  expect(await (await claiming(deployment, ids[2])).register()).toContain("do not belong to agent");
   machine.restart();
   machine.agentId = ids[2];
   expect(await machine.register()).toBe("ok");

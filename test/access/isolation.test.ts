@@ -146,7 +146,7 @@ test("a tenant's framework cannot launch what strict isolation forbids", async (
     [inMesos({ rlimit_info: { rlimits: [{ type: "RLMT_RTPRIO" }] } }), "RLMT_RTPRIO"],
     [inMesos(mountedAt("/usr/lib")), "'/usr/lib' without an image"],
     [inMesos(mountedAt("/srv/data/link")), "'/srv/data/link' without an image"],
-    [inMesos(mountedAt("a", "./a/b")), "a volume inside another one"],
+    [inMesos(mountedAt("a", "./a/b")), "a volume mounted inside another volume"],
     [inDocker({ privileged: true }), "privileged"],
     [inDocker({ volume_driver: "local" }, volumes("name")), "named or external"],
     [inDocker({}, volumes("/srv/data/part")), "a part of the writable"],

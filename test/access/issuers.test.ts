@@ -121,13 +121,13 @@ test("a discovery document that names another issuer gives 503 and a line in the
   const log = vi.spyOn(console, "error").mockImplementation(() => {});
   published.issuer = "https://other.example";
   expect(await site.status("/whoami", { as: await sign(job) })).toBe(503);
-  expect(log.mock.calls.join()).toContain("names another issuer");
+  expect(log.mock.calls.join()).toContain("belongs to a different issuer");
 });
 
 test.each([
   [{ issuer: "http://issuer.example" }, "HTTPS"],
   [{ audience: "" }, "audience"],
-  [{ name: "twin" }, "same issuer and audience"],
+  [{ name: "twin" }, "already has this URL and audience"],
   [{ rules: [{ kind: "viewer", principal: "p" }] }, "every user"],
   [{ rules: [{ ...rules[1], kind: "admin" }] }, "kind must be"],
   [{ rules: [{ ...rules[1], cluster: "missing" }] }, "no cluster"],

@@ -38,7 +38,7 @@ test("the prompt shows nothing, takes corrections, and restores the terminal", a
 test.each([
   [SITE, "hunter2", /not valid/],
   [SITE, "", /needs credentials/],
-  [SITE, "hunter2\nhunter2", /blanks or characters/],
+  [SITE, "hunter2\nhunter2", /spaces or other invalid characters/],
   [`${SITE} hunter2`, "", /address only/],
   ["https://me:hunter2@master.example", "", /address only/],
   [`${SITE} --token hunter2`, "", /can read command lines/],

@@ -49,12 +49,12 @@ test("mistakes are explained without quoting what may be a value", async () => {
   const user = await User.admin();
   const mistakes = {
     "secret set db swordfish": "standard input",
-    "secret set db=swordfish": "A secret's name",
+    "secret set db=swordfish": "A secret name",
     "secret set db": "empty",
     [`secret set db --from-file ${user.home}`]: "EISDIR",
     [`secret set db --from-file ${user.file("x".repeat(SECRET_BYTES + 1))}`]: "more than",
     "secret allow db": "--role",
-    "secret remove db": "no secret of this name",
+    "secret remove db": "no secret with this name",
     "run --secret db-password true": "only letters",
     "run --secret A=swordfish! true": "K=SECRET",
     "run --image-secret login true": "needs an --image",

@@ -60,7 +60,7 @@ test("bad names, sizes and grants are refused, and a value cannot be read", asyn
   const value = base64("x".repeat(SECRET_BYTES));
   await put("/a/b.c", { value });
   for (const name of ["", "a b", "-a", "a".repeat(255)])
-    await expect(put(name, { value })).rejects.toThrow("400 A secret's name");
+    await expect(put(name, { value })).rejects.toThrow("400 A secret name");
   const bad = [
     {},
     { value: "" },

@@ -132,10 +132,10 @@ test("an agent that drops the caller's rights serves only callers without limits
   void lab.serveCalls();
   const ask = (as: string) =>
     lab.json(`/agent/${lab.session.agent_id.value}/api/v1`, { as, body: { type: "GET_TASKS" } });
-  await expect(ask(lab.tokens.framework)).rejects.toThrow(/^403.*Update the agent/);
+  await expect(ask(lab.tokens.framework)).rejects.toThrow(/^403.*Upgrade the agent/);
   await lab.setAcls({ run_tasks: notRoot });
   await ask(await lab.token("viewer", "v"));
   await lab.setAcls({ view_tasks: notRoot });
-  await expect(ask(lab.tokens.operator)).rejects.toThrow(/^403.*Update the agent/);
+  await expect(ask(lab.tokens.operator)).rejects.toThrow(/^403.*Upgrade the agent/);
   await ask(lab.site.admin);
 });

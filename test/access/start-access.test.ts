@@ -54,7 +54,7 @@ test.each([
   ["--acls f --no-authenticate_http_readonly", outside, "--credentials FILE"],
   ["--open --authenticate_http_readonly", {}, "closes it"],
   ["--authenticate_agents", { variable: "yes" }, "closes it"],
-  ["", { variable: "true" }, "set yes, no"],
+  ["", { variable: "true" }, "set it to yes, no"],
   ["--authenticate_http_readonly=", {}, "true or false"],
   ["--no-authenticate_http_readonly=true", {}, "no flag"],
   ["--http_authenticators=kerberos", {}, "basic"],

@@ -107,7 +107,7 @@ test.each([
   ["token create", "--kind"],
   ["token create --kind viewer", "--principal"],
   ["token create --kind viewer --principal v --lifetime 500ms", "from 1s"],
-  ["token create --kind viewer --principal v --uses 2", "Only a join token"],
+  ["token create --kind viewer --principal v --uses 2", "only on join tokens"],
   ["token create --kind join --lifetime forever", "must expire"],
   ["token revoke admin", "root secret"],
   ['token import {"credentials":[]}', "into a file"],

@@ -135,9 +135,9 @@ test.each([
   [{ kind: "agent", principal: "a" }, "kind must be one of"],
   [{ kind: "viewer" }, "needs a name"],
   [{ kind: "viewer", principal: "a\nb" }, "printable"],
-  [{ ...operator, roles: ["a"] }, "Only a framework"],
+  [{ ...operator, roles: ["a"] }, "only on credentials of kind 'framework'"],
   [{ ...framework, roles: ["a b"] }, "is not valid"],
-  [{ ...operator, uses: 1 }, "Only a join token"],
+  [{ ...operator, uses: 1 }, "only on join tokens"],
   [{ kind: "join", lifetime_seconds: 0 }, "must expire"],
   [{ kind: "join", uses: 0 }, "at least one use"],
 ])("a token for %j is refused", async (terms, why) => {

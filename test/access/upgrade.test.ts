@@ -23,7 +23,7 @@ test("an upgrade is validated, needs its right, is audited, and names an agent a
     { sha256, trial_ms: -1 },
   ])
     await expect(post(body)).rejects.toThrow(/^400/);
-  await expect(post({ sha256 })).rejects.toThrow(/^501.*too old.*Run the installer/);
+  await expect(post({ sha256 })).rejects.toThrow(/^501.*too old.*Run the install script/);
   expect(audited()).toEqual([expect.stringContaining(agentId)]);
   await lab.setAcls({
     upgrade_agents: [{ principals: { type: "ANY" }, agents: { type: "NONE" } }],

@@ -113,7 +113,9 @@ test("a cluster of format 6 stays whole through checkpoints, kill -9 and an earl
   writeFileSync(earlier, stored("570e928-worker.mjs"));
   await start(folder, earlier);
   expect(await weigh(1_000)).toBeGreaterThanOrEqual(500);
-  await expect.poll(() => readFileSync(join(folder, "log"), "utf8")).toContain("a newer release");
+  await expect
+    .poll(() => readFileSync(join(folder, "log"), "utf8"))
+    .toContain("a newer Rimrock release");
 
   await start(folder);
   await expectWeights(answered);

@@ -136,7 +136,7 @@ export class MemoryObject<H extends Host> {
       };
       started.then(serve).catch((thrown: unknown) => {
         // A master whose write has failed breaks off its long reads on purpose.
-        const isMeant = String(thrown).includes("the master starts afresh");
+        const isMeant = String(thrown).includes("the master is restarting; send");
         if (instance.status !== "ENDED" && !isMeant) this.#options.clock.fail(thrown);
         reject(thrown);
       });

@@ -49,7 +49,7 @@ test("tasks run once through an import and a return to older files; a revoked to
   const restore = run("cluster", "restore", "--to", "1s");
   expect([await restore.ended, textOf(restore)]).toEqual([
     1,
-    expect.stringContaining("local platform has no"),
+    expect.stringContaining("available only on Cloudflare"),
   ]);
   await succeed(run("cluster", "import", "backup"));
   const isBack = async () => {

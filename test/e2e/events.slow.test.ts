@@ -42,6 +42,6 @@ test("an EventSource, `rimrock events` and --watch miss nothing when the control
   const late = command("events", "-f", "--after", "1@other");
   expect([await late.ended, late.err.join()]).toEqual([
     1,
-    expect.stringContaining("There is a gap"),
+    expect.stringContaining("Events were missed"),
   ]);
 });

@@ -57,7 +57,10 @@ test.skipIf(root.missing)(
     expect(await health()).toEqual([200, ""]);
 
     const makeRoom = fill(dataDir);
-    const isFull = [503, expect.stringContaining("The disk with the master's state is full")];
+    const isFull = [
+      503,
+      expect.stringContaining("The disk that stores the master's state is full"),
+    ];
     expect(await setWeight(3)).toEqual(isFull);
     expect(await health()).toEqual(isFull);
     await until(() => cluster.err.some((line) => line.includes("ENOSPC")), {

@@ -36,7 +36,7 @@ test("a machine is installed from the control plane, and its agent joins under i
   const options = `--root ${root} --name rack1-07 --attributes 'rack:r1;note:it'\\''s "A"' --work-dir ${work} ${given}`;
   const dry = install(url, `${options} --dry-run`);
   expect(await dry.ended, textOf(dry)).toBe(0);
-  expect(textOf(dry)).toMatch(/would put the agent into .*\/opt\/rimrock\/rimrock-agent.mjs/);
+  expect(textOf(dry)).toMatch(/would install the agent as .*\/opt\/rimrock\/rimrock-agent.mjs/);
   expect(textOf(dry)).toMatch(/KillMode=process/);
   expect(existsSync(join(root, "opt"))).toBe(false);
 
@@ -86,7 +86,7 @@ test("an upgrade keeps the configuration, and --uninstall removes all but the wo
   writeFileSync(join(root, "opt/rimrock/rimrock-agent.mjs"), "old");
   const again = install(url, `--root ${root}`);
   expect(await again.ended, textOf(again)).toBe(0);
-  expect(textOf(again)).toContain(`${config} stays as it is`);
+  expect(textOf(again)).toContain(`${config} is unchanged`);
   expect(readFileSync(config, "utf8")).toBe(own);
   expect(statSync(join(root, "opt/rimrock/rimrock-agent.mjs")).size).toBeGreaterThan(100_000);
 
@@ -101,7 +101,7 @@ test("a FAILED check or an unknown argument installs nothing", async () => {
   const wrong = install(url, `--root ${root} --resources 'cpus:-1'`);
   expect(await wrong.ended).toBe(1);
   expect(textOf(wrong)).toMatch(/FAILED +options +resources in .*cpus/);
-  expect(textOf(wrong)).toMatch(/nothing is installed; mend what is FAILED, or leave it out/);
+  expect(textOf(wrong)).toMatch(/nothing was installed; fix the FAILED checks, turn off/);
   const unknown = install(url, `--root ${root} --nmae x`);
   expect(await unknown.ended).toBe(1);
   expect(textOf(unknown)).toContain("there is no option '--nmae'; see --help");

@@ -36,7 +36,7 @@ test("a machine is installed, joins, is revoked, and returns with its task", asy
     );
 
   const token = await newToken();
-  await says(install(`--join ${token}`), /answers with a web page.*--header/);
+  await says(install(`--join ${token}`), /returned a web page.*--header/);
   writeFileSync(join(root, "pass"), `\ufeff# From Windows\r\nX-Pass: ${PASS}\r\n`, "utf16le");
   const options = `--name rack1-07 --work-dir ${work} --containerizer process --resources 'cpus:1;mem:512' --header @${root}/pass`;
   const refused = install(`${options} --join ${token.slice(0, -4)}`);

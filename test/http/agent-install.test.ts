@@ -47,7 +47,7 @@ test("no host name becomes code in the script", async () => {
   const odd = await ask("http://a$(id)'b/agent/install");
   expect(await outcome(odd)).toEqual([
     400,
-    "Ask by the control plane's plain host name or address.",
+    "The Host header is not valid. Use the control plane's plain hostname or IP address.",
   ]);
   const six = await ask("http://[::1]:5050/agent/install");
   expect(await six.text()).toContain("\ncontrol_plane='http://[::1]:5050'\n");

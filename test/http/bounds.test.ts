@@ -169,7 +169,9 @@ test("a limit in bytes counts bytes, and the refusal says where most of them are
   expect(await send((TASK_INFO_BYTES - ROOM) / 3)).toEqual([202, ""]);
   const [status, sentence] = await send(TASK_INFO_BYTES / 3);
   expect(status).toBe(400);
-  expect(sentence).toContain(`longer than ${TASK_INFO_BYTES} bytes, mostly its 'labels.labels[1].`);
+  expect(sentence).toContain(
+    `longer than ${TASK_INFO_BYTES} bytes, mostly because of 'labels.labels[1].`,
+  );
 });
 
 test("an operator's operation that is too long to be kept is refused, as a call and as a form", async () => {

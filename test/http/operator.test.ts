@@ -145,6 +145,6 @@ test.each([
   const [status, sentence] = await outcome(post("/api/v1", { type }));
   expect([status, sentence]).toEqual([
     400,
-    expect.stringContaining(`'type' is '${type}', and there is no such call${hint}`),
+    expect.stringContaining(`'type' is '${type}', which is not a known call${hint}`),
   ]);
 });

@@ -62,5 +62,5 @@ test("what the operation finds wrong is a 400, what is not free a 409", async ()
   const taken = refuse({ code: "RESOURCES_NOT_FREE", agentId: "S1", free: [], needed });
   const [conflict, why] = await outcome(edge(taken).post("/api/v1", call));
   expect(conflict).toBe(409);
-  expect(why).toContain("has nothing free, also without offers, which does not contain cpus:1.5");
+  expect(why).toContain("needs cpus:1.5, but the agent has nothing free");
 });

@@ -33,20 +33,35 @@ test.each([
     "/why?framwork=web",
     "GET",
     400,
-    "This path knows no parameter 'framwork'. Did you mean 'framework'?",
+    "Unknown query parameter 'framwork'. Did you mean 'framework'?",
   ],
   [
     "/why?x=1",
     "GET",
     400,
-    "This path knows no parameter 'x'. There are: framework, role, agent, resources, named.",
+    "Unknown query parameter 'x'. There are: framework, role, agent, resources, named.",
   ],
-  ["/why?named=all", "GET", 400, "The parameter 'named' is 'all'; give a number."],
-  ["/why", "DELETE", 405, "This path takes GET, POST, not DELETE."],
-  ["/what-if", "GET", 405, "This path takes POST, not GET."],
-  ["/policy", "POST", 405, "This path takes GET, PUT, not POST."],
-  ["/policy?name=drf", "GET", 400, "This path takes no parameters, not 'name'."],
-  ["/audit?limit=-1", "GET", 400, "The parameter 'limit' is '-1'; give a number."],
+  [
+    "/why?named=all",
+    "GET",
+    400,
+    "Invalid value 'all' for the parameter 'named': expected a number.",
+  ],
+  ["/why", "DELETE", 405, "This endpoint accepts GET, POST, not DELETE."],
+  ["/what-if", "GET", 405, "This endpoint accepts POST, not GET."],
+  ["/policy", "POST", 405, "This endpoint accepts GET, PUT, not POST."],
+  [
+    "/policy?name=drf",
+    "GET",
+    400,
+    "Unknown query parameter 'name'. This endpoint takes no parameters.",
+  ],
+  [
+    "/audit?limit=-1",
+    "GET",
+    400,
+    "Invalid value '-1' for the parameter 'limit': expected a number.",
+  ],
 ])("%s, %s: %i", async (path, method, status, sentence) => {
   const { request, asked } = edge({ master: answering });
   expect(await outcome(request(path, { method }))).toEqual([status, sentence]);

@@ -276,7 +276,12 @@ test("a call in protobuf is the same call", async () => {
 });
 
 test.each([
-  ["is JSON", new TextEncoder().encode('{"type": "REVIVE"}'), 400, "The body is not protobuf"],
+  [
+    "is JSON",
+    new TextEncoder().encode('{"type": "REVIVE"}'),
+    400,
+    "The body is not valid protobuf",
+  ],
   ["lacks a required field", Uint8Array.of(0x0a, 0), 400, "framework_id.value"],
   ["says nothing", new Uint8Array(), 400, "Failed to validate scheduler::Call: 'type'"],
   ["has more than its bounds", new Uint8Array(REQUEST_BYTES + 1), 413, `${REQUEST_BYTES}`],

@@ -130,7 +130,7 @@ test("a gap is refused with the oldest cursor, and ends the stream of a slow rea
     data: expect.stringContaining("/tasks/search"),
   });
   const refusal = await site.json("/events?after=0").catch(String);
-  const oldest = Number(/410 There is a gap.* (\d+)@/.exec(refusal)?.[1]);
+  const oldest = Number(/410 Events were missed.* (\d+)@/.exec(refusal)?.[1]);
   expect((await open(site, `after=${oldest}`)).events[0].number).toBe(oldest + 1);
   for (const after of [oldest - 1, 999_999, `${oldest}@other`])
     expect(await site.status(`/events?after=${after}`, { as: site.admin })).toBe(410);
@@ -199,7 +199,7 @@ test("pages go back without gap or repeat while new events arrive", async () => 
 });
 
 test.each([
-  ["/events?after=-1", "an event's number"],
+  ["/events?after=-1", "an event number"],
   ["/events?type=task", "Did you mean 'types'"],
   ["/events?types=task.faild", "task.failed"],
   ["/events?role=a&role=b", "one value"],

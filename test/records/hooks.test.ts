@@ -19,7 +19,7 @@ test("a hook gets its new events in order, and the standard's library verifies t
   const { out } = await scene.run("hook add - --name a --on weight,quota --role web", { input });
   await scene.change("web", "webby", "web/ü");
   expect(await scene.sent("a")).toEqual(["web", "web/ü"]);
-  expect((await scene.run("hook test a")).out).toBe("delivered: the receiver answered 200\n");
+  expect((await scene.run("hook test a")).out).toBe("delivered: the receiver returned HTTP 200\n");
   const verifier = new Webhook(out.trim());
   for (const { url, headers, body } of scene.received) {
     expect([url, headers.authorization]).toEqual([
@@ -104,7 +104,7 @@ test("hanging receivers time out, and their retries leave room for a healthy one
   expect(await scene.sent("good")).toEqual(["x", "y"]);
   expect(scene.received).toHaveLength(9);
   await scene.pass(10_000);
-  expect((await scene.run("hook list")).out.match(/did not answer within 10 s/g)).toHaveLength(2);
+  expect((await scene.run("hook list")).out.match(/did not respond within 10 s/g)).toHaveLength(2);
 });
 
 test("three days of failures disable a hook; list, audit, event and metric say so", async () => {
@@ -116,7 +116,7 @@ test("three days of failures disable a hook; list, audit, event and metric say s
   let waitedMs = 0;
   while (!(await scene.hook("a")).disabled) waitedMs += await scene.retry("a");
   expect(waitedMs).toBe(72 * HOUR_MS);
-  const after = "every attempt has failed for 3 days: the receiver answered 429";
+  const after = "every delivery attempt has failed for 3 days: the receiver returned HTTP 429";
   expect((await scene.run("hook list")).out).toContain(after);
   expect(scene.tables.audit.rows().at(-1)).toMatchObject({ changes: [{ after }] });
   await scene.sent("watch");
@@ -256,20 +256,20 @@ test("mistakes are refused without quoting the URL", async () => {
   await scene.add("a");
   for (const [terms, sentence] of [
     [{ name: "a" }, "409 The hook 'a' exists"],
-    [{ name: "../b" }, "400 A hook's name"],
-    [{ types: [] }, "Name the events"],
+    [{ name: "../b" }, "400 A webhook name"],
+    [{ types: [] }, "List the event types"],
     [{ types: ["task.faild"] }, "Did you mean task.failed?"],
     [{ roles: ["web"] }, "The other fields are"],
     [{ role: "" }, "The role needs"],
     [{ role: "a b" }, "The role is not valid"],
     [{ url: [PATH] }, "400 Send JSON"],
-    [{ url: `http://b.example${PATH}` }, "RIMROCK_HOOK_ALLOW would have to list http"],
+    [{ url: `http://b.example${PATH}` }, "add http to RIMROCK_HOOK_ALLOW"],
   ] as const) {
     const refusal = await scene.add("b", terms).catch(String);
     expect(refusal).toContain(sentence);
     expect(refusal).not.toContain("hidden");
   }
-  expect(await scene.refusal("hook remove b")).toContain("no hook of this name");
+  expect(await scene.refusal("hook remove b")).toContain("no webhook with this name");
   await Promise.all(roles(49).map((name) => scene.add(name)));
   await expect(scene.add("b")).rejects.toThrow("at most 50 hooks");
 });

@@ -149,7 +149,7 @@ test("a new deployment checks every socket's caller again", async () => {
   const { sockets, errors, pass, machine } = await linked("socket");
   sockets.version = "second";
   await pass(3 * MINUTE_MS);
-  expect(errors).toEqual([{ code: "FAILED", why: "the control plane was deployed again" }]);
+  expect(errors).toEqual([{ code: "FAILED", why: "the control plane was redeployed" }]);
   expect(machine.row?.connection.state).toBe("CONNECTED");
 });
 
@@ -238,7 +238,7 @@ test.each([1, 10])(
       await scene.pass(1_000);
     }
     expect(socket.heard.filter(({ length }) => length > 1_000).length).toBe(7);
-    expect(socket.heard.at(-1)).toBe("the agent does not confirm what it is sent");
+    expect(socket.heard.at(-1)).toBe("the agent is not acknowledging messages");
   },
 );
 

@@ -215,7 +215,7 @@ describe("what is refused", () => {
   test("a sentence says what to do", () => {
     const parsed = parseResources([scalar(1), scalar(0.0001, { name: "mem" })]);
     expect(parsed.ok || describeResourceError(parsed.error)).toBe(
-      "resource 'mem' (number 2 of the list) has the value 0.0001, which is 0 in thousandths; " +
+      "resource 'mem' (number 2 of the list) has the value 0.0001, which rounds to 0; " +
         "give 0 or at least 0.001",
     );
   });

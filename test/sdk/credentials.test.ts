@@ -58,7 +58,7 @@ test.each(["https://a.example.example", "http://a.example", "https://a.example:4
   "credentials do not follow a redirect to %s, and the refusal says so",
   async (origin) => {
     const { seen, call } = answering(access, redirect(origin), new Response(null, { status: 401 }));
-    await expect(call()).rejects.toThrow("do not follow the redirect");
+    await expect(call()).rejects.toThrow("are not sent after a redirect");
     await call();
     expect(seen.slice(1)).toEqual(Array(2).fill(`${origin}/api/v1 null null`));
   },

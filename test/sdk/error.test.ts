@@ -90,7 +90,7 @@ test("a master that does not answer in time is UNAVAILABLE", async () => {
   const asked = client(() => new Promise(() => {}), 20);
   await expect(asked.post(GET_HEALTH, {})).rejects.toMatchObject({
     code: "UNAVAILABLE",
-    message: "http://m:1/c/blue did not answer within 0.02 s",
+    message: "http://m:1/c/blue did not respond within 0.02 s",
   });
 });
 

@@ -97,7 +97,7 @@ describe("a stream of records", () => {
       { code: "RECORD_CUT_OFF", missing: undefined },
     ];
     expect(errors.map(describeRecordError)).toEqual([
-      expect.stringContaining("'<html' stands where the length"),
+      expect.stringContaining("expected a record length, but found '<html'"),
       expect.stringContaining("4 bytes; at most 3"),
       expect.stringContaining("2 bytes before the end"),
       expect.stringContaining("middle of a record's length"),

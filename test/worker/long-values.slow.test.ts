@@ -72,7 +72,7 @@ test.each(Object.entries(long))(
       const wanted = task(textOf(one, limit, part));
       const answer = await framework.launch(offer, "t1", wanted);
       if (part > 1) {
-        expect(await answer.text()).toMatch(/longer than \d+ bytes, mostly its '[\w.[\]]+'/);
+        expect(await answer.text()).toMatch(/longer than \d+ bytes, mostly because of '[\w.[\]]+'/);
         expect(answer.status).toBe(400);
         // Other clients are unaffected.
         expect((await framework.launch(offer, "t1")).status).toBe(202);

@@ -5,39 +5,53 @@ import { failure, withStatus } from "./answer.ts";
 export const admissionErrors = {
   ...withStatus(401, {
     CREDENTIALS_MISSING: () =>
-      "This call needs credentials. Send a bearer token, or HTTP Basic with principal and " +
-      "secret; `rimrock login URL` stores a token.",
+      "Authentication required. Run `rimrock login URL`, or send a bearer token or HTTP " +
+      "Basic credentials (principal and secret).",
     CREDENTIALS_WRONG: () =>
-      "The credentials are not valid for this cluster. Check them, and the cluster's address.",
-    CREDENTIALS_EXPIRED: () => "The token has expired. Get a new one.",
-    CREDENTIALS_REVOKED: () => "The credentials were revoked or replaced. Get new ones.",
+      "The credentials are not valid for this cluster. Check the token or password, and the " +
+      "cluster's URL.",
+    CREDENTIALS_EXPIRED: () => "The token has expired. Log in again with a new token.",
+    CREDENTIALS_REVOKED: () =>
+      "The credentials were revoked or replaced. Log in again with new credentials.",
   }),
   ...withStatus(
     503,
-    { ISSUER_CHANGED: () => "The issuer's rules have just changed. Try again." },
+    {
+      ISSUER_CHANGED: () =>
+        "The identity provider's login rules changed during this request. Try again.",
+    },
     { "Retry-After": "5" },
   ),
   OVER_LIMIT: ({ what, waitSeconds }: { what: string; waitSeconds: number }) =>
-    failure("OVER_LIMIT", 429, `Too many ${what}. Try again in ${waitSeconds} s.`, {
-      "Retry-After": String(waitSeconds),
-    }),
+    failure(
+      "OVER_LIMIT",
+      429,
+      `Rate limit exceeded: too many ${what}. Try again in ${waitSeconds} s.`,
+      {
+        "Retry-After": String(waitSeconds),
+      },
+    ),
 };
 
 /** Only the edge finds these. */
 export const entranceErrors = {
   ...withStatus(401, {
-    ISSUER_TOKEN_REFUSED: (why: string) => `The issuer's token is not accepted: ${why}.`,
+    ISSUER_TOKEN_REFUSED: (why: string) => `The identity provider's token was rejected: ${why}.`,
   }),
   ...withStatus(403, {
-    CROSS_SITE: () => "Pages of other sites may not use the browser's credentials here.",
+    CROSS_SITE: () =>
+      "Cross-site request denied: pages on other sites cannot use your browser's credentials " +
+      "for this cluster.",
     PORT_INTERNAL: () => "This port is internal. Use the URL that 'rimrock start' printed.",
-    CROSS_SITE_CHANGE: () => "Pages of other sites need a token to change this cluster.",
+    CROSS_SITE_CHANGE: () =>
+      "Cross-site request denied: pages on other sites must send a token to change this cluster.",
   }),
   ...withStatus(
     503,
     {
       ISSUER_UNREACHED: (issuer: string) =>
-        `The keys of the issuer ${issuer} could not be fetched; the log says why. Try again.`,
+        `Could not fetch the signing keys of the identity provider ${issuer}. Try again, or ` +
+        "see the master's log for the cause.",
     },
     { "Retry-After": "5" },
   ),
@@ -51,8 +65,8 @@ export const aclErrors = {
   }),
   ...withStatus(409, {
     ACLS_LOCK_OUT: () =>
-      "With these access lists you could not change them again. Add yourself to manage_access, " +
-      "or let the administrator set them.",
+      "These access lists would lock you out of changing them again. Add yourself to " +
+      "manage_access, or ask the administrator to apply them.",
   }),
 };
 
@@ -60,31 +74,37 @@ export const credentialErrors = {
   ...withStatus(400, { CREDENTIAL_INVALID: ({ problem }: { problem: string }) => problem }),
   ...withStatus(404, {
     CREDENTIAL_NOT_FOUND: () =>
-      "There is no credential with this id. `rimrock token list` shows the ids.",
+      "There is no credential with this ID. Run `rimrock token list` to see the IDs.",
   }),
   ...withStatus(409, {
     TOO_MANY_CREDENTIALS: ({ most }: { most: number }) =>
-      `A cluster holds at most ${most} tokens and passwords. Revoke some.`,
+      `The cluster has reached its limit of ${most} tokens and passwords. Revoke some with ` +
+      "`rimrock token revoke`.",
     NO_SIGNING_KEY: () => "This deployment has no root secret. Set RIMROCK_SECRET first.",
   }),
   ...withStatus(503, {
     RELAYS_UNREACHED: () =>
-      "The change is stored, and new calls are refused. But a relay has not confirmed it, so " +
-      "streams to agents may still be open. The master keeps trying.",
+      "The change is saved, and new requests with the affected credentials are denied. " +
+      "However, existing connections to agents may still be open, because a relay has not " +
+      "confirmed the change. The master keeps retrying.",
   }),
 };
 
 /** A machine asks for more than its join token or its key allows. */
 export const claimErrors = withStatus(403, {
-  JOIN_TOKEN_SPENT: () => "The join token has no uses left. Make a new one.",
+  JOIN_TOKEN_SPENT: () =>
+    "The join token has no uses left. Create another with `rimrock token create --kind join`.",
   NAME_FIXED: ({ name, allowed }: { name: string; allowed: string }) =>
-    `The machine is named '${name}', but its credentials are for '${allowed}'. Set its name ` +
-    "with --hostname (the installer's --name). To rename a joined machine, revoke its key first.",
+    `This machine is named '${name}', but its credentials are for '${allowed}'. Set the name ` +
+    "with --hostname (--name in the installer). To rename a machine that has already joined, " +
+    "revoke its key first.",
   ATTRIBUTE_FIXED: ({ name, fixed }: { name: string; fixed: string }) =>
-    `The join token fixes the attributes '${fixed}'. Leave '${name}' out of --attributes.`,
+    `The join token already sets the attributes '${fixed}', and the agent cannot override ` +
+    `them. Remove '${name}' from --attributes.`,
   AGENT_ID_TAKEN: ({ agentId }: { agentId: string }) =>
-    `These credentials are not those of agent ${agentId}. If its machine has lost its key, ` +
-    "revoke that key (see `rimrock token list`); otherwise start with an empty work directory.",
+    `These credentials do not belong to agent ${agentId}. If that machine lost its key, ` +
+    "revoke the old key (see `rimrock token list`). Otherwise, start the agent with an empty " +
+    "work directory.",
 });
 
 /** Agents act on these codes. */
@@ -92,30 +112,35 @@ export const machineErrors = {
   ...claimErrors,
   ...withStatus(401, {
     CHALLENGE: () => "Sign this challenge with the machine's key.",
-    KEY_UNKNOWN: () => "The key has not joined this cluster, or was revoked. Use a join token.",
+    KEY_UNKNOWN: () =>
+      "This machine's key is not registered with the cluster, or was revoked. Start the agent " +
+      "with a join token (--join).",
   }),
 };
 
 export const directoryErrors = {
   ...withStatus(502, {
     MASTERS_UNINFORMED: (count: number) =>
-      `The change is stored and holds within 30 s, but ${count} of the masters did not answer: ` +
-      "their audit may lack it, and their open streams may last until their tokens expire.",
+      `The change is saved and takes effect within 30 s, but ${count} of the cluster masters ` +
+      "did not respond. Their audit logs may not show the change, and their open streams may " +
+      "continue until the tokens expire.",
   }),
   ...withStatus(400, { ENTRY_INVALID: (problem: string) => problem }),
   ...withStatus(404, {
     CLUSTER_NOT_FOUND: (name: string) =>
-      `There is no cluster '${name}'. \`rimrock cluster list\` shows the names.`,
+      `There is no cluster '${name}'. Run \`rimrock cluster list\` to see the names.`,
     ISSUER_NOT_FOUND: (name: string) =>
-      `There is no issuer '${name}'. \`rimrock issuer list\` shows the names.`,
+      `There is no issuer '${name}'. Run \`rimrock issuer list\` to see the names.`,
   }),
   ...withStatus(409, {
-    CLUSTER_EXISTS: (name: string) => `The cluster '${name}' exists already.`,
+    CLUSTER_EXISTS: (name: string) => `The cluster '${name}' already exists.`,
     DELETION_UNFINISHED: (name: string) =>
       `The deletion of '${name}' is not finished. Run \`rimrock cluster delete ${name}\` again.`,
     HOST_TAKEN: (host: string, cluster: string) =>
-      `The host name ${host} leads to the cluster '${cluster}'. Remove it there first.`,
+      `The hostname ${host} is already assigned to the cluster '${cluster}'. Remove it from ` +
+      "that cluster first.",
     DIRECTORY_FULL: (bytes: number) =>
-      `Clusters, host names and issuers may take ${bytes} bytes together. Remove some.`,
+      "The settings of all clusters, hostnames and issuers would exceed the limit of " +
+      `${bytes} bytes. Remove some first.`,
   }),
 };

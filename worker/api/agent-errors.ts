@@ -17,39 +17,42 @@ export const agentErrors = {
   },
   ...withStatus(403, {
     HOST_UNKNOWN: (host: string) =>
-      `The Host '${host}' is not this agent's: ask it by its own name or address.`,
-    CROSS_SITE: () => "Pages of other sites may not ask this agent.",
+      `The Host header '${host}' does not match this agent. Use the agent's own hostname or ` +
+      "IP address.",
+    CROSS_SITE: () => "Cross-site request denied: web pages on other sites cannot call this agent.",
   }),
   ...withStatus(404, {
     NOT_FOUND: (path: string) => `There is nothing at ${path}. The API is at /api/v1.`,
   }),
   ...withStatus(406, {
     ANSWER_NOT_STREAMED: (call: string) =>
-      `The answer to ${call} is no stream. Accept application/json instead.`,
+      `The response to ${call} is not a stream. Send 'Accept: application/json' instead.`,
     MESSAGE_ACCEPT_UNEXPECTED: () =>
-      "'Message-Accept' is for answers in application/recordio; leave it out.",
+      "The 'Message-Accept' header applies only to application/recordio responses. Remove it.",
   }),
   // The rest of the body stays unread, so the connection cannot be reused.
   BODY_TOO_LARGE: (limit: number) => {
-    const sentence = `The body has more than ${limit} bytes.`;
+    const sentence = `The request body is larger than the limit of ${limit} bytes.`;
     return failure("BODY_TOO_LARGE", 413, sentence, { Connection: "close" });
   },
   ...withStatus(415, {
     MESSAGE_TYPE_UNEXPECTED: () =>
-      "'Message-Content-Type' is for bodies of application/recordio; leave it out.",
+      "The 'Message-Content-Type' header applies only to application/recordio requests. " +
+      "Remove it.",
     RECORDS_UNEXPECTED: (call: string) =>
-      `A body of application/recordio is for ATTACH_CONTAINER_INPUT alone, not for ${call}. ` +
-      "Send application/json or application/x-protobuf.",
+      `Only ATTACH_CONTAINER_INPUT accepts an application/recordio body. For ${call}, send ` +
+      "application/json or application/x-protobuf.",
     RECORDS_EXPECTED: () =>
       "ATTACH_CONTAINER_INPUT is a stream: send it as application/recordio, with the " +
       "'Message-Content-Type' of its records.",
   }),
   ...withStatus(500, {
-    FAILED: () => "The request met a bug in the agent. It is in its log. Please report it.",
+    FAILED: () =>
+      "Internal error in the agent. See the agent's log for details, and please report this bug.",
   }),
-  ...withStatus(501, { NOT_SERVED: (what: string) => `This agent does not serve ${what} yet.` }),
+  ...withStatus(501, { NOT_SERVED: (what: string) => `This agent does not support ${what} yet.` }),
   ...withStatus(503, {
-    RECOVERING: () => "The agent is looking for the tasks of its last process. Try again.",
+    RECOVERING: () => "The agent has just restarted and is still recovering its tasks. Try again.",
   }),
 };
 
@@ -58,7 +61,7 @@ type Path = { path: string };
 export const fileErrors = {
   ...withStatus(400, {
     NOT_A_FILE: ({ path }: Path) =>
-      `'${path}' is not a regular file; LIST_FILES shows what is there`,
+      `'${path}' is not a regular file; use LIST_FILES to list a directory`,
     NOT_A_DIRECTORY: ({ path }: Path) => `'${path}' is not a directory; read it with READ_FILE`,
     // Mesos' sentence, which clients display unchanged.
     DIRECTORY_DOWNLOAD: () => "Cannot download a directory.\n",
@@ -81,43 +84,48 @@ const named = ({ chain }: Container): string => `Container ${chain.join(".")}`;
 export const containerErrors = {
   ...withStatus(400, {
     PARENT_NOT_FOUND: (error: Container) =>
-      `${named(error)}, to launch in, cannot be found on this agent. GET_CONTAINERS lists some.`,
+      `Parent not found: ${named(error)} does not exist on this agent. Use GET_CONTAINERS to ` +
+      "list the containers.",
     PARENT_NOT_RUNNING: (error: Container) =>
-      `${named(error)}, to launch in, does not run. Launch in one that does.`,
+      `${named(error)} is not running, so a nested container cannot start in it. Choose a ` +
+      "running parent.",
     RESOURCES_MISSING: (error: Container) =>
-      `${named(error)} has no parent, so it needs 'resources' of its own. Say how much.`,
+      `${named(error)} has no parent container, so the request must set 'resources'.`,
     SIGNAL_UNKNOWN: ({ signal }: { signal: number }) =>
-      `There is no signal ${signal}; give the number of one, such as 15 for SIGTERM.`,
+      `${signal} is not a valid signal number. Use a number such as 15 (SIGTERM).`,
     NO_TERMINAL: (error: Container) =>
-      `${named(error)} has no terminal to give a size to; launch it with 'tty_info'.`,
+      `${named(error)} has no terminal to resize. Launch it with 'tty_info'.`,
   }),
   ...withStatus(404, {
     CONTAINER_NOT_FOUND: (error: Container) =>
-      `${named(error)} cannot be found on this agent. GET_CONTAINERS lists those there are.`,
+      `${named(error)} cannot be found on this agent. Use GET_CONTAINERS to list the containers.`,
     CONTAINER_NOT_RUNNING: (error: Container) =>
-      `${named(error)} does not run any more, or not yet. WAIT_CONTAINER tells how it ended.`,
+      `${named(error)} is not running: it has exited or has not started yet. Use ` +
+      "WAIT_CONTAINER to get its exit status.",
   }),
   ...withStatus(409, {
     INPUT_TAKEN: (error: Container) =>
-      `${named(error)} has a client attached to its input already. Wait until that one leaves.`,
+      `${named(error)} already has a client attached to its input. Wait until that client ` +
+      "detaches.",
   }),
   ...withStatus(500, {
     CONTAINER_STILL_RUNS: (error: Container) =>
-      `${named(error)} still runs. Kill it, wait for its end, then remove it.`,
+      `${named(error)} is still running. Kill it and wait for it to exit before you remove it.`,
     CONTAINER_OF_TASK: (error: Container) =>
-      `${named(error)} is a task's or an executor's; the agent removes it with that.`,
+      `${named(error)} belongs to a task or an executor. The agent removes it together with ` +
+      "its owner.",
     NO_INPUT: (error: Container) =>
-      `${named(error)} reads no input: it was launched without 'tty_info', and not by ` +
+      `${named(error)} does not accept input. Launch it with 'tty_info', or with ` +
       "LAUNCH_NESTED_CONTAINER_SESSION.",
     // The container writes to its sandbox only. Clients compare this with Mesos' whole sentence.
     NO_OUTPUT: (_: Container) => "I/O switchboard server was disabled for this container",
     INPUT_BROKEN: (error: Container & { errno: string }) =>
-      `${named(error)} takes no more input (${error.errno}): its command has closed it.`,
+      `${named(error)} no longer accepts input (${error.errno}): its process closed stdin.`,
   }),
   ...withStatus(503, {
     TOO_MANY_CONTAINERS: ({ limit }: { limit: number }) =>
-      `This agent runs at most ${limit} containers for clients at a time. ` +
-      "Kill one, or wait for its end.",
+      `This agent has reached its limit of ${limit} containers launched through its API, ` +
+      "such as exec sessions. Kill one, or wait for one to exit.",
   }),
   LAUNCH_FAILED: ({ why, fault }: { why: string; fault: "CLIENT" | "AGENT" }) => {
     const status = fault === "CLIENT" ? 400 : 500;
@@ -129,59 +137,62 @@ export const containerErrors = {
 export const malformed = withStatus(400, {
   UUID_MALFORMED: (bytes: number) => `'update.status.uuid' has ${bytes} bytes; it must have 16`,
   WRONG_EXECUTOR: (id: string) =>
-    `'update.status.executor_id' names '${id}', the call another executor`,
+    `'update.status.executor_id' is '${id}', which differs from the call's 'executor_id'`,
   WRONG_SOURCE: (source?: string) =>
     `'update.status.source' is ${source ?? "missing"}; it must be SOURCE_EXECUTOR`,
-  WRONG_STATE: (state: string) => `${state} is not for executors to say; begin with TASK_STARTING`,
+  WRONG_STATE: (state: string) => `an executor cannot report ${state}; report TASK_STARTING first`,
   DATA_TOO_LONG: (limit: number) => `'data' has more than ${limit} bytes`,
   CHECK_STATUS_MALFORMED: (type?: string) =>
-    `'update.status.check_status' of type ${type ?? "(none)"} lacks the result of it`,
+    `'update.status.check_status' has the type ${type ?? "(none)"}, but no result of that type`,
 });
 
 /** The statuses are Mesos' (semantics.md#executor-api). */
 export const executorErrors = {
   ...withStatus(400, {
-    FRAMEWORK_UNKNOWN: (id: string) => `Framework '${id}' runs nothing on this agent.`,
-    EXECUTOR_UNKNOWN: (id: string) => `Executor '${id}' does not run on this agent.`,
+    FRAMEWORK_UNKNOWN: (id: string) => `Framework '${id}' has no tasks or executors on this agent.`,
+    EXECUTOR_UNKNOWN: (id: string) => `Executor '${id}' is not running on this agent.`,
     WRONG_TASK: ({ taskId, executorId }: { taskId: string; executorId: string }) =>
-      `Task '${taskId}' was not given to executor '${executorId}'.`,
+      `Task '${taskId}' does not belong to executor '${executorId}'.`,
     UUID_TAKEN: (taskId: string) =>
-      `The uuid of this update of task '${taskId}' is another task's; make a new one.`,
+      `The UUID of this status update for task '${taskId}' is already used by another task's ` +
+      "update. Generate a new UUID.",
   }),
   ...withStatus(
     401,
     {
       TOKEN_MISSING: () =>
-        "Send 'Authorization: Bearer TOKEN' with MESOS_EXECUTOR_AUTHENTICATION_TOKEN from the " +
-        "executor's environment; for a library that knows of no tokens the agent has the option " +
+        "Send 'Authorization: Bearer TOKEN' with the value of " +
+        "MESOS_EXECUTOR_AUTHENTICATION_TOKEN from the executor's environment. If the " +
+        "executor's library does not support tokens, start the agent with " +
         "--executors-without-token.",
       TOKEN_INVALID: () =>
-        "The token is none of this agent's; the executor's own is in its environment, as " +
-        "MESOS_EXECUTOR_AUTHENTICATION_TOKEN.",
+        "This agent did not issue the token. Use the value of " +
+        "MESOS_EXECUTOR_AUTHENTICATION_TOKEN from the executor's environment.",
     },
     challenge("mesos-agent-executor"),
   ),
   ...withStatus(403, {
     NOT_SUBSCRIBED: (id: string) => `Executor '${id}' is not subscribed; send SUBSCRIBE first.`,
-    WRONG_TOKEN: (id: string) => `The token is not that of executor '${id}'.`,
+    WRONG_TOKEN: (id: string) => `The token does not belong to executor '${id}'.`,
   }),
-  ...withStatus(501, { TYPE_UNKNOWN: () => "This agent does not know that type of call." }),
+  ...withStatus(501, { TYPE_UNKNOWN: () => "This agent does not support that call type." }),
   ...withStatus(503, {
     TOO_MANY_UPDATES: (taskId: string, limit: number) =>
-      `Task '${taskId}' has ${limit} updates that wait for its framework. Try again.`,
+      `Task '${taskId}' has reached the limit of ${limit} status updates that its framework ` +
+      "has not acknowledged. Try again later.",
   }),
 };
 
 export const upgradeErrors = {
   ...withStatus(400, { UPGRADE_INVALID: (problem: string) => `Invalid upgrade: ${problem}.` }),
   ...withStatus(409, {
-    UPGRADE_REFUSED: (why: string) => `This agent does not upgrade itself: ${why}.`,
+    UPGRADE_REFUSED: (why: string) => `This agent cannot upgrade itself: ${why}.`,
     UPGRADE_RUNNING: (sha256: string) =>
-      `This agent is already upgrading to ${sha256}. Wait until that has ended.`,
+      `This agent is already upgrading to ${sha256}. Wait for that upgrade to finish.`,
   }),
   ...withStatus(501, {
     UPGRADE_UNKNOWN: () =>
-      "This agent is too old to upgrade itself. Run the installer on its machine once more.",
+      "This agent is too old to upgrade itself. Run the install script on its machine again.",
   }),
 };
 
@@ -194,12 +205,15 @@ export const volumeErrors = {
   ...withStatus(409, {
     VOLUME_IN_USE: () => `A task is using the volume. Stop its service first. ${UNCHANGED}`,
     UPLOAD_UNKNOWN: (offset: number) =>
-      `The upload cannot continue at byte ${offset}: it has expired, or another has begun. ${UNCHANGED}`,
+      `Cannot resume the upload at byte ${offset}: it has expired, or another upload has ` +
+      `started. ${UNCHANGED}`,
   }),
   ...withStatus(422, {
-    ARCHIVE_REFUSED: (why: string) => `The archive is refused: ${why}. ${UNCHANGED}`,
+    ARCHIVE_REFUSED: (why: string) => `The archive was rejected: ${why}. ${UNCHANGED}`,
   }),
-  ...withStatus(500, { VOLUME_FAILED: (why: string) => `The agent failed: ${why}.` }),
+  ...withStatus(500, {
+    VOLUME_FAILED: (why: string) => `The volume transfer failed on the agent: ${why}.`,
+  }),
   ...withStatus(501, {
     VOLUME_CALL_UNKNOWN: (agent: string) =>
       `Agent ${agent} is too old to transfer volumes. Run: rimrock agent upgrade ${agent}`,

@@ -4,23 +4,28 @@ import { nameHint } from "./master-errors.ts";
 
 export const edgeErrors = {
   ...withStatus(400, {
-    BODY_BROKEN: (cause: unknown) => `The body broke off (${cause}). Send the whole request again.`,
+    BODY_BROKEN: (cause: unknown) =>
+      `The request body was cut off (${cause}). Send the whole request again.`,
     STREAM_ID_ON_SUBSCRIBE: () =>
-      "A SUBSCRIBE opens a new stream, so it must not carry the header 'Mesos-Stream-Id'. " +
-      "Leave it out.",
+      "A SUBSCRIBE call opens a new stream, so it must not have the 'Mesos-Stream-Id' " +
+      "header. Remove the header.",
     SUBSCRIBE_IN_BATCH: () =>
-      "A SUBSCRIBE is answered with a stream. Send it in a request of its own.",
-    BATCH_MALFORMED: (sentence: string) => `${sentence} None of its calls was made.`,
+      "A SUBSCRIBE call returns a stream, so it cannot be part of a batch. Send it in a " +
+      "separate request.",
+    BATCH_MALFORMED: (sentence: string) => `${sentence} No call in the batch was executed.`,
     PARAMETER_UNKNOWN: (name: string, known: readonly string[], meant: string | undefined) => {
-      if (known.length === 0) return `This path takes no parameters, not '${name}'.`;
-      const hint = meant ? `Did you mean '${meant}'?` : `There are: ${known.join(", ")}.`;
-      return `This path knows no parameter '${name}'. ${hint}`;
+      if (known.length === 0)
+        return `Unknown query parameter '${name}'. This endpoint takes no parameters.`;
+      const hint = meant ? `Did you mean '${meant}'?` : `Valid parameters: ${known.join(", ")}.`;
+      return `Unknown query parameter '${name}'. ${hint}`;
     },
-    HOST_INVALID: () => "Ask by the control plane's plain host name or address.",
-    NO_HELP: (path: string) => `There is no help at ${path}. GET /help lists what there is.\n`,
+    HOST_INVALID: () =>
+      "The Host header is not valid. Use the control plane's plain hostname or IP address.",
+    NO_HELP: (path: string) =>
+      `There is no help at ${path}. GET /help lists the available pages.\n`,
     NO_PROFILER: () =>
-      "There is no profiler: the master runs as an object at the edge. GET /metrics/snapshot " +
-      "tells how long its work takes.\n",
+      "Profiling is not available, because the master runs on Cloudflare Workers. GET " +
+      "/metrics/snapshot reports the master's timings.\n",
   }),
   ...withStatus(404, {
     NOT_FOUND: (path: string) =>
@@ -28,41 +33,46 @@ export const edgeErrors = {
     // Clients read only the status.
     FILE_NOT_FOUND: () => "",
     NO_AGENT_FILE: () =>
-      "This deployment carries no agent. Deploy it again after `npm run build`, or run " +
-      "`npx rimrock-agent` from a checkout.",
+      "This deployment does not include the agent download. Run `npm run build` and deploy " +
+      "again, or run `npx rimrock-agent` from a checkout.",
   }),
   ...withStatus(413, {
     BATCH_TOO_LONG: (limit: number) =>
-      `The body has more than ${limit} calls, and none was made. Send them in several requests.`,
+      `The batch has more than ${limit} calls, so none was executed. Split it into several ` +
+      "requests.",
     BODY_TOO_LARGE: (limit: number) =>
-      `The body has more than ${limit} bytes. Send it in several calls.`,
+      `The request body is larger than the limit of ${limit} bytes. Split it into several ` +
+      "requests.",
   }),
   ...withStatus(500, {
     TURN_FAILED: () =>
-      "The master failed on this call; nothing of it was done. The call is in its log. " +
-      "Please report it.",
+      "Internal error in the master; the request changed nothing. See the master's log for " +
+      "details, and please report this bug.",
     EDGE_FAILED: () =>
-      "The request met a bug in the master's HTTP layer. It is in the log. Please report it.",
+      "Internal error in the master's HTTP layer. See the master's log for details, and " +
+      "please report this bug.",
     MISCONFIGURED: (lines: string) => `This deployment is not configured correctly:\n${lines}\n`,
   }),
   ...retryAfter(1, {
     MASTER_UNREACHED: () =>
-      "The master did not answer: it restarts or has too much to do. What became of the call is " +
-      "not known; try again.",
-    TOO_MANY_READS: () => "Too many clients are reading the master's state just now; try again.",
+      "The master did not respond: it is restarting or overloaded. The request may or may " +
+      "not have taken effect. Try again.",
+    TOO_MANY_READS: () =>
+      "Too many clients are reading the cluster state at the same time. Try again.",
   }),
   ...retryAfter(10, {
     DISK_FULL: () =>
-      "The disk with the master's state is full. Nothing of the call was kept, and nothing will " +
-      "be until there is room: free some, and the master goes on by itself.",
+      "The disk that stores the master's state is full, so this change was not saved. Free " +
+      "some disk space; the master then accepts changes again automatically.",
   }),
   ...retryAfter(60, {
     NO_ROOT_SECRET: () =>
-      "This deployment is closed and has no secret. Run `npm run deploy`, which sets " +
-      "RIMROCK_SECRET; or set RIMROCK_OPEN=yes to give full control to all who can reach it.",
+      "This deployment requires authentication, but RIMROCK_SECRET is not set. Run `npm run " +
+      "deploy` to set it, or set RIMROCK_OPEN=yes to disable authentication, which gives " +
+      "full control to anyone who can reach it.",
     MASTER_OLDER: () =>
-      "The master still runs the version before this deployment, which does not know this call. " +
-      "It changes over within five minutes; try again then.",
+      "An upgrade is in progress, and the master still runs the previous version, which does " +
+      "not support this request. Try again in five minutes.",
   }),
 };
 
@@ -74,11 +84,12 @@ function retryAfter<Code extends string>(seconds: number, sentences: Record<Code
 export const relayErrors = {
   ...withStatus(403, {
     AGENT_TOO_OLD: (id: string) =>
-      `Agent ${id} is too old to limit this call to what the caller may use. Update the agent.`,
+      `Agent ${id} is too old to enforce your permissions for this request. Upgrade the agent.`,
   }),
   ...withStatus(401, {
     CALLER_REFUSED: (id: string) =>
-      `The credentials expired or were revoked before agent ${id} answered. Get new ones.`,
+      `Your credentials expired or were revoked before agent ${id} responded. Log in again ` +
+      "with new credentials.",
   }),
   ...withStatus(404, {
     AGENT_NOT_FOUND: (id: string) =>
@@ -86,13 +97,14 @@ export const relayErrors = {
   }),
   ...withStatus(503, {
     AGENT_NOT_CONNECTED: (id: string) =>
-      `Agent ${id} is not connected to the master. Try again when it is back.`,
-    AGENT_LOST: (id: string) => `Agent ${id} was lost or restarted before it answered. Try again.`,
+      `Agent ${id} is not connected to the master. Try again after it reconnects.`,
+    AGENT_LOST: (id: string) =>
+      `Agent ${id} disconnected or restarted before it responded. Try again.`,
     TOO_MANY_CALLS: (id: string) =>
-      `Agent ${id} has too many open calls. Close some, or try again later.`,
+      `Agent ${id} has too many requests in progress. Close some, or try again later.`,
   }),
   ...withStatus(504, {
-    TIMED_OUT: (id: string) => `Agent ${id} did not answer within 30 seconds. Try again.`,
+    TIMED_OUT: (id: string) => `Agent ${id} did not respond within 30 seconds. Try again.`,
   }),
 };
 
@@ -101,33 +113,35 @@ export const linkErrors = {
   BAD_REQUEST: (cause: ErrorAnswer): ErrorAnswer => ({ ...cause, code: "BAD_REQUEST" }),
   ...withStatus(400, {
     PROTOCOL_VERSION: ({ agent, master }: { agent: number; master: number }) =>
-      `The agent speaks version ${agent} of the link, the master version ${master}. ` +
-      "Install the same release on both sides.",
+      `The agent uses protocol version ${agent}, but the master uses version ${master}. ` +
+      "Install the same Rimrock release on both.",
   }),
   ...withStatus(403, {
-    WRONG_KEY: () =>
-      "An agent must use the credentials of its own machine, as at its registration.",
+    WRONG_KEY: () => "An agent must send the same machine credentials that it registered with.",
   }),
   ...withStatus(404, {
     NOT_FOUND: (path: string) => `There is nothing at ${path} for agents.`,
     RELAY_NOT_FOUND: (name: string) =>
-      `There is no relay '${name.slice(0, 64)}'. Use the one that the registration named.`,
+      `There is no relay '${name.slice(0, 64)}'. Use the relay named in the registration ` +
+      "response.",
   }),
   ...withStatus(409, {
-    REGISTER_AGAIN: () => "This is not the agent's live session. Register again.",
+    REGISTER_AGAIN: () => "This agent session is no longer valid. Register again.",
   }),
   ...withStatus(410, {
-    CALL_UNKNOWN: () => "Nobody waits for the answer to this call any more. Drop it.",
+    CALL_UNKNOWN: () => "The client is no longer waiting for this response. Discard it.",
   }),
   ...withStatus(426, {
     UPGRADE_REQUIRED: () =>
-      "This path takes only WebSockets. A proxy may have dropped the Upgrade header.",
+      "This endpoint accepts only WebSocket connections. A proxy may have removed the " +
+      "Upgrade header.",
   }),
   ...withStatus(500, {
-    MASTER_FAILED: () => "The master failed on this registration. See its log.",
-    EDGE_FAILED: () => "The request met a bug. See the master's log.",
+    MASTER_FAILED: () => "Internal error while registering the agent. See the master's log.",
+    EDGE_FAILED: () => "Internal error. See the master's log.",
   }),
   ...withStatus(503, {
-    TRY_AGAIN: (reason?: string) => reason ?? "The master did not answer in time. Send it again.",
+    TRY_AGAIN: (reason?: string) =>
+      reason ?? "The master did not respond in time. Send the request again.",
   }),
 };

@@ -2,16 +2,17 @@
 import { withStatus } from "./answer.ts";
 
 const readAnew = (oldest: string): string =>
-  "Read the state anew from /tasks/search, /agents/search and /frameworks/search, and resume " +
-  `after the number in their header Rimrock-Event. The oldest cursor that works is ${oldest}.`;
+  "Reload the current state from /tasks/search, /agents/search and /frameworks/search, then " +
+  "resume after the event number in their Rimrock-Event header. The oldest valid cursor is " +
+  `${oldest}.`;
 
 export const eventErrors = {
   ...withStatus(410, {
     EVENTS_MISSED: (after: number, oldest: string) =>
-      `There is a gap: event ${after + 1} is no longer kept. ${readAnew(oldest)}`,
+      `Events were missed: event ${after + 1} is no longer stored. ${readAnew(oldest)}`,
     OTHER_LIFE: (oldest: string) =>
-      "There is a gap: this cursor is from another cluster, or from before an import or a " +
-      `restore. ${readAnew(oldest)}`,
+      "Events were missed: this cursor is from another cluster, or from before an import or " +
+      `a restore. ${readAnew(oldest)}`,
   }),
   ...withStatus(
     429,

@@ -4,13 +4,14 @@ import { withStatus } from "./answer.ts";
 export const historyErrors = {
   ...withStatus(400, {
     NO_DATABASE: () =>
-      "This deployment has no history database. Set DATABASE_URL, or leave out source=database.",
+      "This deployment has no history database. Set DATABASE_URL, or omit source=database.",
   }),
   ...withStatus(
     503,
     {
       HISTORY_UNAVAILABLE: (reason: string) =>
-        `${reason} With source=object (--source object), the master answers from the recent history that it keeps itself.`,
+        `${reason} To query only the recent history stored in the master, use source=object ` +
+        "(--source object).",
     },
     { "Retry-After": "10" },
   ),

@@ -32,7 +32,8 @@ export function parseHookReach(text: string): Result<HookReach, string> {
     const found = NAMED_RANGES.get(word) ?? rangeOf(word);
     if (found === undefined)
       return err(
-        `has '${word}'; list any of http, private, loopback, and addresses like 10.1.0.0/16.`,
+        `contains the invalid entry '${word}'; valid entries are http, private, loopback, ` +
+          "and addresses like 10.1.0.0/16.",
       );
     ranges.push(...found);
   }
@@ -58,7 +59,8 @@ export function checkHookUrl({ allowsHttp, ranges }: HookReach, text: string): R
   ];
   if (lacking.length === 0) return ok(url);
   return err(
-    `hooks use https and public addresses; the master's RIMROCK_HOOK_ALLOW would have to list ${lacking.join(" and ")}`,
+    "webhooks must use HTTPS and a public address; to allow this URL, add " +
+      `${lacking.join(" and ")} to RIMROCK_HOOK_ALLOW on the master`,
   );
 }
 

@@ -111,9 +111,13 @@ export function parseGrant(
   const problem = principalProblem(principal) ?? rolesProblem(roles);
   if (problem !== undefined) return err(problem);
   if (builtInOfPrincipal(principal))
-    return err(`The principal '${principal}' belongs to a built-in framework.`);
+    return err(
+      `The principal '${principal}' is reserved for a built-in framework. Choose another name.`,
+    );
   if (kind !== "framework") {
-    return roles.length === 0 ? ok({ kind, principal }) : err("Only a framework has roles.");
+    return roles.length === 0
+      ? ok({ kind, principal })
+      : err("Roles can be set only on credentials of kind 'framework'.");
   }
   return ok({ kind, principal, roles: roles.length === 0 ? [ANY_ROLE] : roles });
 }
@@ -126,7 +130,8 @@ export function principalProblem(name: string): string | undefined {
 
 /** A sentence, unless each is a role or a pattern like `a/%`. */
 export function rolesProblem(roles: readonly string[]): string | undefined {
-  if (roles.length > ROLES_MAX) return `Name at most ${ROLES_MAX} roles; 'a/%' covers many.`;
+  if (roles.length > ROLES_MAX)
+    return `Specify at most ${ROLES_MAX} roles. A pattern such as 'a/%' matches all subroles of 'a'.`;
   for (const role of roles) {
     const problem = checkRole(role.replace(/\/%$/, ""));
     if (problem !== undefined) return `The role '${role.slice(0, 100)}' is not valid: ${problem}.`;

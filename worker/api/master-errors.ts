@@ -15,6 +15,8 @@ import { secretErrors } from "./secret-errors.ts";
 
 type Framework = { frameworkId: string };
 type Agent = { agentId: string };
+/** A master of an earlier release sends no hostname. */
+type NamedAgent = Agent & { hostname?: string };
 type Role = { role: string };
 
 /** Any call can meet these. */
@@ -24,7 +26,7 @@ export const commonErrors = {
   ...admissionErrors,
   ...withStatus(501, {
     CALL_NOT_SERVED: ({ callType }: { callType: string }) =>
-      `The call ${callType} is not served by this master yet.`,
+      `This master does not support the ${callType} call yet.`,
   }),
 };
 
@@ -33,19 +35,20 @@ export const frameworkErrors = {
   ...withStatus(403, { FRAMEWORK_NOT_SUBSCRIBED: (_: Framework) => "Framework is not subscribed" }),
   ...withStatus(409, {
     FRAMEWORK_BUILT_IN: ({ frameworkId, name }: Framework & { name: string }) =>
-      `Framework ${frameworkId} is built in, and would return at once. To end its tasks, delete its ${name}.`,
+      `Framework ${frameworkId} is built in and cannot be torn down. To stop its tasks, ` +
+      `delete its ${name}.`,
   }),
   ...withStatus(400, {
     FRAMEWORK_NOT_FOUND: (_: Framework) => "Framework cannot be found",
     PRINCIPAL_MISMATCH: ({ frameworkId, principal }: Framework & { principal: string }) =>
-      `Framework ${frameworkId} belongs to another principal than '${principal}'. ` +
-      "Use its credentials.",
+      `Framework ${frameworkId} does not belong to the principal '${principal}'. Use the ` +
+      "credentials of the framework's owner.",
     STREAM_ID_MISSING: ({ frameworkId }: Framework) =>
-      `Calls of framework ${frameworkId} need the header 'Mesos-Stream-Id' that the answer to ` +
-      "its SUBSCRIBE carried.",
+      `Calls from framework ${frameworkId} must include the 'Mesos-Stream-Id' header from ` +
+      "its SUBSCRIBE response.",
     STREAM_ID_MISMATCH: ({ frameworkId, streamId }: Framework & { streamId: string }) =>
-      `The stream ${streamId} is not the one that framework ${frameworkId} is subscribed with ` +
-      "now. Subscribe again, or stop: another instance may have taken over.",
+      `The stream ${streamId} is not the current subscription of framework ${frameworkId}. ` +
+      "Subscribe again, or exit if another scheduler instance has taken over.",
     FRAMEWORK_INVALID: ({ problem }: { problem: string }) =>
       `The framework cannot be updated: ${problem}.`,
   }),
@@ -57,8 +60,8 @@ export const roleErrors = withStatus(400, {
   WEIGHT_INVALID: ({ role, weight }: Role & { weight: number }) =>
     `The weight of role '${role}' is ${weight}; set a number above 0.`,
   PRIORITY_INVALID: ({ role, priority, most }: Role & { priority: number; most: number }) =>
-    `The priority of role '${role}' is ${priority}; set a whole number from ${-most} to ${most}, ` +
-    "higher ones come first.",
+    `The priority of role '${role}' is ${priority}; set a whole number from ${-most} to ` +
+    `${most}. Roles with a higher priority get resources first.`,
 });
 
 export const policyErrors = withStatus(400, {
@@ -69,7 +72,7 @@ export const policyErrors = withStatus(400, {
   }) => {
     const { policy, known, meant } = error;
     const hint = meant === undefined ? "" : ` Did you mean '${meant}'?`;
-    return `There is no allocation policy '${policy}'.${hint} There are: ${known.join(", ")}.`;
+    return `There is no allocation policy '${policy}'.${hint} Valid policies: ${known.join(", ")}.`;
   },
 });
 
@@ -83,32 +86,34 @@ type QuotaValue = Role & { part: "guarantees" | "limits"; kind: string; value: n
 const units = (thousandths: number): number => thousandths / 1_000;
 
 const overCapacity = (error: { kind: string; guaranteed: number; capacity: number }): string =>
-  `All roles together would be guaranteed ${units(error.guaranteed)} of ${error.kind}, but the ` +
-  `cluster has ${units(error.capacity)}. Guarantee less, add agents, or set 'force'.`;
+  `The guarantees of all roles would total ${units(error.guaranteed)} ${error.kind}, but the ` +
+  `cluster has only ${units(error.capacity)}. Lower the guarantees, add agents, or set ` +
+  "'force'.";
 
 export const quotaErrors = {
   ...withStatus(400, {
     QUOTA_ROLE_NESTED: ({ role }: Role) =>
-      `'${role}' is below another role. Set the quota of the role at its top; the roles below ` +
-      "share it.",
+      `Quotas can be set only on top-level roles, and '${role}' is a subrole. Set the quota ` +
+      "on its top-level role; all subroles share it.",
     QUOTA_ROLE_TWICE: ({ role }: Role) =>
-      `The role '${role}' is named twice. Name every role once.`,
+      `The role '${role}' is listed twice. List each role only once.`,
     QUOTA_VALUE_INVALID: ({ role, part, kind, value, most }: QuotaValue & { most?: number }) =>
-      `The ${part} of role '${role}' have ${value} of ${kind}; ` +
-      `set a number of ${most === undefined ? "0 or more" : `at most ${most}`}.`,
+      `Invalid ${part} for role '${role}': ${kind} is ${value}; set a number of ` +
+      `${most === undefined ? "0 or more" : `at most ${most}`}.`,
     QUOTA_GUARANTEE_ABOVE_LIMIT: (error: Limit & { guarantee: number }) =>
-      `Role '${error.role}' would be guaranteed ${units(error.guarantee)} of ${error.kind} and ` +
-      `limited to ${units(error.limit)}. Raise the limit or lower the guarantee.`,
+      `The ${error.kind} guarantee of role '${error.role}' (${units(error.guarantee)}) would ` +
+      `exceed its limit (${units(error.limit)}). Raise the limit or lower the guarantee.`,
     QUOTA_LIMIT_BELOW_CONSUMPTION: (error: Limit & { consumed: number }) =>
-      `Role '${error.role}' already has ${units(error.consumed)} of ${error.kind}, more than ` +
-      `the limit of ${units(error.limit)}. Free some of it first, or set 'force'.`,
+      `Role '${error.role}' is already allocated ${units(error.consumed)} ${error.kind}, ` +
+      `more than the new limit of ${units(error.limit)}. Stop some of its tasks first, or ` +
+      "set 'force'.",
     QUOTA_EXCEEDS_CAPACITY: overCapacity,
     QUOTA_REQUEST_INVALID: ({ role, problem }: Role & { problem: string }) =>
       `The guarantee for role '${role}' ${problem}.`,
     QUOTA_ALREADY_SET: ({ role }: Role) =>
-      `Role '${role}' has a quota already. Change it with UPDATE_QUOTA, or remove it first.`,
+      `Role '${role}' already has a quota. Change it with UPDATE_QUOTA, or remove it first.`,
     QUOTA_NOT_SET: ({ role }: Role) =>
-      `Role '${role}' has no quota. GET_QUOTA lists the roles that have one.`,
+      `Role '${role}' has no quota. To list the quotas, use GET_QUOTA.`,
   }),
   ...withStatus(409, { QUOTA_REQUEST_EXCEEDS_CAPACITY: overCapacity }),
 };
@@ -123,35 +128,39 @@ const machine = ({ machine: { hostname, ip } }: Machine): string =>
 /** Windows are counted from 0. */
 export const maintenanceErrors = withStatus(400, {
   WINDOW_WITHOUT_MACHINES: ({ window }: { window: number }) =>
-    `Window ${window} of the schedule has no machines. Name some, or leave it out.`,
+    `Maintenance window ${window} has no machines. Add a machine, or remove the window.`,
   WINDOW_DURATION_NEGATIVE: ({ window }: { window: number }) =>
-    `Window ${window} of the schedule has a negative duration. Set one from 0.`,
-  MACHINES_MISSING: () => "No machine is named. Name at least one by its host name and its ip.",
+    `Maintenance window ${window} has a negative duration. Set a duration of 0 or more.`,
+  MACHINES_MISSING: () =>
+    "No machine was specified. Specify at least one by its hostname and IP address.",
   MACHINE_UNNAMED: () =>
-    "A machine has neither a host name nor an ip. Set both as its agent registered them.",
-  MACHINE_IP_INVALID: ({ ip }: { ip: string }) =>
-    `'${ip}' is not the IPv4 address of a machine (a.b.c.d).`,
+    "A machine has neither a hostname nor an IP address. Set both to the values that its " +
+    "agent registered with.",
+  MACHINE_IP_INVALID: ({ ip }: { ip: string }) => `'${ip}' is not a valid IPv4 address (a.b.c.d).`,
   MACHINE_NAMED_TWICE: (error: Machine) =>
-    `${machine(error)} is named twice. Name every machine once.`,
+    `${machine(error)} is listed twice. List each machine only once.`,
   MACHINE_DOWN_DROPPED: (error: Machine) =>
-    `${machine(error)} is down, so it has to stay in the schedule. Bring it up with ` +
-    "STOP_MAINTENANCE first.",
+    `${machine(error)} is down for maintenance, so it cannot be removed from the schedule. ` +
+    "End its maintenance with STOP_MAINTENANCE first.",
   MACHINE_NOT_SCHEDULED: (error: Machine) =>
     `${machine(error)} is not in the maintenance schedule. Add it with ` +
     "UPDATE_MAINTENANCE_SCHEDULE first.",
-  MACHINE_IS_DOWN: (error: Machine) => `${machine(error)} is down already.`,
+  MACHINE_IS_DOWN: (error: Machine) => `${machine(error)} is already down for maintenance.`,
   MACHINE_NOT_DOWN: (error: Machine) =>
-    `${machine(error)} is not down. GET_MAINTENANCE_STATUS lists those that are.`,
+    `${machine(error)} is not down for maintenance. To list the machines that are down, use ` +
+    "GET_MAINTENANCE_STATUS.",
   MACHINE_AGENT_DRAINING: (error: Machine & Agent) =>
-    `On ${machine(error)} the agent ${error.agentId} is being drained. Reactivate it before its ` +
-    "machine is scheduled for maintenance.",
+    `${machine(error)} cannot be scheduled for maintenance while its agent ${error.agentId} ` +
+    "is draining. Reactivate the agent first.",
 });
 
 /** Suggests the nearest name, or else the command and the call that list all names. */
 export function nameHint(noun: "framework" | "agent" | "role", meant?: string): string {
   if (meant !== undefined) return `Did you mean '${meant}'?`;
-  return `'rimrock ${noun} list' (GET_${noun.toUpperCase()}S) shows those that there are.`;
+  return `To list the ${noun}s, use 'rimrock ${noun} list' (GET_${noun.toUpperCase()}S).`;
 }
+
+const nameOf = ({ agentId, hostname }: NamedAgent): string => hostname ?? agentId;
 
 const noSuchAgent = ({ agentId }: Agent): string =>
   `There is no agent '${agentId}' in this cluster. ${nameHint("agent")}`;
@@ -160,19 +169,20 @@ const noSuchAgent = ({ agentId }: Agent): string =>
 export const serviceErrors = {
   ...withStatus(400, {
     AGENT_UNKNOWN: noSuchAgent,
-    AGENT_IN_MAINTENANCE: ({ agentId }: Agent) =>
-      `The machine of agent ${agentId} is scheduled for maintenance. Take it out of the schedule ` +
-      "before the agent is drained.",
-    AGENT_CANNOT_DRAIN: ({ agentId }: Agent) =>
-      `Agent ${agentId} lacks the capability AGENT_DRAINING. Update it first.`,
+    AGENT_IN_MAINTENANCE: (agent: NamedAgent) =>
+      `Agent ${nameOf(agent)} cannot be drained, because its machine is scheduled for ` +
+      "maintenance. Remove the machine from the schedule first.",
+    AGENT_CANNOT_DRAIN: (agent: NamedAgent) =>
+      `Agent ${nameOf(agent)} does not support draining (capability AGENT_DRAINING). Upgrade ` +
+      "the agent first.",
     GRACE_PERIOD_NEGATIVE: (_: Agent) =>
-      "The grace period is negative. Set one from 0, or leave it out.",
+      "The grace period is negative. Set it to 0 or more, or omit it.",
     DRAIN_TIME_INVALID: ({ field, most }: { readonly field: string; readonly most: number }) =>
       `The drain's ${field} must be between 0 and ${most}.`,
-    AGENT_ACTIVE: ({ agentId }: Agent) =>
-      `Agent ${agentId} is not deactivated, so there is nothing to reactivate.`,
-    AGENT_STILL_DRAINING: ({ agentId }: Agent) =>
-      `Agent ${agentId} is still being drained: tasks or operations are left on it. ` +
+    AGENT_ACTIVE: (agent: NamedAgent) =>
+      `Agent ${nameOf(agent)} is already active, so there is nothing to reactivate.`,
+    AGENT_STILL_DRAINING: (agent: NamedAgent) =>
+      `Agent ${nameOf(agent)} is still draining: it has unfinished tasks or operations. ` +
       "Reactivate it when GET_AGENTS shows it as DRAINED.",
   }),
   // Only MARK_AGENT_GONE answers 404.
@@ -187,11 +197,11 @@ export const registrationErrors = {
   }),
   ...withStatus(403, {
     AGENT_GONE: ({ agentId }: Agent) =>
-      `An operator marked agent ${agentId} gone: it may not come back. Start it with an empty ` +
-      "work directory, as a new agent.",
+      `An operator marked agent ${agentId} as permanently gone, so it cannot register again. ` +
+      "To join as a new agent, start it with an empty work directory.",
     AGENT_MACHINE_DOWN: ({ hostname, ip }: MachineName) =>
-      `The machine ${hostname} / ${ip} is down for maintenance. Agents may register there again ` +
-      "after STOP_MAINTENANCE.",
+      `The machine ${hostname} / ${ip} is down for maintenance. Its agents can register ` +
+      "again after STOP_MAINTENANCE.",
   }),
 };
 
@@ -200,13 +210,14 @@ export const operationErrors = {
     AGENT_UNKNOWN: noSuchAgent,
     OPERATION_MALFORMED: ({ reason }: { reason: OperationError }) =>
       `Failed to validate master::Call: ${describeOperationError(reason)}.`,
-    OPERATION_INVALID: ({ agentId, reason }: Agent & { reason: OperationError }) =>
-      `Agent ${agentId}: ${describeOperationError(reason)}.`,
+    OPERATION_INVALID: ({ reason, ...agent }: NamedAgent & { reason: OperationError }) =>
+      `Agent ${nameOf(agent)}: ${describeOperationError(reason)}.`,
   }),
   ...withStatus(409, {
-    RESOURCES_NOT_FREE: (error: Agent & { free: Resources; needed: Resources }) =>
-      `Agent ${error.agentId} has ${formatResources(error.free)} free, also without offers, ` +
-      `which does not contain ${formatResources(error.needed)}. End tasks on it, or ask for less.`,
+    RESOURCES_NOT_FREE: (error: NamedAgent & { free: Resources; needed: Resources }) =>
+      `Insufficient resources on agent ${nameOf(error)}: the operation needs ` +
+      `${formatResources(error.needed)}, but the agent has ${formatResources(error.free)} free, ` +
+      "including outstanding offers. Stop some of its tasks, or request less.",
   }),
 };
 
@@ -214,8 +225,8 @@ export const taskErrors = withStatus(400, {
   /** `state` is known until the framework acknowledges the task's end. */
   TASK_NOT_ALIVE: (error: Framework & { taskId: string; state?: TaskState }) =>
     error.state === undefined
-      ? `The framework ${error.frameworkId} has no task '${error.taskId}' that is alive.`
-      : `The task '${error.taskId}' has ended already: ${error.state}.`,
+      ? `The framework ${error.frameworkId} has no active task '${error.taskId}'.`
+      : `The task '${error.taskId}' has already exited (${error.state}).`,
 });
 
 type UnknownName = { name: string; meant?: string };
@@ -223,32 +234,33 @@ type AmbiguousName = { name: string; ids: readonly string[] };
 
 /** The names and amounts in a WHY or a WHAT_IF. */
 export const questionErrors = withStatus(400, {
-  QUESTION_EMPTY: () => "Nothing is asked about. Name a framework, a role, an agent, or resources.",
+  QUESTION_EMPTY: () =>
+    "The request is empty. Specify a framework, a role, an agent, or resources to explain.",
   FRAMEWORK_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
     `There is no framework '${name}'. ${nameHint("framework", meant)}`,
   AGENT_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
     `There is no agent '${name}'. ${nameHint("agent", meant)}`,
   ROLE_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
-    `No framework subscribes to the role '${name}', and no operator has set anything for it. ` +
-    nameHint("role", meant),
+    `There is no role '${name}': no framework uses it, and it has no quota or other ` +
+    `settings. ${nameHint("role", meant)}`,
   FRAMEWORK_NAME_AMBIGUOUS: ({ name, ids }: AmbiguousName) =>
-    `Several frameworks are called '${name}'. Name one by its id: ${ids.join(", ")}.`,
+    `Several frameworks are named '${name}'. Use one of their IDs: ${ids.join(", ")}.`,
   AGENT_NAME_AMBIGUOUS: ({ name, ids }: AmbiguousName) =>
-    `Several agents go by '${name}'. Name one by its id: ${ids.join(", ")}.`,
+    `Several agents match '${name}'. Use one of their IDs: ${ids.join(", ")}.`,
   FRAMEWORK_COMPLETED: ({ frameworkId }: Framework) =>
-    `The framework ${frameworkId} was removed: it is offered nothing any more. It has to ` +
-    "subscribe without an id, as a new one.",
+    `The framework ${frameworkId} was removed, so it no longer receives offers. Its ` +
+    "scheduler must subscribe as a new framework, without an ID.",
   AGENT_MARKED_GONE: ({ agentId }: Agent) =>
-    `An operator marked the agent ${agentId} gone. Start it with an empty work directory, as a ` +
-    "new agent.",
+    `An operator marked agent ${agentId} as permanently gone. To join as a new agent, start ` +
+    "it with an empty work directory.",
   SHAPE_UNREADABLE: ({ text, error }: { text: string; error: TextError }) =>
-    `'${text}' is no list of resources: ${describeTextError(error)}. ` +
-    "One looks like cpus:2;mem:512.",
+    `'${text}' is not a valid resource list: ${describeTextError(error)}. Example: ` +
+    "cpus:2;mem:512.",
   SHAPE_RESERVED: ({ text }: { text: string }) =>
-    `'${text}' names a reservation. Name amounts only, and the role beside them: what is ` +
-    "reserved for it counts.",
+    `'${text}' includes a reservation. Give only amounts, and specify the role separately; ` +
+    "that role's reserved resources are then included.",
   SHAPE_EMPTY: ({ text }: { text: string }) =>
-    `There is nothing in '${text}'. Name amounts, such as cpus:2;mem:512.`,
+    `'${text}' contains no resources. Give amounts, such as cpus:2;mem:512.`,
 });
 
 type TrialPart = "agents" | "tasks" | "changes" | "rows" | "offers";
@@ -257,26 +269,29 @@ export const trialErrors = withStatus(400, {
   TRIAL_TOO_LARGE: ({ what, count, most }: { what: TrialPart; count: number; most: number }) => {
     const aboutCluster: { [P in TrialPart]?: string } = {
       rows:
-        `The cluster has ${count} agents, tasks and offers; trials are made up to ${most}, so ` +
-        "that nobody waits for them. Ask 'why' instead.",
+        `The cluster is too large for a what-if simulation: it has ${count} agents, tasks ` +
+        `and offers, and the limit is ${most}. Use 'rimrock why' instead.`,
       offers:
-        `${count} offers are outstanding, and the trial would take them all back; it is made up ` +
-        `to ${most}, so that nobody waits for it. Try when there are fewer.`,
+        `Too many offers are outstanding for a what-if simulation: ${count}, and the limit ` +
+        `is ${most}. Try again when there are fewer.`,
     };
-    const aboutTrial = `${count} ${what} are too many for one trial: at most ${most}. Try fewer.`;
+    const aboutTrial =
+      `Too many ${what} for one what-if simulation: ${count}, and the limit is ${most}. ` +
+      "Simulate fewer.";
     return aboutCluster[what] ?? aboutTrial;
   },
   TRIAL_EMPTY: () =>
-    "Nothing is to be tried. Name quotas, weights, priorities, agents, tasks, or agents that are " +
-    "gone or drained.",
+    "There is nothing to simulate. Specify quotas, weights, priorities, new agents, tasks, " +
+    "or agents to remove or drain.",
   TRIAL_FRAMEWORK_AWAY: ({ frameworkId }: Framework) =>
-    `The framework ${frameworkId} is not connected, so it gets no offers. Try the tasks without ` +
-    "a framework, for a role.",
+    `The framework ${frameworkId} is disconnected, so it receives no offers. Simulate the ` +
+    "tasks for a role instead of a framework.",
   TRIAL_ROLE_NOT_SUBSCRIBED: ({ frameworkId, role }: Framework & Role) =>
-    `The framework ${frameworkId} does not subscribe to the role '${role}'. Name one of its ` +
-    "roles, or leave the framework out.",
+    `The framework ${frameworkId} is not subscribed to the role '${role}'. Specify one of ` +
+    "its roles, or omit the framework.",
   TRIAL_FRAMEWORK_REFUSED: ({ role }: Role) =>
-    `A framework for the role '${role}' was not let in. Try another role.`,
+    `Cannot simulate tasks in the role '${role}': the master would reject a framework in ` +
+    "that role. Try another role.",
 });
 
 export const callErrors = {

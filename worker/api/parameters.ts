@@ -68,7 +68,7 @@ export function single<T>(wanted: string, parse: (text: string) => T | undefined
 /** Takes values between commas, and the parameter several times. */
 export function listOf<T>(item: Parameter<T>): Parameter<readonly T[]> {
   return {
-    wanted: `${item.wanted}; commas separate several`,
+    wanted: `${item.wanted}; separate multiple values with commas`,
     parse: (texts) => {
       const items = texts
         .flatMap((text) => text.split(","))

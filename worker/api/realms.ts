@@ -85,5 +85,5 @@ export function parseOpenRealms(value: string): Result<readonly Realm[], string>
   const open = known.filter((realm) => names.has(realm));
   return open.length === names.size
     ? ok(open)
-    : err(`is '${text}'; set yes, no, or some of ${known.join(",")}.`);
+    : err(`is '${text}'; set it to yes, no, or a comma-separated list of ${known.join(",")}.`);
 }

@@ -7,30 +7,31 @@ type Header = { name: string; value: string; supported: readonly string[] };
 export const requestErrors = {
   ...withStatus(400, {
     CONTENT_TYPE_MISSING: (name: string, supported: readonly string[]) =>
-      `The request has no ${name}. Set it to ${supported.join(" or ")}.`,
-    BODY_NOT_UTF8: () => "The body is not UTF-8 text, which JSON has to be.",
+      `The request has no ${name} header. Set it to ${supported.join(" or ")}.`,
+    BODY_NOT_UTF8: () => "The request body is not valid UTF-8, which JSON requires.",
     CALLBACK_INVALID: () =>
       "The parameter 'jsonp' must be a JavaScript name of at most 100 characters.",
     PARAMETER_MISSING: (name: string, hint: string) =>
       `The parameter '${name}' is missing: ${hint}.\n`,
     PARAMETER_INVALID: (name: string, { text, wanted }: { text: string; wanted: string }) =>
-      `The parameter '${name}' is '${text}'; give ${wanted}.`,
+      `Invalid value '${text}' for the parameter '${name}': expected ${wanted}.`,
   }),
   ...withStatus(403, {
     NOT_AUTHORIZED: ({ action }: { action: string }) =>
-      `The caller is not authorized to ${action}.`,
+      `Permission denied: the caller is not authorized to ${action}. Check your credentials ` +
+      "with `rimrock whoami`, or ask a cluster administrator for access.",
   }),
   ...withStatus(406, {
     NOTHING_ACCEPTABLE: ({ name, value, supported }: Header) =>
-      `${name} is '${value}', but the answer can only be ${supported.join(" or ")}. ` +
-      "Allow one of them.",
+      `The ${name} header is '${value}', but the response can only be ` +
+      `${supported.join(" or ")}. Allow one of these types.`,
   }),
   ...withStatus(415, {
     CONTENT_TYPE_NOT_SUPPORTED: ({ name, value, supported }: Header) =>
-      `The ${name} is '${value}'. Send ${supported.join(" or ")}, without parameters.`,
+      `Unsupported ${name} '${value}'. Send ${supported.join(" or ")}, without parameters.`,
   }),
   METHOD_NOT_ALLOWED: (method: string, allowed: string) => {
-    const sentence = `This path takes ${allowed}, not ${method}.`;
+    const sentence = `This endpoint accepts ${allowed}, not ${method}.`;
     return failure("METHOD_NOT_ALLOWED", 405, sentence, { Allow: allowed });
   },
   BODY_NOT_DECODED: (error: DecodeError) => {
@@ -48,7 +49,7 @@ export function asLine(error: ErrorAnswer): ErrorAnswer {
 export const invalid = withStatus(400, {
   CALL_UNKNOWN: (type: string, meant: string | undefined) => {
     const hint = meant === undefined ? "" : `; did you mean '${meant}'?`;
-    return `'type' is '${type.slice(0, 100)}', and there is no such call${hint}`;
+    return `'type' is '${type.slice(0, 100)}', which is not a known call${hint}`;
   },
   FIELD_MISSING: (field: string) => `'${field}' is missing; set it and send the call again`,
   IDS_DIFFER: (other: string) =>
@@ -56,12 +57,15 @@ export const invalid = withStatus(400, {
   PRINCIPALS_DIFFER: ({ named, caller }: { named: string; caller: string }) =>
     `'subscribe.framework_info.principal' is '${named}', but the caller is '${caller}'`,
   UUID_MALFORMED: (field: string, bytes: number) =>
-    `'${field}' has to be the 16 bytes of the update's uuid, in base64; it has ${bytes} bytes`,
+    `'${field}' must be the status update's 16-byte UUID in base64, but has ${bytes} bytes`,
   TOO_MANY: (field: string, { count, limit }: { count: number; limit: number }) =>
     `'${field}' has ${count} entries; at most ${limit} are accepted. Send several calls`,
   TOO_LONG: (field: string, limit: number, largestPart?: string) => {
-    const mostly = largestPart ? `, mostly its '${largestPart}'` : "";
-    return `'${field}' is longer than ${limit} bytes${mostly}. Shorten it, or fetch it as a file`;
+    const mostly = largestPart ? `, mostly because of '${largestPart}'` : "";
+    return (
+      `'${field}' is longer than ${limit} bytes${mostly}. Shorten it, or move the content into ` +
+      "a file that the task fetches"
+    );
   },
 });
 

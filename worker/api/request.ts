@@ -180,7 +180,7 @@ export function readLoggingToggle({ level, duration }: Query): Checked<LoggingLe
   if (duration === undefined) return err(PARAMETER_MISSING("duration", hint));
   // SET_LOGGING_LEVEL carries the level as a uint32.
   if (!/^\d+$/.test(level) || Number(level) >= 2 ** 32) {
-    const wanted = "a whole number from 0";
+    const wanted = "a whole number, 0 or more";
     return err(asLine(PARAMETER_INVALID("level", { text: level, wanted })));
   }
   const parsed = parseDurationMs(duration);

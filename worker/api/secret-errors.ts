@@ -5,10 +5,11 @@ export const secretErrors = {
   ...withStatus(400, { SECRET_INVALID: ({ problem }: { problem: string }) => problem }),
   ...withStatus(404, {
     SECRET_NOT_FOUND: () =>
-      "There is no secret of this name. `rimrock secret list` shows the names.",
+      "There is no secret with this name. Run `rimrock secret list` to see the names.",
   }),
   ...withStatus(409, {
     TOO_MANY_SECRETS: ({ most, megabytes }: { most: number; megabytes: number }) =>
-      `A cluster holds at most ${most} secrets, with ${megabytes} MB in all. Remove some.`,
+      `A cluster can store at most ${most} secrets, and ${megabytes} MB in total. Remove ` +
+      "some secrets first.",
   }),
 };

@@ -19,13 +19,16 @@ interface Total {
   readonly advice: string;
 }
 
-const DELETE_SERVICES = "Delete services that are not needed: rimrock service list";
-const END_RUNS = "Wait for runs to end, or kill some: rimrock runs list";
-const DELETE_JOBS = "Delete jobs that are not needed: rimrock job list";
-const END_JOB_RUNS = "Wait for runs to end, or kill some: rimrock job list";
-const REMOVE_FRAMEWORKS = "Tear down frameworks that are not needed: rimrock framework list";
-const END_TASKS = "End tasks, and acknowledge the updates of tasks and operations";
-const UNRESERVE = "Use fewer different labels, or unreserve something first";
+const DELETE_SERVICES =
+  "Delete services that you no longer need; to list them, run: rimrock service list";
+const END_RUNS = "Wait for runs to finish, or kill some; to list them, run: rimrock runs list";
+const DELETE_JOBS = "Delete jobs that you no longer need; to list them, run: rimrock job list";
+const END_JOB_RUNS =
+  "Wait for job runs to finish, or kill some; to list the jobs, run: rimrock job list";
+const REMOVE_FRAMEWORKS =
+  "Tear down frameworks that you no longer need; to list them, run: rimrock framework list";
+const END_TASKS = "Stop some tasks, and acknowledge pending status updates of tasks and operations";
+const UNRESERVE = "Use fewer distinct reservation labels, or remove some reservations first";
 
 const count = (what: string, total: number, advice: string): Total => ({ what, total, advice });
 const size = (what: string, total: number, advice: string): Total => ({
@@ -40,33 +43,41 @@ export const TOTALS = {
   serviceBytes: size(
     "service definitions",
     48 * MB,
-    `Fetch large content as files. ${DELETE_SERVICES}`,
+    `Move large inline content into files that tasks fetch. ${DELETE_SERVICES}`,
   ),
   servicePorts: count(
     "service ports",
     15_000,
-    'Name a port below 10000, or send "portDefinitions": [] if the app needs none',
+    'Choose a port below 10000, or set "portDefinitions": [] if the service needs no port',
   ),
-  serviceRoles: count("roles of services", 1_500, "Use a role that another service has"),
-  oldVersionBytes: size("old versions of services", 1_536 * MB, "The oldest are dropped"),
-  deployments: count("running deployments", 150, "Wait for one to end, or force the change"),
+  serviceRoles: count("roles of services", 1_500, "Use a role that another service already uses"),
+  oldVersionBytes: size(
+    "old versions of services",
+    1_536 * MB,
+    "The oldest versions are deleted automatically",
+  ),
+  deployments: count(
+    "running deployments",
+    150,
+    "Wait for a deployment to finish, or force the change",
+  ),
   jobs: count("jobs", 300_000, DELETE_JOBS),
   jobBytes: size("job definitions", 1_536 * MB, DELETE_JOBS),
-  jobRoles: count("roles of jobs", 150, "Use a role that another job has"),
+  jobRoles: count("roles of jobs", 150, "Use a role that another job already uses"),
   jobRuns: count("live runs of jobs", 30_000, END_JOB_RUNS),
   scheduledRuns: count("live runs of jobs, when a schedule starts one", 15_000, END_JOB_RUNS),
   jobRunBytes: size("input and constraints of live runs of jobs", 36 * MB, END_JOB_RUNS),
   runs: count("live runs", 3_000, END_RUNS),
   runTasks: count("tasks of live runs", 30_000, END_RUNS),
   runBytes: size("definitions of live runs", 384 * MB, END_RUNS),
-  runRoles: count("roles of live runs", 150, "Use a role that another run has"),
+  runRoles: count("roles of live runs", 150, "Use a role that another run already uses"),
   frameworks: count("frameworks", 4_500, REMOVE_FRAMEWORKS),
   frameworkRoles: count("roles of frameworks", 15_000, REMOVE_FRAMEWORKS),
   frameworkBytes: size("framework descriptions", 3 * MB, REMOVE_FRAMEWORKS),
   offerConstraints: size(
     "offer constraints",
     1.5 * MB,
-    "Send fewer, or filter offers in the framework",
+    "Send fewer constraints, or filter offers in the framework",
   ),
   tasks: count("tasks, executors and operations", 75_000, END_TASKS),
   taskBytes: size("executors, operations, task groups and long statuses", 9 * MB, END_TASKS),
@@ -106,8 +117,8 @@ export function overShare(name: TotalName, growth: Growth): string | undefined {
   const who = holder === undefined ? "anonymous callers have" : `'${holder}' has`;
   return (
     `Limit reached for ${what}: ${who} ${shown(own)}, and ${shown(added)} more would exceed ` +
-    `the share of ${shown(share)} (the cluster's total is ${shown(total)}, and other ` +
-    `principals hold ${shown(others)} of it). ${advice}`
+    `the per-principal limit of ${shown(share)} (the cluster allows ${shown(total)} in total, and ` +
+    `other principals have ${shown(others)}). ${advice}`
   );
 }
 

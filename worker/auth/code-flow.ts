@@ -78,5 +78,7 @@ async function discover({ issuer }: rimrock.Issuer): Promise<oauth.Authorization
   );
   if ([server.authorization_endpoint, server.token_endpoint].every((url = "") => isSafeUrl(url)))
     return server;
-  throw new Error("it names no HTTPS endpoints for the code flow");
+  throw new Error(
+    "its OpenID configuration has no HTTPS endpoints for the authorization code flow",
+  );
 }

@@ -104,9 +104,9 @@ async function discover(issuer: string): Promise<string> {
   const text = await answer.text();
   if (!answer.ok) throw new Error(`${url} answers ${answer.status}`);
   const found: { issuer?: unknown; jwks_uri?: unknown } = JSON.parse(text);
-  if (found.issuer !== issuer) throw new Error(`${url} names another issuer`);
+  if (found.issuer !== issuer) throw new Error(`${url} belongs to a different issuer`);
   if (typeof found.jwks_uri === "string" && isSafeUrl(found.jwks_uri)) return found.jwks_uri;
-  throw new Error(`${url} names no HTTPS jwks_uri`);
+  throw new Error(`${url} has no HTTPS jwks_uri`);
 }
 
 function identityOf(
@@ -120,11 +120,11 @@ function identityOf(
       textsOf(claims[claim]).some((text) => matchesGlob(pattern, text)),
     ),
   );
-  if (rule === undefined) return refused("no rule for this cluster matches its claims");
+  if (rule === undefined) return refused("its claims match none of this cluster's login rules");
   // At some issuers, users can enter any address.
   const usesEmail = rule.claims?.email !== undefined || rule.principal.includes("{email}");
   if (usesEmail && String(claims.email_verified) === "false")
-    return refused("its email is not verified");
+    return refused("its email address is not verified");
   let missing: string | undefined;
   const principal = rule.principal.replace(/\{([^{}]+)\}/g, (_, claim: string) => {
     const texts = textsOf(claims[claim]);
@@ -132,9 +132,12 @@ function identityOf(
     return texts.join();
   });
   if (missing !== undefined)
-    return refused(`its principal needs one value in the claim '${missing}'`);
+    return refused(
+      `the claim '${missing}' must have exactly one value, because it is used as the principal ` +
+        "name",
+    );
   const grant = parseGrant({ ...rule, principal }, ISSUER_KINDS);
-  if (!grant.ok) return refused("its claims give no valid name for a principal");
+  if (!grant.ok) return refused("its claims do not produce a valid principal name");
   const { kind, roles } = grant.value;
   const expiresMs = ((claims.exp ?? 0) + CLOCK_TOLERANCE_SECONDS) * 1_000;
   return ok({

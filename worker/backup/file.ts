@@ -58,17 +58,22 @@ export async function readLine(
   const [, digest, text] = LINE.exec(line) ?? [];
   const isFirst = previous === "";
   if (digest === undefined || text === undefined) {
-    return err(isFirst ? "it does not begin like a backup of Rimrock" : "it is cut or altered");
+    return err(
+      isFirst ? "the file is not a Rimrock backup" : "the file is truncated or was modified",
+    );
   }
-  if (digest !== (await digestOf(previous, text))) return err("it is altered");
+  if (digest !== (await digestOf(previous, text))) return err("the file was modified");
   const plain = key === undefined || isFirst ? text : await decrypt(text, previous, key);
   if (plain === undefined) return err("the passphrase is wrong");
   const part = parsePart(plain);
   if (part?.type === "HEADER" && part.version !== BACKUP_VERSION) {
-    return err(`it has version ${Number(part.version)}, and this release reads ${BACKUP_VERSION}`);
+    return err(
+      `the file has format version ${Number(part.version)}, but this release reads version ` +
+        `${BACKUP_VERSION}`,
+    );
   }
   const isExpected = part !== undefined && isFirst === (part.type === "HEADER");
-  return isExpected ? ok({ part, digest }) : err("it holds a part of an unknown kind");
+  return isExpected ? ok({ part, digest }) : err("the file contains a section of an unknown type");
 }
 
 function parsePart(text: string): Part | undefined {

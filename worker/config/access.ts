@@ -64,7 +64,8 @@ function readSecrets(env: AccessVariables, complain: Complain): readonly Secret[
       if (text.length < SECRET_LENGTH_MIN) {
         complain(
           variable,
-          `needs ${SECRET_LENGTH_MIN} random characters or more: openssl rand -hex 32`,
+          `must have at least ${SECRET_LENGTH_MIN} random characters; generate a value with: ` +
+            "openssl rand -hex 32",
         );
       }
       return new Secret(text);
@@ -87,7 +88,10 @@ function readLimits(env: AccessVariables, complain: Complain): PrincipalLimits {
     if (Object.hasOwn(limits, name)) Object.assign(limits, { [name]: Number(value) });
     else if (part.trim() !== "") {
       const names = Object.keys(limits).join(", ");
-      complain("RIMROCK_PRINCIPAL_LIMITS", `has '${part}'; set NAME:NUMBER for any of ${names}.`);
+      complain(
+        "RIMROCK_PRINCIPAL_LIMITS",
+        `contains the invalid entry '${part}'; write NAME:NUMBER, where NAME is one of ${names}.`,
+      );
     }
   }
   return limits;

@@ -118,10 +118,10 @@ function readAddress(env: Variables, errors: ConfigError[]): MasterSettings["add
     port: Number(env.RIMROCK_PORT ?? port),
   };
   if (given.hostname === "" || /[\s/]/.test(given.hostname)) {
-    errors.push({ variable: "RIMROCK_HOSTNAME", message: "is not a host name." });
+    errors.push({ variable: "RIMROCK_HOSTNAME", message: "is not a valid hostname." });
   }
   if (!isIpv4(given.ip)) {
-    const message = `is '${given.ip}'; set the IPv4 address (a.b.c.d) that clients reach.`;
+    const message = `is '${given.ip}'; set the IPv4 address (a.b.c.d) that clients connect to.`;
     errors.push({ variable: "RIMROCK_IP", message });
   }
   if (!Number.isInteger(given.port) || given.port < 1 || given.port > 65_535) {
@@ -164,7 +164,7 @@ function readMaxOffers(env: Variables, errors: ConfigError[]): number | undefine
   if (text === NONE) return undefined;
   const most = Number(text);
   if (Number.isSafeInteger(most) && most >= 1) return most;
-  const message = `is '${text}'; set a whole number from 1, '${NONE}', or leave it out.`;
+  const message = `is '${text}'; set a whole number of 1 or more, '${NONE}', or leave it unset.`;
   errors.push({ variable: "RIMROCK_MAX_OFFERS_PER_FRAMEWORK", message });
   return undefined;
 }

@@ -35,7 +35,7 @@ export function readBucket(env: OutputVariables, complain: Complain): BucketSett
   if (secret === "") {
     complain(
       "RIMROCK_OUTPUT_KEY",
-      "must hold the bucket's key as ACCESS_KEY_ID:SECRET_ACCESS_KEY.",
+      "must contain the bucket's access key as ACCESS_KEY_ID:SECRET_ACCESS_KEY.",
     );
   }
   const region = env.RIMROCK_OUTPUT_REGION || undefined;

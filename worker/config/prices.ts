@@ -14,7 +14,8 @@ export function parsePrices(text: string): Result<Amounts, string> {
     const isSize = name === "mem" || name === "disk";
     if (!Number.isFinite(price) || (unit && !isSize))
       return err(
-        `has '${part}'; set prices per hour like cpus=0.04,mem=0.005/GB, or leave it out.`,
+        `contains the invalid entry '${part}'; set hourly prices like ` +
+          "cpus=0.04,mem=0.005/GB, or leave it unset.",
       );
     if (prices.has(name)) return err(`has two prices for ${name}; set one.`);
     prices.set(name, price);

@@ -50,7 +50,7 @@ export function rehearse<T>(
       }
     }
   } catch (cause) {
-    throw new Unfinished("a step that was only tried failed", { cause });
+    throw new Unfinished("a what-if simulation step failed", { cause });
   }
   restore(state, marks);
   return seen;

@@ -16,7 +16,9 @@ export const firstListing: Listing = { version: 0, clusters: [defaultEntry], iss
 
 /** As JSON. One stored value holds 2 MB, and may take two bytes for a character. */
 const LISTING_BYTES = 900_000;
-const NAME_RULE = "A name has 1 to 63 lower-case letters, digits and inner hyphens.";
+const NAME_RULE =
+  "A name must have 1 to 63 lowercase letters, digits or hyphens, and cannot start or end with " +
+  "a hyphen.";
 
 export function changeListing(listing: Listing, change: ListingChange): Checked<Listing> {
   const changed = changedPart(listing, change);
@@ -77,7 +79,7 @@ function putCluster({ clusters }: Listing, cluster: ClusterEntry): Checked<Parti
   const hosts = [...new Set(cluster.hosts.map((host) => host.toLowerCase().replace(/\.$/, "")))];
   for (const host of hosts) {
     if (!host.split(".").every((label) => CLUSTER_NAME.test(label))) {
-      const problem = `'${host.slice(0, 100)}' is not a host name. Leave out scheme, port and path.`;
+      const problem = `'${host.slice(0, 100)}' is not a valid hostname. Omit the scheme, port and path.`;
       return err(directoryErrors.ENTRY_INVALID(problem));
     }
     const owner = clusters.find(
@@ -120,20 +122,28 @@ function checkIssuer(listing: Listing, entry: rimrock.Issuer): string | undefine
   const { name, issuer, audience, jwks_uri = issuer, rules = [] } = entry;
   if (!CLUSTER_NAME.test(name)) return NAME_RULE;
   if (!isSafeUrl(issuer) || !isSafeUrl(jwks_uri))
-    return "The issuer and its keys need HTTPS addresses.";
-  if (audience === "") return "Name an audience, or tokens meant for other services would pass.";
+    return "The issuer URL and the URL of its signing keys must use HTTPS.";
+  if (audience === "")
+    return "Specify an audience. Without one, tokens issued for other applications would be accepted.";
   const twin = listing.issuers.find(
     (other) => other.name !== name && other.issuer === issuer && other.audience === audience,
   );
-  if (twin) return `'${twin.name}' has the same issuer and audience. Add the rules there.`;
-  if (rules.length === 0) return "An issuer needs at least one rule.";
+  if (twin)
+    return (
+      `The issuer '${twin.name}' already has this URL and audience. Add the rules to that issuer ` +
+      "instead."
+    );
+  if (rules.length === 0) return "An issuer needs at least one login rule.";
   for (const [at, rule] of rules.entries()) {
     const { claims = {}, cluster = DEFAULT_CLUSTER } = rule;
     const grant = parseGrant(rule, ISSUER_KINDS);
     if (!grant.ok) return `Rule ${at + 1}: ${grant.error}`;
     if (!clusterNamed(listing, cluster)) return `Rule ${at + 1}: There is no cluster '${cluster}'.`;
     if (Object.keys(claims).length === 0) {
-      return `Rule ${at + 1} names no claims, so it would admit every user of the issuer.`;
+      return (
+        `Rule ${at + 1} requires no claims, so it would grant access to every user of the ` +
+        "issuer. Add a claim to match."
+      );
     }
   }
   return undefined;

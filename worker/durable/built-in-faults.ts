@@ -32,7 +32,9 @@ export class BuiltInFaults {
       state: "TASK_ERROR",
       source: "SOURCE_MASTER",
       reason: "REASON_TASK_INVALID",
-      message: "The master failed on this launch. The call is in its log; please report it",
+      message:
+        "Internal error in the master while launching this task. See the master's log, and " +
+        "please report this bug",
       timestamp: nowMs / 1_000,
     } as const;
     this.#errors = tasks.map(({ task_id, agent_id }) => ({

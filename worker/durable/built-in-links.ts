@@ -168,7 +168,9 @@ class Link {
     if (pauseMs > 0) await this.#pause(pauseMs);
     while (this.#isWanted && !this.#isClosed) {
       const collected = await this.#exchange().catch((error: unknown) => {
-        this.#ports.runtime.log(`the object of ${this.#name} did not answer: ${String(error)}`);
+        this.#ports.runtime.log(
+          `the built-in ${this.#name} framework did not respond: ${String(error)}`,
+        );
         return undefined;
       });
       if (collected === undefined || !this.#take(collected)) await this.#backOff();
@@ -297,7 +299,8 @@ class Link {
     }
     if (reply?.type !== "REFUSED") return true;
     this.#ports.runtime.log(
-      `a call of ${this.#name} was refused: ${refusedCall(reply.error).body}`,
+      `the master rejected a call from the built-in ${this.#name} framework: ` +
+        `${refusedCall(reply.error).body}`,
     );
     return false;
   }

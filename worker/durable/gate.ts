@@ -149,7 +149,7 @@ export class Gate {
     if (proof === undefined) return undefined;
     const over = (what: string, waitSeconds: number): CallError => ({
       code: "OVER_LIMIT",
-      what: `${what} of the principal '${value}'`,
+      what: `${what} from the principal '${value}'`,
       waitSeconds,
     });
     const isStream = type === "SUBSCRIBE" || type === "OPERATOR_SUBSCRIBE";

@@ -137,7 +137,7 @@ export class LongReads {
     const watch = (): void => {
       cancelStall?.();
       cancelStall = this.#runtime.after(STALLED_MS, () =>
-        fail(new Error("the reader of this answer has stopped reading; ask again")),
+        fail(new Error("the client stopped reading this response; send the request again")),
       );
     };
     const start = (started: typeof controller): void => {
@@ -165,5 +165,5 @@ export class LongReads {
 }
 
 class LifeOver extends Error {
-  override readonly message = "the master starts afresh; ask again";
+  override readonly message = "the master is restarting; send the request again";
 }

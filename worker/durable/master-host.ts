@@ -121,7 +121,10 @@ export class MasterHost implements Served<MasterRpc> {
         this.#relays.flush();
         this.#proceed(this.#current());
       },
-      fail: (error) => this.#abort(`effects could not be performed: ${stackOf(error)}`),
+      fail: (error) =>
+        this.#abort(
+          `a change was saved, but sending the resulting messages failed: ${stackOf(error)}`,
+        ),
     });
     const isOwing = (): boolean => this.#relays.isOwing || this.#outbox.waiting.effects > 0;
     this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }), isOwing);
@@ -413,7 +416,7 @@ export class MasterHost implements Served<MasterRpc> {
         });
       } catch (error) {
         this.#isShared = false;
-        this.#runtime.logError(`a commit failed and was undone: ${stackOf(error)}`);
+        this.#runtime.logError(`a database commit failed and was rolled back: ${stackOf(error)}`);
         this.#beginAgain();
         return false;
       }
@@ -434,7 +437,7 @@ export class MasterHost implements Served<MasterRpc> {
       this.#relays = new RelayCalls(this.#ports);
       this.#begin();
     } catch (error) {
-      this.#abort(`the rows could not be read again: ${stackOf(error)}`);
+      this.#abort(`could not reload the stored state: ${stackOf(error)}`);
     }
   }
 
@@ -493,7 +496,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   #abort(reason: string): void {
-    this.#runtime.logError(`the master object gives up: ${reason}`);
+    this.#runtime.logError(`the master is restarting after an unrecoverable error: ${reason}`);
     this.#ports.abort(reason);
   }
 }

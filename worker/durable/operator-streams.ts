@@ -188,7 +188,9 @@ export class OperatorStreams {
     try {
       return stream && slices.takeSlice(pieces);
     } catch (error) {
-      runtime.logError(`the state for an operator could not be made: ${String(error)}`);
+      runtime.logError(
+        `could not build the initial state for an event subscriber: ${String(error)}`,
+      );
       stream?.reader.cut();
       return undefined;
     }

@@ -75,7 +75,9 @@ export class Timers {
       this.#isGuarding = false;
       this.#alarmMs = undefined;
       if (dueMs !== undefined) return this.#setAlarm(dueMs);
-      alarm.deleteAlarm().catch((error) => runtime.logError(`the alarm stays: ${String(error)}`));
+      alarm
+        .deleteAlarm()
+        .catch((error) => runtime.logError(`could not clear the wake-up alarm: ${String(error)}`));
     });
   }
 
@@ -88,7 +90,9 @@ export class Timers {
     this.#alarmMs = wantedMs;
     alarm.setAlarm(wantedMs).catch((error: unknown) => {
       this.#alarmMs = undefined;
-      runtime.logError(`the alarm was not set, the next turn tries again: ${String(error)}`);
+      runtime.logError(
+        `could not set the wake-up alarm; retrying with the next request: ${String(error)}`,
+      );
     });
   }
 

@@ -24,7 +24,10 @@ export function logTurn(runtime: Runtime, level: number, { stamped, outcome }: T
 
 export function logFault(runtime: Runtime, { stamped, thrown }: TurnFault): void {
   const fields = turnFields(stamped);
-  runtime.logError(`a turn failed and was undone: ${stackOf(thrown)}`, fields);
+  runtime.logError(
+    `processing a request failed, and its changes were rolled back: ${stackOf(thrown)}`,
+    fields,
+  );
   runtime.logError(formatReproduction(stamped), fields);
 }
 

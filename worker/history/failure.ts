@@ -7,22 +7,23 @@
 const reasons: readonly (readonly [RegExp, string])[] = [
   [
     /^(42P01|42703|3F000)$/,
-    "lacks the tables of this release. Run `npm run history:migrate` or `rimrock database migrate`",
+    "does not have the tables that this release needs. Run `npm run history:migrate` or " +
+      "`rimrock database migrate`",
   ],
-  [/^28/, "refuses the user or the password. Correct DATABASE_URL"],
+  [/^28/, "rejected the user name or password. Correct DATABASE_URL"],
   [/^3D000$/, "does not exist. Create it, or correct DATABASE_URL"],
-  [/^42501$/, "denies its user access to the schema rimrock"],
+  [/^42501$/, "denied the user access to the schema rimrock"],
   [/^25006$/, "is read-only"],
-  [/^53100$/, "is full. Give it more room, or shorten RIMROCK_HISTORY_RETENTION"],
+  [/^53100$/, "is full. Add storage, or shorten RIMROCK_HISTORY_RETENTION"],
   [/^53/, "has run out of connections or memory"],
-  [/^57014$/, "took too long"],
+  [/^57014$/, "timed out"],
   [/CERT|TLS|SIGNATURE/, "has a certificate that is not trusted. Set sslrootcert in DATABASE_URL"],
   [/^(08|57P|E|$)/, "cannot be reached"],
 ];
 
 export function describeFailure(error: unknown): string {
   const code = codeOf(error);
-  const [, reason = "has refused a statement; its log says why"] =
+  const [, reason = "rejected a query; see the database's log for the cause"] =
     reasons.find(([codes]) => codes.test(code)) ?? [];
   return `The history database ${reason}${code && ` (${code})`}.`;
 }

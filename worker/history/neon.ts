@@ -26,7 +26,7 @@ export function transactOn(url: Secret): Transact {
     // The timer of `AbortSignal.timeout` would outlast the answer.
     const abort = new AbortController();
     const timer = setTimeout(
-      () => abort.abort(new Error(`no answer within ${ANSWER_MS / 1_000} s`)),
+      () => abort.abort(new Error(`no response within ${ANSWER_MS / 1_000} s`)),
       ANSWER_MS,
     );
     try {

@@ -18,7 +18,7 @@ export interface HookNetwork {
 /** For hosts that are given no network, such as the simulator's. */
 export const NO_NETWORK: HookNetwork = {
   reach: PUBLIC_HTTPS,
-  fetch: () => Promise.reject(new Error("there is no network")),
+  fetch: () => Promise.reject(new Error("outbound network access is not available")),
 };
 
 export interface SenderPorts extends ClusterKeys {
@@ -45,7 +45,11 @@ export async function sendMessage(
   message: HookMessage,
 ): Promise<HookAttempt> {
   const target = await openTarget(ports, hook);
-  if (target === undefined) return failed("no valid root secret opens its URL; add the hook again");
+  if (target === undefined)
+    return failed(
+      "the webhook's URL cannot be decrypted with the current RIMROCK_SECRET; remove the webhook " +
+        "and add it again",
+    );
   // The setting may have narrowed since the hook was added.
   const url = checkHookUrl(ports.network.reach, target.url);
   if (!url.ok) return failed(url.error);
@@ -84,7 +88,7 @@ async function post(
     // Only the status counts. The body may be endless, broken, or not meant for the hook's owner.
     body?.cancel().catch(() => {});
     if (ok) return { delivered: true, status };
-    const problem = `the receiver answered ${status}${status < 400 ? "; redirects are not followed" : ""}`;
+    const problem = `the receiver returned HTTP ${status}${status < 400 ? "; redirects are not followed" : ""}`;
     return {
       delivered: false,
       status,
@@ -95,8 +99,9 @@ async function post(
     // The platform's message says "internal error" at best, and quotes the URL at worst.
     return failed(
       timeout.signal.aborted
-        ? `the receiver did not answer within ${TIMEOUT_SECONDS} s`
-        : "no connection: check the receiver's name, port and certificate, and that its address is allowed",
+        ? `the receiver did not respond within ${TIMEOUT_SECONDS} s`
+        : "could not connect: check the receiver's hostname, port and certificate, and that " +
+            "RIMROCK_HOOK_ALLOW permits its address",
     );
   } finally {
     cancel();

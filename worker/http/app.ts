@@ -210,7 +210,8 @@ function failed(error: Error, context: EdgeContext): Answer {
   }
   if (error instanceof ObjectUnreached) {
     logRequest(context, "error", error.message);
-    if (isLink) return linkError(linkErrors.TRY_AGAIN("The master did not answer. Send it again."));
+    if (isLink)
+      return linkError(linkErrors.TRY_AGAIN("The master did not respond. Send the request again."));
     return error instanceof ObjectOlder ? edgeErrors.MASTER_OLDER() : edgeErrors.MASTER_UNREACHED();
   }
   logRequest(context, "error", stackOf(error));

@@ -76,7 +76,7 @@ export class Bucket {
       const why = describeBucketAnswer(answer.status, await answer.text());
       return why.endsWith(" NoSuchKey") ? ok(undefined) : err(why);
     } catch {
-      return err(signal.aborted ? "does not answer in time" : "cannot be reached");
+      return err(signal.aborted ? "did not respond in time" : "cannot be reached");
     }
   }
 

@@ -43,9 +43,11 @@ export async function rescueOutbox(context: EdgeContext, clusterId: string): Pro
       if (!appended.ok || found.last >= cursor.number) return appended;
       after = found.last;
     }
-    return err("It is too long.");
+    return err("Too many events are pending.");
   };
   const sent = await send().catch((error: unknown) => err(String(error)));
   if (!sent.ok)
-    writeLog("error", `The history outbox was not sent. ${sent.error}`, { cluster_id: clusterId });
+    writeLog("error", `Could not write pending events to the history database. ${sent.error}`, {
+      cluster_id: clusterId,
+    });
 }

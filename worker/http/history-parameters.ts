@@ -43,7 +43,7 @@ export function readHistoryQuery(
     since: moment,
     until: moment,
     limit: pageSize,
-    cursor: single("the field 'next' of the page before", parsePlace),
+    cursor: single("the 'next' value from the previous page", parsePlace),
     source: oneOf(historySources),
   });
   if (!given.ok) return given;

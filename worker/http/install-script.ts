@@ -29,7 +29,7 @@ function quoted(text: string): string {
 }
 
 const SCRIPT = String.raw`#!/bin/sh
-# Installs the Rimrock agent, or brings it up to date. Read it before you run it:
+# Installs the Rimrock agent, or upgrades it. Read it before you run it:
 #   curl -fsSL <control plane>/agent/install | sh -s -- --dry-run
 set -eu
 
@@ -43,25 +43,25 @@ Installs the Rimrock agent for the control plane $control_plane.
 
   curl -fsSL $control_plane/agent/install | sh -s -- [options]
 
-  --join TOKEN           admits this machine; from: rimrock token create --kind join
-  --header @FILE         lines of 'Name: value' for an access policy in front of the control plane
+  --join TOKEN           join token for this machine; create one with: rimrock token create --kind join
+  --header @FILE         'Name: value' HTTP headers for an access proxy in front of the control plane
                          (or set RIMROCK_HEADERS)
-  --name NAME            advertised name of this machine (default: its host name)
-  --resources TEXT       like 'cpus:4;mem:8192' (default: what the machine has)
-  --attributes TEXT      like 'rack:r1;zone:z1'
+  --name NAME            name of this machine in the cluster (default: its hostname)
+  --resources TEXT       resources for tasks, like 'cpus:4;mem:8192' (default: detected)
+  --attributes TEXT      labels for placement constraints, like 'rack:r1;zone:z1'
   --domain TEXT          region and zone, like 'eu/eu-1'
-  --containerizer NAME   cgroups, or process, which isolates nothing (default: cgroups)
-  --work-dir DIR         checkpoints and sandboxes (default: /var/lib/rimrock-agent)
-  --ca FILE              PEM certificates to trust besides the public ones
-  --no-upgrades          refuse 'rimrock agent upgrade', until you remove it from the configuration
-  --root DIR             install below DIR and start nothing, as packagers do
-  --no-start             install, but do not start it
-  --force                install although the agent's check finds something FAILED
-  --dry-run              say what would be done, and do none of it
-  --uninstall            stop the agent (its tasks as well) and remove it; its work directory stays
-  --help                 print this
+  --containerizer NAME   how tasks run: cgroups, or process for no isolation (default: cgroups)
+  --work-dir DIR         directory for agent state and task files (default: /var/lib/rimrock-agent)
+  --ca FILE              PEM certificates to trust in addition to the public CAs
+  --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
+  --root DIR             install under DIR without starting the agent (for packaging)
+  --no-start             install the agent, but do not start it
+  --force                install even if a preflight check reports FAILED
+  --dry-run              show what would be done, without changing anything
+  --uninstall            stop the agent and its tasks, and remove it; keep the work directory
+  --help                 show this help
 
-Proxies: HTTPS_PROXY, HTTP_PROXY and NO_PROXY, as they are set now, become the agent's.
+The current values of HTTPS_PROXY, HTTP_PROXY and NO_PROXY are saved for the agent.
 END
 }
 
@@ -93,7 +93,7 @@ put() {
 
 find_node() {
   node=$(command -v node || true)
-  [ -n "$node" ] || fail "there is no Node.js here; install 20.19 or newer: https://nodejs.org/en/download"
+  [ -n "$node" ] || fail "Node.js is not installed; install 20.19 or newer: https://nodejs.org/en/download"
   "$node" -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' ||
     fail "$node is $("$node" --version); the agent needs 20.19 or newer: https://nodejs.org/en/download"
 }
@@ -121,8 +121,8 @@ collect_headers() {
   # Of two lines with one name the last counts, as in the agent.
   sed 's/^[[:space:]]*//; s/[[:space:]]*$//; /^#/d; /^$/d' "$work/lines" |
     awk -F: '{ last[tolower($1)] = $0 } END { for (name in last) print last[name] }' >"$headers"
-  if LC_ALL=C grep -qv '^[!-9;-~][!-9;-~]*:.' "$headers"; then fail "a line of the headers is not like 'Name: value'"; fi
-  if [ -s "$work/header-files" ] && [ ! -s "$headers" ]; then fail "the file of --header holds no header"; fi
+  if LC_ALL=C grep -qv '^[!-9;-~][!-9;-~]*:.' "$headers"; then fail "every header line must have the form 'Name: value'"; fi
+  if [ -s "$work/header-files" ] && [ ! -s "$headers" ]; then fail "the --header file contains no headers"; fi
 }
 
 with_curl() {
@@ -140,21 +140,21 @@ with_wget() {
 
 download() {
   url=$control_plane/agent/rimrock-agent.mjs
-  policy="if an access policy redirects to its login page, give a valid service token with --header @FILE"
+  policy="if an access proxy redirects to its login page, pass a valid service token with --header @FILE"
   if command -v curl >/dev/null; then
     with_curl -o "$1" "$url"
   elif command -v wget >/dev/null; then
     with_wget -O "$1" "$url"
   else
-    fail "neither curl nor wget is here; install one of them"
+    fail "neither curl nor wget is installed; install one of them"
   fi || fail "could not download $url; $policy"
-  if head -c 64 "$1" | grep -q '^[[:space:]]*<'; then fail "$url answers with a web page; $policy"; fi
+  if head -c 64 "$1" | grep -q '^[[:space:]]*<'; then fail "$url returned a web page; $policy"; fi
   "$node" -e '
     const { createHash } = require("node:crypto");
     const bytes = require("node:fs").readFileSync(process.argv[1]);
     process.exit(createHash("sha256").update(bytes).digest("hex") === process.argv[2] ? 0 : 1);
   ' "$1" "$digest" ||
-    fail "$url is not the file that this script was made for (another version was deployed meanwhile?); run it again"
+    fail "$url does not match the checksum in this script (a new version may have been deployed); download and run the script again"
 }
 
 # The options as pairs "name value" → JSON; what this machine has of it stays when none is given.
@@ -178,7 +178,7 @@ add_access() {
     const options = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
     if (pinned) options["no-upgrades"] = true;
     console.log(JSON.stringify({ ...options, ...(join && { join }), ...(header && { header }) }, null, 2));
-  ' -- "$join" "$header" "$pinned" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not JSON"
+  ' -- "$join" "$header" "$pinned" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not valid JSON"
   mv "$1.new" "$1"
 }
 
@@ -193,7 +193,7 @@ unit() {
   cat <<END
 [Unit]
 Description=Rimrock agent: runs tasks for $control_plane
-# However often it fails: what it waits for may come back.
+# Keep restarting after failures: the cause may be temporary.
 StartLimitIntervalSec=0
 Documentation=$control_plane/help
 Wants=network-online.target
@@ -203,10 +203,10 @@ After=network-online.target docker.service
 Type=exec
 ExecStart=/usr/local/bin/rimrock-agent --config /etc/rimrock/agent.json --supervised
 EnvironmentFile=-/etc/rimrock/agent.env
-# It ends well only when it is told to: systemctl stop, rimrock-agent --shutdown.
+# The agent exits with status 0 only on request: systemctl stop, rimrock-agent --shutdown.
 Restart=on-failure
 RestartSec=2
-# The cluster removed this agent for good.
+# The cluster removed this agent permanently.
 RestartPreventExitStatus=20
 # An upgrade continues at the next start.
 SuccessExitStatus=75
@@ -237,33 +237,33 @@ start_service() {
   systemctl enable --quiet "$service"
   systemctl restart "$service"
   sleep 2
-  systemctl is-active --quiet "$service" || fail "the agent ended right after its start; see: journalctl -eu $service"
+  systemctl is-active --quiet "$service" || fail "the agent exited right after starting; see: journalctl -eu $service"
 }
 
 apply() {
   config=$root/etc/rimrock/agent.json
-  do_it "put the agent into $root/opt/rimrock/rimrock-agent.mjs" put "$root/opt/rimrock/rimrock-agent.mjs" 644 <"$agent"
-  command_file | do_it "put the command into $root/usr/local/bin/rimrock-agent" put "$root/usr/local/bin/rimrock-agent" 755
-  [ -z "$ca" ] || do_it "put $ca into $root/etc/rimrock/ca.pem" put "$root/etc/rimrock/ca.pem" 644 <"$ca"
-  [ ! -s "$headers" ] || do_it "put the headers into $root/etc/rimrock/headers" put "$root/etc/rimrock/headers" 600 <"$headers"
+  do_it "install the agent as $root/opt/rimrock/rimrock-agent.mjs" put "$root/opt/rimrock/rimrock-agent.mjs" 644 <"$agent"
+  command_file | do_it "install the command as $root/usr/local/bin/rimrock-agent" put "$root/usr/local/bin/rimrock-agent" 755
+  [ -z "$ca" ] || do_it "copy $ca to $root/etc/rimrock/ca.pem" put "$root/etc/rimrock/ca.pem" 644 <"$ca"
+  [ ! -s "$headers" ] || do_it "write the headers to $root/etc/rimrock/headers" put "$root/etc/rimrock/headers" 600 <"$headers"
   if [ -e "$config" ] && [ "$options_given" = no ] && [ "$adds" = no ]; then
-    say "$config stays as it is"
+    say "$config is unchanged"
   else
     do_it "write $config" put "$config" 600 <"$work/agent.json"
     if [ "$dry_run" = yes ]; then sed 's/"join": "[^"]*"/"join": "[secret]"/; s/^/    /' "$work/agent.json"; fi
   fi
   if [ -n "$(proxies)" ]; then
-    proxies | do_it "write the proxies into $root/etc/rimrock/agent.env" put "$root/etc/rimrock/agent.env" 600
+    proxies | do_it "write the proxy settings to $root/etc/rimrock/agent.env" put "$root/etc/rimrock/agent.env" 600
   fi
   unit | do_it "write $root/etc/systemd/system/$service" put "$root/etc/systemd/system/$service" 644
   if [ "$dry_run" = yes ]; then unit | sed 's/^/    /'; fi
   if [ "$start" = no ] || [ -n "$root" ]; then
-    say "it is not started: systemctl enable --now $service"
+    say "the agent was not started; to start it, run: systemctl enable --now $service"
   elif has_systemd; then
     do_it "start $service" start_service
-    say "follow it with: journalctl -fu $service"
+    say "follow the agent's log with: journalctl -fu $service"
   else
-    say "there is no systemd here; start it with: rimrock-agent --config /etc/rimrock/agent.json"
+    say "systemd is not available; start the agent with: rimrock-agent --config /etc/rimrock/agent.json"
   fi
 }
 
@@ -273,7 +273,7 @@ end_tasks() { /usr/local/bin/rimrock-agent --shutdown --config /etc/rimrock/agen
 uninstall() {
   if has_systemd; then
     if systemctl is-active --quiet "$service"; then
-      do_it "end the tasks of $service, and the agent" end_tasks || true
+      do_it "stop the tasks of $service, then the agent" end_tasks || true
     fi
     do_it "stop $service" systemctl disable --now --quiet "$service" || true
   fi
@@ -286,8 +286,8 @@ uninstall() {
     [ "$dry_run" = yes ] || rmdir "$root/$folder" 2>/dev/null || true
   done
   if has_systemd && [ "$dry_run" = no ]; then systemctl daemon-reload; fi
-  say "the work directory stays; remove it when nobody needs its sandboxes any more"
-  say "if this machine has joined, its key is in there; revoke it: rimrock token list"
+  say "the work directory was kept; delete it when you no longer need the task files in it"
+  say "if this machine joined a cluster, the work directory contains its key; find it with 'rimrock token list' and revoke it"
 }
 
 need_value() { [ "$2" -ge 2 ] || fail "$1 needs a value; see --help"; }
@@ -315,7 +315,7 @@ main() {
         ;;
       --join)
         need_value "$1" $#
-        [ -n "$2" ] || fail "--join is empty; make a token with: rimrock token create --kind join"
+        [ -n "$2" ] || fail "--join is empty; create a token with: rimrock token create --kind join"
         join=$2 adds=yes
         shift
         ;;
@@ -336,13 +336,13 @@ main() {
       --dry-run) dry_run=yes ;;
       --uninstall) remove=yes ;;
       --help) usage; exit 0 ;;
-      *) fail "there is no option '$1'; see --help" ;;
+      *) fail "unknown option '$1'; see --help" ;;
     esac
     shift
   done
   [ "$(uname -s)" = Linux ] || fail "the agent runs on Linux only; this is $(uname -s)"
   if [ "$dry_run" = no ] && [ -z "$root" ] && [ "$(id -u)" != 0 ]; then
-    fail "this needs root; put sudo before sh, or look first with --dry-run"
+    fail "the installer must run as root; use 'sudo sh', or preview with --dry-run"
   fi
   if [ "$remove" = yes ]; then
     uninstall
@@ -368,9 +368,9 @@ main() {
   if grep -Eqs '"no[-_]upgrades" *: *"?true' "$root/etc/rimrock/agent.json"; then pinned=yes; fi
   add_access "$work/agent.json" /etc/rimrock/headers
   add_access "$work/check.json" "$headers"
-  say "what the agent finds on this machine:"
+  say "checking this machine:"
   if ! "$node" "$agent" check --config "$work/check.json"; then
-    [ "$force" = yes ] || fail "nothing is installed; mend what is FAILED, or leave it out (see --help), or give --force"
+    [ "$force" = yes ] || fail "nothing was installed; fix the FAILED checks, turn off the affected features (see --help), or use --force"
   fi
   apply
 }

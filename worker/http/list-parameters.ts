@@ -155,7 +155,7 @@ export function listParameters<K extends ListKind>(kind: K) {
     since: moment,
     until: moment,
     sort: sortParameter(kind),
-    cursor: single("the field 'next' of the page before", parseListCursor),
+    cursor: single("the 'next' value from the previous page", parseListCursor),
     offset: anyNumber,
     limit: wholeNumber({ min: 0, max: limitMax }),
     fields: listOf(oneOf(fields)),
@@ -174,7 +174,7 @@ function sortParameter<K extends ListKind>(kind: K): Parameter<ListSort<K>> {
   const keys: readonly ListSort<K>["by"][] = sortKeys[kind];
   const maps: readonly ListSort<K>["by"][] = sortMaps[kind];
   const names = [...keys, ...maps.map((name) => `${name}.NAME`)].join(", ");
-  return single(`one of ${names}; a minus before it reverses the order`, (text) => {
+  return single(`one of ${names}, with a leading '-' for descending order`, (text) => {
     const [, minus, name, member = ""] = /^(-?)(\w+)(?:\.(.+))?$/.exec(text) ?? [];
     const by = (member === "" ? keys : maps).find((known) => known === name);
     return by === undefined ? undefined : { by, member, isDescending: minus === "-" };

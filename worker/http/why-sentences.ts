@@ -7,6 +7,8 @@ import { HIDDEN_NAME } from "../core/operator/rimrock/why/hidden.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
+import { formatAmount } from "../std/readable.ts";
+import { shellLine } from "../std/shell-words.ts";
 
 export function whyInWords(facts: WhyFacts): rimrock.WhyAnswer {
   return {
@@ -36,23 +38,23 @@ interface Words {
   readonly help: string;
 }
 
-/** The agent's id for a suggested command, or a placeholder if there are several. */
+/** The agent's hostname for a suggested command, or a placeholder if there are several. */
 function agentName({ agents = [], agent_count }: Explained): string {
   const [agent] = agents;
-  return agent !== undefined && agent_count === 1 ? agent.id : "AGENT";
+  return agent !== undefined && agent_count === 1 ? shellLine([agent.hostname]) : "AGENT";
 }
 
 function wordsOf(finding: Finding, agent: string, latest: rimrock.WhyGroup): Words {
   switch (finding.reason) {
     case "OFFERED":
       return {
-        text: `It has been offered, ${ago(finding.since_seconds)}.`,
-        help: "The framework may ACCEPT or DECLINE the offer.",
+        text: `Already offered to the framework ${ago(finding.since_seconds)}.`,
+        help: "The framework can now accept or decline the offer.",
       };
     case "AVAILABLE":
       return {
-        text: "It is free, and nothing about the agent stands against an offer.",
-        help: "It is offered with the next allocation to whoever wants it.",
+        text: "Available.",
+        help: "The free resources are offered as soon as a framework asks for offers.",
       };
     case "FRAMEWORK_AWAY":
     case "NOT_SUBSCRIBED_TO_ROLE":
@@ -107,25 +109,29 @@ function clientWords(
       return {
         text:
           (finding.isSinceStart
-            ? `The framework has not come back since the master restarted, ${ago(finding.since_seconds)}. `
-            : `The framework is not connected, since ${span(finding.since_seconds)}. `) +
-          `Unless it comes back, it is removed in ${span(finding.until_seconds)}.`,
-        help: "Start its scheduler: it has to SUBSCRIBE with its id.",
+            ? `The framework has not reconnected since the master restarted ${ago(finding.since_seconds)}. `
+            : `The framework has been disconnected for ${span(finding.since_seconds)}. `) +
+          `It will be removed in ${span(finding.until_seconds)} unless it reconnects.`,
+        help: "Start the framework's scheduler. It must SUBSCRIBE with its existing framework ID.",
       };
     case "NOT_SUBSCRIBED_TO_ROLE":
       return {
-        text: `The framework does not subscribe to the role '${finding.role}'.`,
-        help: `It has to name '${finding.role}' in FrameworkInfo.roles (UPDATE_FRAMEWORK).`,
+        text: `The framework is not subscribed to the role '${finding.role}'.`,
+        help: `Add '${finding.role}' to FrameworkInfo.roles with an UPDATE_FRAMEWORK call.`,
       };
     case "SUPPRESSED":
       return {
-        text: `The framework has suppressed offers for the role '${finding.role}'.`,
-        help: `It has to send REVIVE for '${finding.role}'.`,
+        text: `The framework has paused (suppressed) resource offers for the role '${finding.role}'.`,
+        help:
+          "This is normal when it has nothing to run. It resumes offers by sending REVIVE for " +
+          `'${finding.role}'.`,
       };
     case "AT_OFFER_CAP":
       return {
-        text: `The framework has ${finding.outstanding_offers} offers in hand: no more at once.`,
-        help: "It has to ACCEPT or DECLINE some of them.",
+        text:
+          "The framework has reached its limit of outstanding offers " +
+          `(${finding.outstanding_offers}).`,
+        help: "The framework must accept or decline some offers before it gets more.",
       };
     default:
       return unreachable(finding);
@@ -147,38 +153,50 @@ function agentWords(
   switch (finding.reason) {
     case "AGENT_UNREACHABLE":
       return {
-        text: `The agent gives no sign of life; it was given up ${ago(finding.since_seconds)}.`,
-        help: `Start it, or its machine, again; if it never comes back: rimrock agent gone ${agent}`,
+        text: `The agent stopped responding and was marked unreachable ${ago(finding.since_seconds)}.`,
+        help:
+          "Restart the agent or its machine. If it is permanently lost, run: rimrock agent " +
+          `gone ${agent}`,
       };
     case "AGENT_DEACTIVATED":
       return {
-        text: "An operator has deactivated the agent.",
-        help: `rimrock agent reactivate ${agent}`,
+        text: "An operator deactivated (cordoned) the agent, so it gets no new tasks.",
+        help: `To use it again, run: rimrock agent reactivate ${agent}`,
       };
     case "AGENT_DRAINING":
       return {
-        text: `The agent is being drained, since ${span(finding.since_seconds)}.`,
-        help: `When its tasks have ended: rimrock agent reactivate ${agent}`,
+        text:
+          `The agent has been draining for ${span(finding.since_seconds)}, so it gets no new ` +
+          "tasks.",
+        help: `After its tasks have exited, run: rimrock agent reactivate ${agent}`,
       };
     case "AGENT_DRAINED":
       return {
-        text: "The agent has been drained.",
-        help: `rimrock agent reactivate ${agent}`,
+        text: "The agent is drained, so it gets no new tasks.",
+        help: `To use it again, run: rimrock agent reactivate ${agent}`,
       };
     case "AGENT_OBSTRUCTED":
       return {
-        text: `The agent can start nothing, since ${span(finding.since_seconds)}: ${finding.obstacle}.`,
-        help: "Its tasks go on; it is offered again by itself when that is over.",
+        text:
+          `The agent has been unable to start tasks for ${span(finding.since_seconds)}: ` +
+          `${finding.obstacle}.`,
+        help:
+          "Running tasks are not affected. The agent gets new tasks again once the problem is " +
+          "fixed.",
       };
     case "AGENT_LEFT":
       return {
-        text: `The agent was stopped, ${span(finding.since_seconds)} ago; its tasks go on.`,
-        help: `Start it again; if it never comes back: rimrock agent gone ${agent}`,
+        text:
+          `The agent process was stopped ${span(finding.since_seconds)} ago; its tasks are ` +
+          "still running.",
+        help: `Restart the agent. If it is permanently lost, run: rimrock agent gone ${agent}`,
       };
     case "AGENT_OVERCOMMITTED":
       return {
-        text: "More of the agent is held than it has, since tasks came back or it got smaller.",
-        help: "Some of its tasks have to end: rimrock task list shows them.",
+        text:
+          "The agent is overcommitted: its tasks are allocated more resources than it has, " +
+          "because unreachable tasks returned or its resources were reduced.",
+        help: "Stop some of the agent's tasks. To list them, run: rimrock task list",
       };
     default:
       return unreachable(finding);
@@ -198,35 +216,41 @@ function barrierWords(
   switch (finding.reason) {
     case "AGENT_NOT_MULTI_ROLE":
       return {
-        text: "The framework has several roles, which the agent does not know of.",
-        help: "Update the agent to one with the capability MULTI_ROLE.",
+        text: "The framework uses multiple roles, which the agent does not support.",
+        help: "Upgrade the agent to a version with the MULTI_ROLE capability.",
       };
     case "AGENT_NOT_HIERARCHICAL":
       return {
-        text: "The role is below another one, which the agent does not know of.",
-        help: "Update the agent to one with the capability HIERARCHICAL_ROLE.",
+        text: "The role is nested (like 'parent/child'), which the agent does not support.",
+        help: "Upgrade the agent to a version with the HIERARCHICAL_ROLE capability.",
       };
     case "AGENT_NOT_STRICT":
       return {
-        text: "The agent cannot enforce strict isolation, so only operators may use it.",
-        help: "Upgrade it, and run it as root with --containerizer cgroups; its log says what it lacks.",
+        text:
+          "The agent cannot enforce strict isolation between tenants, so only operators may " +
+          "run tasks on it.",
+        help:
+          "Upgrade the agent and run it as root with --containerizer cgroups. Its log shows " +
+          "what is missing.",
       };
     case "FRAMEWORK_NOT_GPU_AWARE":
       return {
-        text: "The agent has GPUs, which are kept for frameworks that ask for them.",
-        help: "The framework has to have the capability GPU_RESOURCES.",
+        text: "The agent has GPUs, so it is offered only to frameworks that declare GPU support.",
+        help: "Add the GPU_RESOURCES capability to the framework.",
       };
     case "FRAMEWORK_NOT_REGION_AWARE":
       return {
-        text: `The agent is in the region '${finding.region}', the master in '${finding.home_region}'.`,
-        help: "The framework has to have the capability REGION_AWARE.",
+        text:
+          `The agent is in a remote region ('${finding.region}'; the master is in ` +
+          `'${finding.home_region}'), and the framework does not support remote regions.`,
+        help: "Add the REGION_AWARE capability to the framework.",
       };
     case "CONSTRAINED":
       return {
         text:
-          `The framework's offer constraints for '${finding.role}' do not hold: ` +
-          `${finding.constraint}.`,
-        help: "It has to change them with UPDATE_FRAMEWORK, or the agent's attributes change.",
+          "The agent does not match the framework's offer constraints for the role " +
+          `'${finding.role}': ${finding.constraint}.`,
+        help: "Change the constraints with an UPDATE_FRAMEWORK call, or change the agent's attributes.",
       };
     default:
       return unreachable(finding);
@@ -238,26 +262,31 @@ function lackWords(finding: Of<"TOO_SMALL" | "RESERVED" | "NOT_UNDERSTOOD" | "IN
     case "TOO_SMALL":
       return {
         text:
-          `Too small, even when nobody uses it: ${finding.kind}:${number(finding.wanted)} is ` +
-          `wanted, and at most ${number(finding.free)} there.`,
-        help: "Ask for less, or add larger agents.",
+          "The agent is too small even when idle: needs " +
+          `${amountOf(finding.kind, finding.wanted)}, has at most ` +
+          `${formatAmount(finding.kind, finding.free)}.`,
+        help: "Request fewer resources, or add larger agents.",
       };
     case "RESERVED":
       return {
-        text: `What would do (${finding.amount}) is reserved for the role '${finding.role}'.`,
-        help: `Subscribe to '${finding.role}' or a role below it, or UNRESERVE it.`,
+        text: `The matching resources (${finding.amount}) are reserved for the role '${finding.role}'.`,
+        help:
+          `Use the role '${finding.role}' or one of its subroles, or remove the reservation ` +
+          "(UNRESERVE).",
       };
     case "NOT_UNDERSTOOD":
       return {
-        text: `What would do needs the capability ${finding.capability}.`,
-        help: `The framework has to have the capability ${finding.capability}.`,
+        text:
+          "The matching resources are offered only to frameworks with the " +
+          `${finding.capability} capability.`,
+        help: `Add the ${finding.capability} capability to the framework.`,
       };
     case "IN_USE": {
       const { holder, amount } = finding;
-      const whose = holder === undefined ? "" : `, mostly those of ${client(holder)}`;
+      const whose = holder === undefined ? "" : `, mostly of ${client(holder)}`;
       return {
-        text: `Too little is free for ${amount}: tasks have the rest${whose}.`,
-        help: "Wait until tasks end, end some, or add agents.",
+        text: `Insufficient free resources for ${amount}: the rest is allocated to tasks${whose}.`,
+        help: "Wait for tasks to finish, stop some tasks, or add agents.",
       };
     }
     default:
@@ -279,23 +308,29 @@ function lostWords(
       const { share_most, other_share_most, difference_most } = latest;
       const ahead = between(finding.difference, difference_most);
       const others = between(finding.other_share, other_share_most);
-      const shares = `${others} against ${between(finding.share, share_most)}`;
+      const shares = `${others} vs. ${between(finding.share, share_most)}`;
       return {
-        text: `${offered}, whose share was lower by ${ahead}: ${shares}.`,
-        help: `${wait}. A higher weight lowers a role's share: rimrock weight set ROLE=2`,
+        text: `${offered}, because its share of the cluster was lower by ${ahead} (${shares}).`,
+        help:
+          `${wait}. To give a role a larger fair share, raise its weight: rimrock weight set ` +
+          "ROLE=2",
       };
     }
     case "EQUAL_SHARE":
       return {
-        text: `${offered}, with the same share (${between(finding.share, latest.share_most)}): it was its turn.`,
-        help: `${wait}; then it is another's turn.`,
+        text:
+          `${offered}. Both had the same share of the cluster ` +
+          `(${between(finding.share, latest.share_most)}), so they take turns.`,
+        help: `${wait}; the resources then go to the next framework.`,
       };
     case "HIGHER_PRIORITY":
       return {
         text:
-          `${offered}, which goes first: priority ${number(finding.other_priority)} against ` +
-          `${number(finding.priority)}.`,
-        help: `${wait}, or change priorities: rimrock role priority ROLE=${number(finding.other_priority)}`,
+          `${offered}, because its role has a higher priority ` +
+          `(${number(finding.other_priority)} vs. ${number(finding.priority)}).`,
+        help:
+          `${wait}, or raise the role's priority: rimrock role priority ` +
+          `ROLE=${number(finding.other_priority)}`,
       };
     case "CAME_LATER":
       return {
@@ -304,8 +339,8 @@ function lostWords(
       };
     case "DRAWN":
       return {
-        text: `${offered}: the policy draws lots.`,
-        help: `${wait}; a higher weight gives a role more lots: rimrock weight set ROLE=2`,
+        text: `${offered}, which the allocation policy chose at random.`,
+        help: `${wait}. A higher weight improves a role's chances: rimrock weight set ROLE=2`,
       };
     case "OFFERED_TO_OTHER":
       return {
@@ -325,26 +360,29 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
       const enough = number(consumed + wanted);
       return {
         text:
-          `The role '${role}' may have ${kind}:${number(limit)} at most and has ` +
-          `${number(consumed)}; ${number(wanted)} is wanted.`,
+          `Quota exceeded for the role '${role}': needs ${amountOf(kind, wanted)}, but ` +
+          `${formatAmount(kind, consumed)} of its limit of ${formatAmount(kind, limit)} is ` +
+          "already allocated.",
         help:
-          `End some of its tasks, or let it have ${kind}:${enough} or more: rimrock quota list ` +
-          `shows its quota, rimrock quota set ${role} replaces it.`,
+          `Stop some of the role's tasks, or raise its limit to at least ${kind}:${enough} ` +
+          `with \`rimrock quota set ${role}\`, which replaces the quota that \`rimrock quota ` +
+          "list` shows.",
       };
     }
     case "QUOTA_HEADROOM": {
       const { free, wanted, guaranteed } = finding;
       const owed = guaranteed
-        .map(({ role, lacking }) => `'${role}' lacks ${number(lacking)}`)
+        .map(({ role, lacking }) => `role '${role}' still needs ${formatAmount(kind, lacking)}`)
         .join(", ");
       const [first] = guaranteed;
       return {
         text:
-          `${kind}:${number(free)} is free in the cluster and kept for guarantees: ${owed}; ` +
-          `${number(wanted)} is wanted.`,
+          `Needs ${amountOf(kind, wanted)}, but the ${formatAmount(kind, free)} free in the ` +
+          `cluster is held back for quota guarantees: ${owed}.`,
         help:
-          "Add agents, or guarantee less: rimrock quota list shows all quotas, rimrock quota set " +
-          `${first?.role ?? "ROLE"} replaces one.`,
+          "Add agents, or lower a guarantee with `rimrock quota set " +
+          `${first?.role ?? "ROLE"}\`, which replaces the quota that \`rimrock quota list\` ` +
+          "shows.",
       };
     }
     default:
@@ -353,10 +391,10 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
 }
 
 const REFUSALS: { readonly [C in RefusingCall]: string } = {
-  DECLINE: "It declined what is free there",
-  ACCEPT: "It left over what is free there in an ACCEPT",
-  INVALID_ACCEPT: "It accepted with a void offer",
-  TIMEOUT: "It did not answer the last offer in time",
+  DECLINE: "The framework declined these resources",
+  ACCEPT: "The framework left these resources unused when it accepted an offer",
+  INVALID_ACCEPT: "The framework tried to accept these resources together with an invalid offer",
+  TIMEOUT: "The framework did not respond to the last offer in time",
 };
 
 function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words {
@@ -366,15 +404,19 @@ function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words 
   switch (finding.reason) {
     case "REFUSED":
       return {
-        text: `${REFUSALS[finding.call]}, and is offered no less for ${until} more.`,
-        help: "REVIVE ends refusals at once; Filters.refuse_seconds says how long they last.",
+        text: `${REFUSALS[finding.call]}; not offered again for ${until}, unless more becomes free.`,
+        help:
+          "The framework can send REVIVE to get offers again now. Its Filters.refuse_seconds " +
+          "sets the delay.",
       };
     case "BRAKED":
       return {
         text:
-          `It answers offers of the agent faster than once a second, and is offered nothing ` +
-          `of it for ${until} more.`,
-        help: "Decline for longer (Filters.refuse_seconds), or SUPPRESS while nothing is wanted.",
+          "Rate limited: the framework responds to this agent's offers more than once per " +
+          `second; not offered again for ${until}.`,
+        help:
+          "The framework should decline for longer (Filters.refuse_seconds), or send SUPPRESS " +
+          "while it has nothing to run.",
       };
     default:
       return unreachable(finding);
@@ -383,7 +425,7 @@ function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words 
 
 function client({ framework_name, framework_id, role }: rimrock.ClientName): string {
   if (framework_id === HIDDEN_NAME) return "another framework";
-  return `'${framework_name}' (${framework_id}) in '${role}'`;
+  return `framework '${framework_name}' (${framework_id}, role '${role}')`;
 }
 
 function ago(seconds: number): string {
@@ -412,6 +454,11 @@ function between(share: number, most = share): string {
 
 function percent(share: number): string {
   return `${number(Math.round(share * 10_000) / 100)} %`;
+}
+
+/** For example "512 MB mem" or "2 cpus". */
+function amountOf(kind: string, value: number): string {
+  return `${formatAmount(kind, value)} ${kind}`;
 }
 
 function number(amount: number): string {

@@ -83,7 +83,7 @@ export function clusterOfObject(
       ? [DEFAULT_CLUSTER]
       : Array.from({ length: RELAYS_TRIED }, (_, at) => `${DEFAULT_CLUSTER}/relay-${at + 1}`);
   if (names.some((name) => namespace.idFromName(name).equals(id))) return DEFAULT_CLUSTER;
-  throw new Error(`the object ${id} was woken without its name, and does not know its cluster`);
+  throw new Error(`the Durable Object ${id} started without its name, so its cluster is unknown`);
 }
 
 /** Only after the directory has confirmed the cluster: the objects of a deleted one stay empty. */

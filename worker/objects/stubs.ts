@@ -176,7 +176,8 @@ async function ifServed<T>(
       return (await master.serves(type)) ? await call.unchecked(master) : undefined;
     });
   });
-  if (response === undefined) throw new ObjectOlder(`master: the object does not serve ${type}`);
+  if (response === undefined)
+    throw new ObjectOlder(`master: the running version does not support ${type}`);
   return response;
 }
 

@@ -16,46 +16,51 @@ const operationErrors = {
   PART_MISSING: (e: { part: string }) => `The operation's '${e.part}' is missing; set it`,
   RESOURCE_INVALID: (e: { error: ResourceError }) =>
     `The operation's ${describeResourceError(e.error)}`,
-  RESOURCES_EMPTY: "The operation names no resources; name at least one with an amount above 0",
-  PROVIDERS_DIFFER: "The resources are of several providers; use one operation for each",
+  RESOURCES_EMPTY: "The operation has no resources; specify at least one with an amount above 0",
+  PROVIDERS_DIFFER:
+    "The resources belong to different resource providers; use one operation for each provider",
   ALLOCATED_TO_OTHER_ROLE: (e: { named: string; role: string }) =>
-    `A resource is said to be allocated to role '${e.named}', but the accepted offers ` +
-    `are of role '${e.role}'`,
+    `A resource's allocation_info has the role '${e.named}', but the accepted offers are for ` +
+    `role '${e.role}'`,
   /** Only offered resources are allocated; operators convert free ones. */
   ALLOCATION_NAMED: "Operators must not set 'allocation_info'; leave it out of every resource",
   FRAMEWORK_LACKS: (e: { capability: mesos.FrameworkInfoCapabilityType }) =>
-    `The framework needs the capability ${e.capability} for this; subscribe with it`,
+    `This operation requires the framework capability ${e.capability}; add it when subscribing`,
   AGENT_LACKS: (e: { capability: mesos.AgentInfoCapabilityType }) =>
     `The agent lacks the capability ${e.capability}, which this operation needs`,
   PRINCIPAL_DIFFERS: (e: { principal: string; named?: string }) => {
     const named = e.named === undefined ? "no principal" : `'${e.named}'`;
-    const who = `The operation was asked for by principal '${e.principal}'`;
-    return `${who}, but names ${named} in its reservation or volume; set it to '${e.principal}'`;
+    const who = `The operation was requested by principal '${e.principal}'`;
+    return (
+      `${who}, but its reservation or volume specifies ${named}; set the principal to ` +
+      `'${e.principal}'`
+    );
   },
   OVER_SHARE: (e: { reason: string }) => e.reason,
   NOT_DYNAMICALLY_RESERVED: (e: { resource: Resource }) =>
     `Resource ${formatResources([e.resource])} is not dynamically reserved; its last ` +
     "reservation must be of type DYNAMIC",
   RESERVED_TO_OTHER_ROLE: (e: { reserved: string; role: string }) =>
-    `A resource was to be reserved to role '${e.reserved}', but it is allocated to role ` +
-    `'${e.role}'; reserve it to that role`,
+    `Cannot reserve a resource for role '${e.reserved}', because it was offered to role ` +
+    `'${e.role}'; reserve it for that role`,
   ROLE_NOT_SUBSCRIBED: (e: { role: string }) =>
     `The framework is not subscribed to role '${e.role}'`,
   SOURCE_NOT_FOR_FRAMEWORKS: "Only operators may set 'reserve.source'; leave it out",
-  SOURCE_DIFFERS: "'source' and 'resources' must be the same resources but for their reservations",
+  SOURCE_DIFFERS: "'source' and 'resources' must be identical except for their reservations",
   IS_VOLUME: (e: { id: string }) =>
     `Persistent volume '${e.id}' cannot be unreserved; destroy it first`,
   NOT_VOLUME: (e: { resource: Resource }) =>
     `Resource ${formatResources([e.resource])} is not a persistent volume; set ` +
     "'disk.persistence' and 'disk.volume' of a reserved disk",
-  VOLUME_READ_ONLY: (e: { id: string }) => `Persistent volume '${e.id}' has the mode RO; use RW`,
+  VOLUME_READ_ONLY: (e: { id: string }) =>
+    `Persistent volume '${e.id}' is read-only (mode RO); use RW`,
   PERSISTENCE_ID_IN_USE: (e: { id: string; role: string }) =>
     `Persistence ID '${e.id}' is not unique: the agent has a volume of that name for ` +
     `role '${e.role}'`,
   VOLUME_NOT_FOUND: (e: { id: string }) =>
-    `Persistent volumes not found: the agent has no volume '${e.id}' as described`,
+    `Persistent volumes not found: the agent has no volume '${e.id}' that matches the request`,
   VOLUME_IN_USE: (e: { id: string }) =>
-    `Persistent volume '${e.id}' is in use by a task; end the task first`,
+    `Persistent volume '${e.id}' is in use by a task; stop the task first`,
   VOLUME_SHARED: (e: { id: string }) =>
     `Persistent volume '${e.id}' is shared, so its size cannot be changed`,
   VOLUME_ON_MOUNT: (e: { id: string }) =>
@@ -68,7 +73,8 @@ const operationErrors = {
   SUBTRACT_OUT_OF_RANGE: (e: { value: number; size: number }) =>
     `'subtract' is ${e.value}, but must be above 0 and below the volume's size of ` + `${e.size}`,
   PROVIDER_MISSING:
-    "'source' is not managed by a resource provider; such disks can be used as they are",
+    "'source' is not managed by a resource provider; use the disk directly, without this " +
+    "operation",
   DISK_SOURCE_UNFIT: (e: { type: string; wanted: string }) =>
     `'source' is a disk of type ${e.type}; it must be ${e.wanted}`,
   TARGET_UNFIT: (e: { type: string }) => `'target_type' is ${e.type}; it must be MOUNT or BLOCK`,
@@ -77,5 +83,5 @@ const operationErrors = {
       ? "'target_profile' must not be set, since 'source' has a profile"
       : "'target_profile' must be set, since 'source' has no profile",
   PROVIDER_NOT_FOUND: (e: { providerId: string }) =>
-    `Resource provider '${e.providerId}' is not there; the agent has none`,
+    `Resource provider '${e.providerId}' does not exist; the agent has no resource providers`,
 };

@@ -6,7 +6,7 @@ import type * as mesos from "./v1/mesos.ts";
 export function parseDomainText(text: string): Result<mesos.DomainInfo, string> {
   const [region = "", zone = "", ...more] = text.split("/").map((part) => part.trim());
   if (region === "" || zone === "" || more.length > 0) {
-    return err("is not a region and a zone; write both, like 'eu/eu-1'");
+    return err("must be REGION/ZONE, like 'eu/eu-1'");
   }
   return ok({ fault_domain: { region: { name: region }, zone: { name: zone } } });
 }

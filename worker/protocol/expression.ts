@@ -13,8 +13,8 @@ export type Expression = (text: string) => boolean;
 export const expressionErrors = {
   EXPRESSION_TOO_LONG: (e: { limit: number }) => `is longer than ${e.limit} bytes`,
   EXPRESSION_TOO_LARGE: (e: { limit: number }) =>
-    `compiles to more than ${e.limit} instructions; repeat less, or use several`,
-  EXPRESSION_MALFORMED: (e: { problem: string }) => `is not in RE2's syntax: ${e.problem}`,
+    `is too complex (more than ${e.limit} instructions); use smaller repeat counts, or split it`,
+  EXPRESSION_MALFORMED: (e: { problem: string }) => `is not valid RE2 syntax: ${e.problem}`,
 };
 
 export type ExpressionError = ErrorOf<typeof expressionErrors>;

@@ -122,7 +122,9 @@ export function forbidden(problem: string): string {
   return `Strict isolation does not allow ${problem}`;
 }
 
-export const ROOT_PROBLEM = `running as root without an image; name another user, leave the user out to run as '${UNPRIVILEGED_USER}', or use an image`;
+export const ROOT_PROBLEM =
+  "running as root without an image; set another user, omit the user to run as " +
+  `'${UNPRIVILEGED_USER}', or use an image`;
 
 function linuxProblem(
   container: mesos.ContainerInfo | undefined,
@@ -144,7 +146,7 @@ function linuxProblem(
     info.share_pid_namespace && !isInGroup && "the host's PID namespace",
     info.ipc_mode === "SHARE_PARENT" && !isInGroup && "the host's IPC namespace",
   ].find(Boolean);
-  return asked ? `${asked}; leave it out` : undefined;
+  return asked ? `${asked}; remove that setting` : undefined;
 }
 
 /** They make the daemon, which is root, run a program or open a socket of the task's choice. */
@@ -154,7 +156,7 @@ function dockerProblem(
   confinement: Confinement,
   { docker }: mesos.ContainerInfo,
 ): string | undefined {
-  if (docker?.privileged) return "a privileged container; leave 'privileged' out";
+  if (docker?.privileged) return "a privileged container; remove 'privileged'";
   if (docker?.volume_driver) return NAMED_VOLUME_PROBLEM;
   for (const parameter of docker?.parameters ?? []) {
     const { key, value } = parameter;
@@ -163,7 +165,7 @@ function dockerProblem(
       (read.ok && read.value.privileges.length > 0) ||
       DAEMON_PARAMETERS.includes(key) ||
       (key === "ulimit" && PRIORITY_LIMITS.includes(value.split("=")[0] ?? ""));
-    if (isRefused) return `the Docker parameter '${key}=${value}'; leave it out`;
+    if (isRefused) return `the Docker parameter '${key}=${value}'; remove it`;
     const bind = key === "volume" ? parseBind(value) : undefined;
     if (bind === undefined) continue;
     const problem = bind.source.startsWith("/")
@@ -212,7 +214,8 @@ function volumeProblem(
 
 const SYSTEM_FOLDER = /^\/(?:etc|usr|bin|sbin|lib\w*|nix|gnu)(?:\/|$)/;
 
-export const NESTED_VOLUME_PROBLEM = "a volume inside another one; choose separate container paths";
+export const NESTED_VOLUME_PROBLEM =
+  "a volume mounted inside another volume; choose separate container paths";
 
 /** Searching for nested volumes takes quadratic time. */
 const VOLUMES_MAX = 256;
@@ -255,7 +258,10 @@ export function hostTargetProblem(
 export function groupPathProblem(path: string): string | undefined {
   const [, first = ""] = normalPath(path).split("/");
   if (!["", "containers", "tasks"].includes(first)) return undefined;
-  return `mounting '${path}' of the group's sandbox; mount a directory of your own in it, like 'shared'`;
+  return (
+    `mounting '${path}' from the task group's sandbox; mount a dedicated subdirectory instead, ` +
+    "like 'shared'"
+  );
 }
 
 export interface HostVolume {
@@ -286,8 +292,9 @@ export function hostPathProblem(
   // Docker resolves the path later than the agent does, and another task may change it meanwhile.
   if (isDocker && !entry.isReadOnly && normalPath(path) !== entry.path)
     return (
-      `Docker to mount '${path}', a part of the writable host path '${entry.path}'; mount all of ` +
-      "it, use a container of type MESOS, or have an operator allow the part instead"
+      `Docker to mount '${path}', a subdirectory of the writable host path '${entry.path}'; ` +
+      "mount the whole path, use a container of type MESOS, or ask an operator to allow the " +
+      "subdirectory instead"
     );
   return undefined;
 }

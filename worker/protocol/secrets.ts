@@ -14,7 +14,8 @@ export type SecretMapper = (secret: mesos.Secret) => mesos.Secret;
 
 export const SECRET_NAME = /^\/?\w[\w./-]{0,253}$/;
 export const SECRET_NAME_RULE =
-  "A secret's name has up to 254 letters, digits, '_', '.', '-' and '/', like prod/db-password.";
+  "A secret name must have 1 to 254 letters, digits, '_', '.', '-' or '/', like " +
+  "prod/db-password.";
 /** Half of what the kernel allows for one environment variable. */
 export const SECRET_BYTES = 64 * 1024;
 export const SECRETS_PER_CLUSTER = 1_000;

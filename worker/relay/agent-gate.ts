@@ -39,7 +39,12 @@ export class AgentGate {
     for (const what of ["calls", "bytes"] as const) {
       const waitSeconds = amounts[what] && this.#rates[what].waitSeconds(keyId, nowMs);
       if (waitSeconds > 0)
-        return { type: "REFUSED", code: "OVER_LIMIT", what: `${what} of this agent`, waitSeconds };
+        return {
+          type: "REFUSED",
+          code: "OVER_LIMIT",
+          what: `${what} from this agent`,
+          waitSeconds,
+        };
       this.#rates[what].spend(keyId, nowMs, amounts[what]);
     }
     return undefined;

@@ -77,7 +77,7 @@ export class Callers {
   hungUp(callId: string): void {
     const caller = this.#callers.get(callId);
     if (caller === undefined) return;
-    caller.body?.breakOff(new Error("the caller has gone"));
+    caller.body?.breakOff(new Error("the client disconnected"));
     this.#end(callId, caller);
     this.#onAbandoned(callId);
   }
@@ -85,7 +85,7 @@ export class Callers {
   fail(callId: string, reason: CallRefusal): void {
     const caller = this.#callers.get(callId);
     if (caller === undefined) return;
-    breakOff(caller, `the agent's answer broke off: ${reason}`);
+    breakOff(caller, `the agent's response was cut off: ${reason}`);
     this.#end(callId, caller);
     if (caller.body !== undefined) this.#bodies.delete(caller.body);
     caller.answer({ type: "FAILED", reason });
@@ -138,7 +138,7 @@ export class Callers {
       if (most === undefined) return;
       const [body, { callId, caller }] = most;
       unread -= body.unread;
-      breakOff(caller, "the caller reads too slowly");
+      breakOff(caller, "the client is reading the response too slowly");
       this.#abandon(callId, caller);
     }
   }

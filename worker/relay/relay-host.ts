@@ -274,7 +274,7 @@ export class RelayHost implements Served<RelayRpc> {
       const heardMs = (requestId: number): number => this.#sockets.heardMs(requestId);
       return stepRelay(this.#state, { nowMs: this.#nowMs, heardMs, input });
     } catch (thrown) {
-      const reason = `a relay's step failed on ${input.type}, the relay starts afresh`;
+      const reason = `a relay failed to process ${input.type} and is restarting`;
       this.#ports.runtime.logError(`${reason}: ${stackOf(thrown)}`);
       this.#ports.abort(reason);
       return [];
@@ -324,7 +324,7 @@ export class RelayHost implements Served<RelayRpc> {
         void this.#ports.store.put("note", effect.note);
         return;
       case "RETIRE":
-        this.#ports.abort("another object has taken this relay's place");
+        this.#ports.abort("this relay was replaced by a newer instance");
         return;
       default:
         unreachable(effect);

@@ -101,7 +101,7 @@ export class Sockets {
     return this.#ports.all().flatMap((platform) => {
       const kept = platform.deserializeAttachment();
       if (kept?.version !== this.#ports.version) {
-        if (kept !== null) closeSocket(platform, "the control plane was deployed again");
+        if (kept !== null) closeSocket(platform, "the control plane was redeployed");
         return [];
       }
       const socket = new AgentSocket(platform, kept);
@@ -175,7 +175,8 @@ export class Sockets {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const socket of this.#open.values()) {
       const dueMs = this.#heardMs(socket) + this.#relay.settings.silenceMs;
-      if (dueMs <= this.#relay.nowMs()) this.close(socket.platform, "the agent was silent");
+      if (dueMs <= this.#relay.nowMs())
+        this.close(socket.platform, "the agent stopped sending messages");
       else if (this.#isUsable(socket)) nextMs = Math.min(nextMs, dueMs);
     }
     return nextMs;
@@ -248,7 +249,8 @@ export class Sockets {
 
   /** For what the relay's gate does not see. */
   #charge({ platform, grant }: AgentSocket, bytes: number): void {
-    if (this.#relay.spend(grant.keyId, bytes)) this.close(platform, "the agent is over its limits");
+    if (this.#relay.spend(grant.keyId, bytes))
+      this.close(platform, "the agent exceeded its rate limit");
   }
 
   #makeRoomFor(keyId: string): void {
@@ -293,7 +295,7 @@ export class Sockets {
     for (const socket of this.#changed) {
       if (this.#isUsable(socket) && !socket.flush()) this.close(socket.platform, "sending failed");
       if (isTooMuch(socket.unread))
-        this.close(socket.platform, "the agent does not confirm what it is sent");
+        this.close(socket.platform, "the agent is not acknowledging messages");
       this.#changed.delete(socket);
       if (this.#unsaved.size === 0) this.#relay.after(this.#saveAfterMs, () => this.#save());
       this.#unsaved.add(socket);

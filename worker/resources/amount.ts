@@ -18,11 +18,11 @@ export function meantKind(name: string): string | undefined {
 /** The error is a clause for the caller's message. */
 export function parseAmount(kind: string, text: string): Result<number, string> {
   const meant = meantKind(kind);
-  if (meant !== undefined) return err(`'${kind}' is no resource: did you mean ${meant}?`);
+  if (meant !== undefined) return err(`'${kind}' is not a resource name: did you mean ${meant}?`);
   const amount = scalarAmount(kind, text);
   if (amount !== undefined) return ok(amount);
-  const form = isCountedInMb(kind) ? `MB, or ${BYTES_FORM}` : "a number";
-  return err(`'${text}' is no amount of ${kind}: write ${form}`);
+  const form = isCountedInMb(kind) ? `a number of MB, or ${BYTES_FORM}` : "a number";
+  return err(`'${text}' is not a valid amount of ${kind}: write ${form}`);
 }
 
 /** Stricter than `Number`, which also accepts "", "0x1f" and "Infinity". */

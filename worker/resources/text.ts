@@ -185,7 +185,7 @@ const textErrors = {
   NAME_MALFORMED: (e: { piece: string }) =>
     `'${e.piece}' does not begin with a name; write name:value or name(role):value`,
   KIND_MISTAKEN: (e: { piece: string; meant: string }) =>
-    `'${e.piece}' names no resource: did you mean ${e.meant}?`,
+    `'${e.piece}' has an unknown resource name: did you mean ${e.meant}?`,
   VALUE_MALFORMED: (e: { piece: string }) =>
     `'${e.piece}' has no valid amount; write a number, [begin-end,...] or {item,...}`,
   RANGES_MALFORMED: (e: { piece: string }) =>
@@ -193,11 +193,11 @@ const textErrors = {
   SET_MALFORMED: (e: { piece: string }) => `'${e.piece}' has a malformed set; write {item,item}`,
   ATTRIBUTE_EMPTY: (e: { piece: string }) => `'${e.piece}' has no value; write name:value`,
   ATTRIBUTE_IS_SET: (e: { piece: string }) =>
-    `'${e.piece}' is a set, which attributes cannot be; write text, a number or ranges`,
+    `'${e.piece}' is a set, but attributes cannot be sets; write a string, a number or ranges`,
   ATTRIBUTE_INVALID: (e: { name: string; fault: ResourceFault }) =>
     `attribute '${e.name}' ${describeFault(e.fault)}`,
   JSON_INVALID: (e: { error: DecodeError }) =>
-    `the JSON list of resources is not in order: ${describeDecodeError(e.error)}`,
+    `the JSON list of resources is not valid: ${describeDecodeError(e.error)}`,
   RESOURCE_INVALID: (e: { error: ResourceError }) => describeResourceError(e.error),
 };
 

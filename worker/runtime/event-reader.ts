@@ -91,12 +91,12 @@ export class EventReader {
 
   cut(): void {
     this.#options.onEnd("READ_TOO_SLOWLY");
-    this.fail("the reader of this event stream is too slow; subscribe again");
+    this.fail("the client is reading this event stream too slowly; subscribe again");
   }
 
   hungUp(): void {
     this.#options.onEnd("CLIENT_CLOSED");
-    this.fail("the client of this event stream has hung up");
+    this.fail("the client of this event stream disconnected");
   }
 
   close(): void {

@@ -34,7 +34,7 @@ export async function listFolder(
   const problem = describeDecodeError(decoded.error);
   throw new SchedulerError(
     "PROTOCOL",
-    `agent ${agentId} answered LIST_FILES with this: ${problem}`,
+    `agent ${agentId} sent an invalid LIST_FILES response: ${problem}`,
   );
 }
 

@@ -90,7 +90,9 @@ export class CallBatches {
     return this.#client.exchange(path, init, async (response) => {
       const answered = pairAnswers(calls, await response.text());
       if (answered === undefined) {
-        const message = `${this.#client.url}${path} did not answer each call of a batch`;
+        const message =
+          `the batch response from ${this.#client.url}${path} does not have a result for every ` +
+          "call";
         throw new SchedulerError("PROTOCOL", message);
       }
       for (const [call, answer] of answered) call.resolve(refusalIn(answer, response));

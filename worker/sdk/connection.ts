@@ -127,7 +127,8 @@ export class Connection {
     if (this.#live === undefined) {
       throw new SchedulerError(
         "NOT_SUBSCRIBED",
-        `${call.type} needs a live subscription to ${this.#options.client.url}: wait for SUBSCRIBED`,
+        `cannot send ${call.type} without an active subscription to ` +
+          `${this.#options.client.url}: wait for the SUBSCRIBED event`,
       );
     }
     await this.#post(this.#live, call, options);
@@ -212,7 +213,7 @@ export class Connection {
       this.#waiters.add(waiter);
       signal?.addEventListener("abort", abort, { once: true });
       if (signal?.aborted) abort();
-      const message = "nothing is subscribed: start with subscribe() or run()";
+      const message = "the scheduler is not subscribed: call subscribe() or run() first";
       if (!this.#running) waiter.reject(new SchedulerError("NOT_SUBSCRIBED", message));
     });
   }
@@ -253,7 +254,7 @@ export class Connection {
         }
         await sink.event(decoded.event);
       }
-      throw new SchedulerError("STREAM_ENDED", `${client.url} ended the event stream`);
+      throw new SchedulerError("STREAM_ENDED", `${client.url} closed the event stream`);
     } catch (cause) {
       const upMs = upSinceMs === undefined ? undefined : Date.now() - upSinceMs;
       return { error: failure(cause, client.url, abort.signal), upMs };
@@ -280,7 +281,7 @@ export class Connection {
   ): Promise<{ readonly response: Response; readonly streamId: StreamId }> {
     const { client, subscribeTimeoutMs } = this.#options;
     const timer = setTimeout(() => {
-      const message = `${client.url} did not answer SUBSCRIBE within ${subscribeTimeoutMs / 1_000} s`;
+      const message = `${client.url} did not respond to SUBSCRIBE within ${subscribeTimeoutMs / 1_000} s`;
       abort.abort(new SchedulerError("UNAVAILABLE", message));
     }, subscribeTimeoutMs);
     try {
@@ -296,7 +297,8 @@ export class Connection {
       if (streamId !== null) return { response, streamId: streamId as StreamId };
       throw new SchedulerError(
         "PROTOCOL",
-        `${client.url} answered SUBSCRIBE without ${STREAM_ID_HEADER}: is it a Mesos v1 master?`,
+        `the SUBSCRIBE response from ${client.url} has no ${STREAM_ID_HEADER} header: check ` +
+          "that the URL points to a Rimrock or Mesos master",
       );
     } finally {
       clearTimeout(timer);

@@ -60,7 +60,7 @@ function setHeaders(request: Request, headers: readonly (readonly [string, strin
     for (const [name, value] of headers) request.headers.set(name, value);
   } catch {
     // The platform's message would quote the value.
-    throw invalid("one of the extra headers has a name or value that HTTP cannot send");
+    throw invalid("an extra HTTP header has an invalid name or value");
   }
 }
 
@@ -73,7 +73,7 @@ async function authorizationOf(credentials: Credentials): Promise<string> {
   // JavaScript callers may pass an unset variable.
   const text = ((typeof token === "function" ? await renewed(token) : token) ?? "").trim();
   if (/^[\x21-\x7e]+$/.test(text)) return `Bearer ${text}`;
-  throw invalid("the token is empty, or has blanks or characters that no token has");
+  throw invalid("the token is empty, or contains spaces or other invalid characters");
 }
 
 /** The failure is retryable: a scheduler has to outlast a short outage of its issuer. */

@@ -32,7 +32,7 @@ export async function parseYaml(text: string): Promise<Result<unknown[], string>
       : err(`it has more than ${REQUEST_JSON.values} values once its aliases are expanded`);
   } catch (cause) {
     if (!(cause instanceof Error)) throw cause;
-    return err(`it is not YAML: ${cause.message.replace(/:?\n.*/s, "")}`);
+    return err(`it is not valid YAML: ${cause.message.replace(/:?\n.*/s, "")}`);
   }
 }
 

@@ -27,7 +27,7 @@ export interface EventStreamOptions {
 
 export async function* eventStream(options: EventStreamOptions): AsyncGenerator<Decoded, never> {
   const { response, url } = options;
-  if (response.body === null) throw protocolError(url, "the answer to SUBSCRIBE has no body");
+  if (response.body === null) throw protocolError(url, "the SUBSCRIBE response has no body");
   const reader = response.body.getReader();
   const decoder = new RecordDecoder(ANSWER_BYTES);
   let timeoutMs = options.subscribeTimeoutMs;
@@ -62,7 +62,12 @@ async function watched(
   const silence = new Promise<never>((_, reject) => {
     timer = setTimeout(() => {
       const seconds = Math.round(timeoutMs / 100) / 10;
-      reject(new SchedulerError("HEARTBEAT_LOST", `nothing came from ${url} for ${seconds} s`));
+      reject(
+        new SchedulerError(
+          "HEARTBEAT_LOST",
+          `no event or heartbeat received from ${url} for ${seconds} s`,
+        ),
+      );
     }, timeoutMs);
   });
   try {
@@ -73,7 +78,7 @@ async function watched(
   } finally {
     if (timer !== undefined) clearTimeout(timer);
   }
-  throw new SchedulerError("STREAM_ENDED", `${url} ended the event stream`);
+  throw new SchedulerError("STREAM_ENDED", `${url} closed the event stream`);
 }
 
 function decodeRecord(record: Uint8Array, options: EventStreamOptions): Decoded {
@@ -86,5 +91,5 @@ function decodeRecord(record: Uint8Array, options: EventStreamOptions): Decoded 
 }
 
 function protocolError(url: string, problem: string): SchedulerError {
-  return new SchedulerError("PROTOCOL", `the event stream of ${url} makes no sense: ${problem}`);
+  return new SchedulerError("PROTOCOL", `invalid data in the event stream from ${url}: ${problem}`);
 }

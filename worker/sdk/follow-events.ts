@@ -81,7 +81,10 @@ async function* messagesOf(open: OpenStream, caller: AbortSignal): AsyncGenerato
   const abort = (): void => controller.abort();
   const watched = <T>(promise: Promise<T>): Promise<T> => {
     const timer = setTimeout(
-      () => controller.abort(new SchedulerError("HEARTBEAT_LOST", "the event stream is silent")),
+      () =>
+        controller.abort(
+          new SchedulerError("HEARTBEAT_LOST", "no event or heartbeat was received in time"),
+        ),
       SILENCE_MS,
     );
     return abortable(promise, controller.signal).finally(() => clearTimeout(timer));
@@ -95,14 +98,14 @@ async function* messagesOf(open: OpenStream, caller: AbortSignal): AsyncGenerato
     for (;;) {
       const { value } = (reader && (await watched(reader.read()))) ?? {};
       if (value === undefined)
-        throw new SchedulerError("STREAM_ENDED", "the master ended the event stream");
+        throw new SchedulerError("STREAM_ENDED", "the master closed the event stream");
       parser.feed(decoder.decode(value, { stream: true }));
       yield* messages.splice(0);
     }
   } catch (cause) {
     throw SchedulerError.is(cause)
       ? cause
-      : new SchedulerError("UNAVAILABLE", "the event stream broke off", { cause });
+      : new SchedulerError("UNAVAILABLE", "the event stream was interrupted", { cause });
   } finally {
     caller.removeEventListener("abort", abort);
     abort();

@@ -143,7 +143,7 @@ export class MasterClient {
     const problem = describeDecodeError(decoded.error);
     throw new SchedulerError(
       "PROTOCOL",
-      `${this.#leader}${path} answered something that is not a ${answer}: ${problem}`,
+      `the response from ${this.#leader}${path} is not a valid ${answer}: ${problem}`,
     );
   }
 
@@ -161,7 +161,7 @@ export class MasterClient {
     this.forgetLeader();
     throw new SchedulerError(
       "UNAVAILABLE",
-      `${url} redirects in a circle: no master there says that it leads`,
+      `too many redirects from ${url}: no master there is the leader`,
     );
   }
 
@@ -216,11 +216,17 @@ export class MasterClient {
     if (status < 400 && location !== null) {
       // The query of a sign-in page may hold a token.
       const page = location.replace(/\?.*/, "");
-      return `It redirects to ${page}. If that is a sign-in page, send the access policy's headers.`;
+      return (
+        `The request was redirected to ${page}. If that is a sign-in page, send the headers ` +
+        "that your access proxy requires."
+      );
     }
     const { origin } = new URL(this.#configured);
     if (status !== 401 || url.startsWith(`${origin}/`)) return undefined;
-    return `Credentials do not follow the redirect from ${origin}. Name this address as the master.`;
+    return (
+      `Credentials are not sent after a redirect from ${origin}. Use the redirect's target as ` +
+      "the master URL."
+    );
   }
 
   /** Runs `work` with a signal that aborts with the caller's, or when the time is up. */
@@ -234,7 +240,7 @@ export class MasterClient {
     caller?.addEventListener("abort", abort, { once: true });
     const timer = setTimeout(() => {
       const seconds = this.#callTimeoutMs / 1_000;
-      const message = `${this.#leader} did not answer within ${seconds} s`;
+      const message = `${this.#leader} did not respond within ${seconds} s`;
       controller.abort(new SchedulerError("UNAVAILABLE", message));
     }, this.#callTimeoutMs);
     try {
@@ -260,7 +266,9 @@ export function failure(
     return new SchedulerError("ABORTED", `the call to ${url} was aborted`, { cause: reason });
   }
   if (SchedulerError.is(cause)) return cause;
-  return new SchedulerError("UNAVAILABLE", `no answer from ${url}: ${causeText(cause)}`, { cause });
+  return new SchedulerError("UNAVAILABLE", `no response from ${url}: ${causeText(cause)}`, {
+    cause,
+  });
 }
 
 /** The innermost reason: fetch says "fetch failed" and hides ECONNREFUSED in its cause. */
@@ -287,7 +295,7 @@ function withoutSuffix(url: string, suffix: string): string {
 function baseUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "http:" && url?.protocol !== "https:") {
-    const hint = "give one such as http://127.0.0.1:5050";
+    const hint = "use a URL such as http://127.0.0.1:5050";
     throw new SchedulerError("INVALID_CALL", `"${text}" is not a master URL: ${hint}`);
   }
   return `${url.origin}${url.pathname.replace(/\/+$/, "")}`;

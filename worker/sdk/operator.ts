@@ -205,7 +205,7 @@ export class Operator extends UntypedCalls {
     const read_file = { path, offset: BigInt(offset), length: BigInt(length) };
     const answer = await this.askAgent(agentId, { type: "READ_FILE", read_file }, options);
     if (answer.read_file === undefined) {
-      const problem = `agent ${agentId} answered READ_FILE with ${answer.type ?? "nothing"}`;
+      const problem = `agent ${agentId} sent an unexpected READ_FILE response: ${answer.type ?? "empty"}`;
       throw new SchedulerError("PROTOCOL", problem);
     }
     return { data: answer.read_file.data, size: Number(answer.read_file.size) };

@@ -38,8 +38,8 @@ export async function* processOutput(
 }
 
 function brokenOff(url: string): SchedulerError {
-  const why = "its agent was restarted or lost, or the connection was";
-  return new SchedulerError("STREAM_ENDED", `the output broke off (${url}): ${why}`);
+  const why = "the agent restarted, or the connection to it was lost";
+  return new SchedulerError("STREAM_ENDED", `the output stream was interrupted (${url}): ${why}`);
 }
 
 function processIo(record: Uint8Array): agent.ProcessIO {
@@ -49,7 +49,10 @@ function processIo(record: Uint8Array): agent.ProcessIO {
 }
 
 function protocolError(problem: string): SchedulerError {
-  return new SchedulerError("PROTOCOL", `the agent's output makes no sense: ${problem}`);
+  return new SchedulerError(
+    "PROTOCOL",
+    `invalid data in the output stream from the agent: ${problem}`,
+  );
 }
 
 /** Each part as one record of an ATTACH_CONTAINER_INPUT, made when it is wanted. */

@@ -6,7 +6,7 @@ import type * as mesos from "../protocol/v1/mesos.ts";
 
 /** Leaves room in a task id for the instance, run and launch suffixes. */
 const NAME_LENGTH = 200;
-export const NAME_RULE = `letters, digits, ".", "_", "-" and blanks, at most ${NAME_LENGTH}`;
+export const NAME_RULE = `at most ${NAME_LENGTH} letters, digits, spaces, ".", "_" or "-"`;
 /** A shell cannot export any other name, so a secret would stand on the command line of `env`. */
 export const SECRET_VARIABLE = /^[A-Za-z_]\w*$/;
 

@@ -154,7 +154,7 @@ export class Scheduler {
     if (this.#session !== undefined) {
       throw new SchedulerError(
         "INVALID_CALL",
-        "this scheduler is subscribed already: use one loop",
+        "this scheduler is already subscribed: call subscribe() or run() only once",
       );
     }
     const session = { abort: new AbortController(), inbox: new Inbox<SchedulerEvent>(INBOX_LIMIT) };

@@ -31,7 +31,7 @@ test("a cluster with tasks is deleted only by force, and its successor inherits 
       body: { name, issuer: "https://issuer.example", audience: name, rules },
     });
   }
-  expect(await scene.refusal("cluster delete blue")).toContain("tasks that have not ended (1)");
+  expect(await scene.refusal("cluster delete blue")).toContain("still has active tasks (1)");
   await scene.json("cluster delete blue --force");
   expect(Object.values(blue.store.load()).flat()).toEqual([]);
   expect(scene.tables.audit.rows().at(-1)).toMatchObject({

@@ -118,8 +118,8 @@ test("a cut or altered file is refused by command and server, and changes nothin
   const { state } = scene.site.plane();
   const files = [
     ["", "it is empty"],
-    ["{}", "does not begin like a backup"],
-    [text.slice(0, -200), "cut or altered (line 2)"],
+    ["{}", "is not a Rimrock backup"],
+    [text.slice(0, -200), "truncated or was modified (line 2)"],
     [`${header}\n${records}\n`, "its end is missing"],
     [`${header}\n${end}\n`, "altered (line 2)"],
     [text.replace("drf", "dra"), "altered (line 2)"],
@@ -153,7 +153,9 @@ test("a file whose records do not load changes no row", async () => {
   const wrong = [null, { table: "other", row: { seq: 5 } }, { table: "task", row: { seq: 5 } }];
   for (const records of [[], ...wrong.map((record) => [...part.records, record])]) {
     const file = scene.file(await fileOf([header, { ...part, records }, end]));
-    expect(await scene.refusal(`cluster import ${file}`)).toContain("cannot load its records");
+    expect(await scene.refusal(`cluster import ${file}`)).toContain(
+      "cannot load its stored records",
+    );
     expect(scene.tables.agent.rows()).toEqual(before);
   }
 });

@@ -36,7 +36,7 @@ test("a master that cannot load its state is restored, and keeps its credentials
   const broken = scene.mark();
   plane.master.evict();
   await expect(plane.cluster.master.passwordOf({}, "")).rejects.toThrow();
-  expect(await scene.refusal(broken)).toContain("cannot load its state");
+  expect(await scene.refusal(broken)).toContain("cannot load its stored state");
   await scene.json(back);
   expect(await facts()).toEqual(["drf", 200]);
 });
@@ -95,7 +95,7 @@ test("a time that is unclear or out of reach is refused, and nothing restarts", 
     "2026-12-24T18:00": "with its zone",
     "2026-02-30T18:00Z": "with its zone",
     "15": "with its zone",
-    "31d": "30 days at most",
+    "31d": "at most 30 days ago",
     "2999-01-01T00:00+01:00": "and now",
     "2h": "no history of that time",
     "2h --undo": "either",

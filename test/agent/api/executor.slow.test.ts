@@ -152,7 +152,7 @@ describe("the executor API refuses", () => {
 
   const invalid: [string, Partial<executor.Call>, number, RegExp][] = [
     ["no type", {}, 400, /'type' is missing/],
-    ["an unknown type", { type: "UNKNOWN" }, 501, /type of call/],
+    ["an unknown type", { type: "UNKNOWN" }, 501, /call type/],
     ["SUBSCRIBE without its part", { type: "SUBSCRIBE" }, 400, /'subscribe' is missing/],
     ["UPDATE without its part", { type: "UPDATE" }, 400, /'update' is missing/],
     ["MESSAGE without its part", { type: "MESSAGE" }, 400, /'message' is missing/],
@@ -256,7 +256,7 @@ describe("the executor API", () => {
     const strange = await send(update({ task_id: { value: "t2" } }));
     expect(strange).toMatchObject({
       status: 400,
-      body: expect.stringMatching(/'t2' was not given/),
+      body: expect.stringMatching(/'t2' does not belong/),
     });
     master.acknowledges = false;
     master.run("t3", "sleep 1000");

@@ -87,7 +87,7 @@ export const rules: readonly Rule[] = [
     inBoot: 1,
     check: async ({ sh, install, until, master }) => {
       const said = await install("--name rack1-07 --attributes 'rack:r1'");
-      assert.match(said, /follow it with: journalctl -fu rimrock-agent.service/);
+      assert.match(said, /follow the agent's log with: journalctl -fu rimrock-agent.service/);
       const registered = await until("it registers", () => master.registrations[0]);
       assert.equal(registered.agent_info.hostname, "rack1-07");
       const state = await sh(`systemctl is-active ${UNIT}; systemctl is-enabled ${UNIT}`);

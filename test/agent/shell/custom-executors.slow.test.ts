@@ -239,14 +239,14 @@ describe("an executor that impersonates another", () => {
     const own = { of: executor({ TEST_EXECUTOR_ID: "e" }, "thief") };
     launch(master, "t2", own);
     const line = await noted(master, workDirectory, /^refused/, "thief");
-    expect(line).toMatch(/^refused 403 The token is not that of executor 'e'/);
+    expect(line).toMatch(/^refused 403 The token does not belong to executor 'e'/);
     expect(notes(workDirectory)).not.toContain("SHUTDOWN");
     expect(master.statesOf("t1")).toEqual(["TASK_RUNNING"]);
   });
 
   test.each([
     ["no token", "", /^refused 401 Send 'Authorization/],
-    ["a forged one", "eyJhbGciOiJub25lIn0.e30.", /^refused 401 The token is none of/],
+    ["a forged one", "eyJhbGciOiJub25lIn0.e30.", /^refused 401 This agent did not issue the token/],
   ])("with %s it is refused", async (_, token, sentence) => {
     const { master, workDirectory } = await joined();
     launch(master, "t1", { of: executor({ TEST_TOKEN: token }) });

@@ -220,7 +220,9 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
         "ok\n",
       );
       const volumes = [mount("/srv/data", "/data"), mount("files", "/data/out")];
-      expect(await failure("image", { volumes })).toContain("a volume inside another one");
+      expect(await failure("image", { volumes })).toContain(
+        "a volume mounted inside another volume",
+      );
     });
 
     test.for<[Kind, Given, string]>([

@@ -251,21 +251,24 @@ describe("parameters", () => {
   });
 
   test("a parameter that the agent controls is refused with advice", () => {
-    assert.match(clause("name", "x"), /'name' is refused: the agent finds the container by it/);
-    assert.match(clause("memory", "1g"), /comes from the task's resources/);
-    assert.match(clause("restart", "always"), /its framework decides/);
-    assert.match(clause("net", "x"), /by `network` and `network_infos`/);
+    assert.match(
+      clause("name", "x"),
+      /'name' is refused: the agent sets the name, and uses it to find the container/,
+    );
+    assert.match(clause("memory", "1g"), /is set from the task's resources/);
+    assert.match(clause("restart", "always"), /the task's framework decides/);
+    assert.match(clause("net", "x"), /use the `network` and `network_infos`/);
     assert.match(clause("privileged", "true"), /by `privileged`/);
   });
 
   test("unknown and invalid parameters are refused by name", () => {
     for (const key of ["nonsense", "Env", "constructor", "__proto__", "toString"]) {
-      assert.match(clause(key, "x"), new RegExp(`there is no Docker parameter '${key}'`));
+      assert.match(clause(key, "x"), new RegExp(`unknown Docker parameter '${key}'`));
     }
-    assert.match(clause("ulimit", "many"), /'ulimit' cannot be 'many': write one like nofile/);
+    assert.match(clause("ulimit", "many"), /'ulimit' cannot be 'many': write a value like nofile/);
     assert.match(clause("shm-size", "lots"), /write a size like 512m/);
     assert.match(clause("init", "maybe"), /write true or false/);
-    assert.match(clause("device", "fuse"), /write one like \/dev\/fuse/);
+    assert.match(clause("device", "fuse"), /write a value like \/dev\/fuse/);
     assert.match(clause("pids-limit", "1.5"), /write a whole number/);
   });
 });

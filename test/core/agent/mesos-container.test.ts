@@ -151,7 +151,7 @@ test.each<[string, mesos.RLimitInfoRLimit[], RegExp]>([
 });
 
 test.each(["", "-a", "a_b", "a b", "$(id)", "a\nb", "x".repeat(65)])(
-  "'%s' is not a host name",
+  "'%s' is not a valid hostname",
   (hostname) => {
     expect(refusal(container({ hostname }))).toMatch(/`hostname`/);
   },

@@ -89,7 +89,7 @@ test("a service that waits says why, and starts when an agent joins", async () =
   expect([await why("limited"), await why("big"), await why("picky")]).toMatchInlineSnapshot(`
     [
       "No agent takes it: 1 agent not available (the role 'team' may have cpus:1.5 at most and has 1; 1 is wanted).",
-      "No agent takes it: 1 agent not available (too little is free for cpus:8; mem:128: tasks have the rest, mostly those of 'marathon' in 'team').",
+      "No agent takes it: 1 agent not available (too little is free for cpus:8; mem:128: tasks have the rest, mostly of 'marathon' in 'team').",
       "No agent takes it: 1 agent ruled out by rack:IS:3.",
     ]
   `);

@@ -32,7 +32,7 @@ test("status lists an outage first, and says how to see what it leaves out", asy
   cluster.agents.find(({ id }) => id === agent_id)?.disconnect();
   await cluster.advance(100_000);
   const lines = (await rimrock("status")).out.split("\n");
-  expect(lines[0]).toBe("14 things need attention");
+  expect(lines[0]).toBe("14 problems need attention");
   expect(lines[1]).toMatch(/^ {2}\/zdb is down: .*rimrock service show \/zdb$/);
   expect(lines[2]).toContain("is unreachable");
   expect(lines[5]).toBe("  and 10 more  rimrock status --all");

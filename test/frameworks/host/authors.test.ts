@@ -54,7 +54,7 @@ test("a service outlives a rotation in either order, but not its author's last t
   await c.token({ kind: "viewer", principal: "ci" });
   await c.advance(61_000);
   await c.restartMaster();
-  expect(await relaunch()).toContain("'ci', has had its access revoked");
+  expect(await relaunch()).toContain("'ci', no longer has access to the cluster");
 });
 
 test.each([
@@ -180,6 +180,8 @@ test("even an open cluster keeps the principal, id and stream of a built-in fram
   expect(
     (await call({ type: "TEARDOWN", framework_id: id }, { "Mesos-Stream-Id": stream?.id })).status,
   ).toBe(403);
-  await expect(c.token({ kind: "framework", principal })).rejects.toThrow("belongs to a built-in");
+  await expect(c.token({ kind: "framework", principal })).rejects.toThrow(
+    "reserved for a built-in",
+  );
   expect(c.plane.state.tables.stream.rows()).toEqual([stream]);
 });

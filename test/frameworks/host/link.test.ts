@@ -174,5 +174,5 @@ test("a launch on which the master fails is tried again after a pause, and then 
   await c.advance(20_000);
   await c.wish({ id: "a" });
   expect([faults, c.taskIds()]).toEqual([3, ["a.0"]]);
-  expect((await c.wishes())[0]?.error).toContain("The master failed on this launch");
+  expect((await c.wishes())[0]?.error).toContain("Internal error in the master while launching");
 });

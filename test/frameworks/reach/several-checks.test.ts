@@ -15,8 +15,8 @@ test("the master refuses checks that cannot run, and names them", async () => {
     [{ health_checks: Array(16).fill(tcp) }, "may have 16 health checks"],
     [{ health_checks: [tcp, { type: "HTTP" }] }, "rimrock.health_checks[1] is of type HTTP"],
     [{ ignoring_http_1xx: [0] }, "not the index of an HTTP check"],
-    [ready({ path: "/a b" }), "readiness_checks[0]'s path has a blank"],
-    [ready({ statuses: [99] }), "waits for the status 99"],
+    [ready({ path: "/a b" }), "readiness_checks[0]'s path contains a space"],
+    [ready({ statuses: [99] }), "expects the invalid HTTP status 99"],
     [ready({}, "é".repeat(129)), "longer than 256 bytes"],
   ];
   for (const [rimrock, outcome] of cases)

@@ -202,7 +202,7 @@ test("a bad parameter is refused with what to give instead", async () => {
     "tasks/search?offset=-1": "a whole number",
     "tasks/search?fields=free": "one of id,",
     "tasks/search?label==x": "KEY=VALUE",
-    "tasks/search?cursor=bnVsbA": "the page before",
+    "tasks/search?cursor=bnVsbA": "the previous page",
     [`tasks/search?text=${"x".repeat(201)}`]: "at most 200",
     [`tasks/search?sort=name&cursor=${next}`]: "the same 'sort'",
     [`agents/search?cursor=${next}`]: "this list",

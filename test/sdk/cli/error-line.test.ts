@@ -8,7 +8,7 @@ test("an unreachable agent is not reported as an unreachable master", () => {
   expect(answered(503, "Agent c-S1 is not connected. Try again.", "/agent/c-S1/api/v1")).toBe(
     "rimrock: Agent c-S1 is not connected. Try again. (HTTP 503 from http://h/agent/c-S1/api/v1)",
   );
-  const noMaster = new SchedulerError("UNAVAILABLE", "no answer from http://h/agent/c-S1/api/v1");
+  const noMaster = new SchedulerError("UNAVAILABLE", "no response from http://h/agent/c-S1/api/v1");
   expect(errorLine(noMaster)).toContain("start a local one with: rimrock start");
   const restarting = "The control plane is restarting. Send it again.";
   expect(answered(503, restarting)).toBe(`rimrock: ${restarting} (HTTP 503 from http://h/api/v1)`);
@@ -23,7 +23,7 @@ test("output that breaks off, in a record or with its connection, is reported as
     const output = processOutput(new Response(body), new AbortController().signal);
     const error = await output.next().catch((cause: unknown) => cause);
     expect(SchedulerError.is(error, "STREAM_ENDED")).toBe(true);
-    expect(errorLine(error)).toContain("its agent was restarted or lost");
+    expect(errorLine(error)).toContain("the agent restarted, or the connection to it was lost");
   }
 });
 
@@ -34,14 +34,18 @@ function answered(status: number, body: string, path = "/api/v1"): string {
 test.each([
   [
     400,
-    "Role 'a' has no quota. GET_QUOTA lists the roles that have one.",
-    "Role 'a' has no quota. rimrock quota list lists the roles that have one.",
+    "Role 'a' has no quota. To list the quotas, use GET_QUOTA.",
+    "Role 'a' has no quota. To list the quotas, use rimrock quota list.",
   ],
-  [409, "Free some of it first, or set 'force'.", "Free some of it first, or use --force."],
+  [
+    409,
+    "Stop some of its tasks first, or set 'force'.",
+    "Stop some of its tasks first, or use --force.",
+  ],
   [
     404,
-    "There is no agent 'c-S77' in this cluster. 'rimrock agent list' (GET_AGENTS) shows those that there are.",
-    "There is no agent 'c-S77' in this cluster. rimrock agent list shows those that there are.",
+    "There is no agent 'c-S77' in this cluster. To list the agents, use 'rimrock agent list' (GET_AGENTS).",
+    "There is no agent 'c-S77' in this cluster. To list the agents, use rimrock agent list.",
   ],
 ])("a refusal (%i) is reported in the words of the command line", (status, sentence, expected) => {
   expect(answered(status, sentence)).toBe(`rimrock: ${expected}`);

@@ -456,7 +456,7 @@ test("without a master it ends at once with what to do", async () => {
   cli.master.away = true;
   expect(await cli.run("run", "--", "true")).toBe(1);
   expect(cli.err).toBe(
-    "rimrock: no answer from http://master.test:5050/api/v1/scheduler: ECONNREFUSED: " +
+    "rimrock: no response from http://master.test:5050/api/v1/scheduler: ECONNREFUSED: " +
       "check that the cluster is running, or start a local one with: rimrock start\n",
   );
 });

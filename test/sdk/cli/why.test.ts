@@ -18,15 +18,15 @@ test("a framework: its standing, and a reason for every agent", async () => {
   expect(printed(asked)).toMatchInlineSnapshot(`
     "f1 (f1) in web: share 48.5 % (web: 48.5 %); 1 offer in hand, the last one 0 s ago
 
-    1 agent  REFUSED      It declined what is free there, and is offered no less for 60 min more.
+    1 agent  REFUSED      The framework declined these resources; not offered again for 60 min, unless more becomes free.
              a1 (a1)
-             → REVIVE ends refusals at once; Filters.refuse_seconds says how long they last.
-    1 agent  OFFERED      It has been offered, just now.
+             → The framework can send REVIVE to get offers again now. Its Filters.refuse_seconds sets the delay.
+    1 agent  OFFERED      Already offered to the framework just now.
              a2 (a2)
-             → The framework may ACCEPT or DECLINE the offer.
-    1 agent  EQUAL_SHARE  Offered to 'f2' (f2) in 'batch' just now, with the same share (48.48 %): it was its turn.
+             → The framework can now accept or decline the offer.
+    1 agent  EQUAL_SHARE  Offered to 'f2' (f2) in 'batch' just now. Both had the same share of the cluster (48.48 %), so they take turns.
              a3 (a3)
-             → Wait until that offer is declined or times out; then it is another's turn.
+             → Wait until that offer is declined or times out; the resources then go to the next framework.
     "
   `);
 });
@@ -43,7 +43,7 @@ test("a task: what is too small is reported with the most that there is", async 
              → Wait until that offer is declined or times out.
     1 agent  TOO_SMALL         Too small, even when nobody uses it: mem:512 is wanted, and at most 64 there.
              a3 (a3)
-             → Ask for less, or add larger agents.
+             → Request fewer resources, or add larger agents.
     "
   `);
 });
@@ -54,8 +54,8 @@ test("a role: its frameworks, and those of its subroles", async () => {
   expect(printed(asked)).toMatchInlineSnapshot(`
     "f1 (f1) in web: share 0 % (web: 0 %); 0 offers in hand, none since the master started 0 s ago (before that is not known)
     f2 (f2) in web/blue: share 0 % (web: 0 %); 0 offers in hand, none since the master started 0 s ago (before that is not known)
-      SUPPRESSED  The framework has suppressed offers for the role 'web/blue'.
-      → It has to send REVIVE for 'web/blue'.
+      SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'web/blue'.
+      → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'web/blue'.
 
     there are no agents: start one, or join one to the cluster
     "
@@ -71,16 +71,16 @@ test("an agent by its host name: who is offered it, and who not", async () => {
 
     f1 (f1) in web: share 48.5 % (web: 48.5 %); 1 offer in hand, the last one 0 s ago
     f2 (f2) in batch: share 66.7 % (batch: 66.7 %); 2 offers in hand, the last one 0 s ago
-      SUPPRESSED  The framework has suppressed offers for the role 'batch'.
-      → It has to send REVIVE for 'batch'.
+      SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'batch'.
+      → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'batch'.
 
-    1 agent   EQUAL_SHARE  Offered to 'f2' (f2) in 'batch' just now, with the same share (48.48 %): it was its turn.
+    1 agent   EQUAL_SHARE  Offered to 'f2' (f2) in 'batch' just now. Both had the same share of the cluster (48.48 %), so they take turns.
               a3 (a3)
               for f1 (f1) in web
-              → Wait until that offer is declined or times out; then it is another's turn.
-    1 client  SUPPRESSED   The framework has suppressed offers for the role 'batch'.
+              → Wait until that offer is declined or times out; the resources then go to the next framework.
+    1 client  SUPPRESSED   The framework has paused (suppressed) resource offers for the role 'batch'.
               for f2 (f2) in batch
-              → It has to send REVIVE for 'batch'.
+              → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'batch'.
     "
   `);
 });

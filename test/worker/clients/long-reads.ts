@@ -85,7 +85,7 @@ test("when a life of the master ends its readers get an error, and not a state o
       (error: unknown) => String(error),
     );
   });
-  expect(outcome).toContain("the master starts afresh");
+  expect(outcome).toContain("the master is restarting; send");
   expect(closed).toEqual(["a"]);
 });
 

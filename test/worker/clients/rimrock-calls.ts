@@ -41,7 +41,7 @@ test("what is refused changes nothing, and the answer says what to do", async ()
   const answer = await put("/policy", { policy: "priorty" });
   expect([answer.status, await answer.text()]).toEqual([
     400,
-    "There is no allocation policy 'priorty'. Did you mean 'priority'? There are: drf, priority, random.",
+    "There is no allocation policy 'priorty'. Did you mean 'priority'? Valid policies: drf, priority, random.",
   ]);
   expect(await read("/policy")).toMatchObject({ policy: "drf" });
   expect(await read("/audit")).toEqual({ kept_most: 1_000 });

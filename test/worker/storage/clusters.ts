@@ -83,8 +83,8 @@ test("without a name or a stored id, only the default cluster's objects know the
       "default",
       "default",
     ]);
-    expect(() => of("MASTER", "blue~1")).toThrow("does not know its cluster");
-    expect(() => of("RELAY", "blue~1/relay-1")).toThrow("does not know its cluster");
+    expect(() => of("MASTER", "blue~1")).toThrow("its cluster is unknown");
+    expect(() => of("RELAY", "blue~1/relay-1")).toThrow("its cluster is unknown");
   }));
 
 test("a deleted cluster's objects are empty, and late calls do not bring them back", async () => {

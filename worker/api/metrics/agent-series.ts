@@ -11,14 +11,23 @@ import {
   USUAL_RESOURCES,
 } from "./translation.ts";
 
-const up = gauge("agent_up", "Whether the agent answered this scrape.");
-const capacity = gauge("agent_resource_capacity", "Resources that the agent has for tasks.");
-const allocated = gauge("agent_resource_allocated", "Resources that its tasks and executors hold.");
-const pulls = summary("agent_image_pull_duration_seconds", "Image pulls of the last hour.");
+const up = gauge("agent_up", "Whether the agent responded to this scrape (1 or 0).");
+const capacity = gauge(
+  "agent_resource_capacity",
+  "Total resources that the agent provides for tasks.",
+);
+const allocated = gauge(
+  "agent_resource_allocated",
+  "Resources allocated to the agent's tasks and executors.",
+);
+const pulls = summary(
+  "agent_image_pull_duration_seconds",
+  "Duration of image pulls in the last hour.",
+);
 
 const table = new Map<string, Series>([
   plain("slave/registered", gauge("agent_registered", "Whether the agent is registered.")),
-  plain("slave/uptime_secs", gauge("agent_uptime_seconds", "Age of the agent's process.")),
+  plain("slave/uptime_secs", gauge("agent_uptime_seconds", "Uptime of the agent process.")),
   ...USUAL_RESOURCES.flatMap((kind) => [
     [`slave/${kind}_total`, { family: capacity, ...resourceUnit(kind) }] as const,
     [`slave/${kind}_used`, { family: allocated, ...resourceUnit(kind) }] as const,
@@ -26,17 +35,20 @@ const table = new Map<string, Series>([
   ...labelled(
     "slave/tasks_{state}",
     ["staging", "starting", "running", "killing"],
-    gauge("agent_tasks", "Tasks that have not ended."),
+    gauge("agent_tasks", "Active tasks on the agent, by state."),
   ),
   ...labelled(
     "slave/tasks_{state}",
     ["finished", "failed", "killed", "lost", "gone"],
-    counter("agent_tasks_ended_total", "Tasks that have ended."),
+    counter("agent_tasks_ended_total", "Tasks that have terminated on the agent, by final state."),
   ),
   ...labelled(
     "slave/executors_{state}",
     ["registering", "running", "terminating"],
-    gauge("agent_executors", "Executors, including those of command tasks."),
+    gauge(
+      "agent_executors",
+      "Executors (processes that run tasks) on the agent; each command task counts as one.",
+    ),
   ),
   plain(
     "slave/container_launch_errors",
@@ -45,26 +57,38 @@ const table = new Map<string, Series>([
   ...labelled(
     "containerizer/fetcher/task_fetches_{result}",
     ["succeeded", "failed"],
-    counter("agent_fetches_total", "Tasks that have passed through the fetcher."),
+    counter("agent_fetches_total", "Tasks whose files the agent has downloaded, by result."),
   ),
   plain(
     "containerizer/fetcher/cache_size_used_bytes",
-    gauge("agent_fetch_cache_bytes", "Size of the files in the fetcher's cache."),
+    gauge("agent_fetch_cache_bytes", "Size of the agent's download cache."),
   ),
   ...quantiles("containerizer/docker/image_pull_ms", pulls, { containerizer: "docker" }),
   ...quantiles("containerizer/mesos/provisioner/docker_store/image_pull_ms", pulls, {
     containerizer: "mesos",
   }),
-  plain("gc/path_removals_pending", gauge("agent_old_sandboxes", "Sandboxes awaiting removal.")),
+  plain(
+    "gc/path_removals_pending",
+    gauge(
+      "agent_old_sandboxes",
+      "Working directories (sandboxes) of terminated tasks that are waiting to be deleted.",
+    ),
+  ),
   ...labelled(
     "gc/path_removals_{result}",
     ["succeeded", "failed"],
-    counter("agent_sandbox_removals_total", "Attempts to remove an old sandbox."),
+    counter(
+      "agent_sandbox_removals_total",
+      "Attempts to delete a terminated task's sandbox directory, by result.",
+    ),
   ),
-  plain("system/cpus_total", gauge("agent_machine_cpus", "Processors of the machine.")),
+  plain("system/cpus_total", gauge("agent_machine_cpus", "Number of CPUs on the machine.")),
   plain("system/load_1min", gauge("agent_machine_load1", "Load average over 1 minute.")),
   plain("system/load_5min", gauge("agent_machine_load5", "Load average over 5 minutes.")),
-  plain("system/mem_total_bytes", gauge("agent_machine_memory_bytes", "Memory of the machine.")),
+  plain(
+    "system/mem_total_bytes",
+    gauge("agent_machine_memory_bytes", "Total memory of the machine."),
+  ),
   plain(
     "system/mem_free_bytes",
     gauge("agent_machine_memory_available_bytes", "Memory left for new processes."),

@@ -86,7 +86,7 @@ function parseEntity(value: unknown, place: string): Result<Entity, string> {
   if (!entity.ok) return entity;
   const type = entity.value.get("type") ?? "SOME";
   if (type === "ANY" || type === "NONE") return ok(type);
-  if (type !== "SOME") return err(`${place}.type must be ANY, NONE or SOME; names go into values`);
+  if (type !== "SOME") return err(`${place}.type must be ANY, NONE or SOME; put names in 'values'`);
   const values = repeated(entity.value.get("values"));
   const areNames = values.every((name) => typeof name === "string");
   return areNames ? ok(values) : err(`${place}.values must be a list of strings`);

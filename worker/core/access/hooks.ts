@@ -39,7 +39,7 @@ export function giveUpHook(
 export function disownHooks(turn: Turn, credentialId: string): void {
   for (const { owner, ...row } of turn.state.tables.hook.rows()) {
     if (owner?.proof?.id === credentialId)
-      switchOff(turn, row, "its owner's credential was revoked or changed");
+      switchOff(turn, row, "the credential that created the webhook was revoked or changed");
   }
 }
 

@@ -46,7 +46,10 @@ function checkJoin(turn: Turn, { keyId, request }: Join): Result<JoinToken, Call
   const isRepeated = turn.state.tables.credential.get(keyId)?.machine?.joinedWith === token.id;
   if (usesLeft === 0 && !isRepeated) return err({ code: "JOIN_TOKEN_SPENT" });
   if (!HOST_NAME.test(name)) {
-    return err({ code: "CREDENTIAL_INVALID", problem: "The machine's name is not a host name." });
+    return err({
+      code: "CREDENTIAL_INVALID",
+      problem: "The machine's name is not a valid hostname.",
+    });
   }
   if (!matchesGlob(allowed.toLowerCase(), name.toLowerCase()))
     return err({ code: "NAME_FIXED", name, allowed });

@@ -31,7 +31,8 @@ export function parseTokenTerms(
   if (!grant.ok) return grant;
   if ([description, namePattern, attributes].some((text = "") => text.length > TEXT_LENGTH_MAX)) {
     return err(
-      `Description, name pattern and attributes have at most ${TEXT_LENGTH_MAX} characters.`,
+      "A token's description, name pattern and attributes can each have at most " +
+        `${TEXT_LENGTH_MAX} characters.`,
     );
   }
   const seconds = asked.lifetime_seconds ?? DEFAULT_LIFETIME_SECONDS[grant.value.kind] ?? 0;
@@ -42,19 +43,21 @@ export function parseTokenTerms(
   };
   if (terms.kind !== "join") {
     const isPlain = (uses ?? namePattern ?? attributes) === undefined;
-    return isPlain ? ok(terms) : err("Only a join token has uses, a name pattern or attributes.");
+    return isPlain
+      ? ok(terms)
+      : err("A use limit, a name pattern and attributes can be set only on join tokens.");
   }
   if (seconds === 0 || seconds > JOIN_DAYS_MAX * DAY_SECONDS) {
     return err(`A join token must expire within ${JOIN_DAYS_MAX} days.`);
   }
-  if (uses === 0) return err("A join token needs at least one use.");
+  if (uses === 0) return err("A join token must allow at least one use.");
   if (/[^A-Za-z0-9.*-]/.test(namePattern ?? "")) {
-    return err("A name pattern has letters, digits, '-' and '.', and '*' for any characters.");
+    return err("A name pattern can contain only letters, digits, '-', '.' and the wildcard '*'.");
   }
   const parsed = parseAttributesText(attributes ?? "");
   if (!parsed.ok) return err(`The attributes are not valid: ${describeTextError(parsed.error)}`);
   const infinite = parsed.value.find(({ scalar }) => scalar && !Number.isFinite(scalar.value));
-  if (infinite) return err(`The attribute '${infinite.name}' is too large a number.`);
+  if (infinite) return err(`The value of the attribute '${infinite.name}' is too large.`);
   const join = {
     usesLeft: uses ?? 1,
     ...(namePattern && { namePattern }),

@@ -36,8 +36,9 @@ export function checkAdmission(
   const reason = known && whyNotTheSame(known, request);
   if (known === undefined || reason === undefined) return undefined;
   const message =
-    `belongs to the agent on ${known.hostname} (${known.ip}), but this is ${hostname} (${ip}). ` +
-    `${reason}. A copy of another machine's work directory cannot be used: choose a new --work-dir`;
+    `belongs to the agent on ${known.hostname} (${known.ip}), but this machine is ` +
+    `${hostname} (${ip}). ${reason}. If the work directory was copied from another machine, ` +
+    "use a new --work-dir";
   return { code: "AGENT_INVALID", field: "agent_info.id", message };
 }
 
@@ -51,14 +52,19 @@ function whyNotTheSame(
   }
   if (known.ip === ip) return undefined;
   if (keyOfSession(known.sessionId) !== keyOfSession(session_id)) {
-    return `A new key needs the old address once: start the agent with --ip ${known.ip}`;
+    return (
+      "The machine's key and IP address cannot change at the same time; start the agent once " +
+      `with --ip ${known.ip}`
+    );
   }
   const { connection } = known;
   const isLive =
     connection.state === "CONNECTED" &&
     connection.disconnectedMs === undefined &&
     connection.standing?.state !== "LEFT";
-  return isLive ? "That agent is still connected; this one can register once it is not" : undefined;
+  return isLive
+    ? "The other agent is still connected; this agent can register after it disconnects"
+    : undefined;
 }
 
 /** An agent cannot raise the master's numbers further: there must be room to count on. */

@@ -58,7 +58,7 @@ function keyOfTask({ framework_id, task_id }: link.AgentTask["task"]): string {
  * framework launch a finished task again, so none is sent.
  */
 function forgetTask(turn: Turn, task: TaskRow): void {
-  const message = "The task ended after the time to which the cluster went back";
+  const message = "The cluster was restored to an earlier time, and the task had exited since then";
   const gone = withStatus(turn, task, {
     state: "TASK_GONE",
     reason: "REASON_RECONCILIATION",
@@ -68,7 +68,7 @@ function forgetTask(turn: Turn, task: TaskRow): void {
 }
 
 function dropTask(turn: Turn, task: TaskRow): void {
-  const message = "The launch had not reached the agent when the cluster was restored";
+  const message = "The cluster was restored before the agent received the task";
   const dropped = withStatus(turn, task, {
     state: "TASK_DROPPED",
     reason: "REASON_RECONCILIATION",

@@ -40,7 +40,7 @@ export function checkKey(
   const { name: allowed, attributes: fixed } = key.machine;
   if (info.hostname !== allowed) return err({ code: "NAME_FIXED", name: info.hostname, allowed });
   if (agentId === undefined && (request.tasks?.length || request.executors?.length)) {
-    const message = "is missing, so the agent can have neither tasks nor executors";
+    const message = "is missing; a new agent cannot report existing tasks or executors";
     return err({ code: "AGENT_INVALID", field: "agent_info.id", message });
   }
   const attributes = withFixedAttributes(info.attributes, fixed);

@@ -162,7 +162,9 @@ function reportReturned(
     container_status: before?.container_status,
     state,
     reason: "REASON_AGENT_REREGISTERED",
-    message: `Agent ${task.agentId} came back with the task`,
+    message:
+      `Agent ${turn.state.tables.agent.get(task.agentId)?.hostname ?? task.agentId} ` +
+      "reconnected and still has the task",
   });
   const status = decodeStatus(statusTexts(returned).at(-1) ?? "");
   const timeline = extendTimeline(task, {

@@ -97,7 +97,10 @@ function check(turn: Turn, input: Registration): Result<Checked, CallError> {
   const invalid = (field: string, message: string): Result<never, CallError> =>
     err({ code: "AGENT_INVALID", field, message });
   if (request.protocol_version !== 1) {
-    return invalid("protocol_version", "only 1 is spoken here; update the agent or the master");
+    return invalid(
+      "protocol_version",
+      "must be 1; upgrade the agent or the master so that their versions match",
+    );
   }
   const { agent_info: info } = request;
   const idProblem = info.id === undefined ? undefined : checkIdentifier(info.id.value);
@@ -109,7 +112,7 @@ function check(turn: Turn, input: Registration): Result<Checked, CallError> {
   if (info.hostname === "") return invalid("agent_info.hostname", "must not be empty");
   const length = encodeJson("mesos.v1.AgentInfo", info).length;
   if (length > AGENT_INFO_LENGTH_MAX) {
-    const most = `at most ${AGENT_INFO_LENGTH_MAX} are kept; use fewer attributes or ranges`;
+    const most = `the limit is ${AGENT_INFO_LENGTH_MAX}; use fewer attributes or ranges`;
     return invalid("agent_info", `has ${length} characters, ${most}`);
   }
   const set = (info.attributes ?? []).find(({ type }) => type === "SET");
@@ -132,7 +135,7 @@ function check(turn: Turn, input: Registration): Result<Checked, CallError> {
     (resource) => isDynamicallyReserved(resource) || isPersistentVolume(resource),
   );
   if (converted !== undefined) {
-    const what = `has ${converted.name} that operations made; these belong into 'resources'`;
+    const what = `has ${converted.name} with a dynamic reservation or a volume; report those in 'resources'`;
     return invalid("agent_info.resources", what);
   }
   const checked = { request: keyed.value, configured: total.value };

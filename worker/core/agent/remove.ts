@@ -125,7 +125,7 @@ export function markGone(turn: Turn, agent: AgentRow): void {
   removeAgent(turn, agent, {
     state: "TASK_GONE_BY_OPERATOR",
     reason: "REASON_AGENT_REMOVED_BY_OPERATOR",
-    message: `An operator marked agent ${agent.id} (${agent.hostname}) gone`,
-    advice: "with a new --work-dir it can join as a new one",
+    message: `An operator marked agent ${agent.hostname} (${agent.id}) as permanently gone`,
+    advice: "to join as a new agent, start it with a new --work-dir",
   });
 }

@@ -28,7 +28,7 @@ export function dropUndelivered(
     const dropped = withStatus(turn, task, {
       state: "TASK_DROPPED",
       reason: "REASON_AGENT_DISCONNECTED",
-      message: `Agent ${agent.id} (${agent.hostname}) disconnected before it got the task`,
+      message: `Agent ${agent.hostname} (${agent.id}) disconnected before it received the task`,
     });
     const framework = defined(tables.framework.get(task.frameworkId), "a task has its framework");
     sendUpdate(turn, framework, defined(lastStatus(dropped), "a dropped task has a status"));

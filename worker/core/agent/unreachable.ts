@@ -37,7 +37,7 @@ function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
   const lost = withStatus(turn, task, {
     state: "TASK_UNREACHABLE",
     reason: "REASON_AGENT_REMOVED",
-    message: `Agent ${agent.id} (${agent.hostname}) is unreachable`,
+    message: `Agent ${agent.hostname} (${agent.id}) is unreachable`,
     unreachable_time: nanoseconds(turn.nowMs),
   });
   const state = ended ? task.state : lost.state;

@@ -36,9 +36,10 @@ export function authorInRole(
   );
   const refuse = (why: string) =>
     err(
-      `The author of this definition, ${value ? `'${value}'` : "an anonymous caller"}, ${why}; save it again with credentials that may run it`,
+      `This definition was saved by ${value ? `'${value}'` : "an anonymous caller"}, who ` +
+        `${why}; save it again with credentials that have permission to run it`,
     );
-  if (limit && limit.kind === undefined) return refuse("has had its access revoked");
+  if (limit && limit.kind === undefined) return refuse("no longer has access to the cluster");
   const saved = { ...author, acls: tables.acl.get("acl") };
   const mayUseRole =
     isAuthorized(saved, { type: "REGISTER_FRAMEWORK", roles: [role] }) &&

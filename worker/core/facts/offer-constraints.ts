@@ -245,12 +245,11 @@ export function describeConstraintsError(error: ConstraintsError): string {
 }
 
 const constraintFaults = {
-  GROUPS_EMPTY: "they have no groups; name one, or leave the role out to take every agent",
-  GROUP_EMPTY: "a group has no attribute_constraints; leave the group out",
-  SELECTOR_NOT_ONE: "a selector has to have either attribute_name or pseudoattribute_type",
-  PSEUDOATTRIBUTE_UNKNOWN: "a pseudoattribute_type is none of HOSTNAME, REGION and ZONE",
-  PREDICATE_NOT_ONE:
-    "an 'AttributeConstraint' has to have exactly one predicate that is known here",
+  GROUPS_EMPTY: "the list of groups is empty; add a group, or omit the role to accept every agent",
+  GROUP_EMPTY: "a group has no attribute_constraints; remove the group",
+  SELECTOR_NOT_ONE: "a selector must have either attribute_name or pseudoattribute_type",
+  PSEUDOATTRIBUTE_UNKNOWN: "pseudoattribute_type must be HOSTNAME, REGION or ZONE",
+  PREDICATE_NOT_ONE: "an 'AttributeConstraint' must have exactly one supported predicate",
   EXPRESSION_INVALID: (e: { regex: string; why: ExpressionError }) =>
     `the expression '${e.regex.slice(0, QUOTED)}' ${describeError(expressionErrors, e.why)}`,
 };

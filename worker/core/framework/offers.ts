@@ -86,7 +86,7 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
 }
 
 function subjectOf({ type }: Operation): string {
-  return type === "LAUNCH" || type === "LAUNCH_GROUP" ? "Task launched" : `${type} was asked for`;
+  return type === "LAUNCH" || type === "LAUNCH_GROUP" ? "Task launched" : `${type} was requested`;
 }
 
 /** An operation without a type, or with an unknown one, is ignored. */
@@ -131,7 +131,7 @@ function performFor(
     return performAs({ ...turn.principal, kind: "framework", roles: [pool.role] });
   const caller = author
     ? authorInRole(turn.state, author, pool.role)
-    : err("The operation has no author");
+    : err("The operation does not identify the principal that requested it");
   if (caller.ok) return performAs(caller.value);
   auditRefusal({ ...turn, principal: author ?? turn.principal }, operation.type, {
     code: "NOT_AUTHORIZED",
@@ -171,7 +171,7 @@ export function takeOffers(
   const seen = new Set<string>();
   for (const { value: id } of ids) {
     const offer = tables.offer.get(id as OfferId);
-    if (seen.has(id)) failures.push(`Offer ${id} is named twice`);
+    if (seen.has(id)) failures.push(`Offer ${id} is listed twice`);
     else if (offer === undefined) failures.push(`Offer ${id} is no longer valid`);
     else if (offer.frameworkId !== framework.id) {
       failures.push(`Offer ${id} belongs to another framework`);
@@ -182,7 +182,7 @@ export function takeOffers(
   const mismatch = offers.find((o) => o.agentId !== first?.agentId || o.role !== first?.role);
   if (ids.length === 0) failures.push("No offers specified");
   if (mismatch !== undefined) {
-    failures.push(`Offer ${mismatch.id} is of another agent or role than ${first?.id}`);
+    failures.push(`Offer ${mismatch.id} is for a different agent or role than offer ${first?.id}`);
   }
   for (const offer of offers) {
     tables.offer.delete(offer.id);
@@ -195,7 +195,8 @@ export function takeOffers(
     return err(failure);
   }
   // Offers end with their agent, and an accepted offer is outstanding until now.
-  if (first === undefined || agent === undefined) return err("The agent of the offers is gone");
+  if (first === undefined || agent === undefined)
+    return err("The agent that these offers belong to was removed");
   const resources = pooled(offers.map((offer) => offer.resources));
   return ok({ first, pool: { agent, role: first.role, resources } });
 }

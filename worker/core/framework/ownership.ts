@@ -52,7 +52,10 @@ export function checkClaim(
   const isSame =
     info.name === before.name && info.user === before.user && mayUseRoles(turn, before);
   if (isSame) return undefined;
-  return `${refusal}: a framework without a principal must return with the same name and user, and with credentials for all its roles`;
+  return (
+    `${refusal}: a framework without a principal must resubscribe with the same name and user, ` +
+    "and with credentials for all its roles"
+  );
 }
 
 /** Agents may still keep the sandboxes of a framework that has left the list of completed ones. */

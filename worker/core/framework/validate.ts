@@ -84,7 +84,7 @@ function validateRoles(info: mesos.FrameworkInfo): string | undefined {
   }
   const seen = new Set<string>();
   const repeated = roles.find((role) => seen.size === seen.add(role).size);
-  if (repeated !== undefined) return `framework_info.roles names '${repeated}' twice`;
+  if (repeated !== undefined) return `framework_info.roles lists '${repeated}' twice`;
   for (const role of roles) {
     const problem = checkRole(role);
     if (problem !== undefined) return `Role '${role}' is invalid: ${problem}`;
@@ -104,9 +104,12 @@ function validateFilters(info: mesos.FrameworkInfo): string | undefined {
   const { role, code, name, value } = parsed.error;
   const filter = `framework_info.offer_filters of role '${role}'`;
   if (code === "SET_EMPTY") {
-    return `${filter}: a set of min_allocatable_resources has no quantities; name one, or leave the set out`;
+    return (
+      `${filter}: an entry of min_allocatable_resources has no quantities; add one, or remove ` +
+      "the entry"
+    );
   }
-  return `${filter}: the quantity of '${name}' is ${value}; it has to be a number from 0 up`;
+  return `${filter}: the quantity of '${name}' is ${value}; it must be 0 or more`;
 }
 
 function validateSuppressed(request: FrameworkRequest): string | undefined {

@@ -168,8 +168,8 @@ export function startMaintenance(turn: Turn, machines: readonly MachineRow[]): v
     removeAgent(turn, agent, {
       state: "TASK_LOST",
       reason: "REASON_AGENT_REMOVED",
-      message: `The machine of agent ${agent.id} (${agent.hostname}) was taken down`,
-      advice: "start it again when the maintenance is over",
+      message: `The machine of agent ${agent.hostname} (${agent.id}) was taken down for maintenance`,
+      advice: "start the agent again after the maintenance",
     });
   }
 }

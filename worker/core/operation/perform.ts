@@ -30,7 +30,10 @@ export function malformedOperation(
   const needed = ["RESOURCE_PROVIDER", "AGENT_OPERATION_FEEDBACK"] as const;
   const capability = needed.find((name) => !agent.capabilities.includes(name));
   if (capability === undefined) return undefined;
-  return `${describeOperationError({ code: "AGENT_LACKS", capability })}, since it has an id`;
+  return (
+    `${describeOperationError({ code: "AGENT_LACKS", capability })} because it sets an ` +
+    "operation ID"
+  );
 }
 
 /** Returns what is left of the pool. A failed operation leaves it as it was. */
@@ -50,7 +53,7 @@ export function performOperation(
   if (!conversion.ok) {
     const { id, hostname } = pool.agent;
     const what = describeOperationError(conversion.error);
-    return fail(`${what}; on agent ${id} (${hostname})`);
+    return fail(`${what}; on agent ${hostname} (${id})`);
   }
   const { consumed, converted } = conversion.value;
   const forbidden = forbiddenAction(
@@ -64,7 +67,7 @@ export function performOperation(
   }
   if (!covers(pool.resources, consumed)) {
     const [left, needed] = [formatResources(pool.resources), formatResources(consumed)];
-    return fail(`The accepted offers have ${left} left, which does not contain ${needed}`);
+    return fail(`The operation needs ${needed}, but the accepted offers have only ${left} left`);
   }
   const { holdings } = turn.state.index.usage;
   // Giving something back must work at the limit too. Only a row with an id can stay for long.

@@ -113,10 +113,10 @@ function checkDrain(
   const agent = namedAgent(turn, agentId);
   if (!agent.ok) return agent;
   if (machineOf(turn.state, agent.value) !== undefined) {
-    return err({ code: "AGENT_IN_MAINTENANCE", agentId });
+    return err({ code: "AGENT_IN_MAINTENANCE", agentId, hostname: agent.value.hostname });
   }
   if (!agent.value.capabilities.includes("AGENT_DRAINING")) {
-    return err({ code: "AGENT_CANNOT_DRAIN", agentId });
+    return err({ code: "AGENT_CANNOT_DRAIN", agentId, hostname: agent.value.hostname });
   }
   const config = {
     maxGracePeriodNs: maxGracePeriodNs?.toString(),
@@ -159,10 +159,11 @@ function checkReactivation(turn: Turn, agentId: string): Result<AgentRow, CallEr
   const agent = namedAgent(turn, agentId);
   if (!agent.ok) return agent;
   const { state } = agent.value.service;
-  if (state === "ACTIVE") return err({ code: "AGENT_ACTIVE", agentId });
+  if (state === "ACTIVE")
+    return err({ code: "AGENT_ACTIVE", agentId, hostname: agent.value.hostname });
   // While services move, the agent has killed nothing, so the drain can be cancelled.
   if (state === "DRAINING" && movingUntilMs(agent.value) === undefined)
-    return err({ code: "AGENT_STILL_DRAINING", agentId });
+    return err({ code: "AGENT_STILL_DRAINING", agentId, hostname: agent.value.hostname });
   return agent;
 }
 

@@ -86,16 +86,17 @@ function tryConversion(
   const agent = turn.state.tables.agent.get(agentId);
   if (agent?.connection.state !== "CONNECTED" || isStale(agent))
     return { code: "AGENT_UNKNOWN", agentId };
+  const named = { agentId, hostname: agent.hostname };
   const facts = operationFacts(turn.state, agent, { principal: turn.principal.value });
   const conversion = operations[type].convert(operation, facts);
-  if (!conversion.ok) return { code: "OPERATION_INVALID", agentId, reason: conversion.error };
+  if (!conversion.ok) return { code: "OPERATION_INVALID", ...named, reason: conversion.error };
   const forbidden = forbiddenAction(turn.principal, type, conversion.value);
   if (forbidden !== undefined) return { code: "NOT_AUTHORIZED", action: forbidden };
   const needed = conversion.value.consumed;
   const free = freeWithoutOffers(turn, agent);
-  if (!covers(free, needed)) return { code: "RESOURCES_NOT_FREE", agentId, free, needed };
+  if (!covers(free, needed)) return { code: "RESOURCES_NOT_FREE", ...named, free, needed };
   const total = totalAfter(turn.state.index.usage.holdings, agent, conversion.value);
-  if (!total.ok) return { code: "OPERATION_INVALID", agentId, reason: total.error };
+  if (!total.ok) return { code: "OPERATION_INVALID", ...named, reason: total.error };
   if (type === "DESTROY") rescindOffersWith(turn, agent, needed);
   makeFree(turn, agent, needed);
   reply(turn, { type: "ACCEPTED" });

@@ -182,20 +182,23 @@ function checkSetQuota(turn: Turn, request: quota.QuotaRequest): Result<QuotaUpd
 
 /** Each resource must appear once, as a plain scalar. */
 function guaranteeProblem(guarantee: readonly mesos.Resource[]): string | undefined {
-  if (guarantee.length === 0) return "is empty; name at least one resource";
+  if (guarantee.length === 0) return "is empty; specify at least one resource";
   const parsed = parseResources(guarantee);
-  if (!parsed.ok) return `is no list of resources: ${describeResourceError(parsed.error)}`;
+  if (!parsed.ok) return `is not a valid resource list: ${describeResourceError(parsed.error)}`;
   const names = new Set<string>();
   for (const resource of guarantee) {
     const { name } = resource;
-    if (resource.type !== "SCALAR") return `has '${name}', which is not a scalar`;
+    if (resource.type !== "SCALAR")
+      return `includes '${name}', which is not a scalar (numeric) resource`;
     const isReserved = resource.reservation !== undefined || resource.reservations?.length;
     if (isReserved || (resource.role ?? "*") !== "*") {
-      return `has '${name}' with a reservation; leave that out`;
+      return `includes '${name}' with a reservation; remove the reservation`;
     }
-    if (resource.disk !== undefined) return `has '${name}' with a disk; leave that out`;
-    if (resource.revocable !== undefined) return `has revocable '${name}'; leave that out`;
-    if (names.has(name)) return `has '${name}' twice; name it once`;
+    if (resource.disk !== undefined)
+      return `includes '${name}' with a 'disk' field; remove that field`;
+    if (resource.revocable !== undefined)
+      return `includes revocable '${name}'; quotas cannot cover revocable resources`;
+    if (names.has(name)) return `lists '${name}' twice; list it only once`;
     names.add(name);
   }
   return undefined;

@@ -159,7 +159,8 @@ class View implements ColdView {
   }
 
   #assertKept(): void {
-    if (this.#lost) throw new ViewLost("too much has changed since this read began");
+    if (this.#lost)
+      throw new ViewLost("the cluster state changed too much during this read; try again");
   }
 }
 

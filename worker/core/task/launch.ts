@@ -101,7 +101,7 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
   return { ...pool, resources: afterUse(pool.resources, neededBy(valid.value)) };
 }
 
-const CHECKS_NEED_AGENT = "has checks in 'rimrock', which a custom executor would ignore";
+const CHECKS_NEED_AGENT = "has checks in its 'rimrock' field, which a custom executor does not run";
 
 interface ValidTask {
   readonly resources: Resources;
@@ -196,7 +196,7 @@ function forbiddenUser(
 }
 
 function userRefusal(user: string): string {
-  const who = user === "" ? "the agent's own user; name another user" : `user '${user}'`;
+  const who = user === "" ? "the agent's own user; specify another user" : `user '${user}'`;
   return `Not authorized to run tasks as ${who}`;
 }
 
@@ -343,7 +343,7 @@ function validateGroup(
     const id = task.task_id.value;
     const resources = validateTaskItself(turn.state, framework, task, pool);
     if (!resources.ok) return fail(`Task '${id}' of the group: ${resources.error}`);
-    const problem = ids.has(id) ? "is named twice" : problemInGroup(task, info, pool.role);
+    const problem = ids.has(id) ? "is listed twice" : problemInGroup(task, info, pool.role);
     if (problem !== undefined) return fail(`Task '${id}' of the group ${problem}`);
     ids.add(id);
     const message = unauthorized(turn, framework, task, { pool, group: info });
@@ -393,14 +393,14 @@ function problemInGroup(
     return "has a container of type DOCKER, which cannot be in a group; use MESOS";
   }
   if (hasNetworkCheck(task) && (task.container?.network_infos ?? []).length > 0) {
-    return "has a check over the network, and a network of its own: use a check of type COMMAND";
+    return "has its own network, so it cannot use an HTTP or TCP check; use a check of type COMMAND";
   }
   // A group shares its executor's cgroup, which has no per-task limits.
   if (task.limits !== undefined) return "has limits, which need 'linux_info.share_cgroups' false";
   if (task.executor === undefined) return undefined;
   const own = encodeJson("mesos.v1.ExecutorInfo", withRole(task.executor, role));
   if (own === encodeJson("mesos.v1.ExecutorInfo", executor)) return undefined;
-  return "has another executor than the group; leave it out";
+  return "has a different executor than the group; remove the task's 'executor'";
 }
 
 function addGroup(turn: Turn, framework: FrameworkRow, group: ValidGroup, pool: Pool): void {
@@ -440,9 +440,11 @@ export function taskExecutor(
   if (running === undefined) return ok({ info, resources, isNew: true });
   const known = decodeStored("mesos.v1.ExecutorInfo", running.info);
   if (confinementOf(info) && !confinementOf(known))
-    return err(`Executor '${id}' started without strict isolation; use another executor id`);
+    return err(
+      `Executor '${id}' was started before strict isolation applied; use another executor ID`,
+    );
   if (sameExecutor(running, known, info, resources)) return ok({ info, resources, isNew: false });
-  return err(`Executor '${id}' runs on the agent already, and is not described in the same way`);
+  return err(`Executor '${id}' is already running on the agent with a different ExecutorInfo`);
 }
 
 /** The resources that the launch needs in addition to those of its tasks. */

@@ -47,7 +47,8 @@ export function secretUseOf(
   }
   if (agent.resolvesSecrets) return ok(use);
   return err(
-    `Agent ${agent.id} does not resolve secrets of type REFERENCE; upgrade and restart it`,
+    `Agent ${agent.hostname} is too old to use stored secrets (type REFERENCE); upgrade and ` +
+      "restart it",
   );
 }
 
@@ -75,8 +76,8 @@ function refusal(name: string, { principal, isByOperator }: SecretUse, role: str
     return `Secret '${name}' does not exist; create it with \`rimrock secret set ${name}\``;
   const who = principal === undefined ? "an anonymous framework" : `principal '${principal}'`;
   return (
-    `Secret '${name}' does not exist, or ${who} may not use it in role '${role}'; ` +
-    "an operator grants that with `rimrock secret allow`"
+    `Secret '${name}' does not exist, or ${who} has no permission to use it in role ` +
+    `'${role}'; an operator can grant access with \`rimrock secret allow\``
   );
 }
 

@@ -34,8 +34,9 @@ function problemOf(variable: mesos.EnvironmentVariable): string | undefined {
       if (value === undefined) return "has no value";
       break;
     case "SECRET":
-      if (value !== undefined) return "is a SECRET and has a plain value; leave one of them out";
-      if (secret === undefined) return "is a SECRET and has no secret";
+      if (value !== undefined)
+        return "is of type SECRET but also has a plain value; remove one of them";
+      if (secret === undefined) return "is of type SECRET but has no 'secret' field";
       break;
     default:
       return unreachable(type);
@@ -46,11 +47,12 @@ function problemOf(variable: mesos.EnvironmentVariable): string | undefined {
 
 /** The end of an error message. A bad name is not quoted: it may be a value in the wrong field. */
 function secretMistake({ type, reference, value }: mesos.Secret): string | undefined {
-  if (reference && value) return "has a secret with a reference and a value; leave one of them out";
+  if (reference && value)
+    return "has a secret with both a reference and a value; remove one of them";
   if (type === "VALUE") return value ? undefined : "has a secret without a value";
-  if (type !== "REFERENCE") return "has a secret of no known type; use REFERENCE or VALUE";
+  if (type !== "REFERENCE") return "has a secret of an unknown type; use REFERENCE or VALUE";
   if (reference === undefined) return "has a secret without a reference";
-  return SECRET_NAME.test(reference.name) ? undefined : "refers to a name that no secret can have";
+  return SECRET_NAME.test(reference.name) ? undefined : "refers to an invalid secret name";
 }
 
 /** `owner`: "Task" or "Executor". */
@@ -76,17 +78,17 @@ function whyInvalid(container: mesos.ContainerInfo): string | undefined {
   const mistake = config?.reference && secretMistake(config);
   if (mistake !== undefined) return `the image ${mistake}`;
   if (container.type !== "DOCKER") return undefined;
-  if (container.docker === undefined) return "one of type DOCKER needs 'docker'";
+  if (container.docker === undefined) return "a container of type DOCKER needs the 'docker' field";
   const isNamed = (container.docker.parameters ?? []).some(({ key }) => key === "name");
-  return isNamed ? "the Docker parameter 'name' is the agent's to set; leave it out" : undefined;
+  return isNamed ? "the Docker parameter 'name' is set by the agent; remove it" : undefined;
 }
 
 function volumeMistake({ host_path, image, source }: mesos.Volume): string | undefined {
   const given = [host_path, image, source].filter((part) => part !== undefined);
   if (given.length !== 1) {
-    return "has to name exactly one of 'host_path', 'image' and 'source'";
+    return "must set exactly one of 'host_path', 'image' and 'source'";
   }
-  if (image !== undefined) return "is of an image, which is not served by this version";
+  if (image !== undefined) return "uses an image as its source, which is not supported";
   if (source === undefined) return undefined;
   const member = MEMBERS[source.type ?? "UNKNOWN"];
   if (member === undefined) return "has a 'source' without a type";
@@ -127,7 +129,10 @@ function validateSeveralChecks(task: mesos.TaskInfo): string | undefined {
   const { health_checks = [], readiness_checks = [], ignoring_http_1xx = [] } = task.rimrock;
   const all = healthChecksOf(task);
   if (Math.max(all.length, readiness_checks.length) > CHECKS_PER_TASK) {
-    return `Task may have ${CHECKS_PER_TASK} health checks and as many readiness checks at most`;
+    return (
+      `Task can have at most ${CHECKS_PER_TASK} health checks and ${CHECKS_PER_TASK} readiness ` +
+      "checks"
+    );
   }
   const owner = "Task's rimrock";
   const stray = ignoring_http_1xx.find((index) => all[index]?.type !== "HTTP");
@@ -149,7 +154,8 @@ function validateReadiness(owner: string, check: ReadinessCheck): string | undef
   if (encodeUtf8(name).length > CHECK_NAME_BYTES)
     return `${owner}'s name is longer than ${CHECK_NAME_BYTES} bytes`;
   const status = http.statuses?.find((code) => code < 100 || code > 999);
-  if (status !== undefined) return `${owner} waits for the status ${status}; use 100 to 999`;
+  if (status !== undefined)
+    return `${owner} expects the invalid HTTP status ${status}; use 100 to 999`;
   return (
     validateHttp(owner, http) ?? validateScheme(owner, http.scheme) ?? validateTimes(owner, check)
   );
@@ -201,7 +207,8 @@ function validateShellCommand(
   command: mesos.CommandInfo | undefined,
 ): string | undefined {
   if (command === undefined) return `${owner} is of type COMMAND and has no command`;
-  if (command.value === undefined) return `${owner}'s command has no value; say what to run`;
+  if (command.value === undefined)
+    return `${owner}'s command has no 'value'; set it to the command to run`;
   const texts = [command.value, ...(command.arguments ?? [])];
   if (texts.some((text) => text.includes("\0"))) {
     return `${owner}'s command contains a NUL character`;
@@ -213,14 +220,14 @@ function validateHttp(
   owner: string,
   http: { readonly port: number; readonly path?: string | undefined } | undefined,
 ): string | undefined {
-  if (http === undefined) return `${owner} is of type HTTP and has no http`;
+  if (http === undefined) return `${owner} is of type HTTP but has no 'http' field`;
   const { port, path } = http;
   if (path !== undefined && !path.startsWith("/")) {
     return `${owner}'s path '${path}' must begin with '/'`;
   }
   // A path becomes part of a request line.
   if (path !== undefined && /[^\x21-\x7e]/.test(path)) {
-    return `${owner}'s path has a blank or a character beyond ASCII; percent-encode it`;
+    return `${owner}'s path contains a space or a non-ASCII character; percent-encode it`;
   }
   return validatePort(owner, port);
 }
@@ -230,13 +237,13 @@ function validateTcp(
   tcp: { readonly port: number } | undefined,
 ): string | undefined {
   return tcp === undefined
-    ? `${owner} is of type TCP and has no tcp`
+    ? `${owner} is of type TCP but has no 'tcp' field`
     : validatePort(owner, tcp.port);
 }
 
 function validatePort(owner: string, port: number): string | undefined {
   if (port >= 1 && port <= PORT_MAX) return undefined;
-  return `${owner}'s port ${port} is none; use 1 to ${PORT_MAX}`;
+  return `${owner}'s port ${port} is not valid; use 1 to ${PORT_MAX}`;
 }
 
 function validateScheme(owner: string, scheme: string | undefined): string | undefined {
@@ -259,5 +266,5 @@ function validateSeconds(
   seconds: number | undefined,
 ): string | undefined {
   if (seconds === undefined || (seconds >= 0 && Number.isFinite(seconds))) return undefined;
-  return `${owner}'s ${field} is ${seconds}; it must be a number from 0`;
+  return `${owner}'s ${field} is ${seconds}; it must be 0 or more`;
 }

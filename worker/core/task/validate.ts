@@ -45,7 +45,10 @@ export function validateTaskItself(
 
 function validateAgentRunsChecks(task: mesos.TaskInfo, { agent }: Pool): string | undefined {
   if (task.rimrock === undefined || agent.runsSeveralChecks) return undefined;
-  return `Agent ${agent.id} does not run the checks in 'rimrock'; upgrade and restart it`;
+  return (
+    `Agent ${agent.hostname} is too old to run the checks in the task's 'rimrock' field; ` +
+    "upgrade and restart it"
+  );
 }
 
 function validateId(
@@ -63,7 +66,7 @@ function validateId(
 function validateAgent(task: mesos.TaskInfo, pool: Pool): string | undefined {
   const named = task.agent_id.value;
   if (named === pool.agent.id) return undefined;
-  return `Task uses agent ${named} while the accepted offers are of agent ${pool.agent.id}`;
+  return `Task uses agent ${named} while the accepted offers are for agent ${pool.agent.id}`;
 }
 
 function validateTimes(task: mesos.TaskInfo): string | undefined {
@@ -84,7 +87,7 @@ function validateLimits(
 ): string | undefined {
   for (const [name, { value }] of Object.entries(limits ?? {})) {
     if (name !== "cpus" && name !== "mem") {
-      return `Task's limits name '${name}'; only cpus and mem can have a limit`;
+      return `Task sets a limit for '${name}'; only cpus and mem can have a limit`;
     }
     const requested = quantityOf(quantitiesOf(resources), name);
     // Accepts Infinity and refuses NaN.
@@ -92,7 +95,10 @@ function validateLimits(
       return `Task's limit of ${value} ${name} is below the ${requested / 1_000} that it requests`;
     }
     if (!agent.capabilities.includes("TASK_RESOURCE_LIMITS")) {
-      return `Task has limits, but agent ${agent.id} lacks the capability TASK_RESOURCE_LIMITS`;
+      return (
+        `Task has resource limits, but agent ${agent.hostname} does not support them ` +
+        "(capability TASK_RESOURCE_LIMITS)"
+      );
     }
   }
   return undefined;
@@ -107,8 +113,8 @@ export function validateResources(
   const other = [...allocationRoles(messages)].find((role) => role !== pool.role);
   if (other !== undefined) {
     return err(
-      `${owner}'s resources are allocated to role '${other}' while the accepted offers are of ` +
-        `role '${pool.role}'`,
+      `${owner}'s resources are allocated to role '${other}' while the accepted offers are ` +
+        `for role '${pool.role}'`,
     );
   }
   const parsed = parseResources(messages);
@@ -129,7 +135,8 @@ export function validateCustomExecutor(
   pool: Pool,
 ): Result<Resources, string> {
   const { type = "CUSTOM", command } = executor;
-  if (type !== "CUSTOM") return err(`Task's executor is of type ${type}; LAUNCH takes CUSTOM ones`);
+  if (type !== "CUSTOM")
+    return err(`Task's executor is of type ${type}; LAUNCH accepts only executors of type CUSTOM`);
   if (command === undefined) return err("Task's executor has no command");
   return validateExecutor(framework, executor, pool);
 }
@@ -147,7 +154,9 @@ export function validateGroupExecutor(
   const has = quantitiesOf(resources.value);
   if (quantityOf(has, "cpus") < LEAST_CPUS) return err("Executor needs at least 0.01 cpus");
   if (quantityOf(has, "mem") < LEAST_MEM) return err("Executor needs at least 32 MB of mem");
-  return quantityOf(has, "disk") > 0 ? resources : err("Executor needs some disk");
+  return quantityOf(has, "disk") > 0
+    ? resources
+    : err("Executor needs a disk resource greater than 0");
 }
 
 function validateExecutor(
@@ -163,7 +172,7 @@ function validateExecutor(
   const resources = validateResources("Executor", executor.resources, pool);
   if (!resources.ok) return resources;
   return resources.value.some(({ shared }) => shared)
-    ? err("Executor's resources are partly shared; only tasks can use shared volumes")
+    ? err("Executor's resources include a shared volume; only tasks can use shared volumes")
     : ok(resources.value);
 }
 
@@ -195,10 +204,10 @@ function validateIdentity(
 
 const oneTaskErrors = {
   PERSISTENCE_ID_REPEATED: (e: { id: string }) =>
-    `two of its volumes have the persistence id '${e.id}'; name each volume once`,
+    `two of its volumes have the persistence ID '${e.id}'; list each volume only once`,
   /** It would be unclear which part may be revoked. */
   REVOCABLE_MIXED: (e: { name: string }) =>
-    `its '${e.name}' is partly revocable; use only revocable or only other resources`,
+    `its '${e.name}' mixes revocable and non-revocable resources; use only one kind`,
 };
 
 export type OneTaskError = ErrorOf<typeof oneTaskErrors>;

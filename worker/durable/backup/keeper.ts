@@ -63,7 +63,7 @@ export class Keeper implements KeeperPort {
       } catch (error) {
         runtime.logError(`${renewal.type} was interrupted: ${stackOf(error)}`);
       }
-      abort("the master restarts for an import or a restore");
+      abort("the master is restarting for an import or a restore");
       return ok(undefined);
     });
   }

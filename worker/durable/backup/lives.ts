@@ -109,7 +109,7 @@ export async function leaveLife(
 export function checkBegun(store: WholeStore, life: string): Checked<undefined> {
   const { name, failure } = noteOf(store);
   if (name !== life || failure === "INTERRUPTED") return err(backupErrors.RENEWAL_FAILED());
-  const why = "the master cannot load its records; the log says why";
+  const why = "the master cannot load its stored records; see its log for the cause";
   return failure === undefined ? ok(undefined) : err(backupErrors.BACKUP_REFUSED(why));
 }
 
@@ -146,7 +146,7 @@ async function goOn(
       store.values.put("life", { name } satisfies Note);
     });
   } catch (error) {
-    runtime.logError(`the import is undone: ${stackOf(error)}`);
+    runtime.logError(`the import failed and was rolled back: ${stackOf(error)}`);
     store.values.put("life", { name, failure: "BAD_RECORDS" } satisfies Note);
   }
 }
@@ -160,7 +160,7 @@ async function comeBack(ports: LivesPorts, life: StoreLife): Promise<void> {
     parts.push(await directory.carried(clusterId, parts.length));
   const audit = carried
     ? life.audit
-    : auditOf("RESTORE", "a copy from an earlier life", runtime.nowMs());
+    : auditOf("RESTORE", "a copy from an earlier store generation", runtime.nowMs());
   store.transaction(() => {
     const seq =
       takeCarried(store, life, parts) + (carried?.tables.includes("counter") ? 0 : LOST_SEQS);
@@ -202,7 +202,7 @@ function sourceOf(renewal: Renewal): string {
   if (renewal.type === "IMPORT") return `backup ${renewal.digest.slice(0, 16)}`;
   return renewal.type === "RESTORE"
     ? `as of ${new Date(renewal.toMs).toISOString()}`
-    : "as before the last restore";
+    : "the state before the last restore";
 }
 
 function auditOf(call: Renewal["type"], after: string, atMs: number): StoreLife["audit"] {

@@ -32,7 +32,7 @@ export type Reviver = (record: RowRecord) => RowRecord;
 export function reviverOf(runtime: Runtime): Reviver {
   const nowMs = runtime.nowMs();
   const random = runtime.uuid();
-  const obstacle = "it has not registered since the cluster was imported or restored";
+  const obstacle = "it has not reconnected since the cluster was imported or restored";
   const awaited: AgentConnection = {
     state: "CONNECTED",
     standing: { state: "OBSTRUCTED", number: 0, obstacle, sinceMs: nowMs },
@@ -43,7 +43,10 @@ export function reviverOf(runtime: Runtime): Reviver {
       return { table, row: { ...row, connection: recoveredConnection(row, nowMs) } };
     if (table === "hook") {
       const { owner: _, ...rest } = row;
-      return { table, row: { ...rest, disabled: { sinceMs: nowMs, reason: "it was imported" } } };
+      return {
+        table,
+        row: { ...rest, disabled: { sinceMs: nowMs, reason: "it was imported from a backup" } },
+      };
     }
     if (table !== "agent") return record;
     const connection =

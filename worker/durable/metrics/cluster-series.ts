@@ -11,15 +11,24 @@ import type { Reading } from "../reads.ts";
 
 const build = gauge("build_info", "The commit that the master was built from.");
 const started = gauge("master_start_time_seconds", "When the master last loaded its state.");
-const agents = gauge("agents", "Agents that the master knows.");
+const agents = gauge("agents", "Agents known to the master, by state.");
 const frameworks = gauge("frameworks", "Frameworks that have not been removed.");
-const tasks = gauge("tasks", "Tasks that have not ended.");
-const offers = gauge("offers", "Offers that no framework has answered yet.");
-const operations = gauge("operations", "Offer operations that are unfinished or unacknowledged.");
-const offerAge = gauge("oldest_offer_age_seconds", "Age of the oldest unanswered offer, or 0.");
+const tasks = gauge("tasks", "Active tasks, by state.");
+const offers = gauge(
+  "offers",
+  "Resource offers that frameworks have not accepted or declined yet.",
+);
+const operations = gauge(
+  "operations",
+  "Reservation and volume operations that are unfinished or unacknowledged.",
+);
+const offerAge = gauge(
+  "oldest_offer_age_seconds",
+  "Age of the oldest outstanding resource offer, or 0 if there is none.",
+);
 const launchAge = gauge(
   "oldest_launch_age_seconds",
-  "Age of the oldest task that is staging or starting, or 0.",
+  "Age of the oldest task that is still staging or starting, or 0 if there is none.",
 );
 
 export const LIVE_STATES = [

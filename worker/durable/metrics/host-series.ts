@@ -12,18 +12,21 @@ import { ENDS } from "../../core/metrics/frameworks.ts";
 import type { Reading } from "../reads.ts";
 import { stateLabel } from "./cluster-series.ts";
 
-const reasons = counter("task_reasons_total", "Why tasks have ended or become unreachable.");
+const reasons = counter(
+  "task_reasons_total",
+  "Tasks that terminated or became unreachable, by reason.",
+);
 
 const counterTable = new Map<string, Series>([
   ...labelled(
     "tasks_{state}",
     ENDS.map(stateLabel),
-    counter("tasks_ended_total", "Tasks that have ended."),
+    counter("tasks_ended_total", "Tasks that have terminated, by final state."),
   ),
   ...labelled(
     "{result}_status_updates",
     ["valid", "invalid"],
-    counter("status_updates_total", "Status updates from agents."),
+    counter("status_updates_total", "Task status updates received from agents."),
   ),
   ...labelled(
     "messages_{type}",
@@ -38,17 +41,20 @@ const counterTable = new Map<string, Series>([
       "reconcile_tasks",
       "status_update_acknowledgement",
     ],
-    counter("scheduler_messages_total", "What frameworks have asked of the master."),
+    counter("scheduler_messages_total", "Calls from frameworks to the master, by type."),
   ),
   ...labelled(
     "operations/{state}",
     ["finished", "error", "gone_by_operator"],
-    counter("operations_ended_total", "Offer operations that have ended."),
+    counter(
+      "operations_ended_total",
+      "Completed reservation and volume operations, by final state.",
+    ),
   ),
   plain("slave_registrations", counter("agents_added_total", "Registrations of new agents.")),
   plain(
     "slave_reregistrations",
-    counter("agents_returned_total", "Registrations of known agents."),
+    counter("agents_returned_total", "Reconnections of agents that were already registered."),
   ),
   plain(
     "slave_unreachable_completed",
@@ -60,21 +66,33 @@ const counterTable = new Map<string, Series>([
 export const hostTable = new Map<string, Series>([
   plain(
     "system/load_1min",
-    gauge("master_load1", "Mean number of turns in progress over 1 minute."),
+    gauge(
+      "master_load1",
+      "Average number of requests that the master was processing or saving, over 1 minute.",
+    ),
   ),
   plain(
     "registrar/queued_operations",
-    gauge("master_pending_turns", "Turns that are not durable yet."),
+    gauge("master_pending_turns", "Processed requests whose changes are not yet saved to disk."),
   ),
-  plain("allocator/mesos/allocation_runs", counter("allocations_total", "Runs of the allocator.")),
+  plain(
+    "allocator/mesos/allocation_runs",
+    counter("allocations_total", "Number of times that the resource allocator ran."),
+  ),
   ...quantiles(
     "allocator/mesos/allocation_run_ms",
-    summary("allocation_duration_seconds", "Recent runs of the allocator."),
+    summary("allocation_duration_seconds", "Duration of recent runs of the resource allocator."),
   ),
-  plain("rimrock/reads/slices", counter("read_slices_total", "Slices of long reads.")),
+  plain(
+    "rimrock/reads/slices",
+    counter("read_slices_total", "Chunks in which the master has produced large read responses."),
+  ),
   ...quantiles(
     "rimrock/reads/slice_ms",
-    summary("read_slice_duration_seconds", "Recent slices of long reads."),
+    summary(
+      "read_slice_duration_seconds",
+      "Time to produce recent chunks of large read responses.",
+    ),
   ),
   plain(
     "registrar/registry_size_bytes",
@@ -86,56 +104,68 @@ export const hostTable = new Map<string, Series>([
   ),
   ...quantiles(
     "registrar/state_store_ms",
-    summary("store_write_duration_seconds", "Time until recent writes were durable."),
+    summary("store_write_duration_seconds", "Time until recent writes were saved to disk."),
   ),
   plain("rimrock/events/last", counter("events_total", "The number of the latest event.")),
-  plain("rimrock/events/kept", gauge("events_kept", "Events in the log.")),
+  plain("rimrock/events/kept", gauge("events_kept", "Events stored in the event log.")),
   plain("rimrock/events/bytes", gauge("events_kept_bytes", "Size of the event log.")),
-  plain("rimrock/events/readers", gauge("event_readers", "Open streams of /events.")),
+  plain("rimrock/events/readers", gauge("event_readers", "Clients that are following /events.")),
   plain(
     "rimrock/history/pending_events",
-    gauge("history_pending_events", "Events that have not reached the database."),
+    gauge("history_pending_events", "Events not yet written to the history database."),
   ),
   plain(
     "rimrock/history/pending_bytes",
-    gauge("history_pending_bytes", "Size of the pending events."),
+    gauge("history_pending_bytes", "Size of the events not yet written to the history database."),
   ),
   plain(
     "rimrock/history/oldest_pending_secs",
-    gauge("history_lag_seconds", "Age of the oldest pending event, or 0."),
+    gauge(
+      "history_lag_seconds",
+      "Age of the oldest event not yet written to the history database, or 0.",
+    ),
   ),
   plain(
     "rimrock/history/failing",
-    gauge("history_failing", "Whether the last call to the database failed."),
+    gauge("history_failing", "Whether the last request to the history database failed (1 or 0)."),
   ),
   plain(
     "rimrock/history/written_events",
-    counter("history_written_events_total", "Events that have reached the database."),
+    counter("history_written_events_total", "Events written to the history database."),
   ),
   plain(
     "rimrock/history/failures",
-    counter("history_failures_total", "Failed calls to the database."),
+    counter("history_failures_total", "Failed requests to the history database."),
   ),
   plain(
     "rimrock/history/dropped_events",
-    counter("history_dropped_events_total", "Events lost to a full outbox."),
+    counter(
+      "history_dropped_events_total",
+      "Events dropped because the queue for the history database was full.",
+    ),
   ),
   plain(
     "rimrock/history/deleted_rows",
-    counter("history_deleted_rows_total", "Rows deleted for their age."),
+    counter("history_deleted_rows_total", "History rows deleted after their retention period."),
   ),
   plain(
     "rimrock/hooks/failing",
-    gauge("hooks_failing", "Enabled hooks whose last delivery failed."),
+    gauge("hooks_failing", "Enabled webhooks whose last delivery failed."),
   ),
   plain(
     "rimrock/hooks/behind",
-    gauge("hook_pending_events", "Events that the slowest enabled hook is behind."),
+    gauge(
+      "hook_pending_events",
+      "Undelivered events of the enabled webhook that is furthest behind.",
+    ),
   ),
-  plain("rimrock/hooks/delivered", counter("hook_deliveries_total", "Deliveries that succeeded.")),
+  plain(
+    "rimrock/hooks/delivered",
+    counter("hook_deliveries_total", "Successful webhook deliveries."),
+  ),
   plain(
     "rimrock/hooks/failures",
-    counter("hook_failures_total", "Attempts to deliver that failed."),
+    counter("hook_failures_total", "Failed webhook delivery attempts."),
   ),
   ...labelled("rimrock/hooks/{state}", ["enabled", "disabled"], gauge("hooks", "Webhooks.")),
 ]);

@@ -16,29 +16,38 @@ import { eachInSteps } from "../../std/each-in-steps.ts";
 import type { Rates } from "../records/usage/tally.ts";
 import { LIVE_STATES, stateLabel } from "./cluster-series.ts";
 
-export const omitted = gauge("scrape_omitted", "Objects whose series this scrape leaves out.");
-const capacity = gauge("resource_capacity", "Resources of the registered agents.");
-const allocated = gauge("resource_allocated", "Resources that tasks and executors hold.");
-const offered = gauge("resource_offered", "Resources in unanswered offers.");
+export const omitted = gauge(
+  "scrape_omitted",
+  "Objects whose metrics this scrape omits because there are too many, by kind.",
+);
+const capacity = gauge("resource_capacity", "Total resources of all registered agents.");
+const allocated = gauge("resource_allocated", "Resources allocated to tasks and executors.");
+const offered = gauge("resource_offered", "Resources in outstanding offers to frameworks.");
 const unavailable = gauge(
   "resource_unavailable",
   "Unused resources of agents that are out of service.",
 );
-const roleShare = gauge("role_dominant_share_ratio", "The role's largest share of any resource.");
+const roleShare = gauge(
+  "role_dominant_share_ratio",
+  "The role's dominant share: its largest fraction of any one cluster resource.",
+);
 const roleAllocated = gauge(
   "role_resource_allocated",
-  "Resources that the role's tasks and executors hold.",
+  "Resources allocated to the role's tasks and executors.",
 );
-const roleOffered = gauge("role_resource_offered", "Resources in unanswered offers to the role.");
+const roleOffered = gauge("role_resource_offered", "Resources in outstanding offers to the role.");
 const consumed = gauge("role_quota_consumed", "Resources that count against the role's quota.");
-const guarantee = gauge("role_quota_guarantee", "Resources that the role is guaranteed.");
-const limit = gauge("role_quota_limit", "Resources that the role may consume at most.");
+const guarantee = gauge("role_quota_guarantee", "Resources guaranteed to the role by its quota.");
+const limit = gauge("role_quota_limit", "The role's quota limit for each resource.");
 const frameworkShare = gauge(
   "framework_dominant_share_ratio",
-  "The largest share of any resource, for the frameworks of this name together.",
+  "Combined dominant share (largest fraction of any one resource) of frameworks with this name.",
 );
-const frameworkTasks = gauge("framework_tasks", "Live tasks of the frameworks of this name.");
-const disconnected = gauge("framework_disconnected", "Frameworks of this name without a stream.");
+const frameworkTasks = gauge("framework_tasks", "Active tasks of frameworks with this name.");
+const disconnected = gauge(
+  "framework_disconnected",
+  "Number of disconnected frameworks with this name.",
+);
 
 const KINDS_MAX = 16;
 

@@ -171,7 +171,8 @@ export class HookDeliveries implements Follower {
       if (!this.#isReady(feed)) continue;
       const owner = ownerOf(state, feed.row, nowMs);
       const parcel = owner && feed.next(owner, nowMs, read);
-      if (owner === undefined) this.#giveUp(feed, "its owner may no longer manage hooks");
+      if (owner === undefined)
+        this.#giveUp(feed, "its creator no longer has permission to manage webhooks");
       else if (parcel !== undefined) void this.#send(feed, parcel);
     }
     this.#goOn();

@@ -121,12 +121,12 @@ export class HookFeed {
       next_attempt: timeOf(nowMs + waitMs),
     };
     this.progress = { ...this.progress, failure };
-    if (status === 410) return "the receiver answered 410 Gone";
+    if (status === 410) return "the receiver returned HTTP 410 Gone";
     const isHopeless =
       failure.attempts >= PATIENCE.attempts &&
       nowMs - Date.parse(since) >= PATIENCE.days * 86_400_000;
     return isHopeless
-      ? `every attempt has failed for ${PATIENCE.days} days: ${problem}`
+      ? `every delivery attempt has failed for ${PATIENCE.days} days: ${problem}`
       : undefined;
   }
 
@@ -152,7 +152,9 @@ export class HookFeed {
       type: "hook.gap",
       id: `rejected_${life}_${number}_${this.row.seq}`,
       time: rejected.time,
-      text: `The hook ${this.row.name} dropped event ${number} (${rejected.type}): ${rejected.problem}`,
+      text:
+        `The webhook ${this.row.name} dropped event ${number} (${rejected.type}): ` +
+        `${rejected.problem}`,
     };
     return { message, reached: { owesGap: undefined, gaps: gaps + 1 } };
   }
@@ -170,13 +172,13 @@ export class HookFeed {
     if (life === known && number === after) return undefined;
     const cause =
       life === known
-        ? `The events ${after + 1} to ${number} are no longer kept`
+        ? `Events ${after + 1} to ${number} are no longer stored`
         : "The cluster was imported or restored";
     const message = {
       type: "hook.gap",
       id: `gap_${life}_${number}_${this.row.seq}`,
       time: timeOf(nowMs),
-      text: `${cause}, so the hook ${this.row.name} may have missed changes`,
+      text: `${cause}, so the webhook ${this.row.name} may have missed changes`,
     };
     return { message, reached: { life, number, gaps: gaps + 1 } };
   }

@@ -67,7 +67,9 @@ async function importLine(context: ContextOf<"POST /import">): Promise<Reply<"PO
     if (part.type === "HEADER") await framework.stage();
     if (own.length > 0) await framework.stage({ digest, records: JSON.stringify(own) });
     if (part.type === "END" && !(await framework.checkStaged()))
-      return backupErrors.BACKUP_REFUSED(`its ${name} cannot be loaded; the log says why`);
+      return backupErrors.BACKUP_REFUSED(
+        `the cluster's ${name} cannot be loaded; see the master's log for the cause`,
+      );
   }
   return part.type === "END" ? renew(context, { type: "IMPORT", digest }) : EMPTY;
 }
@@ -120,8 +122,8 @@ async function restoreCluster(
   );
   if (toMs >= earliestMs && toMs <= Date.now()) return renew(context, { type: "RESTORE", toMs });
   return backupErrors.BACKUP_CALL_INVALID(
-    `Name a time between ${new Date(earliestMs).toISOString()} and now: ` +
-      `a cluster goes back ${RECOVERY_DAYS} days at most, and not beyond its creation.`,
+    `Specify a time between ${new Date(earliestMs).toISOString()} and now. A cluster can be ` +
+      `restored to at most ${RECOVERY_DAYS} days ago, and not to before it was created.`,
   );
 }
 

@@ -46,8 +46,8 @@ export const documentRoutes = {
   "/files/browse/*": missingFile({}),
   "/files/download/*": missingFile({}),
   "/files/read/*": missingFile({
-    offset: "a whole number from -1 (which asks for the size)",
-    length: "a whole number from 0",
+    offset: "a whole number, 0 or more, or -1 to get the file's size",
+    length: "a whole number, 0 or more",
   }),
   "/profiler/start/*": edgeErrors.NO_PROFILER,
   "/profiler/stop/*": edgeErrors.NO_PROFILER,
@@ -138,7 +138,8 @@ async function toggleLogging(context: EdgeContext): Promise<Answer> {
 function missingFile(numbers: Readonly<Record<string, string>>): Route {
   return ({ req }) => {
     const query = req.query();
-    if (query.path === undefined) return requestErrors.PARAMETER_MISSING("path", "name the file");
+    if (query.path === undefined)
+      return requestErrors.PARAMETER_MISSING("path", "specify the file's path");
     for (const [name, wanted] of Object.entries(numbers)) {
       const text = query[name];
       if (text === undefined || (/^-?\d+$/.test(text) && Number(text) >= -1)) continue;

@@ -22,7 +22,7 @@ export const eventRoutes = {
 
 const filters = {
   types: listOf(
-    single(`a subject like task, or one of ${eventTypes.join(", ")}`, (text) =>
+    single(`a category such as task, or one of ${eventTypes.join(", ")}`, (text) =>
       typesMatching(text).length > 0 ? text : undefined,
     ),
   ),
@@ -32,7 +32,7 @@ const filters = {
   task: anyText,
 };
 
-const eventCursor = single("an event's number, or its id like 42@1f0c55aa", parseCursor);
+const eventCursor = single("an event number, or an event ID such as 42@1f0c55aa", parseCursor);
 
 async function stream(context: ContextOf<"GET /events">): Promise<Reply<"GET /events">> {
   const given = readQuery(context, { ...filters, after: eventCursor });

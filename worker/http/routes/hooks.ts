@@ -68,7 +68,7 @@ async function add(
   if (!asked.ok) return asked.error;
   const { url: text, ...terms } = asked.value;
   const url = checkHookUrl(reach, text);
-  if (!url.ok) return hookErrors.HOOK_INVALID({ problem: `The hook is refused: ${url.error}.` });
+  if (!url.ok) return hookErrors.HOOK_INVALID({ problem: `Invalid webhook: ${url.error}.` });
   const { keys, entry } = context.var;
   if (!keys.hasSecret) return credentialErrors.NO_SIGNING_KEY();
   const { origin } = url.value;
@@ -123,7 +123,7 @@ async function test(
     type: "hook.test",
     id: `test_${randomHex(8)}`,
     time: new Date().toISOString(),
-    text: `This is a test of the hook ${name} of the cluster ${entry.name}`,
+    text: `This is a test message for the webhook ${name} of the cluster ${entry.name}`,
   };
   const ports = { keys, clusterId: entry.id, network, runtime: systemRuntime };
   return reply(context, await sendMessage(ports, read.value.found, message), NO_STORE);

@@ -53,7 +53,7 @@ function listRoute<K extends ListKind>(
     } = given.value;
     const order = [kind, sort.by, sort.member, Number(sort.isDescending)].join();
     if (after !== undefined && after.order !== order) {
-      const wanted = "a cursor that this list has returned with the same 'sort'";
+      const wanted = "a cursor from an earlier page of this list with the same 'sort'";
       return requestErrors.PARAMETER_INVALID("cursor", { text: listCursorText(after), wanted });
     }
     const queried = await search(context, {

@@ -35,7 +35,7 @@ async function join(context: EdgeContext): Promise<Answer> {
   if (!keys.hasSecret) return linkError(credentialErrors.NO_SIGNING_KEY());
   const request = posted.value.message;
   if (request.public_key.length !== PUBLIC_KEY_BYTES) {
-    const problem = `An Ed25519 public key has ${PUBLIC_KEY_BYTES} bytes.`;
+    const problem = `An Ed25519 public key must have ${PUBLIC_KEY_BYTES} bytes.`;
     return linkError(credentialErrors.CREDENTIAL_INVALID({ problem }));
   }
   const keyId = await keyIdOf(request.public_key);

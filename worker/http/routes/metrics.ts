@@ -25,7 +25,10 @@ const AGENT_WAIT_MS = 4_000;
 /** A relay needs time beyond its agents' to answer. */
 const RELAY_WAIT_FACTOR = 1.5;
 
-const builtInUp = gauge("built_in_up", "1 if the scrape got the series of services or jobs.");
+const builtInUp = gauge(
+  "built_in_up",
+  "Whether this scrape includes the metrics of services or jobs (1 or 0).",
+);
 
 const shard = single<Shard>("master, or a number from /metrics/targets", (text) => {
   if (text === "master") return text;
@@ -99,7 +102,7 @@ async function askRelay(
     const asked = context.get("cluster").relay(relayId).agentMetrics(relayId, agentIds, waitMs);
     const answers = await within(systemRuntime, waitMs * RELAY_WAIT_FACTOR, asked);
     if (answers !== undefined) return answers;
-    logRequest(context, "warn", `${relayId} did not answer in time`);
+    logRequest(context, "warn", `${relayId} did not respond in time`);
   } catch (error) {
     if (!(error instanceof ObjectUnreached)) throw error;
     logRequest(context, "warn", error.message);

@@ -40,7 +40,7 @@ function invalid(problem: string): ErrorAnswer {
 
 async function listSecrets(context: ContextOf<"GET /secrets">): Promise<Reply<"GET /secrets">> {
   if (suffixOf(context) !== "")
-    return invalid("A secret cannot be read. GET /secrets lists the names.");
+    return invalid("Secret values cannot be read back. GET /secrets lists the names.");
   return await replyToRead(context, { type: "GET_SECRETS" }, ({ secrets = {} }) => secrets);
 }
 
@@ -48,9 +48,10 @@ async function putSecret(
   context: ContextOf<"PUT /secrets/:name">,
   { value, allow, deny }: rimrock.PutSecret,
 ): Promise<Reply<"PUT /secrets/:name">> {
-  if (!value && !allow && !deny) return invalid("Send 'value' in base64, 'allow' or 'deny'.");
+  if (!value && !allow && !deny)
+    return invalid("The request must set 'value' (in base64), 'allow' or 'deny'.");
   if (value && (value.length === 0 || value.length > SECRET_BYTES)) {
-    return invalid(`A secret has 1 to ${SECRET_BYTES} bytes.`);
+    return invalid(`A secret's value must have 1 to ${SECRET_BYTES} bytes.`);
   }
   const { keys, entry } = context.var;
   if (!keys.hasSecret) return credentialErrors.NO_SIGNING_KEY();

@@ -66,7 +66,7 @@ function readName(context: ContextOf<"GET /task-output">): Checked<ObjectName> {
   if (!given.ok) return given;
   const { agent = "", framework = "", task = "", container, stream = "stdout" } = given.value;
   for (const [name, id] of Object.entries({ agent, framework, task })) {
-    if (id === "") return err(requestErrors.PARAMETER_MISSING(name, `give the ${name}'s id`));
+    if (id === "") return err(requestErrors.PARAMETER_MISSING(name, `specify the ${name} ID`));
   }
   return ok({ cluster: context.var.entry.id, agent, framework, task, container, stream });
 }
@@ -95,11 +95,13 @@ export async function signUploads(context: EdgeContext): Promise<Answer> {
 }
 
 function problemOf(files: readonly link.OutputFile[], { tailBytes }: Bucket): string | undefined {
-  if (files.length > OUTPUT_FILES_MAX) return `name at most ${OUTPUT_FILES_MAX} files`;
+  if (files.length > OUTPUT_FILES_MAX) return `specify at most ${OUTPUT_FILES_MAX} files`;
   for (const { stream, bytes, owner = "", user = "" } of files) {
-    if (!outputStreams.some((known) => known === stream)) return "a stream is stdout or stderr";
-    if (bytes > tailBytes) return `a file has at most ${tailBytes} bytes`;
-    if (utf8Length(owner + user) > OUTPUT_OWNER_BYTES) return "an owner's name is too long";
+    if (!outputStreams.some((known) => known === stream))
+      return "the stream must be stdout or stderr";
+    if (bytes > tailBytes) return `a file can have at most ${tailBytes} bytes`;
+    if (utf8Length(owner + user) > OUTPUT_OWNER_BYTES)
+      return "the name of the task's owner is too long";
   }
   return undefined;
 }

@@ -49,10 +49,10 @@ export function readParameters(
   const privileges: string[] = [];
   for (const { key, value } of parameters) {
     const why = Object.hasOwn(refused, key) ? refused[key] : undefined;
-    if (why !== undefined) return err(`the Docker parameter '${key}' is refused: ${why}`);
+    if (why !== undefined) return err(`the Docker parameter '${key}' is not allowed: ${why}`);
     const flag = Object.hasOwn(flags, key) ? flags[key] : undefined;
     if (flag === undefined) {
-      return err(`there is no Docker parameter '${key}'; name a long flag of \`docker run\``);
+      return err(`unknown Docker parameter '${key}'; use the long name of a \`docker run\` flag`);
     }
     const done = flag.set(draft, value);
     if (!done.ok) return err(`the Docker parameter '${key}' cannot be '${value}': ${done.error}`);
@@ -61,22 +61,22 @@ export function readParameters(
   return ok({ overrides: draft, privileges });
 }
 
-const RESOURCES = "it comes from the task's resources; ask for more of them, or set `limits`";
-const STREAMS = "a task reads nothing, and what it writes goes to its sandbox";
-const NETWORK = "the task says it by `network` and `network_infos`";
-const RESTARTS = "its framework decides what follows when a task ends";
-const CHECKS = "the task says it by its `health_check`";
+const RESOURCES = "it is set from the task's resources; request more resources, or set `limits`";
+const STREAMS = "tasks have no stdin, and their output is written to the sandbox";
+const NETWORK = "use the `network` and `network_infos` fields instead";
+const RESTARTS = "the task's framework decides whether to restart it";
+const CHECKS = "use the `health_check` field instead";
 
 /** The parameters that a task may not set, each with the reason. */
 const refused: Readonly<Record<string, string>> = {
-  name: "the agent finds the container by it",
-  rm: "the agent removes the container once its end is told",
+  name: "the agent sets the name, and uses it to find the container",
+  rm: "the agent removes the container after reporting its exit",
   detach: STREAMS,
   attach: STREAMS,
   interactive: STREAMS,
   "sig-proxy": STREAMS,
   "detach-keys": STREAMS,
-  tty: "a task has no terminal; `rimrock exec -it` gives one",
+  tty: "tasks have no terminal; use `rimrock exec -it` to get one",
   restart: RESTARTS,
   memory: RESOURCES,
   "kernel-memory": RESOURCES,
@@ -87,28 +87,28 @@ const refused: Readonly<Record<string, string>> = {
   "cpu-rt-period": RESOURCES,
   "cpu-rt-runtime": RESOURCES,
   gpus: RESOURCES,
-  publish: "the task says it by `port_mappings`",
-  "publish-all": "the task says it by `port_mappings`",
+  publish: "use the `port_mappings` field instead",
+  "publish-all": "use the `port_mappings` field instead",
   network: NETWORK,
   net: NETWORK,
-  link: "it reaches into another container; put both on a network of their own",
+  link: "it gives access to another container; put both containers on a shared network instead",
   "link-local-ip": NETWORK,
-  "volumes-from": "it reaches into another container; name a volume in both",
-  mount: "the task says it by `volumes`",
-  pull: "the task says it by `force_pull_image`",
-  privileged: "the task says it by `privileged`",
-  cidfile: "no file of this machine is a task's to write",
-  "env-file": "no file of this machine is a task's to read; use the command's `environment`",
-  "label-file": "no file of this machine is a task's to read; use `label`",
-  "cgroup-parent": "its limits would be those of a group that is not the agent's",
-  "oom-kill-disable": "a task out of memory would hang and be told to nobody",
+  "volumes-from": "it gives access to another container; mount the same volume in both instead",
+  mount: "use the `volumes` field instead",
+  pull: "use the `force_pull_image` field instead",
+  privileged: "use the `privileged` field instead",
+  cidfile: "tasks may not write files on the host",
+  "env-file": "tasks may not read files on the host; use the command's `environment` instead",
+  "label-file": "tasks may not read files on the host; use `label` instead",
+  "cgroup-parent": "the container would escape the resource limits that the agent sets",
+  "oom-kill-disable": "a task that ran out of memory would hang without being reported",
   "health-cmd": CHECKS,
   "health-interval": CHECKS,
   "health-retries": CHECKS,
   "health-start-period": CHECKS,
   "health-start-interval": CHECKS,
   "health-timeout": CHECKS,
-  isolation: "it is for Windows",
+  isolation: "it applies only to Windows",
 };
 
 function setter(place: Place, member: string, parse: Parser = ok): Flag["set"] {
@@ -156,14 +156,14 @@ function field(name: string): Parser {
 
 const ulimit: Parser = (value, before) => {
   const found = /^([a-z]+)=(-?\d+)(?::(-?\d+))?$/.exec(value);
-  if (found === null) return err("write one like nofile=1024:2048");
+  if (found === null) return err("write a value like nofile=1024:2048");
   const [, name, soft, hard = soft] = found;
   return appended({ Name: name, Soft: Number(soft), Hard: Number(hard) }, before);
 };
 
 const device: Parser = (value, before) => {
   const [host, inside, permissions = "rwm"] = value.split(":");
-  if (!host?.startsWith("/")) return err("write one like /dev/fuse:/dev/fuse:rwm");
+  if (!host?.startsWith("/")) return err("write a value like /dev/fuse:/dev/fuse:rwm");
   const paths = { PathOnHost: host, PathInContainer: inside || host };
   return appended({ ...paths, CgroupPermissions: permissions }, before);
 };

@@ -16,51 +16,51 @@ export interface AclDocument {
 export interface AccessRoutes {
   /** Get the caller's identity */
   "GET /whoami": { response: rimrock.Caller };
-  /** List tokens, passwords and the keys of machines */
+  /** List tokens, passwords and machine keys */
   "GET /tokens": { response: rimrock.Tokens };
   /** Create a token */
   "POST /tokens": { body: rimrock.CreateToken; response: rimrock.CreatedToken };
-  /** Revoke a credential; `recursive` adds the tokens that it created, `machines` the keys */
+  /** Revoke a credential; `recursive` also revokes tokens it created, `machines` machines it joined */
   "DELETE /tokens/:id": {
     query: { readonly recursive?: boolean; readonly machines?: boolean };
     response: undefined;
   };
-  /** Import passwords from a credentials file of Mesos */
+  /** Import passwords from a Mesos credentials file */
   "POST /credentials": { body: rimrock.ImportCredentials };
   /** List secrets, without their values */
   "GET /secrets": { response: rimrock.Secrets };
   /** Set a secret's value, or who may use it */
   "PUT /secrets/:name": { body: rimrock.PutSecret };
-  /** Encrypt all secrets again with the newest root secret */
+  /** Re-encrypt all secrets with the newest root secret */
   "POST /secrets/reseal": { response: rimrock.Resealed };
   /** Remove a secret */
   "DELETE /secrets/:name": { response: undefined };
-  /** Get the access lists */
+  /** Get the access lists (ACLs) */
   "GET /acls": { response: AclDocument };
-  /** Replace the access lists */
+  /** Replace the access lists (ACLs) */
   "PUT /acls": { body: AclDocument };
-  /** Check whether a principal may take an action */
+  /** Check whether a principal is allowed to perform an action */
   "POST /acls/check": { body: rimrock.AccessQuestion; response: rimrock.AccessAnswer };
-  /** Get the isolation mode, its allow list, and the agents that cannot enforce `strict` */
+  /** Get the tenant isolation mode, allowed host paths, and agents that cannot enforce it */
   "GET /isolation": { response: rimrock.Isolation };
-  /** Set the isolation mode to `strict` or `trusted`; without `allow`, the allow list stays */
+  /** Set tenant isolation to `strict` or `trusted`; omit `allow` to keep the allowed host paths */
   "PUT /isolation": { body: rimrock.SetIsolation };
   /** List OpenID Connect issuers */
   "GET /issuers": { response: rimrock.Issuers };
-  /** Add or replace an issuer */
+  /** Add or replace an OpenID Connect issuer */
   "PUT /issuers": { body: rimrock.Issuer };
-  /** Remove an issuer */
+  /** Remove an OpenID Connect issuer */
   "DELETE /issuers/:name": { response: undefined };
-  /** List the issuers at which a browser can sign in */
+  /** List the OpenID Connect issuers available for browser sign-in */
   "GET /session": { response: { readonly issuers: readonly string[] } };
-  /** Set the session cookie, for the credentials in `Authorization` or a `Rimrock-Code` */
+  /** Sign in: exchange the `Authorization` or `Rimrock-Code` header for a session cookie */
   "POST /session": { response: undefined };
-  /** Clear the session cookie */
+  /** Sign out: clear the session cookie */
   "DELETE /session": { response: undefined };
   /** Create a short-lived code that signs a browser in with the caller's credentials */
   "POST /session/code": { response: { readonly code: string } };
-  /** Redirect a browser to an issuer's sign-in page; `to` is the UI's page to return to */
+  /** Redirect a browser to an issuer's sign-in page; `to` is the UI page to return to */
   "GET /session/begin": { query: { readonly issuer: string; readonly to?: string }; status: 303 };
-  /** Finish a sign-in at an issuer, and redirect the browser to the UI */
+  /** Complete an OpenID Connect sign-in, and redirect the browser to the UI */
   "GET /session/callback": { status: 303 };
 }

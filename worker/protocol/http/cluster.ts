@@ -6,7 +6,7 @@ import type * as rimrock from "../rimrock/operator.ts";
 import type { OfVolume, Uploaded, UploadPart } from "../services/volumes.ts";
 import type { OutputStream } from "../task-output.ts";
 
-/** Names a task and its framework by their ids. */
+/** The IDs of a task and its framework. */
 export interface OfTask {
   readonly framework: string;
   readonly task: string;
@@ -24,9 +24,9 @@ export interface ClusterRoutes {
   "GET /openapi.json": { response: Readonly<Record<string, unknown>> };
   /** Explain why a framework or a role is or is not offered resources */
   "GET /why": { query: rimrock.Why; response: rimrock.WhyAnswer };
-  /** Explain offers, with the question in the body */
+  /** Same as `GET /why`, with the parameters in the request body */
   "POST /why": { body: rimrock.Why; response: rimrock.WhyAnswer };
-  /** Simulate a change of quotas, weights, agents or tasks */
+  /** Simulate a change to quotas, weights, agents or tasks */
   "POST /what-if": { body: rimrock.WhatIf; response: rimrock.WhatIfAnswer };
   /** Get the allocation policy */
   "GET /policy": { response: rimrock.Policy };
@@ -36,9 +36,9 @@ export interface ClusterRoutes {
   "GET /priorities": { response: rimrock.Priorities };
   /** Set the priorities of roles */
   "PUT /priorities": { body: rimrock.Priorities };
-  /** Get the command of a live task */
+  /** Get the command of an active task */
   "GET /task-command": { query: OfTask; response: rimrock.TaskCommand };
-  /** Get the stored tail of an ended task's output */
+  /** Get the stored end of a terminated task's stdout or stderr */
   "GET /task-output": { query: OutputParameters; file: "text/plain" };
   /** Kill a task of any framework */
   "POST /kill-task": { body: rimrock.KillTask };
@@ -54,7 +54,7 @@ export interface ClusterRoutes {
   "GET /agent/:agent/upgrade": { response: link.UpgradeStatus };
   /** Start an agent's upgrade */
   "POST /agent/:agent/upgrade": { body: link.Upgrade; response: link.UpgradeStatus };
-  /** Download a volume as a gzipped tar archive; with `live`, also while it is in use */
+  /** Download a volume as a gzipped tar archive; `live` allows this while it is in use */
   "GET /volumes/archive": {
     query: OfVolume & { readonly live?: boolean | undefined };
     file: "application/gzip";
@@ -73,7 +73,7 @@ export interface ClusterRoutes {
   "GET /hooks/:name": { response: ListedHook };
   /** Remove a webhook */
   "DELETE /hooks/:name": { response: undefined };
-  /** Enable a webhook; `skip` drops the events that it has missed */
+  /** Enable a webhook; `skip` discards the events it missed while disabled */
   "POST /hooks/:name/enable": { query: { readonly skip?: boolean } };
   /** Disable a webhook */
   "POST /hooks/:name/disable": { response: undefined };
@@ -83,14 +83,14 @@ export interface ClusterRoutes {
   "GET /clusters": { response: rimrock.Clusters };
   /** Create a cluster */
   "POST /clusters": { body: rimrock.Cluster };
-  /** Set a cluster's host names */
+  /** Set a cluster's hostnames */
   "PUT /clusters": { body: rimrock.Cluster };
-  /** Delete a cluster; `force` deletes it even while tasks run */
+  /** Delete a cluster; `force` deletes it even if tasks are running */
   "DELETE /clusters/:name": { query: { readonly force?: boolean } };
-  /** Download a backup, with the secrets if the body has a key and a salt */
+  /** Download a backup; it includes secrets if the body has an encryption key and salt */
   "POST /export": { body: rimrock.Export; file: "application/x-ndjson" };
   /** Upload one line of a backup; only the last line's response has a body */
   "POST /import": { body: rimrock.Import; response?: rimrock.Census };
-  /** Restore the cluster to a point in time, or undo that */
+  /** Restore the cluster to a point in time, or undo the last restore */
   "POST /restore": { body: rimrock.Restore; response: rimrock.Census };
 }

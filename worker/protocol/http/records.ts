@@ -22,7 +22,7 @@ import type { UsageDimension, UsageFilter } from "../records/usage.ts";
 import type { UsageReport } from "../records/usage-report.ts";
 import type * as rimrock from "../rimrock/operator.ts";
 
-/** Times are ages like "7d" or ISO 8601. Pass a page's `next` as `cursor` for the one after it. */
+/** Times are ages like "7d", or ISO 8601. For the next page, pass a page's `next` as `cursor`. */
 export interface PageParameters {
   readonly since?: string | undefined;
   readonly until?: string | undefined;
@@ -41,7 +41,7 @@ export interface SearchParameters<K extends ListKind, F extends ListField<K>>
 export interface UsageParameters extends UsageFilter, PageParameters {
   /** Default: role. */
   readonly by?: readonly UsageDimension[] | undefined;
-  /** `database` or `object`. */
+  /** `database` (PostgreSQL) or `object` (the recent history stored in the master). */
   readonly source?: string | undefined;
 }
 
@@ -50,7 +50,7 @@ export interface SeriesParameters extends Pick<PageParameters, "since" | "until"
   readonly resources?: readonly string[] | undefined;
 }
 
-/** Names the task and its framework by their ids. */
+/** The IDs of a task and its framework. */
 export interface TaskSeriesParameters extends Pick<PageParameters, "since"> {
   readonly framework: string;
   readonly task: string;
@@ -64,7 +64,7 @@ export type HistoryParameters<K extends HistoryKind> = PageParameters &
   };
 
 export interface EventParameters extends EventFilter {
-  /** An event's number, or the `readAt` of a list. Absent: from now on. */
+  /** Start after this event number, or after a list's `readAt`. Default: only new events. */
   readonly after?: string | number | undefined;
 }
 
@@ -88,13 +88,13 @@ export interface MetricsTarget {
 }
 
 export interface RecordRoutes {
-  /** Search live and recently ended tasks */
+  /** Search active and recently terminated tasks */
   "GET /tasks/search": Search<"tasks", never>;
   /** Search agents */
   "GET /agents/search": Search<"agents", "label" | "run" | "healthy">;
   /** Search frameworks */
   "GET /frameworks/search": Search<"frameworks", "attribute" | "run" | "healthy">;
-  /** Follow events; `Last-Event-ID` overrides `after` */
+  /** Stream events; the `Last-Event-ID` header overrides `after` */
   "GET /events": { query: EventParameters; events: ClusterEvent };
   /** Search recent events, newest first */
   "GET /events/search": { query: EventFilter & PageParameters; response: EventPage };
@@ -104,13 +104,13 @@ export interface RecordRoutes {
   "GET /history/frameworks": History<"frameworks">;
   /** Search the history of agents */
   "GET /history/agents": History<"agents">;
-  /** Search the history of offer operations */
+  /** Search the history of reservation and volume operations */
   "GET /history/operations": History<"operations">;
   /** Search the audit log */
   "GET /history/audit": History<"audit">;
   /** List the newest entries of the audit log */
   "GET /audit": { query: rimrock.GetAudit; response: rimrock.Audit };
-  /** Report allocated and used resource-seconds */
+  /** Report resources allocated and used over a period, in resource-seconds */
   "GET /history/usage": { query: UsageParameters; response: UsageReport };
   /** Get the cluster's resources over time */
   "GET /series/resources": { query: SeriesParameters; response: ResourceSeries };
@@ -118,6 +118,6 @@ export interface RecordRoutes {
   "GET /series/task": { query: TaskSeriesParameters; response: TaskSeries };
   /** Get metrics in Prometheus' text format */
   "GET /metrics": { query: { readonly shard?: string }; file: "text/plain" };
-  /** List the shards of the metrics, for Prometheus' service discovery */
+  /** List the scrape targets (metric shards) for Prometheus service discovery */
   "GET /metrics/targets": { response: readonly MetricsTarget[] };
 }

@@ -1,4 +1,7 @@
 /** An event in one line, for people. It contains users' text as they wrote it. */
+import { formatCount } from "../../std/readable.ts";
+import { jobOf } from "../jobs/framework.ts";
+import { serviceOf } from "../services/framework.ts";
 import type { EventBody, Quota } from "./events.ts";
 import type { AgentRef, Amounts, AuditRecord, TaskRecord } from "./records.ts";
 
@@ -9,13 +12,16 @@ const PHRASES: Readonly<Record<string, string>> = {
   running: "is running",
   killing: "is being killed",
   killed: "was killed",
-  error: "was refused",
+  error: "was rejected as invalid",
   lost: "is lost",
-  dropped: "was dropped",
+  dropped: "could not be launched",
   unreachable: "is unreachable",
   gone: "is gone",
   gone_by_operator: "was marked gone",
-  unknown: "is unknown",
+  unknown: "is in an unknown state",
+  completed: "was moved to the completed tasks",
+  reregistered: "registered again",
+  returned: "is available again",
   updated: "changed",
   added: "joined",
   removed: "was removed",
@@ -28,8 +34,7 @@ const PHRASES: Readonly<Record<string, string>> = {
   unreserved: "released a reservation",
   pending: "is pending",
   scheduled: "was scheduled",
-  made: "got",
-  rescinded: "lost",
+  made: "received",
 };
 
 export function describeEvent(event: EventBody): string {
@@ -47,44 +52,56 @@ export function describeEvent(event: EventBody): string {
   if ("audit" in event) return describeAudit(event.audit);
   if ("hook" in event)
     return explained(
-      `Hook ${event.hook.name} was ${verb}`,
+      `Webhook ${event.hook.name} was ${verb}`,
       verb === "disabled" ? event.hook.disabled?.reason : undefined,
     );
-  if ("usage" in event) return `Usage was recorded for the hour from ${event.usage.rows[0]?.hour}`;
+  if ("usage" in event)
+    return `Resource usage was recorded for the hour starting at ${event.usage.rows[0]?.hour}`;
   if ("machine" in event)
     return `Maintenance of ${event.machine.hostname || event.machine.ip} ${phrase}`;
   if ("executor" in event) {
     const { id, framework, agent } = event.executor;
-    return `Executor ${id} of ${framework.name} ${verb === "added" ? "was launched" : "ended"} on ${nameOf(agent)}`;
+    return `Executor ${id} of framework ${framework.name} ${verb === "added" ? "was launched" : "exited"} on ${nameOf(agent)}`;
   }
   if ("offers" in event) {
     const { framework, count, resources } = event.offers;
-    return `Framework ${framework.name} ${phrase} ${count} ${count === 1 ? "offer" : "offers"}: ${describeAmounts(resources)}`;
+    const offers = formatCount(count, "resource offer");
+    return verb === "rescinded"
+      ? `The master withdrew ${offers} from framework ${framework.name}: ${describeAmounts(resources)}`
+      : `Framework ${framework.name} ${phrase} ${offers}: ${describeAmounts(resources)}`;
   }
   if ("inverse_offer" in event) {
     const { framework, agent } = event.inverse_offer;
-    return `Framework ${framework.name} ${phrase} the maintenance of ${nameOf(agent)}`;
+    return `Framework ${framework.name} ${phrase} the planned maintenance of ${nameOf(agent)}`;
   }
   if ("operation" in event) {
     const { type, agent, message } = event.operation;
-    return explained(`${type} on ${nameOf(agent)} ${phrase}`, message);
+    return explained(`Operation ${type} on ${nameOf(agent)} ${phrase}`, message);
   }
   if (!("after" in event)) return `The ${subject} ${phrase}`;
   const owner = "role" in event ? ` of role ${event.role}` : "";
   return `The ${subject}${owner} changed from ${describeValue(event.before)} to ${describeValue(event.after)}`;
 }
 
-function describeTask({ name, id, framework, agent, status }: TaskRecord, phrase: string): string {
+function describeTask(task: TaskRecord, phrase: string): string {
+  const { agent, status } = task;
   const health = status?.healthy === undefined ? undefined : `${status.healthy ? "" : "un"}healthy`;
-  return explained(
-    `Task ${name || id} of ${framework.name} ${phrase} on ${nameOf(agent)}`,
-    status?.message || health,
-  );
+  return explained(`${taskName(task)} ${phrase} on ${nameOf(agent)}`, status?.message || health);
+}
+
+/** Names a built-in framework's task by its service or job. */
+function taskName(task: TaskRecord): string {
+  const service = serviceOf(task);
+  if (service !== undefined) return `Task of service ${service}`;
+  const job = jobOf(task);
+  if (job !== undefined) return `Task of job ${job.name}`;
+  const { name, id, framework } = task;
+  return `Task ${name || id} of framework ${framework.name}`;
 }
 
 function describeAudit({ principal, call, refusal, changes }: AuditRecord): string {
   const what = principal === undefined ? call : `${call} by ${principal}`;
-  if (refusal !== undefined) return `${what} was refused: ${refusal}`;
+  if (refusal !== undefined) return `${what} was denied: ${refusal}`;
   return explained(what, [...new Set(changes.map(({ subject }) => subject))].join(", "));
 }
 

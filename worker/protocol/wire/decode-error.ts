@@ -62,12 +62,12 @@ export function describeDecodeError(error: DecodeError): string {
   switch (error.code) {
     case "JSON_MALFORMED": {
       const { offset, expected } = error;
-      return `The body is not JSON: at character ${offset} there should be ${expected}.`;
+      return `The body is not valid JSON: expected ${expected} at character ${offset}.`;
     }
     case "JSON_TOO_LONG":
       return `The JSON is longer than ${error.limit} characters. Send it in several calls.`;
     case "JSON_TOO_DEEP":
-      return `The JSON is nested more than ${error.limit} deep. Send a flatter message.`;
+      return `The JSON is nested more than ${error.limit} levels deep. Send a flatter message.`;
     case "JSON_TOO_MANY_VALUES":
       return `The JSON has more than ${error.limit} values. Send it in several calls.`;
     case "PROTOBUF_TOO_LONG":
@@ -87,28 +87,28 @@ function describeFault(error: Fault): string {
     case "WRONG_TYPE":
       return `should be ${article(error.expected)}, not ${article(error.found)}`;
     case "NUMBER_MALFORMED":
-      return `should be a number, but the string '${error.text}' holds none`;
+      return `should be a number, but is the string '${error.text}'`;
     case "NUMBER_NOT_INTEGER":
       return `should be an integer without fraction or exponent, not ${error.text}`;
     case "NUMBER_OUT_OF_RANGE":
       return `is out of range: ${error.text} does not fit into ${article(error.type)}`;
     case "ENUM_UNKNOWN":
-      return `should be a name of ${error.enumName}; there is none called '${error.text}'`;
+      return `should be a value of the enum ${error.enumName}, but is '${error.text}'`;
     case "BASE64_MALFORMED":
       // The text may be a secret, so not even one character is quoted.
       return error.character === ""
         ? "should be base64, but ends in the middle of a byte"
         : "should be base64, which has only letters, digits, '+', '/' and a final '='";
     case "TEXT_MALFORMED":
-      return "holds half of a surrogate pair; send whole Unicode characters";
+      return "contains an unpaired UTF-16 surrogate; send valid Unicode";
     case "PROTOBUF_MALFORMED":
-      return `is not protobuf: at byte ${error.offset} there should be ${error.expected}`;
+      return `is not valid protobuf: expected ${error.expected} at byte ${error.offset}`;
     case "PROTOBUF_TOO_DEEP":
-      return `is nested more than ${error.limit} deep; send a flatter message`;
+      return `is nested more than ${error.limit} levels deep; send a flatter message`;
     case "PROTOBUF_TOO_MANY_VALUES":
-      return `goes beyond the ${error.limit} values of one message; send it in several calls`;
+      return `exceeds the limit of ${error.limit} values per message; send it in several calls`;
     case "TEXT_NOT_UTF8":
-      return "holds bytes that are not UTF-8 text";
+      return "is not valid UTF-8";
     case "NUMBER_IS_NAN":
       return "should be a number, not NaN";
     case "MAP_KEY_REFUSED":

@@ -132,7 +132,7 @@ class ExactParser {
     const value = this.#value();
     this.#skipBlanks();
     if (this.#error === undefined && this.#at < this.#text.length) {
-      this.#refuse("the end, because the value is complete");
+      this.#refuse("the end of the input");
     }
     return this.#error === undefined ? ok(value) : err(this.#error);
   }
@@ -187,7 +187,7 @@ class ExactParser {
       this.#at = end + 1;
       return value;
     } catch {
-      return this.#refuse("a string without control characters, bad escapes or a missing end");
+      return this.#refuse("a closed string without control characters or invalid escapes");
     }
   }
 
@@ -198,7 +198,7 @@ class ExactParser {
     const [literal, fraction, exponent] = match;
     const value = Number(literal);
     // Also keeps `BigInt` from texts of a million digits.
-    if (!Number.isFinite(value)) return this.#refuse("a number that a double can hold");
+    if (!Number.isFinite(value)) return this.#refuse("a number within the range of a 64-bit float");
     this.#at += literal.length;
     const isExact = fraction !== undefined || exponent !== undefined || Number.isSafeInteger(value);
     return isExact ? value : BigInt(literal);

@@ -140,10 +140,7 @@ export class RecordDecoder {
 export function describeRecordError(error: RecordError): string {
   switch (error.code) {
     case "RECORD_LENGTH_MALFORMED":
-      return (
-        `The stream is not RecordIO: '${error.text}' stands where the length ` +
-        "of a record should be."
-      );
+      return `The stream is not valid RecordIO: expected a record length, but found '${error.text}'.`;
     case "RECORD_TOO_LONG":
       return (
         `The stream announces a record of ${error.length} bytes; at most ` +

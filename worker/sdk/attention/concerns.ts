@@ -40,15 +40,15 @@ export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
       if (task === undefined || (!isUnhealthy && earlier.length === 0)) return [];
       const { id, name, framework, status } = task;
       const trouble = isUnhealthy
-        ? `has ${formatCount(earlier.length + 1, "unhealthy task")}`
+        ? `has ${formatCount(earlier.length + 1, "unhealthy instance")}`
         : `failed ${earlier.length + 1} times`;
       return [
         {
           severity: "failed",
-          what: `${stemOf(name)} of ${framework.name} ${trouble}`,
-          why: status?.message ?? status?.reason ?? "Its status has no message",
+          what: `Task ${stemOf(name)} of framework ${framework.name} ${trouble}`,
+          why: status?.message ?? status?.reason ?? "No error message was reported",
           since: (earlier.at(-1) ?? task).status?.time,
-          next: "Read its log",
+          next: "View the logs",
           command: ["logs", "--all", `${framework.id}/${id}`],
           about: { kind: "task", task },
         },
@@ -64,8 +64,11 @@ export function agentTrouble({
   state,
   obstacle,
 }: Pick<ListedAgent, "state" | "obstacle">): string | undefined {
-  if (state === "UNREACHABLE") return "The master does not hear from it; its tasks may still run";
-  return state === "STOPPED" ? "Its agent was stopped; its tasks run on" : obstacle;
+  if (state === "UNREACHABLE")
+    return "The master has lost contact with the agent; its tasks may still be running";
+  return state === "STOPPED"
+    ? "The agent process was stopped; its tasks are still running"
+    : obstacle;
 }
 
 /** `agents` are the first of `count`. */
@@ -74,10 +77,10 @@ export function agentConcerns(agents: readonly ListedAgent[], count: number): Co
     return [
       {
         severity: "away",
-        what: `${formatCount(count, "agent")} cannot take tasks`,
-        why: `Among them are ${agents.map(({ hostname }) => hostname).join(", ")}`,
+        what: `${formatCount(count, "agent")} cannot run new tasks`,
+        why: `Including ${agents.map(({ hostname }) => hostname).join(", ")}`,
         since: agents[0]?.since,
-        next: "List them",
+        next: "List the agents",
         command: ["agent", "list", "--state", "faulty,away"],
         about: { kind: "agents" },
       },
@@ -85,7 +88,9 @@ export function agentConcerns(agents: readonly ListedAgent[], count: number): Co
   }
   return agents.map((agent) => ({
     severity: "away",
-    what: `${agent.hostname} is ${agent.state.toLowerCase()}`,
+    what:
+      `Agent ${agent.hostname} ` +
+      `${agent.state === "OBSTRUCTED" ? "cannot start tasks" : `is ${agent.state.toLowerCase()}`}`,
     why: agentTrouble(agent) ?? "",
     since: agent.since,
     next: "Check the machine",
@@ -118,11 +123,13 @@ export function frameworkConcerns(
     const { id, name, since, deadline, tasks, last_offer } = framework;
     const about = { kind: "framework", id } as const;
     if (deadline !== undefined) {
-      const why = `In ${formatSpan(Date.parse(deadline) - nowMs)} the master removes it and kills ${formatCount(tasks, "task")}`;
+      const why =
+        `Unless it reconnects within ${formatSpan(Date.parse(deadline) - nowMs)}, the master ` +
+        `removes it and kills its ${formatCount(tasks, "task")}`;
       return [
         {
           severity: "away",
-          what: `${name} is disconnected`,
+          what: `Framework ${name} is disconnected`,
           why,
           since,
           next: "Check its scheduler",
@@ -132,11 +139,11 @@ export function frameworkConcerns(
       ];
     }
     if (!isStarved(framework, nowMs)) return [];
-    const why = `It waits in the role ${framework.roles.join(", ")}`;
+    const why = `It is waiting for resources in the role ${framework.roles.join(", ")}`;
     return [
       {
         severity: "waiting",
-        what: `${name} gets no offers`,
+        what: `Framework ${name} is not receiving resource offers`,
         why,
         since: last_offer ?? since,
         next: "See why",
@@ -163,13 +170,15 @@ export function roleConcerns(roles: readonly RoleDocument[]): Concern[] {
       },
     });
     if (kind === undefined) return [];
-    const why = `It has ${formatAmount(kind, quota.consumed[kind])} of ${formatAmount(kind, quota.limit[kind])} ${kind}`;
+    const why =
+      `${formatAmount(kind, quota.consumed[kind])} of ${formatAmount(kind, quota.limit[kind])} ` +
+      `${kind} allocated`;
     return [
       {
         severity: "waiting",
-        what: `The role ${name} is at its limit`,
+        what: `Role ${name} has reached its quota limit`,
         why,
-        next: "Review its quota",
+        next: "Review the quota",
         command: ["quota", "list"],
         about: { kind: "role", id: name },
       },
@@ -183,14 +192,16 @@ const BEHIND_EVENTS = 20_000;
 export function outboxConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
   const of = (name: string): number => metrics[`rimrock/${name}`] ?? 0;
   const about = (kind: "history" | "hooks") => ({ severity: "waiting", about: { kind } }) as const;
-  const waiting = `${formatCount(of("history/pending_events"), "event")} have waited up to ${formatSpan(of("history/oldest_pending_secs") * 1_000)}`;
+  const waiting =
+    `${formatCount(of("history/pending_events"), "event")} not written yet, the oldest for ` +
+    `${formatSpan(of("history/oldest_pending_secs") * 1_000)}`;
   const hooks = of("hooks/failing") + of("hooks/disabled");
   return [
     ...(of("history/failing") || of("history/pending_events") > BEHIND_EVENTS
       ? [
           {
             ...about("history"),
-            what: "The history database is behind",
+            what: "Writes to the history database are delayed",
             why: waiting,
             next: "Try a query",
             command: ["history", "tasks"],
@@ -201,9 +212,9 @@ export function outboxConcerns(metrics: Readonly<Record<string, number>>): Conce
       ? [
           {
             ...about("hooks"),
-            what: `${formatCount(hooks, "webhook")} cannot deliver`,
-            why: "A receiver fails, or the hook is switched off",
-            next: "See which",
+            what: `${formatCount(hooks, "webhook")} cannot deliver events`,
+            why: "The receiver is failing, or the webhook is disabled",
+            next: "List the webhooks",
             command: ["hook", "list"],
           },
         ]

@@ -23,8 +23,8 @@ export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): 
   const rest: Concern = {
     severity: "waiting",
     what: `${more} attention`,
-    why: `Only the first ${jobs.length} are named here`,
-    next: "List them",
+    why: `Only the first ${jobs.length} are listed here`,
+    next: "List the jobs",
     command: ["job", "list", "--state", "troubled"],
     about: { kind: "jobs" },
   };
@@ -39,13 +39,13 @@ function concernOf(job: ListedJob): Concern {
   const { name, counts, last_run: last } = job;
   const hasFailed = counts.failed_in_a_row > 0;
   const skipped = !hasFailed && last?.state === "skipped" ? last : undefined;
-  const delay = skipped ? "was skipped" : "has fallen behind";
+  const delay = skipped ? "skipped its last run" : "is behind schedule";
   return {
     severity: hasFailed ? "failed" : "waiting",
-    what: `The job ${name} ${hasFailed ? failuresOf(job) : delay}`,
+    what: `Job ${name} ${hasFailed ? failuresOf(job) : delay}`,
     why: skipped?.why ?? job.why ?? "",
     since: last?.state === "failed" ? last.ended : skipped?.ended,
-    next: "See the job",
+    next: "View the job",
     command: ["job", "show", name],
     about: { kind: "job", id: name },
   };

@@ -20,10 +20,10 @@ export function serviceVerdict({ id, state, counts }: ListedService): string {
   const ready = `${formatNumber(counts.ready)} of ${formatCount(counts.wanted, "instance")} ready`;
   const verdicts: Record<ServiceState, string> = {
     stopped: "is in a crash loop",
-    paused: "waits for its canaries to be promoted",
+    paused: "is waiting for its canaries to be promoted",
     failing: "is failing",
     deploying: "is being deployed",
-    waiting: "waits for a place",
+    waiting: "has pending instances",
     degraded: `has only ${ready}`,
     suspended: "is suspended",
     running: `has ${ready}`,
@@ -68,7 +68,7 @@ export async function surveyServices(
     ...troubleConcerns(troubled),
     ...slow.map((service) => ({
       ...concernOf(service),
-      what: `${service.id} is still being deployed`,
+      what: `Service ${service.id} is still being deployed`,
       since: service.version,
     })),
     ...crashes.flat(),
@@ -82,9 +82,9 @@ function concernOf(service: ListedService): Concern {
   return {
     severity: isDown || isCrashing ? "failed" : "waiting",
     outage: isDown || undefined,
-    what: isDown && !isCrashing ? `${id} is down` : serviceVerdict(service),
+    what: isDown && !isCrashing ? `Service ${id} is down` : `Service ${serviceVerdict(service)}`,
     why,
-    next: "See the service",
+    next: "View the service",
     command: ["service", "show", id],
     about: { kind: "service", id },
   };
@@ -98,8 +98,8 @@ function troubleConcerns({ services, count }: ServicePage): Concern[] {
   const rest: Concern = {
     severity: "waiting",
     what: `${formatCount(count - services.length, "more service needs", "more services need")} attention`,
-    why: `Only the first ${services.length} are named here`,
-    next: "List them",
+    why: `Only the first ${services.length} are listed here`,
+    next: "List the services",
     command: ["service", "list", "--state", troubledStates.join()],
     about: { kind: "services" },
   };
@@ -137,11 +137,11 @@ async function faultConcerns(get: Get, id: string, tasks: FaultyTask[]): Promise
       severity: "failed",
       outage: service.counts.ready === 0 || undefined,
       what: isCrashing
-        ? `${id} failed ${failures.length} times`
-        : `${id} has ${formatCount(counted.length, "unhealthy task")}`,
-      why: latest.status?.message ?? latest.status?.reason ?? "Its status has no message",
+        ? `Service ${id} crashed ${failures.length} times`
+        : `Service ${id} has ${formatCount(counted.length, "unhealthy task")}`,
+      why: latest.status?.message ?? latest.status?.reason ?? "No error message was reported",
       since: counted.at(-1)?.status?.time,
-      next: "Read its log",
+      next: "View the logs",
       command: ["service", "logs", id, ...(isCrashing ? ["--failed"] : [])],
       about: { kind: "task", task: latest },
     },

@@ -68,7 +68,9 @@ export async function survey(get: Get): Promise<Survey> {
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
       return concern;
-    const answer = await get("GET /why", { framework: concern.about.id }).catch(note("a reason"));
+    const answer = await get("GET /why", {
+      framework: concern.about.id,
+    }).catch(note("why a framework gets no offers"));
     return { ...concern, why: (answer && mainReason(answer)?.text) ?? concern.why };
   };
   const concerns = [
@@ -101,9 +103,9 @@ export function mainReason({
 }
 
 export function verdictOf({ concerns: { length }, counts, unchecked }: Survey): string {
-  if (length > 0) return `${formatCount(length, "thing needs", "things need")} attention`;
-  if (Object.keys(counts.agents).length === 0) return "No machine has joined yet";
+  if (length > 0) return `${formatCount(length, "problem needs", "problems need")} attention`;
+  if (Object.keys(counts.agents).length === 0) return "No agent has joined the cluster yet";
   return unchecked.length > 0
-    ? "Nothing that could be checked needs attention"
+    ? "No problems found, but some checks could not run"
     : "Nothing needs attention";
 }

@@ -82,13 +82,14 @@ function questionIn({
   const type = types.find((known) => namesOf(known).includes(name));
   if (type === undefined) {
     const meant = nearest(name, types.flatMap(namesOf)) ?? "run_tasks";
-    return err(`There is no action or list '${name}'. Name one, such as ${meant}.`);
+    return err(`There is no action or access list named '${name}'. Use a name such as ${meant}.`);
   }
   const { list } = rights[type];
   if (list === undefined || list in UNNAMED_OBJECTS || type === "UPDATE_POLICY")
     return ok({ type, asUser: object });
   const field = objectFields[list];
-  if (object === undefined) return err(`${name} needs an object: name one of the ${field}.`);
+  if (object === undefined)
+    return err(`To check ${name}, also specify the object of the action: one of the ${field}.`);
   if (field === "roles") return ok({ type, role: object });
   if (field === "paths") return ok({ type, path: object });
   return ok(field === "users" ? { type, user: object, owner: principal } : { type, owner: object });
@@ -114,7 +115,12 @@ function callersIn(
 
 function verdictOn(caller: Identity, question: Question): rimrock.AccessVerdict {
   if (!isGranted(caller, question)) {
-    return { allowed: false, reason: "the credential does not grant it, and lists add no rights" };
+    return {
+      allowed: false,
+      reason:
+        "the credential does not have this permission, and access lists can only restrict " +
+        "permissions",
+    };
   }
   const rulings = rulingsOn(caller, question);
   const ruling = rulings.find(({ isAllowed }) => !isAllowed) ?? rulings[0];
@@ -122,7 +128,7 @@ function verdictOn(caller: Identity, question: Question): rimrock.AccessVerdict 
   const { list, entry, isAllowed: allowed } = ruling;
   const reason =
     entry < 0
-      ? `no entry of ${list} matches, and permissive is ${allowed}`
+      ? `no entry of ${list} matches, so the default applies (permissive is ${allowed})`
       : `${list}[${entry}] ${allowed ? "allows" : "denies"} it`;
   return { allowed, reason };
 }

@@ -124,7 +124,10 @@ function checkPasswords(
       "framework",
     ]);
     if (!grant.ok) return invalid(grant.error);
-    if (principal.includes(":")) return invalid("HTTP Basic cannot send a principal with a colon.");
+    if (principal.includes(":"))
+      return invalid(
+        "A principal with a password cannot contain a colon, because HTTP Basic does not allow it.",
+      );
     // As in Mesos, the last entry of a principal counts.
     wanted.set(passwordId(principal), { ...grant.value, password: { salt, hash } });
   }

@@ -50,7 +50,7 @@ export function enableHook(turn: Turn, call: rimrock.Call): void {
 export function disableHook(turn: Turn, call: rimrock.Call): void {
   const disabled = {
     sinceMs: turn.nowMs,
-    reason: `${turn.principal.value ?? "an operator"} asked for it`,
+    reason: `requested by ${turn.principal.value ?? "an operator"}`,
   };
   carryOut(turn, namedHook(turn, call), (row) => turn.state.tables.hook.put({ disabled, ...row }));
 }
@@ -68,23 +68,27 @@ function checkNew({ state }: Turn, name: string, filter: HookFilter): Result<und
   const { hook } = state.tables;
   const problem = HOOK_NAME.test(name)
     ? filterProblem(filter)
-    : "A hook's name has up to 64 letters, digits, '_', '.' and '-'.";
+    : "A webhook name must have 1 to 64 letters, digits, '_', '.' or '-'.";
   if (problem !== undefined) return err({ code: "HOOK_INVALID", problem });
   if (hook.has(name)) return err({ code: "HOOK_EXISTS", name });
   return hook.size < HOOKS_MAX ? ok(undefined) : err({ code: "TOO_MANY_HOOKS", most: HOOKS_MAX });
 }
 
 function filterProblem({ types, ...concerns }: HookFilter): string | undefined {
-  if (types.length === 0) return "Name the events in 'types': task.failed, agent, or * for all.";
+  if (types.length === 0)
+    return (
+      "List the event types in 'types', such as task.failed, agent (all agent events), or * (all " +
+      "events)."
+    );
   const unknown = types.find((type) => typesMatching(type).length === 0);
   if (unknown !== undefined) {
     const meant = nearest(quoted(unknown), eventTypes);
-    const advice = meant ? `Did you mean ${meant}?` : `There are ${eventTypes.join(", ")}.`;
-    return `'${quoted(unknown)}' is not a type of event. ${advice}`;
+    const advice = meant ? `Did you mean ${meant}?` : `Valid types: ${eventTypes.join(", ")}.`;
+    return `'${quoted(unknown)}' is not an event type. ${advice}`;
   }
   for (const [field, text] of Object.entries(concerns)) {
     if (text === "" || (text?.length ?? 0) > FILTER_LENGTH)
-      return `The ${field} needs 1 to ${FILTER_LENGTH} characters.`;
+      return `The webhook's ${field} filter must have 1 to ${FILTER_LENGTH} characters.`;
   }
   const problem = concerns.role && checkRole(concerns.role);
   return problem && `The role is not valid: ${problem}.`;

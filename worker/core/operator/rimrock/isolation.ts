@@ -53,7 +53,9 @@ function checkIsolation(
 ): Result<IsolationSetting, CallError> {
   const mode = ISOLATION_MODES.find((known) => known === asked.mode);
   const hostPaths = asked.allow ? (asked.allow.host_paths ?? []) : (before?.hostPaths ?? []);
-  const problem = mode ? allowListProblem(hostPaths) : "The mode must be strict or trusted.";
+  const problem = mode
+    ? allowListProblem(hostPaths)
+    : "The isolation mode must be strict or trusted.";
   if (mode !== undefined && problem === undefined) return ok({ mode, hostPaths });
   return err({ code: "ISOLATION_INVALID", problem: problem ?? "" });
 }

@@ -125,7 +125,10 @@ function absenceOf({ connection }: AgentRow): Absence | undefined {
   const standing = standingOf(connection);
   if (standing === undefined || standing.state === "READY") return undefined;
   const { state, sinceMs } = standing;
-  const why = state === "LEFT" ? "it was stopped; its tasks run on" : standing.obstacle;
+  const why =
+    state === "LEFT"
+      ? "the agent process was stopped; its tasks are still running"
+      : standing.obstacle;
   return { state, sinceMs, why };
 }
 

@@ -70,7 +70,9 @@ function changedUsers(
   }
   const [roles, principals] = [[...users.roles], [...users.principals]];
   if (principals.length > PRINCIPALS_MAX)
-    return err(`Name at most ${PRINCIPALS_MAX} principals; 'ci-*' covers many.`);
+    return err(
+      `Specify at most ${PRINCIPALS_MAX} principals. A pattern such as 'ci-*' matches many.`,
+    );
   const problem = rolesProblem(roles) ?? principals.map(principalProblem).find(Boolean);
   return problem === undefined ? ok({ roles, principals }) : err(problem);
 }

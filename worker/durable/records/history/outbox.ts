@@ -153,7 +153,7 @@ export class HistoryOutbox implements Follower {
     void this.#port.database.append(ports.clusterId, events).then((appended) => {
       this.#isSending = false;
       if (appended.ok) {
-        if (this.#trouble) ports.runtime.log("The history database takes events again.");
+        if (this.#trouble) ports.runtime.log("The history database is accepting events again.");
         this.#trouble = undefined;
         this.#counts.written += events.length;
         this.#mustSave = true;
@@ -167,7 +167,7 @@ export class HistoryOutbox implements Follower {
 
   #backOff(reason: string): void {
     const { runtime } = this.#context.ports;
-    if (reason !== this.trouble) runtime.logError(`${reason} Events wait in the outbox.`);
+    if (reason !== this.trouble) runtime.logError(`${reason} Events are queued until it recovers.`);
     const pauseMs = this.#trouble
       ? Math.min(this.#trouble.pauseMs * 2, RETRY_MS.most)
       : RETRY_MS.first;
