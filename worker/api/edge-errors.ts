@@ -72,7 +72,7 @@ export const edgeErrors = {
       "full control to anyone who can reach it.",
     MASTER_OLDER: () =>
       "An upgrade is in progress, and the master still runs the previous version, which does " +
-      "not support this request. Try again in five minutes.",
+      "not support this request. Try again; the upgrade finishes within five minutes.",
   }),
 };
 

@@ -209,7 +209,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       const refused = (path: string) => failure(kind, { volumes: [mount(path, "v")] });
       expect(await refused("/srv/other")).toContain("rimrock isolation allow /srv/other");
       expect(await refused("/srv/models")).toContain("writing to the host path");
-      expect(await refused("/srv/data/out")).toMatch(/a symlink|a part of the writable/);
+      expect(await refused("/srv/data/out")).toMatch(/a symlink|a subdirectory of the writable/);
       const linked = { command: { uris: [linkTo("link", "/etc")] }, volumes: [mount("link", "v")] };
       expect(await failure(kind, linked)).toContain("meets a link");
     });

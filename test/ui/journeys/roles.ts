@@ -15,7 +15,7 @@ export const journeys: Journeys = {
     await page.getByRole("link", { name: "training" }).waitFor();
     await inspect("frameworks");
     await page.getByRole("link", { name: "training" }).click();
-    await page.getByText("The role 'research' may have cpus:0").first().waitFor();
+    await page.getByText("Quota exceeded for the role 'research'").first().waitFor();
     await page.getByLabel("Task size").fill("cpus=1 mem=1GB");
     await page.getByText("0 of 1 task would start").waitFor();
     await inspect("framework");
