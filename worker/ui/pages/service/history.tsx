@@ -41,6 +41,7 @@ function Versions({ id, chosen }: { readonly id: string; readonly chosen: string
   const pager = usePager();
   const read = useServices("GET /services/versions", { id, cursor: pager.cursor, limit: ROWS });
   const columns: readonly Column<ServiceVersion>[] = [
+    { head: "Version", cell: ({ number }) => number },
     {
       head: "Saved",
       cell: ({ version }) => (
