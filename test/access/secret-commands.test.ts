@@ -26,7 +26,7 @@ test("a value from a file, a pipe or the prompt is stored exactly, and never sho
   const keyboard = Object.assign(new FakeKeyboard(), { isTerminal: true });
   expect(await user.run("secret set db --role web", { input: "swordfish\r", keyboard })).toEqual({
     code: 0,
-    out: "db: version 2, usable by operators, role web\n",
+    out: "secret db: version 2, usable by operators, role web\n",
     err: "Value of db (one line): \n",
   });
   expect(String(await stored(user, "db"))).toBe("swordfish");

@@ -52,7 +52,9 @@ test("an agent returns from a release that crashes, takes a good one, and keeps 
   served.suffix = "process.exit(3);\n";
   const failed = command("agent", "upgrade", "n1", "--trial", "1h");
   expect(await failed.ended).toBe(1);
-  expect(textOf(failed)).toContain("failed: the new agent ended with status 3; the old agent runs");
+  expect(textOf(failed)).toContain(
+    "failed: the new agent ended with status 3; the previous version is still running",
+  );
   expect(readFileSync(file, "utf8") === old).toBe(true);
 
   served.suffix = "// The next release, ünïcödé.\n";

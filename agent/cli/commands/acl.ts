@@ -20,44 +20,59 @@ import { counted, printable, printJson, warn } from "../toolkit/print.ts";
 
 const show = defineCommand({
   name: "acl show",
-  summary: "Print the access lists, in Mesos' JSON",
+  summary: "Print the access control lists (ACLs) as Mesos JSON",
   examples: ["rimrock acl show"],
   run: async (_values, context) => printJson(context, await context.operator.acls.get()),
 });
 
 const set = defineCommand({
   name: "acl set",
-  summary: "Replace the access lists with those of a Mesos file",
-  description: `The lists narrow what each kind of credential may do; they never limit the administrator.
-A framework that loses one of its roles is disconnected. "-" reads standard input, and the
-file {} removes all lists.`,
+  summary: "Replace the access control lists with those in a JSON file",
+  description: `FILE uses the Mesos ACL format; "-" reads standard input. Access lists further restrict what
+each credential may do, but never restrict the administrator. A framework that loses permission
+for one of its roles is disconnected. To remove all lists, use a file that contains {}.`,
   operands: { kind: "words", placeholder: "FILE" },
   examples: ["rimrock acl set acls.json"],
   run: async (_values, context) => {
-    const acls = await aclsAt(context, oneOperand(context, "name one file of access lists"));
+    const acls = await aclsAt(
+      context,
+      oneOperand(context, 'specify one JSON file with access lists, or "-" for standard input'),
+    );
     await putAcls(context.operator, acls);
     const { permissive, lists } = acls;
     for (const list of ["register_agents", "register_frameworks", "run_tasks"] as const) {
       if (permissive || lists[list]?.length) continue;
-      warn(context, `permissive is false and ${list} has no entry, so it allows nobody`);
+      warn(
+        context,
+        `"permissive" is false and the list ${list} has no entries, so that action is denied to everyone`,
+      );
     }
     const names = Object.keys(lists);
-    const sentence = `${counted(names.length, "list")} set; what no entry matches is ${permissive ? "allowed" : "denied"}`;
+    const sentence = `set ${counted(names.length, "access list")}; requests that match no entry are ${permissive ? "allowed" : "denied"}`;
     return printDone(context, sentence, { permissive, lists: names });
   },
 });
 
 const check = defineCommand({
   name: "acl check",
-  summary: "Say whether a principal may take an action, and which entry decides",
-  description: `ACTION is the name of a list or an action, such as run_tasks or KILL_TASK. OBJECT is a role,
-a user, a principal or a path. There is one answer for each kind of credential that the
-principal has. The exit code is 0 if one of them is allowed, and 1 otherwise.`,
+  summary: "Check whether a principal may perform an action, and show why",
+  description: `ACTION is the name of an access list or an action, such as run_tasks or KILL_TASK. OBJECT is
+what the action applies to: a role, a Unix user, a principal or a path. Prints one result for
+each kind of credential that the principal has. Exits with 0 if any of them is allowed,
+otherwise 1.`,
   flags: {
-    principal: { kind: "text", placeholder: "NAME", help: "the caller; anonymous if omitted" },
+    principal: {
+      kind: "text",
+      placeholder: "NAME",
+      help: "identity to check (default: an anonymous caller)",
+    },
     kind: { kind: "text", placeholder: "KIND", help: "assume a credential of this kind" },
     role: { kind: "texts", placeholder: "ROLE", help: "assume a framework token with this role" },
-    file: { kind: "text", placeholder: "FILE", help: "try these lists instead of the cluster's" },
+    file: {
+      kind: "text",
+      placeholder: "FILE",
+      help: "check against the lists in this file instead of the cluster's",
+    },
   },
   operands: { kind: "words", placeholder: "ACTION [OBJECT]" },
   examples: [
@@ -67,7 +82,9 @@ principal has. The exit code is 0 if one of them is allowed, and 1 otherwise.`,
   run: async ({ principal, kind, role: roles, file }, context) => {
     const [action, object, extra] = context.operands.words;
     if (action === undefined || extra !== undefined)
-      return failUsage("name an action and its object, such as: run_tasks root --principal batch");
+      return failUsage(
+        "specify an action and optionally its object, such as: rimrock acl check run_tasks root --principal batch",
+      );
     const acls = file === undefined ? undefined : { json: aclsJson(await aclsAt(context, file)) };
     const question = { action, object, principal, kind, roles, acls };
     const answer = await context.operator.acls.check(question);
@@ -81,7 +98,8 @@ export const aclCommands = [show, set, check];
 
 async function aclsAt(context: CommandContext, place: string): Promise<Acls> {
   if (place !== "-") return readAcls(place);
-  if (context.keyboard.isTerminal) failUsage("name a file, or pipe one in");
+  if (context.keyboard.isTerminal)
+    failUsage('"-" reads standard input, but nothing is piped in; specify a file instead');
   const bytes = await readHidden(context, { prompt: "", bytesMax: REQUEST_BYTES });
   return checkedAcls(ok(decodeText(bytes)), "standard input");
 }

@@ -5,16 +5,19 @@ import { printListing } from "../toolkit/list/listing.ts";
 export const audit = defineList({
   name: "audit",
   changedBy: ["audit"],
-  summary: "List changes and refused calls, with time, author, and old and new values",
-  description: `The newest first. A cluster remembers the last thousand calls that changed something: quotas,
-weights, priorities, the policy, reservations and volumes, maintenance, agents that are drained or
-gone, tasks that are killed, frameworks that are torn down, credentials. It also remembers a
-thousand commands to services, jobs and runs, such as deploys and deletions, and a thousand refusals.`,
+  summary: "Show the audit log: who changed what, and denied requests",
+  description: `Lists the newest entries first, with old and new values. The cluster keeps the last 1,000
+entries of each of these kinds; to search further back, use "rimrock history audit".
+
+  - Cluster changes: quotas, weights, priorities, the allocation policy, reservations, volumes,
+    maintenance, credentials, drained or removed agents, killed tasks, removed frameworks
+  - Commands for services, jobs and runs, such as deployments and deletions
+  - Denied requests`,
   flags: {
     limit: {
       kind: "integer",
       placeholder: "N",
-      help: "how many calls at most",
+      help: "show at most N entries",
       minimum: 1,
       maximum: 1_000,
       fallback: 20,
@@ -24,7 +27,7 @@ thousand commands to services, jobs and runs, such as deploys and deletions, and
   run: async ({ limit }, context) => {
     const { entries = [] } = await context.operator.records.audit({ limit });
     const plain = entries.map(plainEntry);
-    const empty = "no operator has changed anything yet";
+    const empty = "the audit log is empty";
     if (context.json || context.output?.form === "template")
       return printListing(context, { items: plain, columns: {}, empty });
     return printListing(context, {
@@ -76,8 +79,8 @@ function lines(entry: ReturnType<typeof plainEntry>) {
   const rows = changes.map(({ subject, field, before = "-", after = "-" }) => {
     return { what: `${subject}: ${field}`, before, after };
   });
-  if (refusal !== null) rows.push({ what: `refused: ${refusal}`, before: "", after: "" });
-  if (rows.length === 0) rows.push({ what: "nothing", before: "", after: "" });
+  if (refusal !== null) rows.push({ what: `denied: ${refusal}`, before: "", after: "" });
+  if (rows.length === 0) rows.push({ what: "no change", before: "", after: "" });
   if (changes_left_out > 0) {
     rows.push({ what: `and ${changes_left_out} more`, before: "", after: "" });
   }

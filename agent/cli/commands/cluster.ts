@@ -19,26 +19,27 @@ import { timeOf, warn } from "../toolkit/print.ts";
 
 const create = defineCommand({
   name: "cluster create",
-  summary: "Create a cluster in this deployment",
-  description: `Only the administrator can. Clusters share no machines, tokens or state. At a terminal, it
-proposes strict isolation unless --isolation is given.`,
+  summary: "Create another cluster in this Rimrock installation",
+  description: `Requires the administrator token. The new cluster is served at /c/NAME, and shares no machines,
+tokens or state with the others. In a terminal, the command asks whether to use strict
+isolation, unless you pass --isolation.`,
   flags: {
     isolation: {
       kind: "text",
       placeholder: "MODE",
-      help: "what tenants' tasks may do to a machine",
+      help: "isolation mode for the tasks of non-operators",
       choices: ISOLATION_MODES,
     },
     host: {
       kind: "texts",
       placeholder: "HOST",
-      help: "host name that leads to it without /c/NAME",
+      help: "hostname that serves this cluster without the /c/NAME prefix",
     },
   },
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock cluster create blue", "rimrock cluster create blue --host blue.example.com"],
   run: async ({ host: hosts, isolation }, context) => {
-    const name = oneOperand(context, "name one cluster");
+    const name = oneOperand(context, "specify one cluster name");
     const url = clusterUrl(context.master.url, name);
     await context.operator.clusters.create({ name, hosts });
     const mode =
@@ -47,14 +48,14 @@ proposes strict isolation unless --isolation is given.`,
     const created = new Operator({ master: url, transport: context.transport });
     if (mode !== undefined) await created.isolation.set({ mode });
     const next = `add a machine with: rimrock token create --cluster ${name} --kind join`;
-    return printDone(context, `${name} is at ${url}\n${next}`, { name, url, hosts });
+    return printDone(context, `created cluster ${name} at ${url}\n${next}`, { name, url, hosts });
   },
 });
 
 const list = defineList({
   name: "cluster list",
   changedBy: [],
-  summary: "List the clusters of this deployment",
+  summary: "List the clusters in this Rimrock installation",
   examples: ["rimrock cluster list"],
   run: async (_values, context) =>
     printListing(context, {
@@ -65,28 +66,28 @@ const list = defineList({
         CREATED: ({ created }) => created ?? "-",
         HOSTS: ({ hosts }) => hosts.join(" ") || "-",
       },
-      empty: "this deployment has no cluster",
+      empty: "this Rimrock installation has no clusters",
     }),
 });
 
 const hostNames = defineCommand({
   name: "cluster hosts",
-  summary: "Show or replace the host names that lead to a cluster",
-  description: `For clients that cannot put /c/NAME into the master's address. Each name must already lead to
-this deployment.`,
-  flags: { none: { kind: "switch", help: "remove all its host names" } },
+  summary: "Show or replace the hostnames that serve a cluster",
+  description: `Gives a cluster its own hostnames, for clients that cannot put the path /c/NAME in the master
+URL. Each hostname must already be routed to this Rimrock installation.`,
+  flags: { none: { kind: "switch", help: "remove all of the cluster's hostnames" } },
   operands: { kind: "words", placeholder: "NAME [HOST...]" },
   examples: ["rimrock cluster hosts blue blue.example.com", "rimrock cluster hosts blue --none"],
   run: async ({ none }, context) => {
     const [name = "", ...hosts] = someOperands(context, "cluster");
-    if (none && hosts.length > 0) failUsage("give host names or --none, not both");
+    if (none && hosts.length > 0) failUsage("use either hostnames or --none, not both");
     if (none || hosts.length > 0) await context.operator.clusters.setHosts(name, hosts);
     const cluster = (await listClusters(context)).find((listed) => listed.name === name);
     if (cluster === undefined) fail(`there is no cluster "${name}": see: rimrock cluster list`);
     return printListing(context, {
       items: cluster.hosts,
       columns: { HOST: (host) => host },
-      empty: `no host name leads to ${name}`,
+      empty: `cluster ${name} has no hostnames of its own`,
     });
   },
 });
@@ -94,7 +95,10 @@ this deployment.`,
 async function listClusters({ operator, master, terminal }: CommandContext) {
   const { clusters = [], deleting = [] } = await operator.clusters.list();
   for (const name of deleting)
-    warn({ terminal }, `a deletion is not finished: rimrock cluster delete ${name}`);
+    warn(
+      { terminal },
+      `cluster ${name} is only partly deleted; finish with: rimrock cluster delete ${name}`,
+    );
   return clusters.map(({ name, hosts = [], created }) => ({
     name,
     url: clusterUrl(master.url, name),

@@ -4,15 +4,15 @@ import { defineCommand, failUsage } from "../toolkit/command.ts";
 
 export const databaseMigrate = defineCommand({
   name: "database migrate",
-  summary: "Create or upgrade the history's tables in PostgreSQL",
-  description: `Connects to the database that the variable DATABASE_URL names, and changes only its schema
-"rimrock". A run takes effect wholly or not at all, and may be repeated at any time.`,
+  summary: "Create or upgrade the history tables in PostgreSQL",
+  description: `Connects to the database in the environment variable DATABASE_URL, and changes only the schema
+"rimrock". The migration is atomic, and safe to run again.`,
   examples: ["rimrock database migrate"],
   isLocal: true,
   run: async (_, { environment, terminal, json }) => {
     const url =
       environment.DATABASE_URL ||
-      failUsage("set DATABASE_URL to postgresql://USER:PASSWORD@HOST/DATABASE");
+      failUsage("DATABASE_URL is not set; set it to postgresql://USER:PASSWORD@HOST/DATABASE");
     // Other commands need not load the driver.
     const { migrate } = await import("../../database/migrate.ts");
     const { migrations } = await import("../../../migrations/history/migrations.js");

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { realms } from "../../../worker/api/realms.ts";
 import { commandExitCode } from "../../../worker/protocol/exit-code.ts";
+import { shortId } from "../../../worker/protocol/ids.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { longLived } from "../../../worker/sdk/long-lived.ts";
@@ -46,9 +47,10 @@ interface DemoEnd {
 export const demo = defineCommand({
   name: "demo",
   summary: `Run ${TASKS} example tasks on a temporary cluster`,
-  description: `Starts a cluster in a temporary folder, launches ${TASKS} tasks spread over its agents (one
-fails, one is killed, one prints for a while), shows how each ended, and removes everything.
-With --master, --context or --cluster it uses an existing cluster.`,
+  description: `Starts a temporary cluster, runs ${TASKS} example tasks across its agents, shows the result of
+each, and deletes the cluster. By design, one task fails, one is killed, and one streams its
+output. With --master, --context or --cluster, the tasks run on that existing cluster instead.
+The current context is not used.`,
   examples: ["rimrock demo", "rimrock demo --master http://127.0.0.1:5050 --json"],
   run: async (_values, context) => {
     const abort = new AbortController();
@@ -110,20 +112,23 @@ async function onCluster(
     const hint = `see: rimrock agent list --master ${url}`;
     fail(`only ${agents.length} of ${wanted} agents joined ${url}: ${hint}`);
   }
-  say(context, `${agents.length} agents at ${url}`);
+  say(context, `${agents.length} agents are ready at ${url}`);
   const ends = await runTasks({ ...context, operator }, { url, agents: agents.length, signal });
   if (signal.aborted) return stopped(signal);
   if (json) printJson(context, ends.map(plainEnd));
   else terminal.out(`\n${table(ends, context).join("\n")}\n\n`);
   const problems = problemsOf(ends, agents.length);
   for (const problem of problems.slice(0, PROBLEMS_SHOWN)) {
-    warn(context, `not as expected: ${problem}`);
+    warn(context, `unexpected result: ${problem}`);
   }
   const hidden = problems.length - PROBLEMS_SHOWN;
-  if (hidden > 0) warn(context, `and ${hidden} more not as expected`);
+  if (hidden > 0) warn(context, `and ${hidden} more unexpected results`);
   const seconds = ((Date.now() - startMs) / 1_000).toFixed(1);
   if (problems.length === 0)
-    say(context, `all ${TASKS} tasks ended as they should, in ${seconds} s`);
+    say(
+      context,
+      `all ${TASKS} tasks behaved as expected (one fails and one is killed by design), in ${seconds} s`,
+    );
   return problems.length === 0 ? 0 : 1;
 }
 
@@ -136,7 +141,8 @@ async function runTasks(
   const outputs = { stdout: new Map<string, string>(), stderr: new Map<string, string>() };
   let done = 0;
   const listener: RunListener = {
-    launched: (count, agentId) => say(context, `${count} tasks launched on ${agentId}`),
+    launched: (count, agentId) =>
+      say(context, `launched ${count} tasks on agent ${shortId(agentId)}`),
     status: (task, { state, task_id, agent_id }) => {
       const isDue = task === KILLED.id && state === "TASK_RUNNING";
       if (isDue) framework.kill(task_id.value, agent_id?.value);
@@ -187,7 +193,7 @@ function demoTasks() {
 
 function stopped({ reason }: AbortSignal): number {
   if (reason === "INTERRUPTED") return EXIT_INTERRUPTED;
-  fail(`the ${TASKS} tasks had not all ended after ${LIMIT_MS / 1_000} s`);
+  fail(`timed out: the ${TASKS} demo tasks did not all finish within ${LIMIT_MS / 1_000} s`);
 }
 
 /** One sentence for each task that did not end as expected. */
@@ -207,7 +213,7 @@ function problemsOf(ends: readonly DemoEnd[], agentCount: number): readonly stri
     else is("TASK_FINISHED", undefined, `hello from ${task}`);
   }
   const used = new Set(ends.map(({ agentId }) => agentId)).size;
-  if (ends.length !== TASKS) problems.push(`${ends.length} tasks ended instead of ${TASKS}`);
+  if (ends.length !== TASKS) problems.push(`${ends.length} tasks finished instead of ${TASKS}`);
   if (agentCount >= AGENTS && used < AGENTS) problems.push("all tasks ran on one agent");
   return problems;
 }
@@ -227,7 +233,7 @@ function table(ends: readonly DemoEnd[], { terminal }: CommandContext): string[]
   const heads = ["TASK", "STATE", "AGENT", "EXIT CODE", "OUTPUT"];
   const rows = ends.map(({ task, status, agentId, output }) => {
     const state = paint(terminal, colourOf(status.state), status.state);
-    return [task, state, agentId, String(exitCode(status.message) ?? "-"), tail(output)];
+    return [task, state, shortId(agentId), String(exitCode(status.message) ?? "-"), tail(output)];
   });
   return tableLines(terminal, heads, rows);
 }

@@ -16,30 +16,34 @@ const PAGE_SIZE = 1_000;
 
 export const events = defineCommand({
   name: "events",
-  summary: "Print the latest events of the cluster, or follow them",
-  description: `The oldest first, one a line; with --json one object a line. Offers, usage and
-task.completed appear only if --type names them. --follow resumes by itself after a lost
-connection, and fails if it has missed an event.`,
+  summary: "Show recent cluster events, or follow new ones",
+  description: `Prints one event per line, oldest first; with --json, one JSON object per line. Offer, usage and
+task.completed events are hidden unless --type selects them. --follow reconnects automatically
+after a lost connection, and exits with an error if it has missed events.`,
   flags: {
     follow: { kind: "switch", short: "f", help: "keep printing new events until Ctrl-C" },
     type: {
       kind: "texts",
       placeholder: "TYPE",
-      help: "a type like task.failed, a subject like agent, or *",
+      help: "event type (task.failed), category (agent), or * for all",
     },
     ...concernFlags,
     since: {
       kind: "text",
       placeholder: "TIME",
-      help: "all kept events since an age like 2h, or a time",
+      help: "show all events since TIME (a timestamp, or an age like 2h)",
     },
     limit: {
       kind: "integer",
       placeholder: "N",
       minimum: 0,
-      help: `how many past events; ${LATEST} without --since`,
+      help: `number of past events to show (default ${LATEST}, unless --since is set)`,
     },
-    after: { kind: "text", placeholder: "NUMBER", help: "with --follow: resume after this event" },
+    after: {
+      kind: "text",
+      placeholder: "NUMBER",
+      help: "with --follow, resume after the event with this number",
+    },
   },
   examples: [
     "rimrock events",
@@ -48,7 +52,7 @@ connection, and fails if it has missed an event.`,
   ],
   run: async ({ follow, type, role, framework, agent, task, since, limit, after }, context) => {
     if (after !== undefined && (!follow || since !== undefined || limit !== undefined))
-      failUsage("--after needs --follow, and excludes --since and --limit");
+      failUsage("--after requires --follow, and cannot be combined with --since or --limit");
     const types = type.length > 0 ? type : newsTypes;
     const named = await withWholeIds(context.operator, { framework, agent, task });
     const filter = { types, role, ...named };
@@ -75,7 +79,7 @@ async function printPast(
     cursor = page.next;
     if (cursor === undefined) break;
   }
-  if (count > 0 && past.length === 0) context.terminal.err("no such events yet\n");
+  if (count > 0 && past.length === 0) context.terminal.err("no events match\n");
   for (const event of past.toReversed()) printEvent(context, event);
   return readAt;
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { constants } from "node:os";
+import { shortId } from "../../../worker/protocol/ids.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -17,27 +18,29 @@ import {
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "../toolkit/exit-code.ts";
 import { warn } from "../toolkit/print.ts";
 import { pairs } from "../toolkit/run-command.ts";
-import { TASK_HELP } from "../toolkit/task-aliases.ts";
+import { TASK_HELP, taskLabel } from "../toolkit/task-aliases.ts";
 import { lookUpTask } from "../toolkit/task-lookup.ts";
 import { containerOf } from "../toolkit/task-place.ts";
 
 export const exec = defineCommand({
   name: "exec",
-  summary: "Run a command beside a task, in its sandbox, limits and namespaces",
-  description: `Shows the command's output and exits with its exit code (128 + n after
-signal n, 125 if the code is unknown). With -i the command reads this program's standard
-input; with -t it gets a terminal, which follows the size of this window. It ends with this program,
-and with the task at the latest.
+  summary: "Run a command inside a running task's container",
+  description: `The command shares the task's sandbox (working directory), resource limits and namespaces. Use
+-it for an interactive shell. The command is stopped when "rimrock exec" exits or the task
+stops.
+
+Exits with the command's exit code: 128 + N if signal N killed it, 125 if the code is unknown.
+
 ${TASK_HELP}`,
   flags: {
     interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
-    tty: { kind: "switch", short: "t", help: "give it a terminal" },
+    tty: { kind: "switch", short: "t", help: "allocate a terminal (TTY)" },
     env: {
       kind: "texts",
       placeholder: "NAME=VALUE",
-      help: "environment variable to add to the task's",
+      help: "set an additional environment variable",
     },
-    user: { kind: "text", placeholder: "NAME", help: "run it as this account, not the task's" },
+    user: { kind: "text", placeholder: "NAME", help: "user to run as (default: the task's user)" },
   },
   operands: { kind: "targetArgv", placeholder: "TASK -- COMMAND [ARGUMENT...]" },
   examples: [
@@ -48,7 +51,9 @@ ${TASK_HELP}`,
   run: async ({ interactive, tty, env, user }, context) => {
     const { operands, keyboard } = context;
     if (interactive && tty && !keyboard.isTerminal) {
-      fail("-it needs a terminal to type at; leave -t out to pass on a file or a pipe");
+      fail(
+        "-it requires a terminal, but standard input is not one; use -i without -t for a file or pipe",
+      );
     }
     const place = placeOf(await lookUpTask(context, operands.words[0] ?? ""));
     const { TERM } = context.environment;
@@ -77,14 +82,14 @@ interface Place {
 }
 
 function placeOf(task: mesos.Task): Place {
-  const { task_id, state, agent_id } = task;
-  const id = task_id.value;
+  const { state, agent_id } = task;
+  const name = taskLabel(task);
   if (isTerminal(state)) {
-    fail(`the task ${id} is over (${state}); what it left: rimrock files ls ${id}`);
+    fail(`task ${name} has exited (${state}); list its files with: rimrock files ls ${name}`);
   }
   const container = containerOf(task);
   if (container === undefined) {
-    fail(`the task ${id} does not run yet (${state}); try again when it does`);
+    fail(`task ${name} is not running yet (${state}); try again after it has started`);
   }
   return { agentId: agent_id.value, container };
 }
@@ -211,7 +216,7 @@ class ExecSession {
       .askAgent(agentId, call)
       .catch((error: unknown): agent.Response => {
         if (!SchedulerError.is(error) || error.code !== "NOT_FOUND") throw error;
-        const message = `agent ${agentId} was restarted or lost, and what it ran here with it`;
+        const message = `agent ${shortId(agentId)} restarted or disconnected while the command was running`;
         return { wait_container: { message } };
       });
     if (ended?.exit_status !== undefined) {
@@ -219,7 +224,7 @@ class ExecSession {
       return signal === 0 ? ended.exit_status >> 8 : 128 + signal;
     }
     const why = ended?.message ?? "the cause is unknown";
-    warn(this.#context, `the command ended without an exit status: ${why}`);
+    warn(this.#context, `the command stopped without an exit code: ${why}`);
     return EXIT_NO_STATUS;
   }
 }

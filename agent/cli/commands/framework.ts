@@ -26,9 +26,12 @@ import { allTasks, longName } from "../toolkit/task-place.ts";
 const frameworkList = defineList({
   name: "framework list",
   changedBy: ["framework", "task"],
-  summary: "List the frameworks and what they use",
+  summary: "List the frameworks (schedulers) and their resources",
+  description: `A framework is a scheduler that runs tasks on the cluster. Services, jobs and detached runs each
+have a built-in framework; your own programs can register as frameworks too. Besides a framework
+state, --state accepts live, away (disconnected) and ended.`,
   flags: {
-    all: { kind: "switch", short: "a", help: "also completed frameworks" },
+    all: { kind: "switch", short: "a", help: "include completed frameworks" },
     ...searchFlags.frameworks,
   },
   examples: ["rimrock framework list", "rimrock framework list --all --json"],
@@ -64,10 +67,10 @@ const frameworkList = defineList({
         REGISTERED: ({ registered_at }) => registered_at ?? "-",
       },
       empty: search
-        ? "no framework matches"
+        ? "no frameworks match the filters"
         : all
-          ? "no framework has subscribed: run a task with: rimrock run -- echo hello"
-          : "no framework is subscribed (completed ones: --all)",
+          ? "no framework has registered yet; start a task with: rimrock run -- echo hello"
+          : "no frameworks are registered; use --all to include completed frameworks",
     });
   },
 });
@@ -98,27 +101,34 @@ function plainFramework(known: KnownFramework) {
 
 const frameworkTeardown = defineCommand({
   name: "framework teardown",
-  summary: "End a framework and all its tasks; this cannot be undone",
-  description: `Its tasks are killed, its executors too, and its id is refused from now on: its scheduler has to
-subscribe as a new framework. FRAMEWORK is an id, its last part (0003), an id prefix, or a name.`,
+  summary: "Permanently remove a framework and kill all its tasks",
+  description: `Kills the framework's tasks and executors. This cannot be undone: the framework ID is rejected
+from then on, so the scheduler must register as a new framework.
+
+FRAMEWORK is a framework name, ID, short ID (0003) or ID prefix.`,
   flags: yesFlag,
   operands: { kind: "words", placeholder: "FRAMEWORK" },
   examples: ["rimrock framework teardown marathon", "rimrock framework teardown 0003 --yes"],
   run: async ({ yes }, context) => {
-    const word = oneOperand(context, "name one framework: its id or its name");
+    const word = oneOperand(
+      context,
+      "specify one framework, by name or ID; see: rimrock framework list",
+    );
     const { operator } = context;
     const found = await findFramework(operator, word);
     const value = frameworkId(found);
     const { name } = found.framework.framework_info;
-    if (found.isCompleted) fail(`the framework ${value} (${name}) is completed already`);
+    if (found.isCompleted) fail(`framework ${name} (${shortIdOf(found)}) has already been removed`);
     const tasks = (await allTasks(operator)).filter(
       ({ framework_id, state }) => framework_id.value === value && !isTerminal(state),
     );
     const killed = tasks.length === 1 ? "its task" : `its ${tasks.length} tasks`;
-    const question = `Tear down the framework ${name} (${value}) and kill ${killed}?`;
+    const question = `Permanently remove framework ${name} (${shortIdOf(found)}) and kill ${killed}?`;
     if (!yes) await confirmOrFail(context, question);
     await operator.change({ type: "TEARDOWN", teardown: { framework_id: { value } } });
-    return printDone(context, `${value} (${printable(name)}) is torn down`, [value]);
+    return printDone(context, `removed framework ${printable(name)} (${shortIdOf(found)})`, [
+      value,
+    ]);
   },
 });
 
@@ -167,12 +177,15 @@ export async function frameworkIdOf(operator: Operator, word: string): Promise<s
 
 const frameworkShow = defineCommand({
   name: "framework show",
-  summary: "Show one framework: its state, resources and tasks",
-  description: `FRAMEWORK is an id, its last part (0003), an id prefix, or a name.`,
+  summary: "Show a framework's state, resources and tasks",
+  description: "FRAMEWORK is a framework name, ID, short ID (0003) or ID prefix.",
   operands: { kind: "words", placeholder: "FRAMEWORK" },
   examples: ["rimrock framework show marathon", "rimrock framework show 0003 --json"],
   run: async (_values, context) => {
-    const word = oneOperand(context, "name one framework: its id or its name");
+    const word = oneOperand(
+      context,
+      "specify one framework, by name or ID; see: rimrock framework list",
+    );
     const { operator } = context;
     const found = await findFramework(operator, word);
     const id = frameworkId(found);
@@ -193,28 +206,33 @@ function pageOf(known: KnownFramework, tasks: readonly mesos.Task[]): Page {
     unregistered_at: timeAfter(unregistered_time),
   };
   return {
-    title: `${shortIdOf(known)}, called ${plain.name}`,
+    title: `framework ${plain.name} (${shortIdOf(known)})`,
     facts: {
       state: plain.state,
       id: plain.id,
       roles: plain.roles.join(", "),
-      used: resourcesText(plain.allocated),
+      allocated: resourcesText(plain.allocated),
       offered: resourcesText(plain.offered),
-      "may be away": `${plain.failover_timeout} s`,
+      "failover timeout": `${plain.failover_timeout} s`,
       user: plain.user,
       principal: plain.principal ?? undefined,
       capabilities: capabilities.join(", "),
-      page: info.webui_url,
+      "web UI": info.webui_url,
       registered: plain.registered_at ?? undefined,
-      "came back":
+      reconnected:
         times.reregistered_at === plain.registered_at ? undefined : times.reregistered_at,
       removed: times.unregistered_at,
     },
     tables: [
       {
-        title: ended === 0 ? "tasks" : `tasks (and ${ended} that are over)`,
+        title: ended === 0 ? "tasks" : `tasks (${ended} completed, not shown)`,
         rows: firstRows(
-          alive.map((task) => [longName(task), task.name, task.state, task.agent_id.value]),
+          alive.map((task) => [
+            longName(task),
+            task.name,
+            task.state,
+            shortId(task.agent_id.value),
+          ]),
         ),
       },
     ],
@@ -238,12 +256,15 @@ function timeAfter(time: mesos.TimeInfo | undefined): string | undefined {
 
 function nextOf(known: KnownFramework): readonly Next[] {
   const id = shortIdOf(known);
-  const list: Next = [`task list --all --framework ${id}`, "its tasks, also ended ones"];
+  const list: Next = [
+    `task list --all --framework ${id}`,
+    "list its tasks, including completed ones",
+  ];
   if (known.isCompleted) return [list];
   return [
-    [`why framework ${id}`, "what it is offered, and why nothing else"],
+    [`why framework ${id}`, "see which agents it can use, and why not the others"],
     list,
-    [`framework teardown ${id}`, "end it, with all its tasks"],
+    [`framework teardown ${id}`, "remove it and kill all its tasks"],
   ];
 }
 

@@ -20,19 +20,23 @@ const operands = { kind: "words", placeholder: "NAME" } as const;
 
 const add = defineCommand({
   name: "hook add",
-  summary: "Send events to a URL, such as a chat's webhook",
-  description: `Each event is one signed POST, repeated until the receiver takes it. The signing secret is
-printed once. If the URL is a secret too, give - to enter it at a prompt or through a pipe.
-
-The hook gets the events that you may see, and stops when your credential does.`,
+  summary: "Add a webhook that sends cluster events to a URL",
+  description: `Each event is sent as a signed POST request, and retried until the receiver accepts it. The
+signing secret is printed only once. If the URL itself is secret, pass "-" to read it from a
+prompt or standard input. The webhook receives only the events that you have permission to see,
+and stops when your credential expires or is revoked.`,
   flags: {
     on: {
       kind: "texts",
       placeholder: "TYPE",
-      help: "a type like task.failed, a subject like agent, or *",
+      help: "event type (task.failed), category (agent), or * for all",
     },
     ...concernFlags,
-    name: { kind: "text", placeholder: "NAME", help: "the hook's name; random without it" },
+    name: {
+      kind: "text",
+      placeholder: "NAME",
+      help: "name of the webhook (default: a random name)",
+    },
   },
   operands: { kind: "words", placeholder: "URL" },
   examples: [
@@ -40,17 +44,21 @@ The hook gets the events that you may see, and stops when your credential does.`
     "rimrock hook add - --name chat --on agent.unreachable,hook.disabled",
   ],
   run: async ({ on, name, role, framework, agent, task }, context) => {
-    const given = oneOperand(context, "give one URL, or - to enter it");
-    if (on.length === 0) failUsage("name the events, like --on task.failed");
+    const given = oneOperand(
+      context,
+      'specify one URL, or "-" to read it from a prompt or standard input',
+    );
+    if (on.length === 0)
+      failUsage("--on is required: specify the events to send, such as --on task.failed");
     const url = given === "-" ? await readUrl(context) : given;
     const types = on.flatMap((text) => text.split(",")).map((type) => type.trim());
     const named = await withWholeIds(context.operator, { framework, agent, task });
     const added = await context.operator.hooks.add({ url, types, name, role, ...named });
     if (!context.json) {
       context.terminal.err(
-        `${added.name} sends to ${added.origin}; try it: rimrock hook test ${added.name}\n`,
+        `added webhook ${added.name}, which sends to ${added.origin}; test it with: rimrock hook test ${added.name}\n`,
       );
-      context.terminal.err("Its signing secret is shown only now:\n");
+      context.terminal.err("Save its signing secret now; it cannot be shown again:\n");
     }
     return printDone(context, added.secret, added);
   },
@@ -65,21 +73,21 @@ async function readUrl(context: CommandContext): Promise<string> {
 const list = defineList({
   name: "hook list",
   changedBy: ["hook"],
-  summary: "List the hooks and how their deliveries go",
+  summary: "List the webhooks and their delivery status",
   examples: ["rimrock hook list", "rimrock hook list --json"],
   run: async (_values, context) =>
     printListing(context, {
       items: (await context.operator.hooks.list()).hooks,
       columns: {
         NAME: ({ name }) => name,
-        TO: ({ origin }) => origin,
-        ON: filterText,
+        DESTINATION: ({ origin }) => origin,
+        EVENTS: filterText,
         OWNER: ({ owner = "-" }) => owner,
         DELIVERED: ({ delivered, gaps }) =>
           gaps === 0 ? String(delivered) : `${delivered} (${counted(gaps, "gap")})`,
         STATE: stateText,
       },
-      empty: "there are no hooks: rimrock hook add URL --on task.failed",
+      empty: "there are no webhooks; add one with: rimrock hook add URL --on task.failed",
     }),
 });
 
@@ -93,63 +101,70 @@ function stateText({ disabled, failure, rejected }: ListedHook): string {
   if (failure) return `failing since ${failure.since}: ${failure.problem}`;
   if (!rejected) return "active";
   const { count, type, time, problem } = rejected;
-  return `active; dropped ${counted(count, "event")}, last ${type} at ${time}: ${problem}`;
+  return `active; dropped ${counted(count, "rejected event")}, most recently ${type} at ${time}: ${problem}`;
 }
 
 const test = defineCommand({
   name: "hook test",
-  summary: "Send a test message, and show the receiver's status",
+  summary: "Send a test event to a webhook, and show the response status",
   operands,
   examples: ["rimrock hook test chat"],
   run: async (_values, context) => {
     const attempt = await context.operator.hooks.test(nameIn(context));
     if (attempt.delivered || context.json)
-      printDone(context, `delivered: the receiver answered ${attempt.status}`, attempt);
+      printDone(context, `delivered: the receiver responded with HTTP ${attempt.status}`, attempt);
     return attempt.delivered ? 0 : fail(attempt.problem);
   },
 });
 
 const enable = defineCommand({
   name: "hook enable",
-  summary: "Resume a disabled hook, or retry a failing one now",
-  description: `It goes on where it has stopped. If its owner has lost access, you become the owner, and
-its receiver gets the events that you may see.`,
-  flags: { skip: { kind: "switch", help: "drop the events that it has not delivered yet" } },
+  summary: "Resume a disabled webhook, or retry a failing one now",
+  description: `Delivery resumes with the first undelivered event. If the webhook's owner has lost access, you
+become the owner, and the webhook receives the events that you have permission to see.`,
+  flags: {
+    skip: { kind: "switch", help: "discard the undelivered events, and send only new ones" },
+  },
   operands,
   examples: ["rimrock hook enable chat", "rimrock hook enable chat --skip"],
   run: async ({ skip }, context) => {
     const name = nameIn(context);
     await context.operator.hooks.enable(name, { skip });
     const hook = await context.operator.hooks.get(name);
-    const view = hook.owner ? `, and sends what ${printable(hook.owner)} may see` : "";
-    return printDone(context, `${name} is enabled${view}`, hook);
+    const view = hook.owner
+      ? `, and sends the events that ${printable(hook.owner)} has permission to see`
+      : "";
+    return printDone(context, `webhook ${name} is enabled${view}`, hook);
   },
 });
 
 const disable = defineCommand({
   name: "hook disable",
-  summary: "Pause a hook",
+  summary: "Pause a webhook's deliveries",
   operands,
   examples: ["rimrock hook disable chat"],
   run: async (_values, context) => {
     const name = nameIn(context);
     await context.operator.hooks.disable(name);
-    return printDone(context, `${name} is disabled`, { name });
+    return printDone(context, `webhook ${name} is disabled`, { name });
   },
 });
 
 const remove = defineCommand({
   name: "hook remove",
-  summary: "Remove a hook, with its secret",
+  summary: "Remove a webhook and its signing secret",
   flags: yesFlag,
   operands,
   examples: ["rimrock hook remove chat"],
   run: async ({ yes }, context) => {
     const name = nameIn(context);
     if (!yes)
-      await confirmOrFail(context, `Remove ${name}? Its URL and secret cannot be recovered.`);
+      await confirmOrFail(
+        context,
+        `Remove webhook ${name}? Its URL and signing secret cannot be recovered.`,
+      );
     await context.operator.hooks.remove(name);
-    return printDone(context, `${name} is removed`, { name });
+    return printDone(context, `removed webhook ${name}`, { name });
   },
 });
 
@@ -157,7 +172,7 @@ export const hookCommands = [add, list, test, enable, disable, remove];
 
 /** A URL in place of the name must not travel in a request's path. */
 function nameIn(context: CommandContext): string {
-  const usage = "name one hook; rimrock hook list shows the names";
+  const usage = "specify one webhook name; see: rimrock hook list";
   const name = oneOperand(context, usage);
   return HOOK_NAME.test(name) ? name : failUsage(usage);
 }

@@ -15,17 +15,19 @@ import { alignColumns, counted, printable, warn } from "../toolkit/print.ts";
 
 const show = defineCommand({
   name: "isolation show",
-  summary: "Show what tenants' tasks may do to a machine",
+  summary: "Show the isolation mode for the tasks of non-operators",
   examples: ["rimrock isolation show"],
   run: (_values, context) => printIsolation(context),
 });
 
 const set = defineCommand({
   name: "isolation set",
-  summary: "Choose whether tenants' tasks are confined (strict) or not (trusted)",
-  description: `A tenant is anyone but an operator. Under strict, its tasks run unprivileged (root only inside
-an image), see the host read-only, and mount only allowed host paths. Agents that cannot enforce
-this run only operators' tasks. Running tasks keep their rights until they restart.`,
+  summary: "Set whether non-operators' tasks are confined (strict) or not (trusted)",
+  description: `The mode applies to tenants: everyone who is not an operator. In strict mode, their tasks run
+unprivileged (as root only inside a container image), see the host's file system read-only, and
+can mount only allowed host paths. Agents that cannot enforce this run only operators' tasks. In
+trusted mode, tenants' tasks can run as root and mount any host path. Running tasks keep their
+privileges until they restart.`,
   flags: {
     allow: {
       kind: "texts",
@@ -40,22 +42,22 @@ this run only operators' tasks. Running tasks keep their rights until they resta
     "rimrock isolation set trusted",
   ],
   run: async ({ allow }, context) => {
-    const asked = oneOperand(context, "name one mode: strict or trusted");
+    const asked = oneOperand(context, "specify one mode: strict or trusted");
     const mode = ISOLATION_MODES.find((known) => known === asked);
-    if (mode === undefined) return failUsage(`the mode is strict or trusted, not "${asked}"`);
+    if (mode === undefined) return failUsage(`the mode must be strict or trusted, not "${asked}"`);
     const { isolation } = context.operator;
     const before = await isolation.get();
     await isolation.set({ mode, ...(allow.length > 0 && { allow: { host_paths: allow } }) });
     if (mode === "strict" && before.mode !== mode)
-      warn(context, "tasks that are already running keep their rights until they restart");
+      warn(context, "tasks that are already running keep their privileges until they restart");
     return printIsolation(context);
   },
 });
 
 const allow = defineCommand({
   name: "isolation allow",
-  summary: "Let tenants mount host paths under strict isolation",
-  description: "A path includes what is below it. With :ro, it can only be mounted read-only.",
+  summary: "Let non-operators' tasks mount host paths under strict isolation",
+  description: "A path includes its subdirectories. With :ro, it can only be mounted read-only.",
   operands: { kind: "words", placeholder: "PATH[:ro]..." },
   examples: ["rimrock isolation allow /srv/data /srv/models:ro"],
   run: (_values, context) => {
@@ -66,7 +68,7 @@ const allow = defineCommand({
 
 const disallow = defineCommand({
   name: "isolation disallow",
-  summary: "Remove host paths from the allow list",
+  summary: "Remove host paths from the allow list of strict isolation",
   description: "Running tasks keep their mounts until they restart.",
   operands: { kind: "words", placeholder: "PATH..." },
   examples: ["rimrock isolation disallow /srv/data"],
@@ -93,7 +95,7 @@ async function changeList(
 ): Promise<number> {
   const { isolation } = context.operator;
   const { mode, is_set, host_paths = [] } = await isolation.get();
-  if (!is_set) fail("isolation is not set; choose first with: rimrock isolation set strict");
+  if (!is_set) fail("no isolation mode is set; set one first with: rimrock isolation set strict");
   await isolation.set({ mode, allow: { host_paths: change(host_paths) } });
   return printIsolation(context);
 }
@@ -103,7 +105,7 @@ async function printIsolation(context: CommandContext): Promise<number> {
   const { host_paths = [], unable_agents = [] } = isolation;
   const rows = [
     ["mode", modeText(isolation)],
-    ["host paths", printable(host_paths.join(", ")) || "none"],
+    ["allowed host paths", printable(host_paths.join(", ")) || "none"],
     ["agents", printable(agentsText(isolation))],
   ];
   const value = { ...isolation, host_paths, unable_agents };
@@ -111,12 +113,16 @@ async function printIsolation(context: CommandContext): Promise<number> {
 }
 
 function modeText({ mode, is_set }: rimrock.Isolation): string {
-  if (mode === "strict") return "strict: tenants' tasks run unprivileged, on a read-only host";
-  return `trusted${is_set ? "" : " (not set)"}: tenants' tasks may run as root, and mount any host path`;
+  if (mode === "strict")
+    return "strict: non-operators' tasks run unprivileged, and see the host read-only";
+  return `trusted${is_set ? "" : " (not set)"}: non-operators' tasks may run as root, and mount any host path`;
 }
 
 function agentsText({ unable_agent_count: count, unable_agents = [] }: rimrock.Isolation): string {
-  if (count === 0) return "all can enforce strict";
+  if (count === 0) return "all can enforce strict isolation";
   const names = [...unable_agents, ...(count > unable_agents.length ? ["..."] : [])].join(", ");
-  return `${counted(count, "agent")} cannot enforce strict (${names}); an agent's log says why, unless it needs an upgrade`;
+  return (
+    `${counted(count, "agent")} cannot enforce strict isolation (${names}); see "rimrock ` +
+    'agent logs AGENT" for the reason, or upgrade an old agent'
+  );
 }

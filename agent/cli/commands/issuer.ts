@@ -16,40 +16,48 @@ const RULE_FIELDS = ["claims", "kind", "principal", "roles", "cluster"];
 
 const set = defineCommand({
   name: "issuer set",
-  summary: "Trust an OpenID Connect issuer, or replace its entry",
-  description: `Only the administrator can. --claim, --kind, --principal and --role make one rule. For several,
-give --rules a file like this; the first rule whose claims all match decides:
+  summary: "Add or update a trusted OpenID Connect (OIDC) identity provider",
+  description: `Requires the administrator token. Rules map the claims in the provider's tokens to access.
+--claim, --kind, --principal and --role define a single rule. For several rules, pass --rules a
+JSON file like the one below; the first rule whose claims all match applies.
 
   [{"claims": {"email": "*@example.com"}, "kind": "viewer", "principal": "{email}"}]
 
-A rule may also have "roles" and "cluster". Its cluster defaults to the one that you call.`,
+A rule can also set "roles" and "cluster" (default: the current cluster).`,
   flags: {
-    issuer: { kind: "text", placeholder: "URL", help: "the iss claim of its tokens" },
-    audience: { kind: "text", placeholder: "TEXT", help: "the aud claim that tokens must have" },
-    browser: { kind: "switch", help: "offer it on the sign-in page; --audience is the client id" },
+    issuer: {
+      kind: "text",
+      placeholder: "URL",
+      help: 'issuer URL: the "iss" claim of the provider\'s tokens',
+    },
+    audience: { kind: "text", placeholder: "TEXT", help: 'required value of the "aud" claim' },
+    browser: {
+      kind: "switch",
+      help: "show it on the web UI's sign-in page; --audience is the client ID",
+    },
     "jwks-uri": {
       kind: "text",
       placeholder: "URL",
-      help: "its keys, if discovery does not find them",
+      help: "URL of the signing keys, if OIDC discovery does not provide it",
     },
     claim: {
       kind: "texts",
       placeholder: "NAME=PATTERN",
-      help: "claim that must match; * is any text",
+      help: "claim that must match; * is a wildcard",
     },
     kind: {
       kind: "text",
       placeholder: "KIND",
-      help: "what a caller becomes",
+      help: "kind of access to grant",
       choices: ["operator", "viewer", "framework"],
     },
     principal: {
       kind: "text",
       placeholder: "NAME",
-      help: "the caller's name; {CLAIM} inserts a claim",
+      help: "name to give the caller; {CLAIM} inserts the value of a claim",
     },
     ...roleFlag,
-    rules: { kind: "text", placeholder: "FILE", help: "JSON list of rules" },
+    rules: { kind: "text", placeholder: "FILE", help: "file with a JSON array of rules" },
   },
   operands: { kind: "words", placeholder: "NAME" },
   examples: [
@@ -58,10 +66,13 @@ A rule may also have "roles" and "cluster". Its cluster defaults to the one that
   ],
   run: async (values, context) => {
     const { issuer, audience, claim, kind, principal, role: roles, rules: file } = values;
-    const name = oneOperand(context, "give the issuer one name, such as github");
-    if (!issuer || !audience) failUsage("give --issuer URL and --audience TEXT");
+    const name = oneOperand(context, "specify one name for the issuer, such as github");
+    if (!issuer || !audience) failUsage("--issuer URL and --audience TEXT are required");
     const hasRuleFlags = kind || principal || claim.length > 0 || roles.length > 0;
-    if (file && hasRuleFlags) failUsage("give --rules or the flags of one rule, not both");
+    if (file && hasRuleFlags)
+      failUsage(
+        "use either --rules or the single-rule flags (--claim, --kind, --principal, --role), not both",
+      );
     const given = file ? readRules(file) : [ruleOf(claim, { kind, principal, roles })];
     const { cluster } = await context.operator.whoami();
     const rules = given.map((rule) => ({ ...rule, cluster: rule.cluster ?? cluster }));
@@ -74,7 +85,11 @@ A rule may also have "roles" and "cluster". Its cluster defaults to the one that
       browser: values.browser || undefined,
     };
     await context.operator.issuers.set(message);
-    return printDone(context, `${name} is trusted, with ${counted(rules.length, "rule")}`, message);
+    return printDone(
+      context,
+      `issuer ${name} is now trusted, with ${counted(rules.length, "rule")}`,
+      message,
+    );
   },
 });
 
@@ -83,17 +98,19 @@ function ruleOf(
   { kind, principal, roles }: Partial<rimrock.IssuerRule>,
 ): rimrock.IssuerRule {
   if (!kind || !principal || texts.length === 0)
-    failUsage("give --claim, --kind and --principal, or --rules FILE");
+    failUsage("specify either --claim, --kind and --principal, or --rules FILE");
   const claims = new Map(orFail(pairs("claim", texts), failUsage));
   if (claims.size < texts.length)
-    failUsage("a rule has one pattern for a claim: use --rules for alternatives");
+    failUsage(
+      "--claim names the same claim twice; to accept several values, write one rule for each in a --rules file",
+    );
   return { claims: Object.fromEntries(claims), kind, principal, roles };
 }
 
 function readRules(path: string): readonly rimrock.IssuerRule[] {
   const refuse = (why: string): never => fail(`the rules file ${path}: ${why}`);
   const list = orFail(readTextFile(path), refuse);
-  if (!/^\s*\[.*\]\s*$/s.test(list)) refuse("it is not a JSON list");
+  if (!/^\s*\[.*\]\s*$/s.test(list)) refuse("expected a JSON array of rules");
   orFail(parseJsonFile(list), refuse);
   // The decoder reads whole messages only.
   const text = `{"name":"","issuer":"","audience":"","rules":${list}}`;
@@ -102,14 +119,15 @@ function readRules(path: string): readonly rimrock.IssuerRule[] {
   // The decoder skips unknown fields, but a misspelt "cluster" would open another cluster.
   const fields: string[] = JSON.parse(text).rules.flatMap(Object.keys);
   const unknown = fields.find((field) => !RULE_FIELDS.includes(field));
-  if (unknown !== undefined) refuse(`a rule has ${RULE_FIELDS.join(", ")}, but no "${unknown}"`);
+  if (unknown !== undefined)
+    refuse(`unknown field "${unknown}"; a rule can have ${RULE_FIELDS.join(", ")}`);
   return decoded.value.rules ?? [];
 }
 
 const list = defineList({
   name: "issuer list",
   changedBy: ["audit"],
-  summary: "List the trusted issuers, one line for each rule",
+  summary: "List the trusted OIDC identity providers, one row per rule",
   examples: ["rimrock issuer list", "rimrock issuer list --json"],
   run: async (_values, context) => {
     const { issuers = [] } = await context.operator.issuers.list();
@@ -131,20 +149,20 @@ const list = defineList({
             .map((pair) => pair.join("="))
             .join(" "),
       },
-      empty: "no issuer is trusted: rimrock issuer set --help",
+      empty: "there are no trusted OIDC issuers; see: rimrock issuer set --help",
     });
   },
 });
 
 const remove = defineCommand({
   name: "issuer remove",
-  summary: "Stop trusting an issuer",
+  summary: "Stop trusting an OIDC identity provider",
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock issuer remove ci"],
   run: async (_values, context) => {
-    const name = oneOperand(context, "name one issuer");
+    const name = oneOperand(context, "specify one issuer; see: rimrock issuer list");
     await context.operator.issuers.remove(name);
-    return printDone(context, `${name} is no longer trusted`, { name });
+    return printDone(context, `issuer ${name} is no longer trusted`, { name });
   },
 });
 

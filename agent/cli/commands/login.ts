@@ -33,15 +33,19 @@ const SECRET_BYTES = 32 * 1024;
 
 const login = defineCommand({
   name: "login",
-  summary: "Check a token, and store it with the cluster's address as the current context",
-  description: `The token comes from --token-file, RIMROCK_TOKEN, standard input or a prompt. A token file is
-stored by its path and read anew for every request. Headers and --ca are stored too. Leave the
-token empty for an open cluster, or if the headers identify you. --context names the context.`,
+  summary: "Log in to a cluster, and make it the current context",
+  description: `Verifies your token and saves it with the cluster's URL as a context, which later commands use.
+The token is read from --token-file, RIMROCK_TOKEN, standard input or a prompt. For
+--token-file, only the path is saved, and the file is read again for every request. Extra
+headers and --ca are saved too.
+
+Leave the token empty if the cluster has authentication disabled, or if the headers authenticate
+you. --context sets the name of the new context.`,
   flags: {
     principal: {
       kind: "text",
       placeholder: "NAME",
-      help: "log in with this principal's password instead of a token",
+      help: "log in with this user name and a password instead of a token",
     },
   },
   operands: { kind: "words", placeholder: "URL" },
@@ -58,9 +62,16 @@ token empty for an open cluster, or if the headers identify you. --context names
     const given = await askLogin(context, principal);
     const target = { url, ...given, headers, ca: globals.ca && resolve(globals.ca) };
     const caller = await connect(target, context.openTransport).operator.whoami();
-    if (caller.kind === "join") fail("a join token is for a machine: give it to the installer");
+    if (caller.kind === "join")
+      fail(
+        "cannot log in with a join token, which only adds machines (pass it to the agent " +
+          "installer as --join); use an operator or viewer token",
+      );
     if (caller.principal === undefined && given !== undefined) {
-      warn(context, "this cluster is open to readers, so it has not checked the credentials");
+      warn(
+        context,
+        "the credentials were not verified, because this cluster allows reading without authentication",
+      );
     }
     const wanted = globals.context ?? environment.RIMROCK_CONTEXT;
     const { name, path } = saveContext(environment, { name: wanted, ...target });
@@ -68,7 +79,7 @@ token empty for an open cluster, or if the headers identify you. --context names
       (variable) => ![url, name].includes(environment[variable] || name),
     );
     if (overriding) warn(context, `${overriding} is set, and overrides the current context`);
-    const sentence = `logged in to ${url} as ${callerText(caller)}; context "${name}" in ${path}`;
+    const sentence = `logged in to ${url} as ${callerText(caller)}; saved context "${name}" in ${path}`;
     return printDone(context, printable(sentence), { context: name, url, ...caller });
   },
 });
@@ -76,7 +87,8 @@ token empty for an open cluster, or if the headers identify you. --context names
 /** No message quotes the operand, which may be a token typed in the wrong place. */
 function loginUrl(context: CommandContext): string {
   const { operands, master, globals } = context;
-  const usage = "give the address only, and the token at the prompt: rimrock login https://HOST";
+  const usage =
+    "specify only the cluster's URL, and enter the token at the prompt: rimrock login https://HOST";
   const usesMaster = operands.words.length === 0 && master.source !== "default";
   const text = usesMaster ? master.url : oneOperand(context, usage);
   const scheme = isLoopbackHost(text.replace(/(:\d+)?(\/.*)?$/, "")) ? "http" : "https";
@@ -85,7 +97,10 @@ function loginUrl(context: CommandContext): string {
   const { protocol, hostname, username, password } = new URL(url);
   if (username || password) failUsage(usage);
   if (protocol === "http:" && !isLoopbackHost(hostname)) {
-    warn(context, "this address is plain http: others on the network can read the credentials");
+    warn(
+      context,
+      "this URL uses unencrypted HTTP, so others on the network can read your credentials",
+    );
   }
   return clusterUrl(plainUrl(url), globals.cluster);
 }
@@ -97,7 +112,7 @@ async function askLogin(
   const ask = async (prompt: string): Promise<string> =>
     decodeText(await readHidden(context, { prompt, bytesMax: SECRET_BYTES })).replace(/\r?\n$/, "");
   if (principal !== undefined) {
-    if (context.globals.tokenFile) failUsage("give --principal or --token-file, not both");
+    if (context.globals.tokenFile) failUsage("use either --principal or --token-file, not both");
     return { principal, secret: context.environment.RIMROCK_PASSWORD || (await ask("Password: ")) };
   }
   const given = givenLogin(context);
@@ -108,8 +123,9 @@ async function askLogin(
 
 const logout = defineCommand({
   name: "logout",
-  summary: "Forget a context and its credentials",
-  description: "The token stays valid: rimrock token revoke ends it.",
+  summary: "Remove a saved context and its credentials",
+  description: `CONTEXT defaults to the current context. The token itself stays valid; to invalidate it, use
+"rimrock token revoke".`,
   operands: { kind: "words", placeholder: "[CONTEXT]" },
   examples: ["rimrock logout", "rimrock logout blue"],
   isLocal: true,
@@ -120,25 +136,25 @@ const logout = defineCommand({
     const current = stored.current === name ? undefined : stored.current;
     const contexts = stored.contexts.filter((other) => other.name !== name);
     writeContexts(context.environment, { current, contexts });
-    return printDone(context, `the context "${name}" is forgotten`, { context: name });
+    return printDone(context, `removed context "${name}"`, { context: name });
   },
 });
 
 function nameToForget(context: CommandContext, { current }: Contexts): string {
   const { operands, master, globals, environment } = context;
-  const usage = "name one context of: rimrock context list";
+  const usage = "specify one context; see: rimrock context list";
   // An address could match the administrator's context, whose token may be the only copy.
   if (master.source === "flag" || globals.cluster !== undefined) failUsage(usage);
   if (operands.words.length > 0) return oneOperand(context, usage);
   return (
     globals.context ??
-    (environment.RIMROCK_CONTEXT || current || fail(`no context is current: ${usage}`))
+    (environment.RIMROCK_CONTEXT || current || fail(`there is no current context; ${usage}`))
   );
 }
 
 const whoami = defineCommand({
   name: "whoami",
-  summary: "Show which cluster the commands reach, and as whom",
+  summary: "Show the current cluster and your identity on it",
   examples: ["rimrock whoami", "rimrock whoami --cluster blue --json"],
   run: async (_values, context) => {
     const caller = await context.operator.whoami();
@@ -151,7 +167,7 @@ const whoami = defineCommand({
       credential,
       expires: timeOf(caller.expires),
     };
-    const facts = { ...shared, roles: roles.join(", "), "open to all": open.join(", ") };
+    const facts = { ...shared, roles: roles.join(", "), "no login needed for": open.join(", ") };
     const json = { principal, kind, ...shared, roles, open };
     return printPage({ title: callerText(caller), facts, tables: [], next: [], json }, context);
   },
@@ -164,7 +180,7 @@ function callerText({ principal, kind }: rimrock.Caller): string {
 const list = defineList({
   name: "context list",
   changedBy: [],
-  summary: "List the stored logins",
+  summary: "List the saved contexts (cluster URLs with credentials)",
   examples: ["rimrock context list"],
   isLocal: true,
   run: async (_values, context) => {
@@ -180,17 +196,21 @@ const list = defineList({
         NAME: ({ name }) => name,
         URL: ({ url }) => url,
       },
-      empty: "there is no context yet: rimrock login URL",
+      empty: "there are no saved contexts; create one with: rimrock login URL",
     });
   },
 });
 
 const use = defineCommand({
   name: "context use",
-  summary: "Choose the context that commands use",
-  description: "With --cluster, the context moves to that cluster of its deployment.",
+  summary: "Switch the current context",
+  description: `With --cluster, the context is also changed to point to that cluster. The cluster must belong to
+the same Rimrock installation.`,
   flags: {
-    none: { kind: "switch", help: `choose none, so that commands reach ${DEFAULT_MASTER}` },
+    none: {
+      kind: "switch",
+      help: `unset the current context, so that commands use ${DEFAULT_MASTER}`,
+    },
   },
   operands: { kind: "words", placeholder: "CONTEXT" },
   examples: [
@@ -201,14 +221,17 @@ const use = defineCommand({
   isLocal: true,
   run: async ({ none }, context) => {
     const { environment, globals, operands } = context;
-    const usage = "name one context, or give --none";
+    const usage = "specify either one context or --none; see: rimrock context list";
     if (none && operands.words.length > 0) failUsage(usage);
     const stored = orFail(readContexts(environment));
     const chosen = none ? undefined : contextNamed(stored, oneOperand(context, usage));
     const url = chosen ? clusterUrl(chosen.url, globals.cluster) : DEFAULT_MASTER;
     const contexts = stored.contexts.map((each) => (each === chosen ? { ...each, url } : each));
     writeContexts(environment, { current: chosen?.name, contexts });
-    return printDone(context, `commands now reach ${url}`, { context: chosen?.name ?? null, url });
+    return printDone(context, `commands now use the cluster at ${url}`, {
+      context: chosen?.name ?? null,
+      url,
+    });
   },
 });
 

@@ -1,3 +1,4 @@
+import { shortId } from "../../../worker/protocol/ids.ts";
 import { type OutputStream, outputStreams } from "../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -11,10 +12,11 @@ import {
   type FlagValues,
   failUsage,
 } from "../toolkit/command.ts";
+import { errorText } from "../toolkit/error-line.ts";
 import { readMarks, type TimeChoice } from "../toolkit/log-times.ts";
 import { type LogView, lastLines, printLog, untilInterrupted } from "../toolkit/log-view.ts";
 import { printable, warn } from "../toolkit/print.ts";
-import { TASK_HELP } from "../toolkit/task-aliases.ts";
+import { TASK_HELP, taskLabel } from "../toolkit/task-aliases.ts";
 import { isAlive, lookUpTask } from "../toolkit/task-lookup.ts";
 import { idsOf, outputSink } from "../toolkit/task-place.ts";
 import { failIfWaiting, untilLaunched } from "../toolkit/waiting-run.ts";
@@ -25,27 +27,32 @@ const STATE_POLL_MS = 2_000;
 const BRIEF_MS = 5_000;
 
 export const logFlags = {
-  follow: { kind: "switch", short: "f", help: "follow the output until the task ends" },
-  stdout: { kind: "switch", help: "only stdout" },
-  stderr: { kind: "switch", help: "only stderr" },
-  all: { kind: "switch", help: "both streams, which is the default without --json" },
-  since: { kind: "text", placeholder: "TIME", help: "only lines since an age like 10m, or a time" },
-  timestamps: { kind: "switch", short: "t", help: "begin each line with the time it was written" },
+  follow: { kind: "switch", short: "f", help: "stream new output until the task exits" },
+  stdout: { kind: "switch", help: "show only stdout" },
+  stderr: { kind: "switch", help: "show only stderr" },
+  all: { kind: "switch", help: "show stdout and stderr (the default, except with --json)" },
+  since: {
+    kind: "text",
+    placeholder: "TIME",
+    help: "only lines written since TIME (a timestamp, or an age like 10m)",
+  },
+  timestamps: { kind: "switch", short: "t", help: "prefix each line with the time it was written" },
   tail: {
     kind: "integer",
     placeholder: "N",
-    help: "begin with the last N lines of each",
+    help: "show only the last N lines of each stream",
     minimum: 0,
   },
 } as const;
 
 export const logs = defineCommand({
   name: "logs",
-  summary: "Show the output of a running or ended task",
-  description: `Shows the task's stdout on stdout and its stderr on stderr. With -f, follows them until the
-task ends, even if the agent rotates the files. If the sandbox or its machine is gone, shows
-the tails that the cluster's bucket has kept. The exit code is 0 when all of it was shown,
-1 when not, 130 after Ctrl-C.
+  summary: "Show the output of a running or finished task",
+  description: `Prints the task's stdout to stdout and its stderr to stderr. -f keeps following across log
+rotation. If the task's files or its machine are gone, prints the last part of the output from
+the cluster's storage bucket, if one is configured. Exits with 0 if all output was shown, 1 if
+not, and 130 after Ctrl-C.
+
 ${TASK_HELP}`,
   flags: logFlags,
   operands: { kind: "words", placeholder: "TASK" },
@@ -58,8 +65,11 @@ ${TASK_HELP}`,
   run: async (values, context) => {
     const [word, extra] = context.operands.words;
     if (word === undefined || extra !== undefined) {
-      const problem = word === undefined ? "of which task?" : `"${extra}" is one task too many`;
-      failUsage(`${problem}\n(more: rimrock logs --help)`);
+      const problem =
+        word === undefined
+          ? "specify a task, service or job; see: rimrock task list"
+          : `unexpected argument "${extra}": specify only one task`;
+      failUsage(`${problem}\nRun "rimrock logs --help" for usage.`);
     }
     const choice = logChoice(values, context);
     await (values.follow ? untilLaunched : failIfWaiting)(context, word);
@@ -82,13 +92,14 @@ export function logChoice(
   { json }: Pick<CommandContext, "json">,
 ): LogChoice {
   if (all && (stdout || stderr))
-    failUsage(`--all shows both streams; leave --${stdout ? "stdout" : "stderr"} out`);
+    failUsage(`use either --all or --${stdout ? "stdout" : "stderr"}, not both`);
   const named = outputStreams.filter((stream) => ({ stdout, stderr })[stream]);
   const usual = json && !all ? (["stdout"] as const) : outputStreams;
   const sinceMs =
     since === undefined
       ? undefined
-      : (parseMomentMs(since, Date.now()) ?? failUsage(`--since needs ${MOMENT_FORM}`));
+      : (parseMomentMs(since, Date.now()) ??
+        failUsage(`--since must be ${MOMENT_FORM}, not "${since}"`));
   return { streams: named.length > 0 ? named : usual, follow, tail, sinceMs, timestamps };
 }
 
@@ -126,13 +137,15 @@ async function showStream(
 ): Promise<string | undefined> {
   const { follow, tail } = wanted;
   const task = idsOf(wanted.task);
-  const what = printable(`the ${stream} of ${task.id} on agent ${task.agent.id}`);
+  const what = printable(
+    `the ${stream} of task ${taskLabel(wanted.task)} on agent ${shortId(task.agent.id)}`,
+  );
   const sink = outputSink(context, task.id, stream, wanted.prefix);
   const onGap = (): void =>
     warn(
       context,
-      `part of the ${stream} is not shown: its agent had removed it already ` +
-        "(--max-log-files says how many older files it keeps)",
+      `part of the ${stream} is missing: the agent has deleted the oldest log files ` +
+        "(the agent option --max-log-files sets how many are kept)",
     );
   try {
     const kept = await keptInstead(context, wanted, stream, signal);
@@ -149,16 +162,22 @@ async function showStream(
       return undefined;
     }
     const cut = kept.skippedBytes > 0 ? `, without the first ${kept.skippedBytes} bytes` : "";
-    warn(context, `${what} is out of reach; this is its kept tail from the bucket${cut}`);
+    warn(
+      context,
+      `${what} is no longer available from the agent; showing the copy in the storage bucket${cut}`,
+    );
     if (needsTimes(wanted))
-      warn(context, "a kept tail has no times, so --since and --timestamps do not apply");
+      warn(
+        context,
+        "the copy in the storage bucket has no timestamps, so --since and --timestamps are ignored",
+      );
     sink.write(lastLines(kept.data, tail));
     return undefined;
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
     if (signal.aborted) return undefined;
-    if (error.code !== "NOT_FOUND") return `${what} cannot be shown: ${error.message}`;
-    return `${what} is not there (any more): the agent removes old sandboxes, or it never ran`;
+    if (error.code !== "NOT_FOUND") return `cannot read ${what}: ${errorText(error)}`;
+    return `${what} was not found: the task never started, or the agent has deleted its old files`;
   } finally {
     sink.end();
   }
@@ -186,7 +205,7 @@ async function timesOf(
   if (marks.length === 1 && (marks[0]?.timeMs ?? 0) - startedMs > BRIEF_MS)
     warn(
       context,
-      `no times are recorded for ${what}, so its lines so far have the time of the last write`,
+      `no timestamps were recorded for ${what}; its existing lines all show the time of the last write`,
     );
   return { marks, sinceMs, timestamps };
 }

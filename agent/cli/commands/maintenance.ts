@@ -24,15 +24,18 @@ import { type KnownAgent, knownAgents } from "../toolkit/known-agents.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
-import { plainTime, warn } from "../toolkit/print.ts";
+import { plainTime, span, warn } from "../toolkit/print.ts";
 
 /** What MACHINE is, for the help. */
-const MACHINE_HELP = `MACHINE is a host name, an agent on it (S1), or HOSTNAME/IP as "rimrock agent show" has it.`;
+const MACHINE_HELP =
+  'MACHINE is a hostname, an agent ID (S1), or HOSTNAME/IP as "rimrock agent show" prints it.';
 
 const maintenanceStatus = defineList({
   name: "maintenance status",
   changedBy: ["maintenance", "inverse_offer"],
-  summary: "List the machines scheduled for maintenance, and the frameworks' responses",
+  summary: "List the machines that are scheduled for maintenance",
+  description: `STATE is DRAINING until "rimrock maintenance start", and DOWN after it. ACCEPTED and DECLINED
+list the frameworks that agreed or declined to move their tasks off the machine.`,
   examples: ["rimrock maintenance status", "rimrock maintenance status --json"],
   run: async (_values, context) => {
     const { operator } = context;
@@ -44,8 +47,8 @@ const maintenanceStatus = defineList({
       columns: {
         MACHINE: ({ machine }) => machine,
         STATE: ({ state }) => state,
-        FROM: ({ from }) => from ?? "",
-        FOR: ({ seconds }) => (seconds === null ? "ever" : `${seconds}secs`),
+        START: ({ from }) => from ?? "",
+        DURATION: ({ seconds }) => (seconds === null ? "indefinite" : span(seconds)),
         ACCEPTED: ({ accepted }) => accepted.join(" "),
         DECLINED: ({ declined }) => declined.join(" "),
       },
@@ -75,15 +78,17 @@ function plainMachines(window: maintenance.Window, status: maintenance.ClusterSt
 
 const maintenanceSchedule = defineCommand({
   name: "maintenance schedule",
-  summary: "Announce that machines will be away, and ask frameworks to leave them",
-  description: `Machines that are scheduled already get the new window. Nothing is enforced until
-"rimrock maintenance start". ${MACHINE_HELP}
-A machine without an agent is named in full.`,
+  summary: "Schedule machine maintenance, and ask frameworks to move their tasks",
+  description: `Replaces any existing maintenance window of these machines. The machines stay up until you run
+"rimrock maintenance start".
+
+${MACHINE_HELP}
+For a machine without an agent, use HOSTNAME/IP.`,
   flags: {
     in: {
       kind: "duration",
       placeholder: "TIME",
-      help: "when it begins, from now, such as 1h",
+      help: "time from now until the maintenance starts, such as 1h",
       // A negative value means that the window has already begun.
       minimum: Number.NEGATIVE_INFINITY,
       fallback: 0,
@@ -91,12 +96,12 @@ A machine without an agent is named in full.`,
     for: {
       kind: "duration",
       placeholder: "TIME",
-      help: "how long it lasts, such as 30m; else for ever",
+      help: "length of the maintenance, such as 30m (default: indefinite)",
       minimum: 0,
     },
     force: {
       kind: "switch",
-      help: "accept a machine that shares its host name or IP with another",
+      help: "allow a HOSTNAME/IP that matches a known machine only in part",
     },
   },
   operands: { kind: "words", placeholder: "MACHINE..." },
@@ -105,19 +110,22 @@ A machine without an agent is named in full.`,
     const { operator } = context;
     const { machines, unknown } = await findMachines(context, values);
     for (const machine of unknown) {
-      warn(context, `no agent is known on ${machineText(machine)}; is it spelled right?`);
+      warn(
+        context,
+        `there is no agent on ${machineText(machine)}; check the hostname and IP address`,
+      );
     }
     await scheduleMachines(operator, machines, {
       startMs: Date.now() + values.in,
       durationMs: values.for,
     });
-    return printMachines(context, "scheduled", machines);
+    return printMachines(context, "maintenance scheduled", machines);
   },
 });
 
 const maintenanceCancel = defineCommand({
   name: "maintenance cancel",
-  summary: "Take machines out of the maintenance schedule",
+  summary: "Cancel the scheduled maintenance of machines",
   description: MACHINE_HELP,
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance cancel m1.example"],
@@ -126,34 +134,34 @@ const maintenanceCancel = defineCommand({
     const before = await unscheduleMachines(context.operator, machines);
     const scheduled = before.flatMap(({ machine_ids = [] }) => machine_ids);
     const isAnyScheduled = scheduled.some((id) => machines.some((one) => sameMachine(one, id)));
-    const said = isAnyScheduled ? "not scheduled any more" : "was not scheduled";
+    const said = isAnyScheduled ? "maintenance canceled" : "no maintenance was scheduled";
     return printMachines(context, said, machines);
   },
 });
 
 const maintenanceStart = defineCommand({
   name: "maintenance start",
-  summary: "Take scheduled machines down: their agents end, and their tasks are lost",
+  summary: "Start scheduled maintenance: shut down the agents and their tasks",
   description: MACHINE_HELP,
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance start m1.example"],
   run: async (_values, context) => {
     const { machines } = await findMachines(context);
     await context.operator.change({ type: "START_MAINTENANCE", start_maintenance: { machines } });
-    return printMachines(context, "down", machines);
+    return printMachines(context, "down for maintenance", machines);
   },
 });
 
 const maintenanceStop = defineCommand({
   name: "maintenance stop",
-  summary: "Bring machines up again: agents may register there",
+  summary: "End maintenance, so that agents on the machines can register again",
   description: MACHINE_HELP,
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance stop m1.example"],
   run: async (_values, context) => {
     const { machines } = await findMachines(context);
     await context.operator.change({ type: "STOP_MAINTENANCE", stop_maintenance: { machines } });
-    return printMachines(context, "up", machines);
+    return printMachines(context, "maintenance finished", machines);
   },
 });
 
@@ -164,7 +172,7 @@ interface KnownMachine {
 
 const machines: Noun<KnownMachine> = {
   noun: "machine",
-  list: "rimrock agent list, or name it as HOSTNAME/IP",
+  list: "rimrock agent list (or specify the machine as HOSTNAME/IP)",
   idsOf: ({ machine, agents }) => [
     machineText(machine),
     ...agents.flatMap(({ id }) => [id, shortId(id)]),
@@ -178,7 +186,7 @@ const machines: Noun<KnownMachine> = {
  * shares its host name or IP with a known one.
  */
 async function findMachines(context: CommandContext, { force } = { force: false }) {
-  const words = someOperands(context, "machine: its host name, or an agent on it");
+  const words = someOperands(context, "machine, by hostname or agent ID");
   const known = await knownMachines(context.operator);
   const machines: mesos.MachineID[] = [];
   for (const word of words) {

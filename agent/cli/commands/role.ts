@@ -25,10 +25,12 @@ import {
 const roleList = defineList({
   name: "role list",
   changedBy: ["audit", "framework", "task"],
-  summary: "List the roles: their weights, priorities, quotas and shares, and what they have",
-  description: `A share is the largest part that the role and those below it have of any one resource, divided
-by the role's weight: under the policy drf, the smallest share is offered resources first. --json
-also separates allocated from offered resources, and shows what each framework has.`,
+  summary: "List roles with their weights, priorities, quotas and resources",
+  description: `A role is a group that resources are allocated to, such as a team. SHARE is the largest fraction
+of any one cluster resource that the role and its subroles hold, divided by the role's weight.
+Under the drf (dominant resource fairness) policy, the role with the smallest share is offered
+free resources first. --json also separates allocated from offered resources, and breaks them
+down by framework.`,
   examples: ["rimrock role list", "rimrock role list --json"],
   run: async (_values, context) => {
     const { get_roles } = await context.operator.ask({ type: "GET_ROLES" });
@@ -45,7 +47,7 @@ also separates allocated from offered resources, and shows what each framework h
         GUARANTEED: ({ guarantees }) => amountsText(guarantees),
         LIMIT: ({ limits }) => amountsText(limits),
       },
-      empty: "no role is used: a framework brings its roles along when it subscribes",
+      empty: "no roles are in use; a role appears when a framework registers with it",
     });
   },
 });
@@ -93,10 +95,10 @@ function shareText({ share, dominant }: PlainRole): string {
 
 const rolePriority = defineCommand({
   name: "role priority",
-  summary: "Set priorities of roles: under the policy priority, higher ones come first",
-  description: `A role is offered only the resources that its siblings with a higher priority pass up. Every
-role has the priority 0 until it is set. Under another policy priorities are kept, and mean
-nothing: see "rimrock policy show".`,
+  summary: 'Set role priorities, which the "priority" policy uses',
+  description: `Under the "priority" allocation policy, a role is offered only the resources that its
+higher-priority sibling roles decline. The default priority is 0. Under other policies,
+priorities are stored but have no effect; see "rimrock policy show".`,
   operands: { kind: "words", placeholder: "ROLE=PRIORITY..." },
   examples: ["rimrock role priority prod=10", "rimrock role priority prod=10 batch=-5"],
   run: async (_values, context) => {
@@ -104,13 +106,13 @@ nothing: see "rimrock policy show".`,
     const pairs = roleNumbers(context, "priority");
     const priorities = pairs.map(([role, priority]) => ({ role, priority }));
     await operator.allocation.setPriorities(priorities);
-    const lines = pairs.map(([role, priority]) => `${role} has priority ${priority}`);
+    const lines = pairs.map(([role, priority]) => `role ${role} now has priority ${priority}`);
     printDone(context, lines.join("\n"), priorities);
     if (json) return 0;
     const { policy } = await operator.allocation.policy();
     if (policy === "priority") return 0;
     terminal.err(
-      `the policy is ${policy}, which does not look at priorities; rimrock policy set priority\n`,
+      `the current allocation policy, ${policy}, ignores priorities; to use them, run: rimrock policy set priority\n`,
     );
     return 0;
   },
@@ -119,7 +121,7 @@ nothing: see "rimrock policy show".`,
 const quotaList = defineList({
   name: "quota list",
   changedBy: ["quota"],
-  summary: "List the roles that have a quota: what they are guaranteed and limited to",
+  summary: "List role quotas: guaranteed resources and limits",
   examples: ["rimrock quota list", "rimrock quota list --json"],
   run: async (_values, context) => {
     const { get_quota } = await context.operator.ask({ type: "GET_QUOTA" });
@@ -135,7 +137,7 @@ const quotaList = defineList({
         GUARANTEES: ({ guarantees }) => amountsText(guarantees),
         LIMITS: ({ limits }) => amountsText(limits),
       },
-      empty: "no role has a quota; give one with: rimrock quota set ROLE --limit cpus=4",
+      empty: "no role has a quota; set one with: rimrock quota set ROLE --limit cpus=4",
     });
   },
 });
@@ -146,13 +148,13 @@ function plainAmounts(amounts: Readonly<Record<string, mesos.ValueScalar>> = {})
 
 const quotaRemove = defineCommand({
   name: "quota remove",
-  summary: "Remove the quota of roles: nothing is guaranteed or limited any more",
+  summary: "Remove the guarantees and limits of roles",
   operands: { kind: "words", placeholder: "ROLE..." },
   examples: ["rimrock quota remove eng"],
   run: (_values, context) =>
     changeEach(context, {
       noun: "role",
-      done: "has no quota any more",
+      done: "no longer has a quota",
       call: (role) => ({ type: "REMOVE_QUOTA", remove_quota: { role } }),
     }),
 });
@@ -160,7 +162,7 @@ const quotaRemove = defineCommand({
 const weightList = defineList({
   name: "weight list",
   changedBy: ["weight"],
-  summary: "List the roles that have a weight of their own",
+  summary: "List the roles whose weight has been set",
   examples: ["rimrock weight list"],
   run: async (_values, context) => {
     const { get_weights } = await context.operator.ask({ type: "GET_WEIGHTS" });
@@ -168,19 +170,24 @@ const weightList = defineList({
     return printListing(context, {
       items: infos.map(({ role = "", weight }) => ({ role, weight })),
       columns: { ROLE: ({ role }) => role, WEIGHT: ({ weight }) => String(weight) },
-      empty: "every role has the weight 1; change one with: rimrock weight set ROLE=WEIGHT",
+      empty:
+        "every role has the default weight of 1; change one with: rimrock weight set ROLE=WEIGHT",
     });
   },
 });
 
 const weightSet = defineCommand({
   name: "weight set",
-  summary: "Set weights: a role with weight 2 is due twice as much as one with 1",
+  summary: "Set role weights, which determine their fair shares",
+  description: `When roles compete for resources, a role with weight 2 gets twice the share of a role with
+weight 1. The default weight is 1.`,
   operands: { kind: "words", placeholder: "ROLE=WEIGHT..." },
   examples: ["rimrock weight set eng=2", "rimrock weight set eng=2 batch=0.5"],
   run: async (_values, context) => {
     const infos = roleNumbers(context, "weight").map(([role, weight]) => ({ role, weight }));
-    const sentence = infos.map(({ role, weight }) => `${role} has weight ${weight}`).join("\n");
+    const sentence = infos
+      .map(({ role, weight }) => `role ${role} now has weight ${weight}`)
+      .join("\n");
     const call = { type: "UPDATE_WEIGHTS", update_weights: { weight_infos: infos } } as const;
     await context.operator.change(call);
     return printDone(context, sentence, infos);
@@ -196,7 +203,7 @@ const policyShow = defineCommand({
     const { policy, policies = [] } = await context.operator.allocation.policy();
     if (json) return printJson(context, { policy, policies });
     const others = policies.filter((name) => name !== policy).join(", ");
-    terminal.out(`${policy}\n${paint(terminal, "dim", `others: ${others}`)}\n`);
+    terminal.out(`${policy}\n${paint(terminal, "dim", `other available policies: ${others}`)}\n`);
     return 0;
   },
 });
@@ -204,29 +211,35 @@ const policyShow = defineCommand({
 const policySet = defineCommand({
   name: "policy set",
   summary: "Change the allocation policy",
-  description: `The change is immediate and survives restarts: all offers are rescinded and made again by the
-new policy. Running tasks stay. "rimrock policy show" lists the policies.`,
+  description: `The allocation policy decides which role is offered free resources first. The change takes
+effect immediately and survives restarts: outstanding resource offers are withdrawn and made
+again under the new policy. Running tasks are not affected. "rimrock policy show" lists the
+available policies.`,
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock policy set priority"],
   run: async (_values, context) => {
-    const policy = oneOperand(context, "name one policy; rimrock policy show lists them");
+    const policy = oneOperand(context, "specify one policy; see: rimrock policy show");
     await context.operator.allocation.setPolicy(policy);
-    return printDone(context, `the policy is ${policy}`, { policy });
+    return printDone(context, `the allocation policy is now ${policy}`, { policy });
   },
 });
 
 const quotaSet = defineCommand({
   name: "quota set",
   summary: "Set the guarantees and limits of a role, including its subroles",
-  description: `Replaces the role's current quota. A resource that is not named has no guarantee and
-no limit.`,
+  description: `Replaces the role's entire quota: a resource that you omit has no guarantee and no limit. KIND
+is a resource such as cpus, mem, disk or gpus. For mem and disk, a plain number means MB.`,
   flags: {
     guarantee: {
       kind: "texts",
       placeholder: "KIND=AMOUNT",
-      help: "amount to keep available for the role",
+      help: "amount that is always kept available for the role",
     },
-    limit: { kind: "texts", placeholder: "KIND=AMOUNT", help: "most that the role may use" },
+    limit: {
+      kind: "texts",
+      placeholder: "KIND=AMOUNT",
+      help: "maximum amount that the role may use",
+    },
     force: { kind: "switch", help: "set the quota even if the cluster cannot meet it now" },
   },
   operands: { kind: "words", placeholder: "ROLE" },
@@ -237,16 +250,18 @@ no limit.`,
   run: async ({ guarantee, limit, force }, context) => {
     const [, extra] = context.operands.words;
     if (extra?.includes("=")) failUsage(`did you mean --limit ${extra}?`);
-    const role = oneOperand(context, "name one role");
+    const role = oneOperand(context, "specify one role");
     const guarantees = amountsOf("--guarantee", guarantee);
     const limits = amountsOf("--limit", limit);
     if (guarantee.length + limit.length === 0) {
-      failUsage("give a --guarantee or a --limit; to have none: quota remove");
+      failUsage(
+        "specify at least one --guarantee or --limit; to remove a quota, use: rimrock quota remove ROLE",
+      );
     }
     const config = { role, guarantees, limits };
     const update_quota = { force, quota_configs: [config] };
     await context.operator.change({ type: "UPDATE_QUOTA", update_quota });
-    return printDone(context, `the quota of ${role} is set`, config);
+    return printDone(context, `set the quota of role ${role}`, config);
   },
 });
 
@@ -255,7 +270,7 @@ function amountsOf(flag: string, texts: readonly string[]): Record<string, mesos
   const amounts: Record<string, mesos.ValueScalar> = {};
   for (const text of texts) {
     const [, kind = "", amount = ""] = /^([^=]+)=(.+)$/.exec(text) ?? [];
-    if (kind === "") failUsage(`${flag} is given as KIND=AMOUNT, such as cpus=2, not "${text}"`);
+    if (kind === "") failUsage(`${flag} must be KIND=AMOUNT, such as cpus=2, not "${text}"`);
     const value = parseAmount(kind, amount);
     if (!value.ok) failUsage(`${flag} ${text}: ${value.error}`);
     amounts[kind] = { value: value.value };
@@ -274,7 +289,7 @@ function roleNumbers(context: CommandContext, what: "weight" | "priority"): [str
     const rule = what === "priority" ? `${form} with a whole number` : form;
     const lacksEquals = words.length === 2 && words[1] !== "" && Number.isFinite(Number(words[1]));
     const hint = lacksEquals ? `: did you mean "${words.join("=")}"?` : "";
-    return failUsage(`a ${what} is given as ${rule}, not "${word}"${hint}`);
+    return failUsage(`expected ${rule}, not "${word}"${hint}`);
   });
 }
 

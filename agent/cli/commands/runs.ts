@@ -19,6 +19,7 @@ import {
   someOperands,
 } from "../toolkit/command.ts";
 import { readText } from "../toolkit/definition-file.ts";
+import { errorText } from "../toolkit/error-line.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT } from "../toolkit/exit-code.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
@@ -39,7 +40,9 @@ export async function submitRun(
 ): Promise<number> {
   const created = await context.operator.runs.create(definition, { key }).catch((error) => {
     if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
-    return fail(`the cluster takes no detached runs; is it an older release? ${error.message}`);
+    return fail(
+      `this cluster does not support detached runs; it may run an older release (${errorText(error)})`,
+    );
   });
   printDone(context, created.id, created);
   if (context.json) return 0;
@@ -47,7 +50,7 @@ export async function submitRun(
   const run: Run = await onceStarted(context, created.id).catch(() => ({ ...created, tasks: [] }));
   const remark = run.why ?? run.message;
   if (remark) warn(context, printable(`${run.id} is ${run.state}. ${remark}`));
-  for (const [command, purpose] of [[`runs show ${run.id}`, "how it stands"], ...nextOf(run)]) {
+  for (const [command, purpose] of [[`runs show ${run.id}`, "show its status"], ...nextOf(run)]) {
     context.terminal.err(`  rimrock ${command}  # ${purpose}\n`);
   }
   return 0;
@@ -67,20 +70,26 @@ async function onceStarted({ operator }: CommandContext, id: string): Promise<Ru
 
 function nextOf({ id, ended, tasks }: Run): readonly Next[] {
   const task = tasks.find(({ state }) => state === "TASK_FAILED") ?? tasks[0];
-  const logs: Next[] = task ? [[`logs ${ended ? "" : "-f "}--all ${task.id}`, "its output"]] : [];
+  const logs: Next[] = task
+    ? [[`logs ${ended ? "" : "-f "}--all ${task.id}`, "show its output"]]
+    : [];
   return ended
     ? logs
-    : [...logs, [`runs wait ${id}`, "its exit code"], [`runs kill ${id}`, "end it"]];
+    : [...logs, [`runs wait ${id}`, "wait for its exit code"], [`runs kill ${id}`, "stop it"]];
 }
 
 const submit = defineCommand({
   name: "runs submit",
-  summary: "Start a detached run from its definition, such as a group of tasks",
-  description: `DEFINITION is a JSON file, - for standard input, or the JSON itself. Its fields follow the
-flags of rimrock run; a group lists them under "tasks".`,
+  summary: "Start a detached run, such as a group of tasks, from a JSON file",
+  description: `DEFINITION is a JSON file, "-" for standard input, or inline JSON. Its fields correspond to the
+flags of "rimrock run". To run several tasks together on one agent, list them under "tasks".`,
   flags: {
-    plan: { kind: "switch", help: "only check it, and say where it would start" },
-    key: { kind: "text", placeholder: "KEY", help: "submissions with the same key make one run" },
+    plan: { kind: "switch", help: "validate the run and show where it would start; start nothing" },
+    key: {
+      kind: "text",
+      placeholder: "KEY",
+      help: "idempotency key: submitting it again returns the same run",
+    },
   },
   operands: { kind: "words", placeholder: "DEFINITION" },
   examples: [
@@ -97,7 +106,10 @@ flags of rimrock run; a group lists them under "tasks".`,
 });
 
 async function readDefinition(context: CommandContext): Promise<string> {
-  const given = oneOperand(context, "give one definition: a file, - or JSON");
+  const given = oneOperand(
+    context,
+    'specify one run definition: a file, "-" for standard input, or inline JSON',
+  );
   const isInline = given.trimStart().startsWith("{");
   const text = isInline ? given : await readText(context, given, REQUEST_BYTES);
   const repeated = repeatedKey(text);
@@ -107,8 +119,10 @@ async function readDefinition(context: CommandContext): Promise<string> {
 const list = defineList({
   name: "runs list",
   changedBy: ["run", "task"],
-  summary: "List the detached runs that wait or run",
-  flags: { all: { kind: "switch", short: "a", help: "also those that have ended" } },
+  summary: "List pending and running detached runs",
+  description: `A detached run is a one-off command that the cluster manages, so it keeps running after you
+close the terminal. Start one with "rimrock run --detach" or "rimrock runs submit".`,
+  flags: { all: { kind: "switch", short: "a", help: "include finished runs" } },
   examples: ["rimrock runs list", "rimrock runs list --all --json"],
   run: async ({ all }, context) => {
     const items: ListedRun[] = [];
@@ -133,22 +147,25 @@ const list = defineList({
       },
       wide: { OWNER: ({ owner = "-" }) => owner, MESSAGE: ({ message = "-" }) => message },
       empty: all
-        ? "there are no runs: rimrock run --detach -- hostname"
-        : "no run waits or runs; --all shows those that have ended",
+        ? "there are no runs; start one with: rimrock run --detach -- hostname"
+        : "no runs are pending or running; use --all to include finished runs",
     });
   },
 });
 
 const show = defineCommand({
   name: "runs show",
-  summary: "Show a detached run: its tasks, or why it waits",
-  description:
-    "RUN is an id, its beginning, or a name: that of one live run, or else of the newest.",
+  summary: "Show a detached run's tasks, or why it is pending",
+  description: `RUN is a run ID, ID prefix or name. A name selects the active run with that name, or else the
+most recent one.`,
   operands,
   examples: ["rimrock runs show backup", "rimrock runs show backup-5f3a9c1e --json"],
   run: async (_values, context) => {
     const run = await context.operator.runs.get(
-      await idOf(context, oneOperand(context, "name one run")),
+      await idOf(
+        context,
+        oneOperand(context, "specify one run, by name or ID; see: rimrock runs list"),
+      ),
     );
     const { state, why, message, role, owner, created, deadline, ended, definition } = run;
     const commands = (definition ? tasksOf(definition) : []).map((task) => [
@@ -190,12 +207,16 @@ const show = defineCommand({
 
 const wait = defineCommand({
   name: "runs wait",
-  summary: "Wait for a detached run to end, and exit with its exit code",
-  description: "The exit codes are those of rimrock run. Ctrl-C leaves the run alone.",
+  summary: "Wait for a detached run to finish, and exit with its exit code",
+  description:
+    'The exit codes are the same as for "rimrock run". Ctrl-C stops waiting; the run continues.',
   operands,
   examples: ["rimrock runs wait backup", "rimrock runs wait backup-5f3a9c1e --json"],
   run: async (_values, context) => {
-    const id = await idOf(context, oneOperand(context, "name one run"));
+    const id = await idOf(
+      context,
+      oneOperand(context, "specify one run, by name or ID; see: rimrock runs list"),
+    );
     return untilInterrupted(context, async (signal) => {
       await untilEnded(context, id, signal);
       if (signal.aborted) return EXIT_INTERRUPTED;
@@ -216,7 +237,7 @@ async function untilEnded(context: CommandContext, id: string, signal: AbortSign
     } catch (error) {
       if (signal.aborted) return;
       if (!SchedulerError.is(error) || !error.retryable) throw error;
-      if (!isLost) warn(context, `trying again: ${error.message}`);
+      if (!isLost) warn(context, `retrying: ${errorText(error)}`);
       isLost = true;
     }
     await pause(ms, signal);
@@ -233,14 +254,14 @@ function exitCodeOf({ state, tasks }: Run): number {
 
 const kill = defineCommand({
   name: "runs kill",
-  summary: "Cancel detached runs that wait, and kill their tasks",
+  summary: "Stop detached runs: cancel pending tasks and kill running ones",
   flags: yesFlag,
   operands: { kind: "words", placeholder: "RUN..." },
   examples: ["rimrock runs kill backup", "rimrock runs kill backup-5f3a9c1e report --yes"],
   run: async ({ yes }, context) => {
     const ids = new Set<string>();
     for (const word of someOperands(context, "run")) ids.add(await idOf(context, word));
-    if (ids.size > 1 && !yes) await confirmOrFail(context, `Kill ${[...ids].join(", ")}?`);
+    if (ids.size > 1 && !yes) await confirmOrFail(context, `Kill the runs ${[...ids].join(", ")}?`);
     const killed: ListedRun[] = [];
     for (const id of ids) killed.push(await context.operator.runs.kill(id));
     return printDone(context, killed.map(stateLine).join("\n"), killed);
@@ -263,12 +284,12 @@ const runNoun: Noun<ListedRun> = {
 
 async function idOf({ operator }: CommandContext, word: string): Promise<string> {
   // An empty filter would match every run.
-  if (word === "") fail("the run's name is empty");
+  if (word === "") fail("the run name must not be empty");
   const { runs } = await operator.runs.list({ run: word, limit: 1_000 });
   if (runs.some(({ id }) => id === word)) return word;
   const live = runs.filter(({ ended }) => ended === undefined);
   if (live.length > 1)
-    fail(`${live.length} live runs are called "${word}"; rimrock runs list shows their ids`);
+    fail(`${live.length} active runs are named "${word}"; specify an ID from "rimrock runs list"`);
   const named = live[0] ?? runs[0];
   if (named !== undefined) return named.id;
   const { runs: latest } = await operator.runs.list({ limit: 1_000 });

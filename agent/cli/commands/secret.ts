@@ -18,6 +18,7 @@ import {
   failUsage,
   oneOperand,
 } from "../toolkit/command.ts";
+import { errorText } from "../toolkit/error-line.ts";
 import { readHidden } from "../toolkit/hidden-input.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
@@ -29,23 +30,24 @@ const userFlags = {
   role: {
     kind: "texts",
     placeholder: "ROLE",
-    help: "the tasks in this role; a/% covers the roles below a",
+    help: "tasks in this role; a/% matches all subroles of a",
   },
   principal: {
     kind: "texts",
     placeholder: "NAME",
-    help: "the tasks that this principal launches; * is a wildcard",
+    help: "tasks launched by this principal (identity); * is a wildcard",
   },
 } as const satisfies Flags;
 
 const set = defineCommand({
   name: "secret set",
   summary: "Store a secret for tasks, or replace its value",
-  description: `The value comes from a hidden prompt, standard input or --from-file. Its bytes stay exact, so
-a final line break is part of it. Running tasks keep the value that they started with, so the
-command names the services and jobs that use the secret.
+  description: `Reads the value from a hidden prompt, standard input or --from-file. The value is stored byte
+for byte, including any trailing newline. Running tasks keep the old value until they restart,
+so the command lists the services and jobs that use the secret.
 
-Operators' tasks may use every secret. --role and --principal allow it to others as well.`,
+Tasks launched by operators can use every secret. Use --role or --principal to let other tasks
+use this one.`,
   flags: {
     "from-file": { kind: "text", placeholder: "FILE", help: "read the value from this file" },
     ...userFlags,
@@ -58,7 +60,7 @@ Operators' tasks may use every secret. --role and --principal allow it to others
   run: async (values, context) => {
     const name = nameIn(
       context,
-      "name one secret; its value comes from a prompt, standard input or --from-file",
+      "specify one secret name; the value is read from a prompt, standard input or --from-file",
     );
     const value = await readValue(context, name, values["from-file"]);
     return await change(context, name, { value, allow: usersIn(values) });
@@ -76,10 +78,14 @@ async function readValue(context: CommandContext, name: string, file = "-"): Pro
   if (/^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/.test(text)) {
     warn(
       context,
-      "the value begins with a byte order mark, which is kept; save it as plain UTF-8 to use it in a variable",
+      "the value starts with a byte order mark, which is stored too; save the file as plain " +
+        "UTF-8 to use it in an environment variable",
     );
   } else if (text.indexOf("\n") === text.length - 1) {
-    warn(context, "the value ends with a line break, which is kept; printf %s adds none");
+    warn(
+      context,
+      "the value ends with a newline, which is stored too; to avoid that, use printf %s instead of echo",
+    );
   }
   return value;
 }
@@ -89,7 +95,9 @@ async function readFrom(file: string): Promise<Uint8Array> {
   const value = await buffer(createReadStream(file, { end: SECRET_BYTES })).catch((cause) =>
     fail(`--from-file ${file} cannot be read (${errnoOf(cause)})`),
   );
-  return value.length <= SECRET_BYTES ? value : fail(`${file} has more than ${SECRET_BYTES} bytes`);
+  return value.length <= SECRET_BYTES
+    ? value
+    : fail(`${file} is larger than the limit of ${SECRET_BYTES} bytes for a secret`);
 }
 
 function grantCommand(verb: "allow" | "deny", summary: string) {
@@ -101,7 +109,7 @@ function grantCommand(verb: "allow" | "deny", summary: string) {
     examples: [`rimrock secret ${verb} db-password --role web --principal marathon`],
     run: async (values, context) => {
       const name = nameIn(context);
-      const users = usersIn(values) ?? failUsage("name a --role or a --principal");
+      const users = usersIn(values) ?? failUsage("specify at least one --role or --principal");
       return await change(context, name, { [verb]: users });
     },
   });
@@ -119,10 +127,10 @@ const list = defineList({
         NAME: ({ name }) => name,
         VERSION: ({ version }) => String(version),
         UPDATED: ({ updated = "-" }) => updated,
-        BY: ({ updated_by }) => updated_by ?? "-",
+        "UPDATED BY": ({ updated_by }) => updated_by ?? "-",
         "USABLE BY": usersText,
       },
-      empty: "there are no secrets: rimrock secret set NAME",
+      empty: "there are no secrets; create one with: rimrock secret set NAME",
     }),
 });
 
@@ -137,24 +145,28 @@ const remove = defineCommand({
     const used_by = await dependentsOf(context, name);
     const named = dependentsText(used_by);
     const whose = named ? `Tasks of ${named}` : "Tasks that need it";
-    if (!yes) await confirmOrFail(context, `Remove ${name}? ${whose} will no longer start.`);
+    if (!yes) await confirmOrFail(context, `Remove secret ${name}? ${whose} will no longer start.`);
     await context.operator.secrets.remove(name);
     const result =
       named && `; no new task of ${named} can start until you run: rimrock secret set ${name}`;
-    return printDone(context, `${name} is removed${result}`, { name, used_by });
+    return printDone(context, `removed secret ${name}${result}`, { name, used_by });
   },
 });
 
 const reseal = defineCommand({
   name: "secret reseal",
-  summary: "Encrypt all secrets under the newest root secret, after a rotation",
+  summary: "Re-encrypt all secrets with the newest root secret",
+  description: `Run this after you rotate the root secret, the key from which the cluster derives its encryption
+keys, and before you retire the old one. Exits with 1 if a secret cannot be decrypted.`,
   examples: ["rimrock secret reseal"],
   run: async (_values, context) => {
     const { resealed, unopened = [] } = await context.operator.secrets.reseal();
-    printDone(context, `resealed ${counted(resealed, "secret")}`, { resealed, unopened });
+    printDone(context, `re-encrypted ${counted(resealed, "secret")}`, { resealed, unopened });
     return unopened.length === 0
       ? 0
-      : fail(`no valid root secret opens these; set them again: ${unopened.join(", ")}`);
+      : fail(
+          `no current root secret can decrypt these secrets; store them again with "rimrock secret set": ${unopened.join(", ")}`,
+        );
   },
 });
 
@@ -162,13 +174,16 @@ export const secretCommands = [
   set,
   list,
   grantCommand("allow", "Let the tasks of a role or a principal use a secret"),
-  grantCommand("deny", "Take back what secret allow has granted"),
+  grantCommand("deny", "Revoke a role's or principal's access to a secret"),
   remove,
   reseal,
 ];
 
 /** A bad name is not quoted: it may be NAME=VALUE. */
-function nameIn(context: CommandContext, usage = "name one secret"): string {
+function nameIn(
+  context: CommandContext,
+  usage = "specify one secret name; see: rimrock secret list",
+): string {
   const name = oneOperand(context, usage);
   return SECRET_NAME.test(name) ? name : failUsage(SECRET_NAME_RULE);
 }
@@ -189,9 +204,9 @@ async function change(
   await context.operator.secrets.set(name, message);
   const secret =
     (await secretsOf(context)).find((each) => each.name === name) ??
-    fail(`${name} was removed meanwhile`);
+    fail(`secret ${name} was removed while this command was running`);
   const used_by = await dependentsOf(context, name);
-  const lines = [`${name}: version ${secret.version}, usable by ${usersText(secret)}`];
+  const lines = [`secret ${name}: version ${secret.version}, usable by ${usersText(secret)}`];
   const named = dependentsText(used_by);
   if (named) lines.push(`used by ${named}`);
   const [first] = used_by.services;
@@ -214,7 +229,7 @@ async function dependentsOf(context: CommandContext, secret: string): Promise<De
   const { services, jobs } = context.operator;
   const unknown = (what: string) => (error: unknown) => {
     if (!SchedulerError.is(error)) throw error;
-    warn(context, `cannot list the ${what} that use ${secret}: ${error.message}`);
+    warn(context, `cannot list the ${what} that use ${secret}: ${errorText(error)}`);
     return [];
   };
   const [ofServices, ofJobs] = await Promise.all([

@@ -13,9 +13,11 @@ const CHANGED_BY = ["task", "agent", "framework", "quota", "hook", "service", "j
 
 export const status = defineCommand({
   name: "status",
-  summary: "Show what needs attention, and how full the cluster is",
-  description: `Lists every service that is down, then other problems up to ${CONCERNS_SHOWN} lines in all,
-each with the command for the next step.`,
+  summary: "Show the cluster's problems and resource allocation",
+  description: `Lists every service that is down, then other problems up to a total of ${CONCERNS_SHOWN} lines,
+each with a command to investigate it. Below that are counts by state, and the allocated and
+free CPU and memory. "Offered" resources are unused, but a framework is deciding whether to use
+them.`,
   flags: { all: { kind: "switch", short: "a", help: "list every problem" }, ...watchFlag },
   examples: ["rimrock status", "rimrock status --all", "rimrock status --watch"],
   run: ({ all, watch }, context) => {
@@ -75,10 +77,10 @@ async function printStatus(
     .filter(({ name }) => name === "cpus" || name === "mem")
     .map(({ name, total, allocated, offered, free, unavailable }) => {
       const text = (value?: number): string => formatAmount(name, value);
-      const rest = unavailable > 0 ? `, ${text(unavailable)} on agents out of service` : "";
+      const rest = unavailable > 0 ? `, ${text(unavailable)} on unavailable agents` : "";
       return [
         name,
-        `${text(allocated)} of ${text(total)} in use, ${text(offered)} offered, ${text(free)} free${rest}`,
+        `${text(allocated)} of ${text(total)} allocated, ${text(offered)} offered, ${text(free)} free${rest}`,
       ];
     });
   terminal.out(

@@ -34,48 +34,58 @@ export const roleFlag = {
   role: {
     kind: "texts",
     placeholder: "ROLE",
-    help: "role that a framework may use; a/% covers those below a; without it, the role *",
+    help: "role that the framework may use (default *); a/% matches subroles of a",
   },
 } as const satisfies Flags;
 
 const create = defineCommand({
   name: "token create",
-  summary: "Let in a person, a framework or machines",
-  description: `Prints the token alone on standard output; it cannot be shown again. An operator may do
-everything in this cluster, a viewer may read it, a framework may use its roles, and a join
-token adds machines. Unless --lifetime is given, the token of an operator or viewer lasts
-90 days, a join token one hour, and a framework's until it is revoked.`,
+  summary: "Create an access token for a person, a framework or new machines",
+  description: `Prints only the token on standard output. It cannot be shown again. The kinds are:
+
+  operator   full access to this cluster; expires after 90 days by default
+  viewer     read-only access; expires after 90 days by default
+  framework  lets a scheduler run tasks in its roles; does not expire by default
+  join       adds machines to the cluster as agents; expires after 1 hour by default`,
   flags: {
     kind: {
       kind: "text",
       placeholder: "KIND",
-      help: "what it is for",
+      help: "kind of token",
       choices: ["operator", "viewer", "framework", "join"],
     },
     principal: {
       kind: "text",
       placeholder: "NAME",
-      help: "its holder's name in access lists and the audit",
+      help: "name of the token's owner, used in access lists and the audit log",
     },
     ...roleFlag,
-    lifetime: { kind: "text", placeholder: "TIME", help: "such as 12h or 30d, or forever" },
-    description: { kind: "text", placeholder: "TEXT", help: "a note for the list" },
+    lifetime: {
+      kind: "text",
+      placeholder: "TIME",
+      help: "time until it expires, such as 12h, 30d or forever",
+    },
+    description: {
+      kind: "text",
+      placeholder: "TEXT",
+      help: 'note to show in "rimrock token list"',
+    },
     uses: {
       kind: "integer",
       placeholder: "N",
-      help: "how many machines may join (default 1)",
+      help: "join tokens: number of machines that may join (default 1)",
       minimum: 1,
       maximum: 1_000_000,
     },
     "name-pattern": {
       kind: "text",
       placeholder: "PATTERN",
-      help: "names that the machines may have, such as 'rack1-*'",
+      help: "join tokens: allowed machine names, such as 'rack1-*'",
     },
     attributes: {
       kind: "text",
       placeholder: "TEXT",
-      help: "attributes that the machines get, such as 'rack:r1;zone:a'",
+      help: "join tokens: attributes for the machines, such as 'rack:r1;zone:a'",
     },
   },
   examples: [
@@ -85,8 +95,11 @@ token adds machines. Unless --lifetime is given, the token of an operator or vie
   ],
   run: async (values, context) => {
     const { kind, principal, role: roles, description, uses, attributes } = values;
-    if (kind === undefined) failUsage("give --kind operator, viewer, framework or join");
-    if (kind !== "join" && !principal) failUsage("name its holder with --principal NAME");
+    if (kind === undefined) failUsage("--kind is required: operator, viewer, framework or join");
+    if (kind !== "join" && !principal)
+      failUsage(
+        "--principal NAME is required: the name of the person or framework that will use the token",
+      );
     const terms = {
       kind,
       principal,
@@ -102,7 +115,7 @@ token adds machines. Unless --lifetime is given, the token of an operator or vie
     if (context.json) return printJson(context, { id, token, expires: timeOf(expires) ?? null });
     context.terminal.out(`${token}\n`);
     const lines = [
-      `This token is shown once. Its id is ${id}; it is valid until ${timeOf(expires) ?? "revoked"}.`,
+      `Save this token now; it cannot be shown again. Its ID is ${id}, and it is valid until ${timeOf(expires) ?? "revoked"}.`,
       ...nextSteps(terms, { url: plainUrl(context.master.url), token }),
     ];
     context.terminal.err(`${lines.join("\n")}\n`);
@@ -117,7 +130,7 @@ function lifetimeSeconds(text: string | undefined): number | undefined {
   const parsed = parseDurationMs(text, { bareUnit: "secs" });
   const seconds = parsed.ok ? Math.floor(parsed.value / 1_000) : 0;
   if (seconds >= 1 && seconds <= LIFETIME_SECONDS_MAX) return seconds;
-  failUsage(`--lifetime is a time from 1s to 3650d, or forever, not "${text}"`);
+  failUsage(`--lifetime must be a duration from 1s to 3650d, or "forever", not "${text}"`);
 }
 
 function nextSteps(
@@ -127,21 +140,24 @@ function nextSteps(
   if (kind === "join") {
     const script = url + pathOf("GET /agent/install", {});
     const install = `  curl -fsSL ${script} | sudo sh -s -- --join ${token}`;
-    if (!name_pattern) return ["On the machine:", install];
-    return [`On the machine, with a NAME like ${name_pattern}:`, `${install} --name NAME`];
+    if (!name_pattern) return ["To install the agent, run this on the new machine:", install];
+    return [
+      `To install the agent, run this on the new machine, with a NAME that matches ${name_pattern}:`,
+      `${install} --name NAME`,
+    ];
   }
   if (kind !== "framework")
-    return ["Its holder enters it at the prompt of:", `  rimrock login ${url}`];
+    return ["To log in, run this and paste the token at the prompt:", `  rimrock login ${url}`];
   return [
-    `Give the framework the master ${url}, and the token as RIMROCK_TOKEN or as a bearer token.`,
-    `A Mesos client takes it as the secret of the principal ${principal}.`,
+    `Configure the framework with the master URL ${url}, and pass the token in RIMROCK_TOKEN or as a bearer token.`,
+    `For a Mesos client library, use ${principal} as the principal and the token as the secret.`,
   ];
 }
 
 const list = defineList({
   name: "token list",
   changedBy: ["audit"],
-  summary: "List the cluster's tokens, passwords and keys of machines",
+  summary: "List the cluster's tokens, passwords and machine keys",
   examples: ["rimrock token list", "rimrock token list --json"],
   run: async (_values, context) =>
     printListing(context, {
@@ -155,11 +171,11 @@ const list = defineList({
         KIND: ({ kind }) => kind,
         PRINCIPAL: ({ principal }) => principal,
         EXPIRES: ({ expires }) => expires ?? "never",
-        "MADE BY": ({ created_by }) => created_by ?? "-",
-        TERMS: termsText,
+        "CREATED BY": ({ created_by }) => created_by ?? "-",
+        DETAILS: termsText,
         DESCRIPTION: ({ description }) => description ?? "",
       },
-      empty: "this cluster has no credentials yet: rimrock token create --help",
+      empty: "this cluster has no credentials yet; see: rimrock token create --help",
     }),
 });
 
@@ -186,13 +202,21 @@ const credentialNoun: Noun<rimrock.Token> = {
 
 const revoke = defineCommand({
   name: "token revoke",
-  summary: "Revoke tokens, passwords or keys of machines, and end their open streams",
-  description: `Name each by its id, or by its principal or machine if that has only one. The command lists
-the credentials that were created with a revoked one, directly or through others. They stay valid,
-unless --recursive or --machines revokes them in the same step.`,
+  summary: "Revoke tokens, passwords or machine keys",
+  description: `ID is a credential ID from "rimrock token list", or the name of a principal or machine that has
+exactly one credential. Open connections that use a revoked credential are closed.
+
+Credentials that were created with the revoked one, directly or indirectly, stay valid, and the
+command lists them. Use --recursive and --machines to revoke them at the same time.`,
   flags: {
-    recursive: { kind: "switch", help: "also revoke the tokens and passwords that it created" },
-    machines: { kind: "switch", help: "also revoke the keys of machines that joined through it" },
+    recursive: {
+      kind: "switch",
+      help: "also revoke the tokens and passwords created with this credential",
+    },
+    machines: {
+      kind: "switch",
+      help: "also revoke the keys of machines that joined through this credential",
+    },
   },
   operands: { kind: "words", placeholder: "ID..." },
   examples: ["rimrock token revoke 5f0c2a9e41d7b368", "rimrock token revoke alice --recursive"],
@@ -208,7 +232,7 @@ unless --recursive or --machines revokes them in the same step.`,
       if (revoked.has(token)) continue;
       await operator.tokens.revoke(token.id, options);
       for (const each of [token, ...descendantsOf(token, stored).filter(isIncluded)]) {
-        if (!json && !revoked.has(each)) terminal.out(`${holderText(each)} is revoked\n`);
+        if (!json && !revoked.has(each)) terminal.out(`revoked credential ${holderText(each)}\n`);
         revoked.add(each);
       }
     }
@@ -247,11 +271,13 @@ function survivorsText(valid: readonly rimrock.Token[]): string {
   const lines = valid.map((token) => {
     const { kind, form, created, created_with, joined_with } = token;
     const doubt =
-      (created_with ?? joined_with) ? "" : " with this or another credential of its creator";
+      (created_with ?? joined_with)
+        ? ""
+        : " (by the same principal, possibly with another credential)";
     return `  ${holderText(token)}: ${kind} ${form}, created ${timeOf(created)}${doubt}`;
   });
   const ids = shellLine(valid.map(({ id }) => id));
-  return `Still valid, and created with a revoked credential:\n${lines.join("\n")}\nTo revoke them too: rimrock token revoke --recursive ${ids}\n`;
+  return `These credentials were created with a revoked one, and are still valid:\n${lines.join("\n")}\nTo revoke them too: rimrock token revoke --recursive ${ids}\n`;
 }
 
 /** Accepts no prefix, because a revocation cannot be undone. A leaked token stands for its id. */
@@ -263,20 +289,23 @@ function credentialNamed(typed: string, stored: readonly rimrock.Token[]): rimro
     : stored.filter(({ principal, machine }) => principal === word || machine === word);
   if (found.length > 0) return orFail(onlyOne(word, found, credentialNoun));
   if (/^admin(-[\da-f]+)?$/.test(word))
-    fail("the administrator's token ends only with its root secret: rotate that");
+    fail(
+      "the administrator token cannot be revoked; to invalidate it, rotate the root secret (RIMROCK_SECRET)",
+    );
   fail(`there is no credential "${word}": see: ${credentialNoun.list}`);
 }
 
 const importFile = defineCommand({
   name: "token import",
-  summary: "Import the passwords of a Mesos credentials file",
-  description: `The file is Mesos' JSON, or has a principal and its secret on each line. As in Mesos, the kind
-mesos may do all that the access lists allow, but cannot change credentials or access lists.`,
+  summary: "Import passwords from a Mesos credentials file",
+  description: `FILE is either JSON, {"credentials": [{"principal": "…", "secret": "…"}]}, or text with a
+principal (user name) and its password on each line. With the default kind, mesos, a principal
+can do everything that the access lists allow, except change credentials or access lists.`,
   flags: {
     kind: {
       kind: "text",
       placeholder: "KIND",
-      help: "what the principals become",
+      help: "kind of access to grant",
       choices: ["mesos", "operator", "viewer", "framework"],
       fallback: "mesos",
     },
@@ -289,7 +318,7 @@ mesos may do all that the access lists allow, but cannot change credentials or a
     "rimrock token import batch.txt --kind framework --role batch",
   ],
   run: async ({ kind, role: roles, replace }, context) => {
-    const credentials = readPasswords(oneOperand(context, "name one credentials file"));
+    const credentials = readPasswords(oneOperand(context, "specify one credentials file"));
     const revoked = await importPasswords(context.operator, { credentials, kind, roles, replace });
     const sentence = `${counted(credentials.length, "password")} imported, ${revoked.length} revoked`;
     return printDone(context, sentence, { imported: credentials.length, revoked });

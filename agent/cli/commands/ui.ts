@@ -7,9 +7,10 @@ import { printJson, warn } from "../toolkit/print.ts";
 export const ui = defineCommand({
   name: "ui",
   summary: "Open the web UI in a browser, signed in",
-  description: `The address carries a code that signs a browser in with your credentials for one minute.
-Other users of this machine can read it in the browser's command line; --print avoids that.`,
-  flags: { print: { kind: "switch", help: "only print the address" } },
+  description: `The URL contains a code that signs the browser in with your credentials, and expires after one
+minute. Other users of this machine could see the code in the browser's command line; to avoid
+that, use --print and paste the URL into the browser.`,
+  flags: { print: { kind: "switch", help: "print the URL instead of opening a browser" } },
   examples: ["rimrock ui", "rimrock ui --print"],
   run: async ({ print }, context) => {
     const { operator, master, terminal, environment, json } = context;
@@ -21,7 +22,10 @@ Other users of this machine can read it in the browser's command line; --print a
     if (print) return 0;
     const browser = environment.BROWSER || (process.platform === "darwin" ? "open" : "xdg-open");
     await once(spawn(browser, [url], { detached: true, stdio: "ignore" }), "spawn").catch(() =>
-      warn(context, `cannot run ${browser}: open the address yourself, or set BROWSER`),
+      warn(
+        context,
+        `cannot start a browser with ${browser}; open the URL manually, or set BROWSER`,
+      ),
     );
     return 0;
   },

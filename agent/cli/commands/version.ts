@@ -7,13 +7,13 @@ import { defineCommand } from "../toolkit/command.ts";
 const MASTER_TIMEOUT_MS = 3_000;
 
 const REFUSALS: { readonly [C in SchedulerErrorCode]?: string } = {
-  UNAUTHENTICATED: "needs valid credentials: rimrock login",
-  FORBIDDEN: "does not show its version to this caller",
+  UNAUTHENTICATED: "authentication required; run: rimrock login",
+  FORBIDDEN: "you do not have permission to see its version",
 };
 
 export const version = defineCommand({
   name: "version",
-  summary: "Show the version of this command and of the cluster's master",
+  summary: "Show the versions of this CLI and of the cluster's master",
   examples: ["rimrock version", "rimrock version --json"],
   run: async (_values, { terminal, json, master, transport }) => {
     const masterVersion = await versionOfMaster(

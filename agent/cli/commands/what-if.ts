@@ -17,34 +17,36 @@ const trialFlags = {
   quota: {
     kind: "texts",
     placeholder: "ROLE=RESOURCES",
-    help: "a role's guarantee and limit: batch=cpus:10;mem:4096",
+    help: 'set a role\'s guarantee and limit, like "batch=cpus:10;mem:4096"',
   },
-  guarantee: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its guarantee alone" },
-  limit: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its limit alone" },
-  weight: { kind: "texts", placeholder: "ROLE=WEIGHT", help: "a role's weight" },
-  priority: { kind: "texts", placeholder: "ROLE=PRIORITY", help: "a role's priority" },
-  agents: { kind: "texts", placeholder: "N@AGENT", help: "add N agents like this one" },
-  gone: { kind: "texts", placeholder: "AGENT", help: "this agent is gone for good" },
-  drained: { kind: "texts", placeholder: "AGENT", help: "this agent is being drained" },
+  guarantee: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "set only a role's guarantee" },
+  limit: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "set only a role's limit" },
+  weight: { kind: "texts", placeholder: "ROLE=WEIGHT", help: "set a role's weight" },
+  priority: { kind: "texts", placeholder: "ROLE=PRIORITY", help: "set a role's priority" },
+  agents: { kind: "texts", placeholder: "N@AGENT", help: "add N copies of an existing agent" },
+  gone: { kind: "texts", placeholder: "AGENT", help: "remove this agent permanently" },
+  drained: { kind: "texts", placeholder: "AGENT", help: "drain this agent" },
   tasks: {
     kind: "texts",
     placeholder: "NxRESOURCES@ROLE",
-    help: "launch N tasks of this size: 20xcpus:1;mem:128@batch",
+    help: 'launch N tasks, like "20xcpus:1;mem:128@batch"',
   },
   framework: {
     kind: "text",
     placeholder: "FRAMEWORK",
-    help: "whose tasks they are: its id or its name",
+    help: "framework that launches the --tasks (name or ID)",
   },
 } as const satisfies Flags;
 
 export const whatIf = defineCommand({
   name: "what-if",
-  summary: "Simulate a change: who would be offered what, and what would run",
-  description: `Several changes are tried together, in a copy of the cluster as it is now: nothing really changes.
-A new framework is made up for tasks, unless --framework names a connected one. Agents are
-visited in random order, so with several agents the result is one of the possible outcomes.
-A quota replaces the role's current one.`,
+  summary: "Simulate how a change of quotas, agents or tasks affects scheduling",
+  description: `Applies all the given changes to a copy of the current cluster state, and shows which tasks
+would run and how resources would be divided among roles. The real cluster is not changed.
+
+--tasks are launched by a simulated framework, unless --framework names a connected one. A
+simulated quota replaces the role's current quota. Agents are considered in random order, so
+with several agents the result is one of several possible outcomes.`,
   flags: trialFlags,
   examples: [
     'rimrock what-if --quota "batch=cpus:10;mem:4096" --weight web=2',
@@ -74,7 +76,7 @@ export function trialOf(flags: TrialFlags): Result<rimrock.WhatIf, string> {
   const tasks = parseEach(flags.tasks, (text) => tasksOf(text, flags.framework));
   if (!tasks.ok) return tasks;
   if (flags.framework !== undefined && tasks.value.length === 0) {
-    return err("--framework says whose --tasks are tried; give some");
+    return err("--framework requires --tasks");
   }
   const trial: rimrock.WhatIf = {
     quotas: quotas.value,
@@ -87,7 +89,7 @@ export function trialOf(flags: TrialFlags): Result<rimrock.WhatIf, string> {
   };
   const isEmpty = Object.values(trial).every((list) => list.length === 0);
   return isEmpty
-    ? err("name a change to simulate, such as --quota, --agents or --tasks")
+    ? err("specify a change to simulate, such as --quota, --agents or --tasks")
     : ok(trial);
 }
 
@@ -101,7 +103,7 @@ function quotasOf(flags: TrialFlags): Result<rimrock.WhatIfQuota[], string> {
       const [role, resources] = parted(text, "=");
       const amounts = amountsOf(resources);
       if (role === "" || amounts === undefined) {
-        return err(`--${flag} is given as ROLE=RESOURCES, such as batch=cpus:10, not "${text}"`);
+        return err(`--${flag} must be ROLE=RESOURCES, such as batch=cpus:10, not "${text}"`);
       }
       if (!amounts.ok) return err(`--${flag} ${text}: ${amounts.error}`);
       const quota = roles.get(role) ?? {};
@@ -133,7 +135,7 @@ function numbersOf(
   return parseEach(texts, (text) => {
     const [role, number] = parted(text, "=");
     if (role !== "" && isNumber(number)) return ok([role, Number(number)] as const);
-    return err(`--${flag} is given as ROLE=NUMBER, not "${text}"`);
+    return err(`--${flag} must be ROLE=NUMBER, not "${text}"`);
   });
 }
 
@@ -143,7 +145,7 @@ function agentsOf(text: string): Result<rimrock.WhatIfAgents, string> {
   const number = Number(count);
   if (like !== "" && number >= 1 && Number.isSafeInteger(number))
     return ok({ like, count: number });
-  return err(`--agents is given as N@AGENT, such as 5@S1, not "${text}"`);
+  return err(`--agents must be N@AGENT, such as 5@S1, not "${text}"`);
 }
 
 /** "20xcpus:1;mem:128@batch"; one task without "20x", and in the framework's role without "@". */
@@ -157,9 +159,7 @@ function tasksOf(text: string, framework: string | undefined): Result<rimrock.Wh
   if (isCount && resources.includes(":") && role !== "") {
     return ok({ resources, count: number, role, framework });
   }
-  return err(
-    `--tasks is given as NxRESOURCES@ROLE, such as 20xcpus:1;mem:128@batch, not "${text}"`,
-  );
+  return err(`--tasks must be NxRESOURCES@ROLE, such as 20xcpus:1;mem:128@batch, not "${text}"`);
 }
 
 /** Splits at the first separator. Without one, the first part is empty. */
@@ -177,13 +177,16 @@ function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
   const lines = [...tasks.flatMap((one) => tasksLines(one, terminal)), summary(answer)];
   if (roles.length > 0) {
     const rows = roles.map((row) => [row.role, ...cells(row), lacks(row)]);
-    lines.push("", ...tableLines(terminal, ["ROLE", "USED", "OFFERED", "SHARE", "LACKS"], rows));
+    lines.push(
+      "",
+      ...tableLines(terminal, ["ROLE", "ALLOCATED", "OFFERED", "SHARE", "UNMET GUARANTEE"], rows),
+    );
   }
   if (frameworks.length > 0) {
     const rows = frameworks.map((row) => [nameOf(row), row.client.role, ...cells(row)]);
     lines.push(
       "",
-      ...tableLines(terminal, ["FRAMEWORK", "ROLE", "USED", "OFFERED", "SHARE"], rows),
+      ...tableLines(terminal, ["FRAMEWORK", "ROLE", "ALLOCATED", "OFFERED", "SHARE"], rows),
     );
   }
   if (roles.length === 0 && frameworks.length === 0) lines.push("nothing else would change");
@@ -191,22 +194,26 @@ function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
   return `${lines.join("\n")}\n`;
 }
 
-const ONE_OF_MANY = "one possible outcome: agents are visited in random order";
+const ONE_OF_MANY = "this is one possible outcome: the scheduler considers agents in random order";
 
 function summary(answer: rimrock.WhatIfAnswer): string {
   const { offers_made: made, offers_rescinded: rescinded, tasks_lost: lost } = answer;
-  const ended = lost === 0 ? "" : `; ${counted(lost, "task")} would end with its agent`;
-  const more = answer.is_complete ? "" : " so far: there is more than one trial computes";
-  return `${counted(made, "offer")} would be made, ${rescinded} taken back${more}${ended}`;
+  const ended =
+    lost === 0 ? "" : `; ${counted(lost, "task")} on removed or drained agents would stop`;
+  const more = answer.is_complete ? "" : " (incomplete: the simulation reached its size limit)";
+  return `${counted(made, "resource offer")} would be sent to frameworks, ${rescinded} withdrawn${more}${ended}`;
 }
 
 function tasksLines(tasks: rimrock.WhatIfPlaced, terminal: Terminal): string[] {
   const { placed, count, resources, role, agents = [], groups = [], if_declined: more } = tasks;
   const where = agents.map(({ agent, count: number }) => `${number} on ${agentText(agent)}`);
-  const head = `${placed} of ${counted(count, "task")} of ${resources} in ${role} would run`;
+  const head = `${placed} of ${counted(count, "task")} (${resources} each) would run in role ${role}`;
   const lines = [paint(terminal, placed === count ? "green" : "yellow", head)];
   if (where.length > 0) lines.push(`  ${where.join(", ")}`);
-  if (more > 0) lines.push(`  ${more} more if what others have been offered came back`);
+  if (more > 0)
+    lines.push(
+      `  ${more} more would run if other frameworks declined the resources offered to them`,
+    );
   return [...lines, ...reasonLines(groups, { terminal, namesClients: false }), ""];
 }
 

@@ -21,8 +21,9 @@ export function checkedAcls(text: Result<string, string>, name: string): Acls {
 }
 
 function parseFile(text: string): Result<Acls, string> {
-  if (text.includes("\ufffd")) return err("it is not in UTF-8; save it in that encoding");
-  if (text.trim() === "") return err("it is empty; write {} to remove all lists");
+  if (text.includes("\ufffd")) return err("the file is not valid UTF-8; save it as UTF-8");
+  if (text.trim() === "")
+    return err("the file is empty; to remove all access lists, use a file that contains {}");
   const json = parseJsonFile(text);
   return json.ok ? parseAcls(text) : json;
 }

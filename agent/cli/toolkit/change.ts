@@ -1,8 +1,10 @@
 /** Shared by the commands that change the cluster: resolve names, confirm, and report. */
+
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import type { CommandContext, Flags } from "./command.ts";
 import { fail, someOperands } from "./command.ts";
+import type { Named } from "./names.ts";
 import { printable } from "./print.ts";
 
 interface NamedChange {
@@ -10,12 +12,12 @@ interface NamedChange {
   readonly noun: string;
   readonly call: (id: string) => master.Call;
   /** Resolves a name to an id. Without it, the operands are ids. */
-  readonly idOf?: (operator: Operator, name: string) => Promise<string>;
+  readonly resolve?: (operator: Operator, name: string) => Promise<Named>;
   /** The confirmation prompt, if the change needs one. */
-  readonly question?: (ids: readonly string[]) => string;
+  readonly question?: (labels: readonly string[]) => string;
   /** Skips the prompt. */
   readonly yes?: boolean;
-  /** Printed after each id: "is being drained". */
+  /** Printed after each label: "is deactivated". */
   readonly done: string;
 }
 
@@ -24,16 +26,22 @@ interface NamedChange {
  * earlier changes stay and have been reported.
  */
 export async function changeEach(context: CommandContext, change: NamedChange): Promise<number> {
-  const { noun, call, idOf, question, yes, done } = change;
+  const { noun, call, resolve, question, yes, done } = change;
   const { operator, terminal, json } = context;
-  const ids = new Set<string>();
-  for (const name of someOperands(context, noun)) ids.add(idOf ? await idOf(operator, name) : name);
-  if (question !== undefined && !yes) await confirmOrFail(context, question([...ids]));
-  for (const id of ids) {
-    await operator.change(call(id));
-    if (!json) terminal.out(`${id} ${done}\n`);
+  const labels = new Map<string, string>();
+  for (const name of someOperands(context, noun)) {
+    const { id, label } = (await resolve?.(operator, name)) ?? {
+      id: name,
+      label: `${noun} ${name}`,
+    };
+    labels.set(id, printable(label));
   }
-  if (json) terminal.out(`${JSON.stringify([...ids])}\n`);
+  if (question !== undefined && !yes) await confirmOrFail(context, question([...labels.values()]));
+  for (const [id, label] of labels) {
+    await operator.change(call(id));
+    if (!json) terminal.out(`${label} ${done}\n`);
+  }
+  if (json) terminal.out(`${JSON.stringify([...labels.keys()])}\n`);
   return 0;
 }
 
@@ -45,14 +53,14 @@ export function printDone(context: CommandContext, sentence: string, value: unkn
 
 /** For every command that asks for confirmation. */
 export const yesFlag = {
-  yes: { kind: "switch", short: "y", help: "do it without asking" },
+  yes: { kind: "switch", short: "y", help: "skip the confirmation prompt" },
 } as const satisfies Flags;
 
 /** Asks for confirmation at a terminal, and ends the command on a no. Scripts are not asked. */
 export async function confirmOrFail(context: CommandContext, question: string): Promise<void> {
   if (!canAsk(context)) return;
   const answer = await ask(context, `${printable(question)} [y/N] `);
-  if (!/^\s*y(es)?\s*$/i.test(answer ?? "")) fail("nothing was done");
+  if (!/^\s*y(es)?\s*$/i.test(answer ?? "")) fail("canceled; nothing was changed");
 }
 
 /** Undefined: the input has ended. */

@@ -17,7 +17,9 @@ export function deploymentUrl(url: string): string {
 export function clusterUrl(url: string, name: string | undefined): string {
   if (name === undefined) return url;
   if (CLUSTER_NAME.test(name)) return `${deploymentUrl(url)}/c/${name}`;
-  failUsage(`"${name}" is not a cluster's name: use lower-case letters, digits and inner hyphens`);
+  failUsage(
+    `"${name}" is not a valid cluster name: use lowercase letters, digits and hyphens (not first or last)`,
+  );
 }
 
 /** `host`: a name or an address. */

@@ -2,8 +2,12 @@
 import type { Flags } from "./command.ts";
 
 export const concernFlags = {
-  role: { kind: "text", placeholder: "ROLE", help: "only of this role and those below it" },
-  framework: { kind: "text", placeholder: "NAME", help: "only of this framework, by name or id" },
-  agent: { kind: "text", placeholder: "NAME", help: "only of this agent, by host name or id" },
-  task: { kind: "text", placeholder: "NAME", help: "only of this task, by name or id" },
+  role: { kind: "text", placeholder: "ROLE", help: "filter by role, including its subroles" },
+  framework: { kind: "text", placeholder: "NAME", help: "filter by framework name or ID" },
+  agent: { kind: "text", placeholder: "NAME", help: "filter by agent hostname or ID" },
+  task: {
+    kind: "text",
+    placeholder: "NAME",
+    help: "filter by task name or ID, or by service or job",
+  },
 } as const satisfies Flags;

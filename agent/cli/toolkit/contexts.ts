@@ -37,12 +37,17 @@ export function readContexts(environment: Environment): Result<Contexts, string>
   const text = readTextFile(path);
   if (!text.ok) return err(`${path}: ${text.error}`);
   const stored = parseContexts(text.value);
-  return stored ? ok(stored) : err(`${path} is damaged: mend it, or remove it and log in again`);
+  return stored
+    ? ok(stored)
+    : err(
+        `${path} is not a valid contexts file: fix it, or delete it and run "rimrock login" again`,
+      );
 }
 
 /** Returns the file's path. Throws a sentence. */
 export function writeContexts(environment: Environment, contexts: Contexts): string {
-  const path = contextsPath(environment) ?? fail("set HOME or XDG_CONFIG_HOME to store a login");
+  const path =
+    contextsPath(environment) ?? fail("cannot save the login: set HOME or XDG_CONFIG_HOME");
   try {
     makeDirectory(dirname(path), 0o700);
     writeWholeFile(path, `${JSON.stringify(contexts, null, 2)}\n`, `${path}.${process.pid}`);

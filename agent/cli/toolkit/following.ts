@@ -1,5 +1,6 @@
 import type { FollowEventsOptions } from "../../../worker/sdk/follow-events.ts";
 import type { CommandContext } from "./command.ts";
+import { errorText } from "./error-line.ts";
 import { warn } from "./print.ts";
 
 /** Follows a stream until Ctrl-C, and reports each loss and return of its connection once. */
@@ -13,7 +14,7 @@ export async function untilInterrupted(
   const report = (error?: Error): void => {
     if (isLost === (error !== undefined)) return;
     isLost = !isLost;
-    warn(context, error ? `${error.message}; reconnecting` : "connected again");
+    warn(context, error ? `${errorText(error)}; reconnecting` : "reconnected");
   };
   try {
     await follow({ signal: stop.signal, onConnected: report, onDisconnected: report });

@@ -38,7 +38,7 @@ async function* bounded(
   let bytes = 0;
   for await (const piece of input) {
     bytes += piece.length;
-    if (bytes > bytesMax) fail(`the input has more than ${bytesMax} bytes`);
+    if (bytes > bytesMax) fail(`the input is larger than the limit of ${bytesMax} bytes`);
     yield piece;
   }
 }
@@ -49,7 +49,7 @@ async function typedLine(input: AsyncIterator<Uint8Array, void>): Promise<string
   const typed: string[] = [];
   for (let read = await input.next(); !read.done; read = await input.next()) {
     for (const key of decoder.decode(read.value, { stream: true })) {
-      if (key === CTRL_C) throw new CommandExit("nothing was done", EXIT_INTERRUPTED);
+      if (key === CTRL_C) throw new CommandExit("canceled; nothing was changed", EXIT_INTERRUPTED);
       if (key === "\r" || key === "\n" || key === CTRL_D) return typed.join("");
       if (key === DELETE || key === "\b") typed.pop();
       else if (key === CTRL_U) typed.length = 0;

@@ -4,8 +4,9 @@ import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { CommandContext } from "./command.ts";
 import { warn } from "./print.ts";
 
-export const STRICT_PROPOSAL = `Strict isolation runs the tasks of everyone but operators unprivileged, on a read-only host.
-Without it, a framework's token is root on every machine. Use strict isolation? [Y/n] `;
+export const STRICT_PROPOSAL = `Strict isolation runs the tasks of all non-operators unprivileged, with a read-only host.
+Without it, anyone with a framework token can run commands as root on every machine.
+Use strict isolation? [Y/n] `;
 
 /** An empty answer accepts the proposal. Undefined leaves the mode unset. */
 export function modeOfAnswer(answer: string | undefined): "strict" | "trusted" | undefined {
@@ -21,7 +22,7 @@ export async function warnIfIsolationUnset(context: CommandContext): Promise<voi
   if (!isolation || isolation.is_set) return;
   warn(
     context,
-    "isolation is not set, so a framework's token can run tasks as root on every machine; " +
-      "choose with: rimrock isolation set strict|trusted",
+    "no isolation mode is set, so anyone with a framework token can run tasks as root on every " +
+      "machine; choose a mode with: rimrock isolation set strict|trusted",
   );
 }

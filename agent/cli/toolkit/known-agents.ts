@@ -7,8 +7,12 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { fail, orFail } from "./command.ts";
-import { matching, type Noun, nearestName, onlyOne } from "./names.ts";
+import { errorText } from "./error-line.ts";
+import { matching, type Named, type Noun, nearestName, onlyOne } from "./names.ts";
 import { attributeText, type PlainResources, plainResources, plainTime } from "./print.ts";
+
+/** For `--help`. */
+export const AGENT_HELP = "AGENT is a hostname, an agent ID, a short ID (S1) or an ID prefix.";
 
 export interface KnownAgent {
   readonly id: string;
@@ -41,7 +45,10 @@ export async function knownAgents(
   ]);
   // Warn only now: if the master does not answer at all, that is the only error to print.
   problems.forEach(report);
-  if (more > 0) report(`${more} more agents are away, for longer than those in the list`);
+  if (more > 0)
+    report(
+      `${more} more agents are not listed; they have been unreachable longer than the listed ones`,
+    );
   const outages = new Map(unavailable.map((agent) => [agent.id, agent]));
   const listed = (get_agents?.agents ?? []).map((agent) => {
     const id = agent.agent_info.id?.value ?? "";
@@ -64,7 +71,8 @@ export async function unavailableAgents(
     return await operator.unavailableAgents();
   } catch (error) {
     if (!SchedulerError.is(error) || error.status === undefined) throw error;
-    if (BUSY.has(error.status)) report(`agents that are away are not known now: ${error.message}`);
+    if (BUSY.has(error.status))
+      report(`unreachable agents are missing from this list: ${errorText(error)}`);
     return {};
   }
 }
@@ -135,14 +143,35 @@ export function agentAmong(known: readonly KnownAgent[], word: string): KnownAge
  * Resolves a word to an agent id. A word that resembles no agent passes unchanged, because the
  * master may know it as a gone agent and report that.
  */
-export async function agentIdOf(operator: Operator, word: string): Promise<string> {
-  if (/.-S\d+$/.test(word)) return word;
+export async function namedAgent(operator: Operator, word: string): Promise<Named> {
+  const asTyped = (id: string): Named => ({ id, label: `agent ${word}` });
+  if (/.-S\d+$/.test(word)) return asTyped(word);
   const known = await knownAgents(operator);
   const found = matching(word, known, agentNoun);
-  if (found.ok) return orFail(onlyOne(word, found.value, agentNoun)).id;
+  if (found.ok) {
+    const agent = orFail(onlyOne(word, found.value, agentNoun));
+    return { id: agent.id, label: `agent ${agentLabel(agent)}` };
+  }
   if (!/^S\d+$/.test(word))
-    return nearestName(word, known, agentNoun) === undefined ? word : fail(found.error);
+    return nearestName(word, known, agentNoun) === undefined ? asTyped(word) : fail(found.error);
   const { get_master } = await operator.ask({ type: "GET_MASTER" });
   const cluster = get_master?.master_info?.id;
-  return cluster === undefined ? word : `${cluster}-${word}`;
+  return asTyped(cluster === undefined ? word : `${cluster}-${word}`);
+}
+
+export async function agentIdOf(operator: Operator, word: string): Promise<string> {
+  return (await namedAgent(operator, word)).id;
+}
+
+/** How messages name an agent. Several agents can share a hostname, so the short id follows. */
+export function agentLabel({ id, hostname }: { id: string; hostname?: string }): string {
+  return hostname ? `${hostname} (${shortId(id)})` : shortId(id);
+}
+
+/** The label for an id. It lacks the hostname if the master cannot search its agents. */
+export async function agentLabelOf({ records }: Operator, id: string): Promise<string> {
+  const page = await records.search("agents", { id, fields: ["hostname"] }).catch((error) => {
+    if (!SchedulerError.is(error)) throw error;
+  });
+  return agentLabel({ id, hostname: page?.agents[0]?.hostname });
 }

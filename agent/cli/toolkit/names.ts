@@ -62,11 +62,17 @@ export function nearestName<T>(
 export function onlyOne<T>(word: string, found: readonly T[], noun: Noun<T>): Result<T, string> {
   if (found[0] !== undefined && found.length === 1) return ok(found[0]);
   const list = lastOf(found.map(noun.textOf), LISTED);
-  return err(`"${word}" may be one of ${found.length} ${noun.noun}s: ${list}`);
+  return err(`"${word}" matches ${found.length} ${noun.noun}s; specify one of: ${list}`);
 }
 
 /** Lists the last `count` names and counts the rest. */
 export function lastOf(names: readonly string[], count: number): string {
   const more = names.length > count ? `, and ${names.length - count} more` : "";
   return `${names.slice(-count).join(", ")}${more}`;
+}
+
+/** An object's id, and how messages refer to it: "agent node-7 (S1)". */
+export interface Named {
+  readonly id: string;
+  readonly label: string;
 }

@@ -17,7 +17,9 @@ const PASSWORDS_PER_CALL = 100;
 /** `place`: a path, with or without `file://`. Ends the command if the file is bad. */
 export function readPasswords(place: string): readonly mesos.Credential[] {
   if (/^\s*\{/.test(place))
-    failUsage("put the credentials into a file: other users can read a command line");
+    failUsage(
+      "pass the credentials as a file: other users of this machine can see command-line arguments",
+    );
   const path = place.replace(/^file:\/\//, "");
   const text = readTextFile(path);
   const parsed = text.ok ? parsePasswords(text.value) : text;
@@ -25,16 +27,18 @@ export function readPasswords(place: string): readonly mesos.Credential[] {
 }
 
 function parsePasswords(text: string): Result<readonly mesos.Credential[], string> {
-  if (text.includes("\ufffd")) return err("it is not in UTF-8; save it in that encoding");
+  if (text.includes("\ufffd")) return err("the file is not valid UTF-8; save it as UTF-8");
   const parsed = /^\s*[{[]/.test(text) ? parseJsonForm(text) : parseTextForm(text);
   if (!parsed.ok) return parsed;
-  if (parsed.value.length === 0) return err("it holds no credentials");
+  if (parsed.value.length === 0) return err("the file contains no credentials");
   // The cluster checks the same, but would do so after it has stored the earlier calls.
   for (const [at, { principal, secret }] of parsed.value.entries()) {
     const grant = parseGrant({ kind: "mesos", principal }, ["mesos"]);
     if (!grant.ok) return err(`entry ${at + 1}: ${grant.error}`);
     if (principal.includes(":"))
-      return err(`entry ${at + 1}: HTTP Basic cannot send a principal with a colon`);
+      return err(
+        `entry ${at + 1}: the principal must not contain a colon, which HTTP Basic authentication cannot send`,
+      );
     if (!secret) return err(`entry ${at + 1} has no secret`);
   }
   // The last entry of a principal counts.
@@ -46,13 +50,15 @@ function parseJsonForm(text: string): Result<readonly mesos.Credential[], string
   if (!decoded.ok && decoded.error.code === "JSON_MALFORMED")
     return err(jsonMistake(text, decoded.error));
   if (!decoded.ok)
-    return err('it is not like {"credentials": [{"principal": "…", "secret": "…"}]}');
+    return err('expected JSON like {"credentials": [{"principal": "…", "secret": "…"}]}');
   const repeated = repeatedKey(text);
   if (repeated !== undefined) return err(repeated);
   const { credentials = [], kind, roles } = decoded.value;
   // Ignoring them would grant more than the file's author meant.
   return kind || roles?.length
-    ? err("give kind and roles as flags of rimrock token import")
+    ? err(
+        'the file must not set "kind" or "roles"; use --kind and --role of "rimrock token import"',
+      )
     : ok(credentials);
 }
 
@@ -64,7 +70,7 @@ function parseTextForm(text: string): Result<readonly mesos.Credential[], string
     // A comment of two words must not become a password.
     if (!principal || principal.startsWith("#")) continue;
     if (secret === undefined || extra !== undefined)
-      return err(`line ${at + 1} is not a principal, a blank and a secret`);
+      return err(`line ${at + 1} must contain a principal and a secret, separated by a space`);
     credentials.push({ principal, secret });
   }
   return ok(credentials);

@@ -52,7 +52,9 @@ export function printPage(page: Page, { terminal, json }: CommandContext): numbe
 
 /** "cpus 2, mem 512" */
 export function resourcesText(resources: Readonly<Record<string, unknown>>): string {
-  const parts = Object.entries(resources).map(([name, value]) => `${name} ${value}`);
+  const parts = Object.entries(resources).map(
+    ([name, value]) => `${name} ${value}${name === "mem" || name === "disk" ? " MB" : ""}`,
+  );
   return parts.length === 0 ? "nothing" : parts.join(", ");
 }
 

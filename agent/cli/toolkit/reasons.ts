@@ -1,6 +1,8 @@
 /** Formats the reasons why resources are or are not offered, with counts and advice. */
+
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type { Terminal } from "./command.ts";
+import { agentLabel } from "./known-agents.ts";
 import { alignColumns, counted, paint } from "./print.ts";
 
 /** `namesClients`: name each reason's client, because they differ. */
@@ -25,14 +27,14 @@ export function reasonLines(
   });
 }
 
-export function agentText({ id, hostname }: rimrock.AgentName): string {
-  return `${id} (${hostname})`;
+export function agentText(agent: rimrock.AgentName): string {
+  return agentLabel(agent);
 }
 
 export function clientText({ framework_id, framework_name, role }: rimrock.ClientName): string {
   return framework_id === ""
-    ? `any framework in ${role}`
-    : `${framework_name} (${framework_id}) in ${role}`;
+    ? `any framework in role ${role}`
+    : `${framework_name} (${framework_id}) in role ${role}`;
 }
 
 /** A share, or another fraction. */
@@ -41,7 +43,7 @@ export function percent(share: number): string {
 }
 
 function countText({ agent_count, client_count }: rimrock.WhyGroup): string {
-  return agent_count === 0 ? counted(client_count, "client") : counted(agent_count, "agent");
+  return agent_count === 0 ? counted(client_count, "framework") : counted(agent_count, "agent");
 }
 
 function agentsText({ agents = [], agent_count }: rimrock.WhyGroup): string {

@@ -15,26 +15,30 @@ export const taskFlags = {
     kind: "texts",
     short: "e",
     placeholder: "K=V",
-    help: "environment variable of the task",
+    help: "set an environment variable in the task",
   },
   file: {
     kind: "texts",
     placeholder: "LOCAL[:NAME]",
-    help: "file of this machine that the task finds as NAME",
+    help: "copy a local file into the task's sandbox, optionally as NAME",
   },
-  image: { kind: "text", placeholder: "IMAGE", help: "container image to run in, like alpine:3" },
+  image: {
+    kind: "text",
+    placeholder: "IMAGE",
+    help: "container image to run the command in, like alpine:3",
+  },
   volume: {
     kind: "texts",
     short: "v",
     placeholder: "HOST:CONTAINER[:ro]",
-    help: "folder of the agent's machine that the task sees",
+    help: "mount a directory of the agent's machine into the task",
   },
   ...secretFlags,
   user: {
     kind: "text",
     short: "u",
     placeholder: "USER",
-    help: "user to run as (default: the agent's own, or nobody under strict isolation)",
+    help: 'user to run as (default: the agent\'s user; "nobody" under strict isolation)',
   },
 } as const satisfies Flags;
 
@@ -42,30 +46,32 @@ export function imageOf(
   image: string | undefined,
   secret: string | undefined,
 ): Result<string | undefined, string> {
-  if (image === undefined && secret) return err("--image-secret needs an --image");
-  return image === "" ? err("--image names no image: write one like alpine:3") : ok(image);
+  if (image === undefined && secret) return err("--image-secret requires --image");
+  return image === ""
+    ? err("--image must not be empty; specify an image like alpine:3")
+    : ok(image);
 }
 
 export function volumeOf(text: string): Result<RunVolume, string> {
   const [hostPath = "", containerPath = "", mode = "rw", extra] = text.split(":");
   if (containerPath === "" || extra !== undefined || (mode !== "ro" && mode !== "rw")) {
-    return err(`--volume "${text}" is none: write HOST:CONTAINER or HOST:CONTAINER:ro`);
+    return err(`--volume "${text}" is invalid: use HOST:CONTAINER or HOST:CONTAINER:ro`);
   }
   if (!hostPath.startsWith("/")) {
-    return err(`--volume "${text}": HOST is a path on the agent's machine; make it absolute`);
+    return err(`--volume "${text}": HOST must be an absolute path on the agent's machine`);
   }
   return ok({ hostPath, containerPath, mode: mode === "ro" ? "RO" : "RW" });
 }
 
 export function taskName(given: string | undefined): Result<string | undefined, string> {
   if (given === undefined || isTaskName(given)) return ok(given);
-  return err(`--name "${given}" cannot be a task's name: ${NAME_RULE}`);
+  return err(`--name "${given}" is not a valid task name; allowed: ${NAME_RULE}`);
 }
 
 export function pairs(flag: string, texts: readonly string[]) {
   return parseEach(texts, (text) => {
     const equals = text.indexOf("=");
-    if (equals <= 0) return err(`--${flag} "${text}" is not a pair: write --${flag} NAME=VALUE`);
+    if (equals <= 0) return err(`--${flag} "${text}" is invalid: use --${flag} NAME=VALUE`);
     return ok([text.slice(0, equals), text.slice(equals + 1)] as const);
   });
 }
@@ -79,7 +85,8 @@ export function readFiles(texts: readonly string[]): Result<readonly RunFile[], 
     const place = placeOf(text);
     if (!place.ok) return place;
     const { local, name } = place.value;
-    if (names.has(name)) return err(`two of --file become "${name}": write --file LOCAL:NAME`);
+    if (names.has(name))
+      return err(`two --file flags use the name "${name}"; rename one with --file LOCAL:NAME`);
     names.add(name);
     const file = readOne(local);
     if (!file.ok) return file;
@@ -95,8 +102,8 @@ function tooLarge(local: string, sum: number): string {
   const most = formatExactBytes(RUN_FILES_BYTES);
   const size = `${(sum / 1024 ** 2).toFixed(1)}MB`;
   return (
-    `with ${local} the files have ${size}, and a task carries at most ${most}: ` +
-    "let the command download them, or have them on the agents (--volume) or in an --image"
+    `with ${local}, the --file uploads total ${size}, but the limit is ${most} per task: ` +
+    "download large files in the command, mount them with --volume, or put them in an --image"
   );
 }
 
@@ -113,13 +120,19 @@ function placeOf(text: string): Result<Place, string> {
   const given = colon < 0 ? "" : text.slice(colon + 1);
   const name = given === "" || given.endsWith("/") ? `${given}${basename(local)}` : given;
   if (name.startsWith("/")) {
-    return err(`--file "${text}": a file goes into the task's own folder; write a relative NAME`);
+    return err(
+      `--file "${text}": NAME must be a relative path, because the file is copied into the task's sandbox`,
+    );
   }
   if (!isInSandbox(name)) {
-    return err(`--file "${text}" names no file in the task's folder: write --file LOCAL:NAME`);
+    return err(
+      `--file "${text}": NAME must be a file path inside the task's sandbox; use --file LOCAL:NAME`,
+    );
   }
   if (isOutputFile(name)) {
-    return err(`--file "${text}": ${name} is the task's own output; give it another name`);
+    return err(
+      `--file "${text}": the name ${name} is reserved for the task's logs; choose another with --file LOCAL:NAME`,
+    );
   }
   return ok({ local, name });
 }
@@ -139,7 +152,9 @@ function readOne(
   } catch (error) {
     const { code = String(error) } = error as NodeJS.ErrnoException;
     if (code === "EISDIR") {
-      return err(`--file ${path} is a folder: pack it, and unpack it in the command`);
+      return err(
+        `--file ${path} is a directory: upload a tar archive of it, and extract that in the command`,
+      );
     }
     return err(`--file ${path} cannot be read (${code})`);
   }

@@ -10,17 +10,17 @@ export const secretFlags = {
   secret: {
     kind: "texts",
     placeholder: "K=SECRET[:KEY]",
-    help: "environment variable that holds a stored secret",
+    help: "set the environment variable K to a stored secret",
   },
   "secret-file": {
     kind: "texts",
     placeholder: "PATH=SECRET[:KEY]",
-    help: "file that holds a stored secret",
+    help: "write a stored secret to the file PATH in the task",
   },
   "image-secret": {
     kind: "text",
     placeholder: "SECRET",
-    help: "stored Docker config.json with the login for --image",
+    help: "stored secret with a Docker config.json, used to pull --image",
   },
 } as const satisfies Flags;
 
@@ -49,13 +49,15 @@ function placed(flag: SecretFlag, text: string): Result<readonly [string, string
   const secret = referenceTo(text.slice(equals + 1));
   const place = equals < 0 ? secret?.reference?.name : text.slice(0, equals);
   if (flag === "secret" && secret && !SECRET_VARIABLE.test(place ?? "")) {
-    return err("write --secret K=SECRET, where the variable K has only letters, digits and _");
+    return err(
+      "invalid --secret: use K=SECRET, where the variable name K has only letters, digits and _",
+    );
   }
   return secret && place ? ok([place, text.slice(equals + 1)]) : usage(flag);
 }
 
 function usage(flag: SecretFlag): Result<never, string> {
   return err(
-    `write --${flag} ${secretFlags[flag].placeholder}, with a name from rimrock secret list`,
+    `invalid --${flag}: use ${secretFlags[flag].placeholder}, where SECRET is a name from "rimrock secret list"`,
   );
 }

@@ -63,7 +63,7 @@ function chooseMaster(
   stored: Contexts,
 ): CommandContext["master"] & { readonly named?: StoredContext } {
   if (globals.context !== undefined) {
-    if (master.source === "flag") failUsage("give --master or --context, not both");
+    if (master.source === "flag") failUsage("use either --master or --context, not both");
     const named = contextNamed(stored, globals.context);
     return { url: named.url, source: "flag", named };
   }
@@ -96,7 +96,10 @@ export function givenLogin({ globals, environment }: Asked): Login | undefined {
   if (globals.tokenFile !== undefined) return fileLogin(globals.tokenFile);
   const login = credentialsFromEnvironment(environment);
   if (!environment.RIMROCK_TOKEN_FILE) return login;
-  if (login !== undefined) failUsage("RIMROCK_TOKEN_FILE and other credentials are set: unset one");
+  if (login !== undefined)
+    failUsage(
+      "RIMROCK_TOKEN_FILE conflicts with RIMROCK_TOKEN or RIMROCK_PRINCIPAL; unset one of them",
+    );
   return fileLogin(environment.RIMROCK_TOKEN_FILE);
 }
 
@@ -107,7 +110,10 @@ function fileLogin(path: string): Login {
 }
 
 export function readToken(path: string): string {
-  if (/^eyJ[\w-]+\./.test(path)) failUsage("name the file that holds the token, not the token");
+  if (/^eyJ[\w-]+\./.test(path))
+    failUsage(
+      "expected the path of a token file, but got a token; save the token in a file, or set RIMROCK_TOKEN",
+    );
   const text = readTextFile(path);
   if (!text.ok) fail(`the token file ${path}: ${text.error}`);
   return text.value.trim() || fail(`the token file ${path} is empty`);

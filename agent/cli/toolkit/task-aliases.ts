@@ -4,20 +4,29 @@ import { parseTaskId } from "../../../worker/protocol/jobs/framework.ts";
 import type { ServiceInstance } from "../../../worker/protocol/services/answers.ts";
 import { dnsNameOf } from "../../../worker/protocol/services/endpoints.ts";
 import { instanceName } from "../../../worker/protocol/services/instance-name.ts";
+import { APP_TASK } from "../../../worker/protocol/services/run-spec.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { allPages } from "./list/pages.ts";
 
 /** For `--help`. */
-export const TASK_HELP = `TASK is a task's id, its name or an id prefix; a service (/shop/web) or a job; or an instance as
-"service show" names it (1a2b3c4d, /shop/db/0), followed by /CONTAINER in a pod.`;
+export const TASK_HELP = `TASK is a task ID, ID prefix or name, a service (/shop/web), a job, or a service instance as
+"rimrock service show" lists it (1a2b3c4d, /shop/db/0). For a pod, append /CONTAINER.`;
 
 const SERVICE_TASK = /^((.+)\.instance-([0-9a-f-]{36}))\.([^.]+)\.\d+$/;
 const MEMBER_PATH = /^(?<service>.+?)\/(?<member>\d+)(?<container>\/[^/]+)?$/;
 const MEMBER_HOST = /^(?<member>\d+)\.(?<service>.+\.mesos)$/;
 
+/** How messages name a task: an instance as `/shop/web/1a2b3c4d`. Commands accept this name. */
+export function taskLabel({ task_id }: Pick<mesos.Task, "task_id">): string {
+  const parts = partsOf(task_id.value);
+  if (parts === undefined) return task_id.value;
+  const { service, instance, container } = parts;
+  return `${service}/${instanceName({ id: instance })}${container === APP_TASK ? "" : `/${container}`}`;
+}
+
 /** The names of the task's service or job. */
-export function workloadNamesOf({ task_id }: mesos.Task): readonly string[] {
+export function workloadNamesOf({ task_id }: Pick<mesos.Task, "task_id">): readonly string[] {
   const job = parseTaskId(task_id.value);
   if (job) return [job.name];
   const service = partsOf(task_id.value)?.service;

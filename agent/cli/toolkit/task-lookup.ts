@@ -1,4 +1,5 @@
 /** Finds a task with small reads, also one that only history remembers. */
+
 import type { ListFilter } from "../../../worker/protocol/records/lists.ts";
 import type { TaskRecord } from "../../../worker/protocol/records/records.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
@@ -6,6 +7,7 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { type CommandContext, orFail } from "./command.ts";
+import { errorText } from "./error-line.ts";
 import { warn } from "./print.ts";
 import { aliasesOf, withoutMember, workloadNamesOf } from "./task-aliases.ts";
 import { allTasks, chooseTask, isSame, longName, namesAny, pickTask } from "./task-place.ts";
@@ -22,7 +24,7 @@ export async function lookUpTask(context: CommandContext, word: string): Promise
     const found = await named(context.operator, route, word).catch((error) => {
       // The database may be away, or the master older than its edge.
       if (!SchedulerError.is(error, "UNAVAILABLE") || error.status === undefined) throw error;
-      warn(context, `older tasks cannot be searched now: ${error.message}`);
+      warn(context, `cannot search older tasks right now: ${errorText(error)}`);
       return undefined;
     });
     if (found === undefined) break;

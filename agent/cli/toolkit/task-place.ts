@@ -11,7 +11,7 @@ import type { CommandContext, Terminal } from "./command.ts";
 import { orFail } from "./command.ts";
 import { lastOf, matching, type Noun, onlyOne } from "./names.ts";
 import { paint, printable, warn } from "./print.ts";
-import { aliasesOf } from "./task-aliases.ts";
+import { aliasesOf, taskLabel } from "./task-aliases.ts";
 
 /** How to choose among tasks that share a name. */
 export type Several =
@@ -31,7 +31,7 @@ const tasks: Noun<mesos.Task> = {
   ],
   namesOf: ({ name }) => [name],
   aliasesOf,
-  textOf: (task) => `${longName(task)} (${task.state})`,
+  textOf: (task) => `${uniqueName(task)} (${task.state})`,
 };
 
 /** A name that is unique across frameworks. */
@@ -49,13 +49,21 @@ export function chooseTask(
   const others = runsOf(orFail(matching(word, all, tasks))).filter((task) => !isSame(task, found));
   // Mention the others only at a terminal, so that scripts get clean output.
   if (others.length > 0 && context.keyboard.size() !== undefined) {
-    const list = lastOf(others.map(longName), OTHERS_SHOWN);
-    warn(context, `this is ${longName(found)}, the newest "${word}"; others: ${list}`);
+    const list = lastOf(others.map(uniqueName), OTHERS_SHOWN);
+    warn(
+      context,
+      `several tasks match "${word}"; using the newest, ${uniqueName(found)}. The others: ${list}`,
+    );
   }
   return found;
 }
 
 const OTHERS_SHOWN = 5;
+
+/** Distinguishes the tasks that one word matches. */
+function uniqueName(task: mesos.Task): string {
+  return taskLabel(task) === task.task_id.value ? longName(task) : taskLabel(task);
+}
 
 /** Oldest first, as far as the master's lists show. */
 export async function allTasks(operator: Operator): Promise<readonly mesos.Task[]> {

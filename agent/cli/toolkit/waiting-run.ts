@@ -40,5 +40,5 @@ async function waitingRun({ operator }: CommandContext, word: string): Promise<R
 }
 
 function waitText({ id, why = "" }: Run): string {
-  return printable(`the run ${id} has no task yet. ${why}`);
+  return printable(`run ${id} is pending and has no task yet. ${why}`);
 }

@@ -73,10 +73,10 @@ test("a drained agent has nothing free, in status, lists and metrics", async () 
     cluster.request("POST", "/api/v1", { type, [type.toLowerCase()]: { agent_id: { value } } });
   const cpus = async () => /^cpus +(.*)/m.exec((await rimrock("status")).out)?.[1];
   await call("DEACTIVATE_AGENT");
-  expect(await cpus()).toBe("1 of 16 in use, 0 offered, 8 free, 7 on agents out of service");
+  expect(await cpus()).toBe("1 of 16 allocated, 0 offered, 8 free, 7 on unavailable agents");
   await call("DRAIN_AGENT");
   await cluster.advance(10_000);
-  const drained = "1 of 16 in use, 0 offered, 7 free, 8 on agents out of service";
+  const drained = "1 of 16 allocated, 0 offered, 7 free, 8 on unavailable agents";
   expect(await cpus()).toBe(drained);
   await cluster.restartMaster();
   await cluster.advance(10_000);
@@ -84,7 +84,7 @@ test("a drained agent has nothing free, in status, lists and metrics", async () 
   expect((await operator.records.search("agents", { id: value })).agents[0].free.cpus).toBe(0);
   expect(await scrape()).toContain('rimrock_resource_unavailable{resource="cpus",unit="core"} 8\n');
   await call("REACTIVATE_AGENT");
-  expect(await cpus()).toBe("1 of 16 in use, 0 offered, 15 free");
+  expect(await cpus()).toBe("1 of 16 allocated, 0 offered, 15 free");
 });
 
 test("the metrics have the services and jobs that the caller may see", async () => {

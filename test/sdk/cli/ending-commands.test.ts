@@ -67,9 +67,9 @@ describe("task kill", () => {
     expect(await cli.run("task", "kill", "web-1", "web-2", "db", "old", "web-1")).toBe(0);
     expect(cli.out.split("\n")).toEqual([
       "web-1 is being killed",
-      "web-2 has not started yet, and will not",
-      "db is killed when its agent c1-S1 comes back; until then it may run on",
-      "old was over already (TASK_FINISHED)",
+      "web-2 is being killed before it starts",
+      "db will be killed when agent c1-S1 reconnects; until then it may keep running",
+      "old has already exited (TASK_FINISHED)",
       "",
     ]);
     const killed = (task_id: string) => ["/kill-task", { framework_id: "c1-0001", task_id }];
@@ -135,7 +135,10 @@ describe("framework teardown", () => {
   test.each([
     ["wbe", 'rimrock: there is no framework "wbe": did you mean "web"?\n'],
     ["gone", "rimrock: the framework c1-0003 (gone) is completed already\n"],
-    ["c1-", 'rimrock: "c1-" may be one of 2 frameworks: c1-0001 (web), c1-0002 (batch)\n'],
+    [
+      "c1-",
+      'rimrock: "c1-" matches 2 frameworks; specify one of: c1-0001 (web), c1-0002 (batch)\n',
+    ],
   ])("does nothing to '%s', and says why", async (word, sentence) => {
     expect(await cli.run("framework", "teardown", word)).toBe(1);
     expect([cli.err, changes]).toEqual([sentence, []]);
@@ -164,7 +167,9 @@ describe("a user at a terminal", () => {
   test("who closes the input has not said yes", async () => {
     cli.keyboard.end();
     expect(await cli.run("task", "kill", "web-1", "db")).toBe(1);
-    expect(cli.err).toBe("Kill 2 tasks: web-1, db? [y/N] \nrimrock: nothing was done\n");
+    expect(cli.err).toBe(
+      "Kill 2 tasks: web-1, db? [y/N] \nrimrock: canceled; nothing was changed\n",
+    );
     expect(changes).toEqual([]);
   });
 

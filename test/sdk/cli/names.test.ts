@@ -90,7 +90,7 @@ describe("an agent", () => {
   test.each([
     [
       "rack-10",
-      '"rack-10" may be one of 2 agents: c1-S10 (rack-10, ACTIVE), c1-S11 (rack-10, ACTIVE)',
+      '"rack-10" matches 2 agents; specify one of: c1-S10 (rack-10, ACTIVE), c1-S11 (rack-10, ACTIVE)',
     ],
     ["rakc-1", 'there is no agent "rakc-1": did you mean "rack-1"?'],
   ])("is not meant by %s, and nothing is done to the others either", async (word, sentence) => {
@@ -179,7 +179,9 @@ describe("a machine", () => {
 
   test("that is unknown is accepted by its whole name, with a word of warning", async () => {
     expect(await cli.run("maintenance", "schedule", "new/10.9.9.9")).toBe(0);
-    expect(cli.err).toBe("rimrock: no agent is known on new/10.9.9.9; is it spelled right?\n");
+    expect(cli.err).toBe(
+      "rimrock: there is no agent on new/10.9.9.9; check the hostname and IP address\n",
+    );
     expect(changes).toHaveLength(1);
   });
 

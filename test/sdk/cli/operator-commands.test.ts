@@ -84,12 +84,12 @@ test.each<readonly [string, master.Call, string]>([
         ],
       },
     },
-    "the quota of eng is set\n",
+    "set the quota of role eng\n",
   ],
   [
     "quota remove eng",
     { type: "REMOVE_QUOTA", remove_quota: { role: "eng" } },
-    "eng has no quota any more\n",
+    "eng no longer has a quota\n",
   ],
   [
     "weight set eng=2 batch=0.5",

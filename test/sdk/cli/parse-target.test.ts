@@ -9,7 +9,7 @@ const on = defineCommand({
   summary: "Run something on something",
   flags: {
     interactive: { kind: "switch", short: "i", help: "let it read" },
-    tty: { kind: "switch", short: "t", help: "give it a terminal" },
+    tty: { kind: "switch", short: "t", help: "allocate a terminal (TTY)" },
     env: { kind: "texts", placeholder: "NAME=VALUE", help: "a variable" },
   },
   operands: { kind: "targetArgv", placeholder: "TASK -- COMMAND" },

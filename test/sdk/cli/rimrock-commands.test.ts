@@ -125,5 +125,5 @@ test("audit --json", async () => {
 test("an empty log is a sentence", async () => {
   const { cli } = served({ "/audit?limit=20": { kept_most: 1_000 } });
   await cli.run("audit");
-  expect([cli.out, cli.err]).toEqual(["", "no operator has changed anything yet\n"]);
+  expect([cli.out, cli.err]).toEqual(["", "the audit log is empty\n"]);
 });

@@ -238,7 +238,7 @@ test("--timeout kills what still runs and exits with 124", async () => {
     message: "Command terminated with signal Terminated",
   });
   expect(await done.exitCode).toBe(124);
-  expect(cli.err).toContain("killing the tasks: 0.1 s are over");
+  expect(cli.err).toContain("timed out after 0.1 s; killing the tasks");
 });
 
 test("a master that is lost in the middle is reported once, and the run goes on", async () => {
@@ -254,7 +254,7 @@ test("a master that is lost in the middle is reported once, and the run goes on"
   expect(await done.exitCode).toBe(0);
   expect(cli.out).toBe("hi\n");
   expect(cli.err.match(/lost the master/g)).toHaveLength(1);
-  expect(cli.err).toContain("connected to http://master.test:5050 again");
+  expect(cli.err).toContain("reconnected to http://master.test:5050");
 });
 
 describe("a run ends, whatever the cluster does:", () => {
@@ -288,7 +288,7 @@ describe("a run ends, whatever the cluster does:", () => {
     expect(silent.cli.master.callsOf("TEARDOWN")).toHaveLength(1);
     expect(silent.cli.err).toContain("the master will kill the remaining tasks");
     expect(away.cli.err).toContain(
-      "the master does not answer: it kills what still runs 120 s later",
+      "the master is not responding; it kills the remaining tasks 120 s after this command disconnects",
     );
   });
 
@@ -462,8 +462,8 @@ test("without a master it ends at once with what to do", async () => {
 });
 
 test.each([
-  [["--env", "A", "--", "x"], '--env "A" is not a pair: write --env NAME=VALUE'],
-  [["--env", "=1", "--", "x"], '--env "=1" is not a pair: write --env NAME=VALUE'],
+  [["--env", "A", "--", "x"], '--env "A" is invalid: use --env NAME=VALUE'],
+  [["--env", "=1", "--", "x"], '--env "=1" is invalid: use --env NAME=VALUE'],
   [["--agent-attribute", "rack", "--", "x"], '--agent-attribute "rack" is not a pair'],
   [["--name", "a/b", "--", "x"], `--name "a/b" cannot be a task's name`],
   [["--name", "..", "--", "x"], `--name ".." cannot be a task's name`],

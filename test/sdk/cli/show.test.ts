@@ -83,7 +83,7 @@ test("task show has the command of a task that lives, and how to see its output"
       "  state  TASK_RUNNING for 10 min",
       "  command  serve 'a b'",
       "  resources  cpus 0.5",
-      "  rimrock logs -f web-1  its output, as it comes",
+      "  rimrock logs -f web-1  follow its output",
     ]),
   );
 });
@@ -113,9 +113,9 @@ test("framework show has its tasks, and counts those that are over", async () =>
   expect(lines()).toEqual(
     expect.arrayContaining([
       "0001, called marathon",
-      "tasks (and 1 that are over)",
+      "tasks (1 completed, not shown)",
       "  0001/web-1  web  TASK_RUNNING  c1-S1",
-      "  rimrock why framework 0001  what it is offered, and why nothing else",
+      "  rimrock why framework 0001  see which agents it can use, and why not the others",
     ]),
   );
 });

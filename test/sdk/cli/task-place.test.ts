@@ -40,7 +40,7 @@ describe("a word means", () => {
 
   test("nothing, when several are meant: they are listed", () => {
     expect(picked(tasks, "we")).toBe(
-      '"we" may be one of 2 tasks: F1/web-1 (TASK_RUNNING), F1/web-2 (TASK_RUNNING)',
+      '"we" matches 2 tasks; specify one of: F1/web-1 (TASK_RUNNING), F1/web-2 (TASK_RUNNING)',
     );
     const many = Array.from({ length: 15 }, (_, at) => task(`job-${at}`));
     expect(picked(many, "job")).toMatch(/one of 15 tasks: .*, and 5 more$/);
@@ -78,7 +78,7 @@ describe("a word means", () => {
 
     test("none, to end it: those that live are listed", () => {
       expect(picked([...over, ...alive], "echo", "REFUSED")).toBe(
-        '"echo" may be one of 2 tasks: 0004/echo (TASK_RUNNING), 0003/echo (TASK_STARTING)',
+        '"echo" matches 2 tasks; specify one of: 0004/echo (TASK_RUNNING), 0003/echo (TASK_STARTING)',
       );
       expect(picked([...over, ...alive.slice(1)], "echo", "REFUSED")).toBe("echo TASK_STARTING");
       expect(picked(over, "echo", "REFUSED")).toBe("echo TASK_FAILED");

@@ -17,9 +17,9 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
   const line = ["--agents", "1@a1", "--tasks", "6xcpus:1;mem:128@ops"];
   expect(await asked.cli.run("what-if", ...line)).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "4 of 6 tasks of cpus:1;mem:128 in ops would run
+    "4 of 6 tasks (cpus:1;mem:128 each) would run in role ops
       4 on 07a1e3a3-4ef7-4899-af3e-ea72e0e60feb-S2 (what-if-1)
-      2 more if what others have been offered came back
+      2 more would run if other frameworks declined the resources offered to them
     1 agent  LOWER_SHARE  Offered to 'f2' (f2) in 'batch' just now, because its share of the cluster was lower by 33.33 % (0 % against 33).33 %.
              a1 (a1)
              → Wait until that offer is declined or times out. To give a role a larger fair share, raise its weight: rimrock weight set ROLE=2
@@ -42,7 +42,7 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
     f2               batch  -                   cpus:3;mem:896 → cpus:3;mem:1408  43.8 % → 45.8 %
     what-if-1 (new)  ops    - → cpus:4;mem:512  -                                 0 % → 33.3 %
 
-    one possible outcome: agents are visited in random order
+    this is one possible outcome: the scheduler considers agents in random order
     "
   `);
 });
@@ -61,7 +61,7 @@ test("a quota: what each role has now, and would have", async () => {
     f1         web    cpus:1;mem:128  cpus:4;mem:1024 → cpus:1;mem:128  62.5 % → 25 %
     f2         batch  -               cpus:3;mem:896 → cpus:6;mem:1792  43.8 % → 87.5 %
 
-    one possible outcome: agents are visited in random order
+    this is one possible outcome: the scheduler considers agents in random order
     "
   `);
 });
@@ -134,7 +134,7 @@ function tasks(count: number, role?: string, framework?: string): unknown {
 }
 
 test.each([
-  ["what-if", "name a change to simulate, such as --quota, --agents or --tasks"],
+  ["what-if", "specify a change to simulate, such as --quota, --agents or --tasks"],
   ["what-if --quota eng", "--quota is given as ROLE=RESOURCES"],
   ["what-if --limit eng=cpus", "--limit is given as ROLE=RESOURCES"],
   ["what-if --limit eng=cpu:1", "did you mean cpus?"],

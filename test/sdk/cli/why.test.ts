@@ -106,8 +106,11 @@ test("an unknown name is answered with the nearest one, and fails", async () => 
 });
 
 test.each([
-  ["why framework", "rimrock: name one framework: its id or its name\n"],
-  ["why framework a b", "rimrock: name one framework: its id or its name\n"],
+  ["why framework", "rimrock: specify one framework, by name or ID; see: rimrock framework list\n"],
+  [
+    "why framework a b",
+    "rimrock: specify one framework, by name or ID; see: rimrock framework list\n",
+  ],
   ["why role", "rimrock: name one role\n"],
   ["why agent", "rimrock: name one agent: its id, S1, or its host\n"],
   ["why task", 'rimrock: name what the task needs, such as "cpus:2;mem:512"\n'],

@@ -4,7 +4,13 @@ import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { changeEach, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, oneOperand } from "../../toolkit/command.ts";
-import { agentIdOf, findAgent, type KnownAgent } from "../../toolkit/known-agents.ts";
+import {
+  AGENT_HELP,
+  agentLabel,
+  findAgent,
+  type KnownAgent,
+  namedAgent,
+} from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";
@@ -26,9 +32,11 @@ import { agentUpgrade } from "./upgrade.ts";
 const agentList = defineList({
   name: "agent list",
   changedBy: ["agent", "task"],
-  summary: "List the agents with their resources and usage",
-  description: `Also lists agents that are away, and for how long. Their tasks may still be running, and
-reappear when the agents return.`,
+  summary: "List the agents (worker machines) and their resources",
+  description: `The CPU and memory columns show each agent's total, with the amount allocated to tasks in
+parentheses. Unreachable agents are listed too: their tasks may still be running, and reappear
+when the agent reconnects. Besides an agent state, --state accepts live, away (unreachable or
+stopped), ended and faulty.`,
   flags: searchFlags.agents,
   examples: [
     "rimrock agent list --watch",
@@ -45,21 +53,21 @@ reappear when the agents return.`,
         ID: ({ id }) => id,
         HOSTNAME: ({ hostname }) => hostname,
         STATE: ({ state }) => state,
-        "CPUS (USED)": (agent) => usage(agent, "cpus"),
-        "MEM MB (USED)": (agent) => usage(agent, "mem"),
+        "CPUS (ALLOCATED)": (agent) => usage(agent, "cpus"),
+        "MEM MB (ALLOCATED)": (agent) => usage(agent, "mem"),
         ATTRIBUTES: attributesText,
         // Add this column only if an agent has a problem.
         ...(agents.some(({ since }) => since !== undefined) && { SINCE: sinceText }),
       },
       wide: {
         IP: ({ ip }) => ip ?? "-",
-        "DISK MB (USED)": (agent) => usage(agent, "disk"),
+        "DISK MB (ALLOCATED)": (agent) => usage(agent, "disk"),
         VERSION: ({ version }) => version,
         REGISTERED: ({ registered_at }) => registered_at ?? "-",
       },
       empty: search
-        ? "no agent matches"
-        : `no agent has joined ${url}: start one with: rimrock-agent --master ${url}`,
+        ? "no agents match the filters"
+        : `no agent has joined ${url}; start one with: rimrock-agent --master ${url}`,
     });
   },
 });
@@ -88,13 +96,16 @@ function usage({ resources, allocated }: PlainAgent, name: string): string {
 
 const agentShow = defineCommand({
   name: "agent show",
-  summary: "Show one agent: its state, resources and tasks",
-  description: `AGENT is an id, its last part (S1), an id prefix, or a host name.`,
+  summary: "Show an agent's state, resources and tasks",
+  description: AGENT_HELP,
   operands: { kind: "words", placeholder: "AGENT" },
   examples: ["rimrock agent show S1", "rimrock agent show node-7.example --json"],
   run: async (_values, context) => {
     const { operator } = context;
-    const agent = await findAgent(operator, oneOperand(context, "name one agent"));
+    const agent = await findAgent(
+      operator,
+      oneOperand(context, "specify one agent, by hostname or ID; see: rimrock agent list"),
+    );
     const tasks = (await allTasks(operator)).filter(
       ({ agent_id, state }) => agent_id.value === agent.id && !isTerminal(state),
     );
@@ -114,17 +125,18 @@ function pageOf(
   const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
   const ago = since && ` for ${span((Date.now() - Date.parse(since)) / 1_000)}`;
   return {
-    title: `${shortId(id)} on ${hostname}`,
+    title: `agent ${agentLabel(agent)}`,
     facts: {
       state: `${state}${ago ?? ""}${why === undefined ? "" : `: ${why}`}`,
-      "set to": agent.service === state || agent.service === "ACTIVE" ? undefined : agent.service,
+      "desired state":
+        agent.service === state || agent.service === "ACTIVE" ? undefined : agent.service,
       id,
       machine: ip && `${hostname}/${ip}`,
-      has: resourcesText(resources),
-      used: resourcesText(allocated),
+      total: resourcesText(resources),
+      allocated: resourcesText(allocated),
       offered: resourcesText(offered),
       attributes: attributesText(agent),
-      lacks: lacks?.map((feature) => FEATURE_NAMES[feature]).join(", ") || undefined,
+      "missing features": lacks?.map((feature) => FEATURE_NAMES[feature]).join(", ") || undefined,
       version,
       registered: agent.registered_at ?? undefined,
     },
@@ -148,58 +160,67 @@ function pageOf(
 function nextOf({ id, state, service }: KnownAgent): readonly Next[] {
   const name = shortId(id);
   if (state === "UNREACHABLE") {
-    return [[`agent gone ${name}`, "if it never comes back: its tasks count as lost"]];
+    return [[`agent gone ${name}`, "remove it permanently, and mark its tasks as gone"]];
   }
-  if (state === "LEFT") return [["task list", "what may still run there"]];
+  if (state === "LEFT") return [["task list", "find tasks that may still be running on it"]];
   const drain: Next = [`agent drain ${name}`, "move its services, then stop its other tasks"];
-  const reactivate: Next = [`agent reactivate ${name}`, "offer it again"];
-  const why: Next = [`why agent ${name}`, "who is offered it, and who is not"];
+  const reactivate: Next = [`agent reactivate ${name}`, "allow new tasks on it again"];
+  const why: Next = [`why agent ${name}`, "see which frameworks can use it, and why others cannot"];
   return service === "ACTIVE" ? [why, drain] : [why, reactivate];
 }
 
 const agentDeactivate = defineCommand({
   name: "agent deactivate",
-  summary: "Stop offering agents; their tasks keep running",
+  summary: "Stop scheduling new tasks on agents (cordon)",
+  description: `Running tasks keep running. To undo this, use "rimrock agent reactivate".
+
+${AGENT_HELP}`,
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent deactivate S1"],
   run: (_values, context) =>
     changeEach(context, {
       noun: "agent",
-      idOf: agentIdOf,
-      done: "is deactivated",
+      resolve: namedAgent,
+      done: "is deactivated: it gets no new tasks, and its running tasks continue",
       call: (value) => ({ type: "DEACTIVATE_AGENT", deactivate_agent: { agent_id: { value } } }),
     }),
 });
 
 const agentReactivate = defineCommand({
   name: "agent reactivate",
-  summary: "Resume offering deactivated or drained agents",
-  description: "Also cancels a drain that is still moving services.",
+  summary: "Allow new tasks on deactivated or drained agents (uncordon)",
+  description: `Also cancels a drain that is still moving services.
+
+${AGENT_HELP}`,
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent reactivate S1"],
   run: (_values, context) =>
     changeEach(context, {
       noun: "agent",
-      idOf: agentIdOf,
-      done: "is active again",
+      resolve: namedAgent,
+      done: "is active and accepts new tasks",
       call: (value) => ({ type: "REACTIVATE_AGENT", reactivate_agent: { agent_id: { value } } }),
     }),
 });
 
 const agentGone = defineCommand({
   name: "agent gone",
-  summary: "Declare that agents will never come back; this cannot be undone",
-  description: `Their tasks count as gone. A connected agent shuts down, and an agent that returns later
-is refused.`,
+  summary: "Permanently remove agents from the cluster",
+  description: `Use this for a machine that will never return. Its tasks are marked as gone, so that their
+frameworks can replace them. A connected agent shuts down, and an agent that reconnects later is
+rejected. This cannot be undone.
+
+${AGENT_HELP}`,
   flags: yesFlag,
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent gone S1"],
   run: ({ yes }, context) =>
     changeEach(context, {
       noun: "agent",
-      idOf: agentIdOf,
-      done: "is gone",
-      question: (ids) => `Declare ${ids.join(", ")} gone for good, with all tasks there?`,
+      resolve: namedAgent,
+      done: "is marked as gone and cannot rejoin the cluster",
+      question: (names) =>
+        `Permanently remove ${names.join(", ")}, and mark the tasks there as gone?`,
       call: (value) => ({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value } } }),
       yes,
     }),

@@ -17,9 +17,11 @@ import {
   failUsage,
   someOperands,
 } from "../../toolkit/command.ts";
+import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
-import { agentIdOf, findAgent } from "../../toolkit/known-agents.ts";
+import { AGENT_HELP, findAgent, namedAgent } from "../../toolkit/known-agents.ts";
 import { untilInterrupted } from "../../toolkit/log-view.ts";
+import type { Named } from "../../toolkit/names.ts";
 import { counted, printable, printJson, tableLines, warn } from "../../toolkit/print.ts";
 
 const POLL_MS = 500;
@@ -27,17 +29,17 @@ const TASKS_LISTED = 1_000;
 
 const flags = {
   plan: { kind: "switch", help: "show what would happen to each service and task; change nothing" },
-  wait: { kind: "switch", help: "show the progress until the agents are drained" },
+  wait: { kind: "switch", help: "show progress until the agents are drained" },
   timeout: {
     kind: "duration",
     placeholder: "TIME",
-    help: "wait, for at most this long; the drain goes on",
+    help: "like --wait, but stop waiting after this time; the drain continues",
     minimum: 1,
   },
   deadline: {
     kind: "duration",
     placeholder: "TIME",
-    help: `stop the instances that have not moved by then (default: ${formatSpan(DRAIN_DEADLINE_SECONDS * 1_000)})`,
+    help: `stop instances that have not moved after this time (default: ${formatSpan(DRAIN_DEADLINE_SECONDS * 1_000)})`,
     minimum: 0,
     maximum: DRAIN_SECONDS_MAX * 1_000,
   },
@@ -45,10 +47,10 @@ const flags = {
   "max-grace": {
     kind: "duration",
     placeholder: "TIME",
-    help: "upper limit on the grace period of the tasks that remain after the moves, such as 30s",
+    help: "maximum shutdown time for the tasks that are not moved, such as 30s",
     minimum: 0,
   },
-  "mark-gone": { kind: "switch", help: "mark the agent as gone once it is drained" },
+  "mark-gone": { kind: "switch", help: "permanently remove the agent after it is drained" },
   ...yesFlag,
 } as const satisfies Flags;
 
@@ -57,13 +59,19 @@ type Values = FlagValues<typeof flags>;
 export const agentDrain = defineCommand({
   name: "agent drain",
   summary: "Move services off agents, then stop their other tasks",
-  description: `Each service instance stops after its replacement is healthy on another agent. Instances that
-cannot move, jobs, runs and other frameworks' tasks are stopped afterwards. An agent is DRAINED when
-its last task has ended. "rimrock agent reactivate" brings it back, or cancels the moves.
+  description: `Each service instance is stopped after its replacement is healthy on another agent. Then the
+remaining tasks are stopped: instances that cannot move, jobs, runs and tasks of other
+frameworks. The agent is DRAINED when its last task has exited. "rimrock agent reactivate"
+cancels the moves, or puts a drained agent back in service.
 
-At a terminal, the command asks first if a service would be disrupted, or with --mark-gone.
-Waiting exits with 0 once all agents are drained, 1 if a drain is cancelled, and ${EXIT_TIMEOUT} after
---timeout. Ctrl-C ends only the waiting.`,
+In a terminal, the command asks for confirmation in two cases: if moving the instances would
+disrupt a service, and with --mark-gone. -y skips that prompt. --now does not check for
+disruption. In a script, the command never asks.
+
+With --wait or --timeout, exits with 0 when all agents are drained, 1 if a drain is canceled,
+and ${EXIT_TIMEOUT} after the timeout or Ctrl-C. In that last case the drain continues.
+
+${AGENT_HELP}`,
   flags,
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: [
@@ -74,34 +82,42 @@ Waiting exits with 0 once all agents are drained, 1 if a drain is cancelled, and
   run: async (values, context) => {
     const { operator, terminal, json } = context;
     if (values.now && values.deadline !== undefined)
-      failUsage("--now moves nothing, so it takes no --deadline; --max-grace limits the kills");
-    const found = new Set<string>();
-    for (const name of someOperands(context, "agent")) found.add(await agentIdOf(operator, name));
-    const ids = [...found];
+      failUsage(
+        "--deadline cannot be used with --now, which moves no services; to limit the shutdown time, use --max-grace",
+      );
+    const found = new Map<string, Named>();
+    for (const name of someOperands(context, "agent")) {
+      const agent = await namedAgent(operator, name);
+      found.set(agent.id, agent);
+    }
+    const [ids, agents] = [[...found.keys()], [...found.values()]];
     if (values.plan) return printPlan(context, ids, values);
-    await confirm(context, ids, values);
-    for (const id of ids) {
+    await confirm(context, agents, values);
+    for (const { id, label } of agents) {
       await startDrain(context, id, values);
-      if (!json) terminal.out(`${id} is being drained\n`);
+      if (!json) terminal.out(`${printable(label)} is being drained\n`);
     }
     if (json) terminal.out(`${JSON.stringify(ids)}\n`);
     if (!values.wait && values.timeout === undefined) return 0;
     const untilMs = Date.now() + (values.timeout ?? Infinity);
-    return untilInterrupted(context, (signal) => awaitDrained(context, ids, { signal, untilMs }));
+    return untilInterrupted(context, (signal) =>
+      awaitDrained(context, agents, { signal, untilMs }),
+    );
   },
 });
 
 async function confirm(
   context: CommandContext,
-  ids: readonly string[],
+  agents: readonly Named[],
   values: Values,
 ): Promise<void> {
+  const ids = agents.map(({ id }) => id);
+  const names = agents.map(({ label }) => label).join(", ");
   const disrupted = values.now ? [] : await disruptedServices(context, ids);
   for (const { id, message } of disrupted) warn(context, printable(`${id}: ${message}`));
   if (values.yes) return;
-  if (values["mark-gone"])
-    await confirmOrFail(context, `Drain ${ids.join(", ")}, which can never come back after that?`);
-  else if (disrupted.length > 0) await confirmOrFail(context, `Drain ${ids.join(", ")} anyway?`);
+  if (values["mark-gone"]) await confirmOrFail(context, `Drain and permanently remove ${names}?`);
+  else if (disrupted.length > 0) await confirmOrFail(context, `Drain ${names} anyway?`);
 }
 
 /** The master can drain an agent while the services framework is unavailable. */
@@ -115,7 +131,7 @@ async function disruptedServices(
   } catch (error) {
     if (!SchedulerError.is(error) || error.status === undefined || error.status === 401)
       throw error;
-    warn(context, `the effect on services was not checked: ${error.message}`);
+    warn(context, `could not check whether the drain disrupts services: ${errorText(error)}`);
     return [];
   }
 }
@@ -164,7 +180,7 @@ async function printPlan(
   if (unlisted > 0) warn(context, `${counted(unlisted, "more task")} not listed`);
   if (context.json) return printJson(context, { agents: ids, services, tasks });
   const serviceRows = services.map((it) => [it.id, `${it.instances}`, it.action, it.message]);
-  const fate = now ? "kill at once" : "stop after the moves";
+  const fate = now ? "kill immediately" : "stop after services have moved";
   const taskRows = tasks.map(({ id, name, framework }) => [name || id, framework.name, fate]);
   const tables = [
     { heads: ["SERVICE", "INSTANCES", "ACTION", "DETAILS"], rows: serviceRows },
@@ -172,43 +188,56 @@ async function printPlan(
   ]
     .filter(({ rows }) => rows.length > 0)
     .map(({ heads, rows }) => tableLines(terminal, heads, rows).join("\n"));
-  terminal.out(`${tables.join("\n\n") || `No task runs on ${ids.map(shortId).join(", ")}.`}\n`);
+  terminal.out(
+    `${tables.join("\n\n") || `No tasks are running on ${ids.map(shortId).join(", ")}.`}\n`,
+  );
   return 0;
 }
 
 async function awaitDrained(
   context: CommandContext,
-  ids: readonly string[],
+  agents: readonly Named[],
   { signal, untilMs }: { readonly signal: AbortSignal; readonly untilMs: number },
 ): Promise<number> {
-  for (const id of ids) {
+  for (const agent of agents) {
+    const { id, label } = agent;
     let said = "";
-    for (let line = await progressOf(context, id); line; line = await progressOf(context, id)) {
+    for (
+      let line = await progressOf(context, agent);
+      line;
+      line = await progressOf(context, agent)
+    ) {
       if (line !== said) context.terminal.err(`  ${printable(line)}\n`);
       said = line;
       if (signal.aborted || Date.now() >= untilMs) {
-        warn(context, `the drain goes on; see: rimrock agent show ${shortId(id)}`);
+        warn(
+          context,
+          `stopped waiting, but the drain continues; see: rimrock agent show ${shortId(id)}`,
+        );
         return EXIT_TIMEOUT;
       }
       await sleep(Math.min(POLL_MS, untilMs - Date.now()));
     }
-    if (!context.json) context.terminal.out(`${id} is drained\n`);
+    if (!context.json) context.terminal.out(`${printable(label)} is drained\n`);
   }
   return 0;
 }
 
 /** Undefined once the agent is drained. */
-async function progressOf({ operator }: CommandContext, id: string): Promise<string | undefined> {
+async function progressOf(
+  { operator }: CommandContext,
+  { id, label }: Named,
+): Promise<string | undefined> {
   const fields = ["hostname", "state", "service", "drain", "tasks"] as const;
   const page = await operator.records.search("agents", { id, fields }).catch((error: unknown) => {
     if (SchedulerError.is(error) && error.retryable) return undefined;
     throw error;
   });
-  if (page === undefined) return "The cluster does not respond; trying again.";
-  const [agent = fail(`agent ${id} was removed before it was drained`)] = page.agents;
+  if (page === undefined) return "The cluster is not responding; retrying.";
+  const [agent = fail(`${label} was removed before it was drained`)] = page.agents;
   const { hostname, state, service, drain, tasks } = agent;
   if (service === "DRAINED" || state === "GONE") return undefined;
-  if (service !== "DRAINING") fail(`the drain of ${id} was cancelled`);
+  if (service !== "DRAINING") fail(`the drain of ${label} was canceled`);
   const moving = drain?.moving_until ? "moving services" : "stopping tasks";
   const phase = state === "UNREACHABLE" ? "unreachable" : moving;
   return `${hostname}: ${phase}, ${counted(tasks, "task")} left`;

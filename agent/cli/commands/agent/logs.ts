@@ -3,35 +3,42 @@ import type { AgentPlace } from "../../../../worker/sdk/agent-files.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { defineCommand, fail, oneOperand } from "../../toolkit/command.ts";
-import { findAgent } from "../../toolkit/known-agents.ts";
+import { AGENT_HELP, agentLabel, findAgent } from "../../toolkit/known-agents.ts";
 import { printLog, untilInterrupted } from "../../toolkit/log-view.ts";
 import { warn } from "../../toolkit/print.ts";
 import { eventSink, textSink } from "../../toolkit/task-place.ts";
 
 export const agentLogs = defineCommand({
   name: "agent logs",
-  summary: "Show an agent's own recent log",
-  description: `An agent keeps the last 1 to 2 MB of its log, also across restarts. AGENT is an id,
-its last part (S1), an id prefix, or a host name.`,
+  summary: "Show the recent log of an agent process",
+  description: `Each agent keeps the last 1 to 2 MB of its own log, even across restarts. For the output of a
+task, use "rimrock logs".
+
+${AGENT_HELP}`,
   flags: {
     follow: { kind: "switch", short: "f", help: "follow the log until Ctrl-C" },
-    tail: { kind: "integer", placeholder: "N", help: "begin with the last N lines", minimum: 0 },
+    tail: { kind: "integer", placeholder: "N", help: "show only the last N lines", minimum: 0 },
   },
   operands: { kind: "words", placeholder: "AGENT" },
   examples: ["rimrock agent logs S1", "rimrock agent logs -f --tail 20 node-7.example"],
   run: async ({ follow, tail }, context) => {
     const { operator, terminal, json } = context;
-    const { id: agentId } = await findAgent(operator, oneOperand(context, "name one agent"));
+    const usage = "specify one agent, by hostname or ID; see: rimrock agent list";
+    const agent = await findAgent(operator, oneOperand(context, usage));
+    const agentId = agent.id;
     const place = { agentId, path: AGENT_LOG_PATH };
     if (!(await exists(operator, place))) {
-      fail(`agent ${agentId} has no log to show: it needs an update, or its disk is full`);
+      fail(
+        `agent ${agentLabel(agent)} has no log: its disk is full, or it is too old (see: rimrock agent upgrade)`,
+      );
     }
     const sink = json
       ? eventSink((text) =>
           terminal.out(`${JSON.stringify({ event: "LOG", agent: agentId, text })}\n`),
         )
       : textSink(terminal, "stdout", undefined);
-    const onGap = (): void => warn(context, "the agent had already removed a part of its log");
+    const onGap = (): void =>
+      warn(context, "some lines are missing: the agent deleted them before they were read");
     return await untilInterrupted(context, async (signal) => {
       const view = { sink, signal, onGap, ended: new Promise<void>(() => {}) };
       await printLog(operator, place, { ...view, follow, tail });

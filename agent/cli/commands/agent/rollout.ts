@@ -2,10 +2,12 @@
  * Paces the upgrade of many agents. It keeps no state: each machine finishes or goes back by
  * itself, so an interrupted rollout continues when the command is run again.
  */
+
 import { UPGRADE_STEP_MS } from "../../../../worker/protocol/agent-upgrade.ts";
 import type * as link from "../../../../worker/protocol/link/messages.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { errorText } from "../../toolkit/error-line.ts";
 import type { KnownAgent } from "../../toolkit/known-agents.ts";
 
 type Agent = Pick<KnownAgent, "id" | "hostname" | "state">;
@@ -60,7 +62,7 @@ export async function rollOut(agents: readonly Agent[], rollout: Rollout): Promi
 /** Undefined if the agent is to be upgraded. */
 async function survey({ id, state }: Agent, rollout: Rollout): Promise<Verdict | undefined> {
   if (state === "UNREACHABLE" || state === "LEFT")
-    return { result: "SKIPPED", why: `it is away (${state})` };
+    return { result: "SKIPPED", why: `the agent is not connected (${state})` };
   try {
     const { sha256, upgrading_to, obstacle } = await rollout.operator.upgradeStatus(id);
     if (sha256 === rollout.upgrade.sha256 && !upgrading_to) return { result: "CURRENT" };
@@ -69,7 +71,7 @@ async function survey({ id, state }: Agent, rollout: Rollout): Promise<Verdict |
   } catch (error) {
     if (!SchedulerError.is(error) || error.status === 401 || error.status === 403) throw error;
     // Without a status, the control plane itself is out of reach.
-    return { result: error.status === undefined ? "FAILED" : "SKIPPED", why: error.message };
+    return { result: error.status === undefined ? "FAILED" : "SKIPPED", why: errorText(error) };
   }
 }
 
@@ -80,7 +82,7 @@ async function upgradeOne(agent: Agent, rollout: Rollout): Promise<Verdict> {
     return await awaitVerdict(agent, rollout);
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
-    return { result: "FAILED", why: error.message };
+    return { result: "FAILED", why: errorText(error) };
   }
 }
 
@@ -97,9 +99,9 @@ async function awaitVerdict(
     });
     if (!status || status.upgrading_to !== undefined) continue;
     if (status.sha256 === upgrade.sha256) return { result: "UPGRADED" };
-    const why = status.failure ?? "the agent was restarted before the trial";
-    return { result: "FAILED", why: `${why}; the old agent runs` };
+    const why = status.failure ?? "the agent restarted before the new version was tried";
+    return { result: "FAILED", why: `${why}; the previous version is still running` };
   }
   const advice = "on its machine, see: journalctl -eu rimrock-agent";
-  return { result: "FAILED", why: `it has not come back; ${advice}` };
+  return { result: "FAILED", why: `the agent did not reconnect; ${advice}` };
 }

@@ -5,14 +5,13 @@ import {
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
 } from "../../../../worker/protocol/agent-upgrade.ts";
-import { shortId } from "../../../../worker/protocol/ids.ts";
 import {
   type CommandContext,
   defineCommand,
   EXIT_FAILED,
   failUsage,
 } from "../../toolkit/command.ts";
-import { agentAmong, type KnownAgent } from "../../toolkit/known-agents.ts";
+import { AGENT_HELP, agentAmong, agentLabel, type KnownAgent } from "../../toolkit/known-agents.ts";
 import { printable, printJson, warn } from "../../toolkit/print.ts";
 import { type Outcome, rollOut } from "./rollout.ts";
 import { listAgents } from "./search.ts";
@@ -23,22 +22,24 @@ const WORDS: { readonly [R in Outcome["result"]]: string } = {
   OUTDATED: "would be upgraded",
   SKIPPED: "skipped",
   FAILED: "failed",
-  UNTRIED: "not tried",
+  UNTRIED: "not attempted",
 };
 const SUCCESSES: readonly Outcome["result"][] = ["UPGRADED", "CURRENT", "OUTDATED"];
 
 export const agentUpgrade = defineCommand({
   name: "agent upgrade",
-  summary: "Make machines run the agent that the control plane serves",
-  description: `Upgrades one agent, then a few at a time, and stops at the first failure. Tasks keep
-running. A machine goes back by itself if the new agent crashes, hangs or does not
-register. Exits with 1 if an agent failed or was skipped.`,
+  summary: "Upgrade agents to the version that the master provides",
+  description: `Upgrades one agent first, then --parallel agents at a time, and stops at the first failure.
+Tasks keep running. An agent rolls back automatically if the new version crashes, hangs or does
+not register with the master. Exits with 1 if any agent failed or was skipped.
+
+${AGENT_HELP}`,
   flags: {
     all: { kind: "switch", help: "upgrade every agent" },
     parallel: {
       kind: "integer",
       placeholder: "N",
-      help: "how many at a time, after the first",
+      help: "number of agents to upgrade at once, after the first",
       minimum: 1,
       maximum: 500,
       fallback: 3,
@@ -46,13 +47,13 @@ register. Exits with 1 if an agent failed or was skipped.`,
     timeout: {
       kind: "duration",
       placeholder: "TIME",
-      help: "how long a new agent may take to register",
+      help: "time allowed for the new version to register",
       ...UPGRADE_TIMEOUT_MS,
     },
     trial: {
       kind: "duration",
       placeholder: "TIME",
-      help: "how long it must then run before it is installed",
+      help: "how long the new version must run before it is kept",
       ...UPGRADE_TRIAL_MS,
     },
     "dry-run": { kind: "switch", help: "only show which agents would be upgraded" },
@@ -61,23 +62,24 @@ register. Exits with 1 if an agent failed or was skipped.`,
   examples: ["rimrock agent upgrade S1 --trial 5m", "rimrock agent upgrade --all --parallel 10"],
   run: async ({ all, parallel, timeout, trial, "dry-run": isDryRun }, context) => {
     const { operator, terminal, json, operands } = context;
-    if (all === operands.words.length > 0) failUsage("either name agents or give --all");
+    if (all === operands.words.length > 0)
+      failUsage("specify either the agents to upgrade or --all");
     const agents = await chosenAgents(context);
     const { data } = await operator.agentFile();
     const sha256 = createHash("sha256").update(data).digest("hex");
     const say = (line: string): void => {
       if (!json) terminal.out(`${printable(line)}\n`);
     };
-    say(`the control plane serves the agent ${shortDigest(sha256)}`);
+    say(`target agent build: ${shortDigest(sha256)}`);
     const outcomes = await rollOut(agents, {
       operator,
       upgrade: { sha256, timeout_ms: Math.round(timeout), trial_ms: Math.round(trial) },
       parallel,
       isDryRun,
       clock: { nowMs: () => performance.now(), sleep },
-      onStart: (agent) => say(`${nameOf(agent)}: upgrading`),
+      onStart: (agent) => say(`${agentLabel(agent)}: upgrading`),
       onOutcome: ({ result, why, ...agent }) =>
-        say(`${nameOf(agent)}: ${WORDS[result]}${why === undefined ? "" : `: ${why}`}`),
+        say(`${agentLabel(agent)}: ${WORDS[result]}${why === undefined ? "" : `: ${why}`}`),
     });
     if (json) printJson(context, { sha256, agents: outcomes });
     const isDone = outcomes.every(({ result }) => SUCCESSES.includes(result));
@@ -91,10 +93,6 @@ async function chosenAgents(context: CommandContext): Promise<readonly KnownAgen
   const known = await listAgents(context, undefined);
   const { words } = context.operands;
   return words.length === 0 ? known : [...new Set(words.map((word) => agentAmong(known, word)))];
-}
-
-function nameOf({ id, hostname }: Pick<KnownAgent, "id" | "hostname">): string {
-  return `${shortId(id)} on ${hostname}`;
 }
 
 function summaryOf(outcomes: readonly Outcome[]): string {

@@ -25,11 +25,12 @@ const CALL_TIMEOUT_MS = 120_000;
 
 const exportFile = defineCommand({
   name: "cluster export",
-  summary: "Write the cluster's state to a file",
-  description: `The file shows one moment; the cluster keeps working meanwhile. With --secrets, which only the
-administrator may ask for, it also holds task secrets and password hashes, and is encrypted.`,
+  summary: "Back up the cluster's state to a file",
+  description: `Writes a consistent snapshot while the cluster keeps running. With --secrets, which requires the
+administrator token, the file also contains task secrets and password hashes, and is encrypted
+with a passphrase.`,
   flags: {
-    secrets: { kind: "switch", help: "include secrets, under a passphrase" },
+    secrets: { kind: "switch", help: "include secrets, and encrypt the file with a passphrase" },
     ...passphraseFlag,
   },
   operands: { kind: "words", placeholder: "FILE" },
@@ -39,12 +40,12 @@ administrator may ask for, it also holds task secrets and password hashes, and i
   ],
   run: async ({ secrets, "passphrase-file": passphraseFile }, context) => {
     const file = fileOperand(context);
-    if (!secrets && passphraseFile !== undefined) failUsage("--passphrase-file needs --secrets");
+    if (!secrets && passphraseFile !== undefined) failUsage("--passphrase-file requires --secrets");
     const salt = randomBytes(16).toString("hex");
     const message = secrets
       ? { salt, key: backupKey(await readNewPassphrase(context, passphraseFile), salt) }
       : {};
-    const refuse = (why: string) => fail(`the export broke off, and ${file} is unchanged: ${why}`);
+    const refuse = (why: string) => fail(`the export failed, and ${file} was not changed: ${why}`);
     const { records, unopened } = await writeWhole(context, file, (write, signal) =>
       summarize(
         {
@@ -56,18 +57,23 @@ administrator may ask for, it also holds task secrets and password hashes, and i
       ),
     );
     for (const name of unopened)
-      warn(context, `the secret ${name} is left out: no valid root secret opens it`);
-    const sentence = `${file} holds ${counted(records, "record")}, ${secrets ? "with" : "without"} secrets`;
+      warn(context, `secret ${name} is not in the backup: no current root secret can decrypt it`);
+    const sentence = `exported ${counted(records, "record")} to ${file}, ${secrets ? "with" : "without"} secrets`;
     return printDone(context, sentence, { file, records, secrets, unopened });
   },
 });
 
 const importFile = defineCommand({
   name: "cluster import",
-  summary: "Replace the cluster's state by that of a file",
-  description: `Only the administrator can. The file may come from any cluster or deployment. Running tasks and
-valid credentials stay; agents register again, and frameworks subscribe again.`,
-  flags: { check: { kind: "switch", help: "only verify the file" }, ...passphraseFlag, ...yesFlag },
+  summary: "Replace the cluster's state with a backup file",
+  description: `Requires the administrator token. The file can be an export of any cluster, even from another
+Rimrock installation. Running tasks keep running, and valid credentials stay valid. Agents and
+frameworks are disconnected and must register again.`,
+  flags: {
+    check: { kind: "switch", help: "verify the file without importing it" },
+    ...passphraseFlag,
+    ...yesFlag,
+  },
   operands: { kind: "words", placeholder: "FILE" },
   examples: [
     "rimrock cluster import --cluster green blue.backup",
@@ -83,32 +89,37 @@ valid credentials stay; agents register again, and frameworks subscribe again.`,
         key ??= backupKey(await readPassphrase(context, passphraseFile), salt);
         return key;
       },
-      refuse: (why) => fail(`${file} is refused: ${why}`),
+      refuse: (why) => fail(`cannot import ${file}: ${why}`),
     });
     const { header, records } = await summarize(open());
     const { cluster, created } = defined(header, "a verified file has its header");
-    const origin = `the cluster ${cluster} as of ${created}`;
+    const origin = `the backup of cluster ${cluster} from ${created}`;
     if (check)
-      return printDone(context, `${file} is intact: ${origin}`, {
+      return printDone(context, `${file} is valid: it contains ${origin}`, {
         file,
         cluster,
         created,
         records,
       });
     if (!yes)
-      await confirmOrFail(context, `Replace the state of ${context.master.url} by ${origin}?`);
+      await confirmOrFail(context, `Replace the state of ${context.master.url} with ${origin}?`);
     return printCensus(context, `imported ${origin}`, await upload(context, open()));
   },
 });
 
 const restore = defineCommand({
   name: "cluster restore",
-  summary: "Take the cluster back to a time in the last 30 days",
-  description: `Only the administrator can, and only on Cloudflare. Running tasks, valid credentials and the
-audit log stay; agents register again, and frameworks subscribe again.`,
+  summary: "Restore the cluster's state to a time in the last 30 days",
+  description: `Requires the administrator token, and works only on Cloudflare, not with "rimrock start".
+Running tasks, valid credentials and the audit log are kept. Agents and frameworks are
+disconnected and must register again.`,
   flags: {
-    to: { kind: "text", placeholder: "TIME", help: "a time with its zone, or how long ago" },
-    undo: { kind: "switch", help: "return to the moment before the last restore" },
+    to: {
+      kind: "text",
+      placeholder: "TIME",
+      help: "timestamp with a time zone, or an age like 15m",
+    },
+    undo: { kind: "switch", help: "undo the last restore" },
     ...yesFlag,
   },
   examples: [
@@ -117,11 +128,12 @@ audit log stay; agents register again, and frameworks subscribe again.`,
     "rimrock cluster restore --undo",
   ],
   run: async ({ to, undo, yes }, context) => {
-    if (undo === (to !== undefined)) failUsage("give either --to TIME or --undo");
+    if (undo === (to !== undefined)) failUsage("specify either --to TIME or --undo");
     const toMs = to === undefined ? undefined : parseTime(to);
     const when =
       toMs === undefined ? "the moment before the last restore" : new Date(toMs).toISOString();
-    if (!yes) await confirmOrFail(context, `Take ${context.master.url} back to ${when}?`);
+    if (!yes)
+      await confirmOrFail(context, `Restore the state of ${context.master.url} to ${when}?`);
     const message = toMs === undefined ? { undo } : { to: toMs / 1_000 };
     const census = await patientOperator(context).backups.restore(message);
     return printCensus(context, `restored to ${when}`, census);
@@ -130,22 +142,26 @@ audit log stay; agents register again, and frameworks subscribe again.`,
 
 const remove = defineCommand({
   name: "cluster delete",
-  summary: "Delete a cluster for good",
-  description: `Only the administrator can. Its state, credentials, secrets, host names and issuer rules go. If
-the command is interrupted, run it again.`,
+  summary: "Permanently delete a cluster",
+  description: `Requires the administrator token. Deletes the cluster's state, credentials, secrets, hostnames
+and OIDC issuer rules. If the command is interrupted, run it again to finish.`,
   flags: {
-    force: { kind: "switch", help: "even while tasks run; they stay on their machines" },
+    force: {
+      kind: "switch",
+      help: "delete even if tasks are running; they are left on their machines",
+    },
     ...yesFlag,
   },
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock cluster delete blue"],
   run: async ({ force, yes }, context) => {
-    const name = oneOperand(context, "name one cluster");
+    const name = oneOperand(context, "specify one cluster name");
     const url = clusterUrl(context.master.url, name);
-    if (!yes) await confirmOrFail(context, `Delete ${url} and all that it stores, for good?`);
+    if (!yes)
+      await confirmOrFail(context, `Permanently delete the cluster at ${url} and all its data?`);
     // The cluster's own address stops working half way.
     await patientOperator(context, deploymentUrl(url)).clusters.delete(name, { force });
-    return printDone(context, `${name} is deleted`, { name });
+    return printDone(context, `deleted cluster ${name}`, { name });
   },
 });
 
@@ -154,8 +170,10 @@ function patientOperator({ transport, master }: CommandContext, url = master.url
 }
 
 function fileOperand(context: CommandContext): string {
-  const file = oneOperand(context, "name one file");
-  return file === "-" || file === "" ? failUsage("name a file: a backup is not piped") : file;
+  const file = oneOperand(context, "specify one backup file");
+  return file === "-" || file === ""
+    ? failUsage("specify a file path: backups cannot use standard input or output")
+    : file;
 }
 
 async function* download(
@@ -165,7 +183,10 @@ async function* download(
 ): AsyncGenerator<Uint8Array, void> {
   const stop = new AbortController();
   signal.addEventListener("abort", () => stop.abort(signal.reason));
-  const stall = setTimeout(() => stop.abort(new Error("the master stalls")), CALL_TIMEOUT_MS);
+  const stall = setTimeout(
+    () => stop.abort(new Error("the master stopped sending data")),
+    CALL_TIMEOUT_MS,
+  );
   try {
     const { body } = await patientOperator(context).backups.export(message, {
       signal: stop.signal,
@@ -207,7 +228,7 @@ function parseTime(text: string): number {
   const ms = ago.ok ? Date.now() - ago.value : Date.parse(isDay ? text : "");
   if (ms > 0) return ms;
   failUsage(
-    `--to takes a time with its zone, like 2026-12-24T18:00Z, or an age, like 15m; not "${text}"`,
+    `--to must be a timestamp with a time zone, like 2026-12-24T18:00Z, or an age like 15m, not "${text}"`,
   );
 }
 

@@ -25,9 +25,9 @@ export async function* checkedLines(source: BackupSource): AsyncGenerator<Checke
   let number = 0;
   for await (const line of linesOf(source.bytes)) {
     number++;
-    if (last === "END") source.refuse("it goes on after its end");
+    if (last === "END") source.refuse("the backup has extra data after its end marker");
     if (/^\ufffd\ufffd\0?\{/.test(line))
-      source.refuse("it was converted to UTF-16; save it as UTF-8");
+      source.refuse("the backup was converted to UTF-16; save it as UTF-8");
     const read = await readLine(line, link);
     if (!read.ok) source.refuse(`${read.error} (line ${number})`);
     const { part, digest } = read.value;
@@ -37,7 +37,11 @@ export async function* checkedLines(source: BackupSource): AsyncGenerator<Checke
     last = part.type;
   }
   if (last !== "END")
-    source.refuse(last === undefined ? "it is empty" : "it is cut: its end is missing");
+    source.refuse(
+      last === undefined
+        ? "the backup is empty"
+        : "the backup is truncated: its end marker is missing",
+    );
 }
 
 export interface Summary {
@@ -68,7 +72,7 @@ export async function writeWhole<T>(
   fill: (write: (line: string) => void, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   if (fs.lstatSync(path, { throwIfNoEntry: false })?.isFile() === false)
-    fail(`${path} exists and is not a plain file`);
+    fail(`${path} exists and is not a regular file`);
   const draft = `${path}.${randomUUID().slice(0, 8)}.part`;
   const descriptor = fs.openSync(draft, "wx", 0o600);
   const interrupt = new AbortController();

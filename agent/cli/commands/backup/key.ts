@@ -15,7 +15,7 @@ export const passphraseFlag = {
   "passphrase-file": {
     kind: "text",
     placeholder: "FILE",
-    help: "file with the passphrase; else RIMROCK_PASSPHRASE, or a prompt",
+    help: "file with the passphrase (default: RIMROCK_PASSPHRASE, or a prompt)",
   },
 } as const satisfies Flags;
 
@@ -39,8 +39,8 @@ export async function readNewPassphrase(
   const passphrase = known ?? (await typed(context, "Passphrase for the file: "));
   if (passphrase.reveal().length < PASSPHRASE_LENGTH_MIN)
     fail(`the passphrase needs at least ${PASSPHRASE_LENGTH_MIN} characters`);
-  const again = known ?? (await typed(context, "Once more: "));
-  return again.reveal() === passphrase.reveal() ? passphrase : fail("the two passphrases differ");
+  const again = known ?? (await typed(context, "Repeat the passphrase: "));
+  return again.reveal() === passphrase.reveal() ? passphrase : fail("the passphrases do not match");
 }
 
 function given({ environment }: CommandContext, file: string | undefined): Secret | undefined {
@@ -52,13 +52,15 @@ function given({ environment }: CommandContext, file: string | undefined): Secre
 
 async function typed(context: CommandContext, prompt: string): Promise<Secret> {
   if (!context.keyboard.isTerminal)
-    fail("a backup with secrets needs a passphrase: give --passphrase-file or RIMROCK_PASSPHRASE");
+    fail(
+      "a backup with secrets needs a passphrase: use --passphrase-file, or set RIMROCK_PASSPHRASE",
+    );
   return passphraseIn(
     new TextDecoder().decode(await readHidden(context, { prompt, bytesMax: 4_096 })),
   );
 }
 
 function passphraseIn(text: string): Secret {
-  if (text.includes("\ufffd")) fail("the passphrase is not in UTF-8 or UTF-16");
+  if (text.includes("\ufffd")) fail("the passphrase is not valid UTF-8 or UTF-16");
   return new Secret(text.trim());
 }

@@ -26,7 +26,9 @@ function localStat(path: string): fs.Stats | undefined {
 /** The path of `name` in a folder of ours. The error is a sentence. */
 export function pathIn(folder: string, name: string): Result<string, string> {
   if (name === "" || name === "." || name === ".." || /[/\0]/.test(name)) {
-    return err(`the agent names a file "${name}", which would lead out of ${folder}`);
+    return err(
+      `skipped the file "${name}" listed by the agent: it would be written outside ${folder}`,
+    );
   }
   return ok(join(folder, name));
 }
@@ -36,8 +38,13 @@ export function makeFolder(path: string): Result<void, string> {
   const facts = localStat(path);
   if (facts === undefined) fs.mkdirSync(onDisk(path), { recursive: true });
   else if (facts.isSymbolicLink())
-    return err(`${path} is a link, which is not followed; remove it`);
-  else if (!facts.isDirectory()) return err(`${path} exists and is not a folder; move it away`);
+    return err(
+      `local path ${path} is a symbolic link, which is not followed; remove it, or choose another target`,
+    );
+  else if (!facts.isDirectory())
+    return err(
+      `local path ${path} exists and is not a directory; move it, or choose another target`,
+    );
   return ok(undefined);
 }
 
@@ -45,7 +52,8 @@ export function makeFolder(path: string): Result<void, string> {
 function openPart(path: string): Result<number, string> {
   const { O_CREAT, O_NOFOLLOW, O_RDWR } = fs.constants;
   const facts = localStat(path);
-  if (facts !== undefined && !facts.isFile()) return err(`${path} is not a file; move it away`);
+  if (facts !== undefined && !facts.isFile())
+    return err(`local path ${path} is not a regular file; move it, or choose another target`);
   return ok(fs.openSync(onDisk(path), O_RDWR | O_CREAT | O_NOFOLLOW, 0o600));
 }
 
@@ -79,9 +87,10 @@ export async function fetchFile(
     const isSame =
       here.isFile() && BigInt(here.size) === file.size && sameTime(here.mtimeMs, changedMs);
     if (isSame) return ok({ bytes: 0, wasHere: true });
-    return err(`${to} is here already and differs; replace it with --force, or move it away`);
+    return err(`local file ${to} already exists and differs; use --force to overwrite it`);
   }
-  if (here?.isDirectory()) return err(`${to} is a folder; move it away`);
+  if (here?.isDirectory())
+    return err(`local path ${to} is a directory; move it, or choose another target`);
   const part = `${to}${PART_SUFFIX}`;
   const opened = openPart(part);
   if (!opened.ok) return opened;

@@ -7,7 +7,8 @@ import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { err } from "../../../../worker/std/result.ts";
 import { type CommandContext, defineCommand, fail, orFail } from "../../toolkit/command.ts";
-import { agentIdOf } from "../../toolkit/known-agents.ts";
+import { errorText } from "../../toolkit/error-line.ts";
+import { agentIdOf, agentLabelOf } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { counted, plainTime, printable, printJson, warn } from "../../toolkit/print.ts";
@@ -21,9 +22,11 @@ const filesLs = defineList({
   name: "files ls",
   changedBy: [],
   summary: "List the files in a task's sandbox",
-  description: `${TASK_HELP}
-The task may have ended. A
-path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest.`,
+  description: `A sandbox is a task's working directory on its agent, and remains for a while after the task
+exits. PATH is relative to the sandbox. With AGENT instead of TASK, the path starts with a
+slash, such as /frameworks/F/executors/E/runs/latest.
+
+${TASK_HELP}`,
   operands: { kind: "words", placeholder: "TASK [PATH] | AGENT /PATH" },
   examples: ["rimrock files ls web", "rimrock files ls web logs --json"],
   run: async (_values, context) => {
@@ -36,10 +39,10 @@ path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest.`,
         MODE: ({ mode }) => mode,
         OWNER: ({ owner, group }) => `${owner}:${group}`,
         BYTES: ({ bytes }) => String(bytes),
-        CHANGED: ({ changed }) => changed ?? "",
+        MODIFIED: ({ changed }) => changed ?? "",
         NAME: ({ name }) => name,
       },
-      empty: "nothing is there",
+      empty: "the directory is empty",
     });
   },
 });
@@ -58,10 +61,12 @@ function plainFile({ path, mode, uid, gid, size, mtime }: mesos.FileInfo) {
 
 const filesCat = defineCommand({
   name: "files cat",
-  summary: "Write a file of a task's sandbox to stdout, as it is",
-  description: `${TASK_HELP}
-The task may have ended. A
-path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest/stdout.`,
+  summary: "Print a file from a task's sandbox",
+  description: `Prints the file unchanged, even if the task has exited. PATH is relative to the task's sandbox
+(working directory). With AGENT instead of TASK, the path starts with a slash, such as
+/frameworks/F/executors/E/runs/latest/stdout.
+
+${TASK_HELP}`,
   operands: { kind: "words", placeholder: "TASK PATH | AGENT /PATH" },
   examples: ["rimrock files cat web result.json | jq ."],
   run: async (_values, context) => {
@@ -77,22 +82,24 @@ path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest/stdo
 
 const filesGet = defineCommand({
   name: "files get",
-  summary: "Download a file or a whole folder from a task's sandbox",
-  description: `TARGET defaults to the same name in the current folder. Run the command
-again to resume an interrupted download. An existing local file with a different
-size or time is replaced only with --force. Links, pipes and devices are left out. Nothing
-is written outside of TARGET.
+  summary: "Download a file or directory from a task's sandbox",
+  description: `TARGET defaults to the same name in the current directory. To resume an interrupted download,
+run the command again. A local file with a different size or modification time is overwritten
+only with --force. Symbolic links, pipes and devices are skipped. Nothing is written outside
+TARGET.
+
 ${TASK_HELP}`,
   flags: {
-    force: { kind: "switch", help: "replace local files that differ" },
+    force: { kind: "switch", help: "overwrite local files that differ" },
   },
   operands: { kind: "words", placeholder: "TASK PATH [TARGET] | AGENT /PATH [TARGET]" },
   examples: ["rimrock files get web result.json", "rimrock files get web logs ./web-logs"],
   run: async ({ force }, context) => {
     const { operator, operands, json } = context;
     const [task = "", path, target, extra] = operands.words;
-    if (path === undefined) fail("which file? rimrock files get TASK PATH [TARGET]");
-    if (extra !== undefined) fail(`"${extra}" is one word too many`);
+    if (path === undefined) fail("specify a task and a path: rimrock files get TASK PATH [TARGET]");
+    if (extra !== undefined)
+      fail(`unexpected argument "${extra}"; usage: rimrock files get TASK PATH [TARGET]`);
     const place = await findFile(context, "get", [task, path]);
     const to = target || orFail(pathIn(".", posix.basename(place.path)));
     const download = new Download(context, { agentId: place.agentId, force });
@@ -147,8 +154,8 @@ class Download {
     const { files, bytes, same, skipped } = this.summary;
     this.#clearProgress();
     if (this.#context.json) return;
-    const parts = [`${counted(files, "file")}, ${bytes} bytes`];
-    if (same > 0) parts.push(`${same} were here already`);
+    const parts = [`downloaded ${counted(files, "file")}, ${bytes} bytes`];
+    if (same > 0) parts.push(`${same} already up to date`);
     if (skipped.length > 0) parts.push(`${skipped.length} skipped (not regular files)`);
     warn(this.#context, parts.join("; "));
   }
@@ -164,7 +171,9 @@ class Download {
   }
 
   async #getFolder(files: readonly mesos.FileInfo[], to: string, depth: number): Promise<void> {
-    const tooDeep = err(`${to} is ${DEPTH_MAX} folders deep; fetch it by itself`);
+    const tooDeep = err(
+      `skipped ${to}: it is nested more than ${DEPTH_MAX} directories deep; download it separately`,
+    );
     const made = depth > DEPTH_MAX ? tooDeep : makeFolder(to);
     if (!made.ok) return this.#problem(made.error);
     for (const file of files) {
@@ -202,7 +211,7 @@ class Download {
   #failed(error: unknown): undefined {
     const isOurs = error instanceof Error && ("code" in error || SchedulerError.is(error));
     if (!isOurs) throw error;
-    this.#problem(error.message);
+    this.#problem(errorText(error));
     return undefined;
   }
 
@@ -237,15 +246,15 @@ async function findFile(
   [word, path = "", extra] = context.operands.words,
 ): Promise<AgentPlace> {
   const usage = `rimrock files ${verb} TASK PATH`;
-  if (word === undefined) fail(`of which task? ${usage}`);
-  if (extra !== undefined) fail(`"${extra}" is one word too many: ${usage}`);
+  if (word === undefined) fail(`specify a task: ${usage}`);
+  if (extra !== undefined) fail(`unexpected argument "${extra}"; usage: ${usage}`);
   if (path.startsWith("/")) {
     return { agentId: await agentIdOf(context.operator, word), path: trimmed(path) };
   }
   const task = await findTask(context, word);
   const inside = posix.normalize(path);
   if (inside === ".." || inside.startsWith("../")) {
-    fail(`"${path}" leads out of the task's sandbox; name something in it`);
+    fail(`"${path}" is outside the task's sandbox; specify a path inside it`);
   }
   const suffix = inside === "." ? "" : `/${inside}`;
   return { agentId: task.agent_id.value, path: trimmed(sandboxOf(task) + suffix) };
@@ -257,18 +266,20 @@ function explainMissing(operator: Operator, { agentId, path }: AgentPlace) {
     if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
     const [folder, name] = [posix.dirname(path), posix.basename(path)];
     const files = await listFolder(operator, { agentId, path: folder }).catch(() => undefined);
-    if (files === undefined) fail(`there is no folder ${folder} on agent ${agentId}`);
+    const agent = await agentLabelOf(operator, agentId);
+    if (files === undefined) fail(`there is no directory ${folder} on agent ${agent}`);
     // The agent lists a link to a volume, but does not follow it.
     const isListed = files.some((file) => posix.basename(file.path) === name);
     if (isListed)
       fail(
-        `"${name}" leads out of ${folder} on agent ${agentId}. ` +
+        `"${name}" is a link to a path outside ${folder} on agent ${agent}. ` +
           "If it is a persistent volume, use: rimrock volume download --live SERVICE FILE",
       );
     const others = files.map((file) => posix.basename(file.path)).filter((other) => other !== name);
     const near = nearest(name, others);
-    const hint = near === undefined ? "rimrock files ls shows what is" : `did you mean "${near}"?`;
-    fail(`"${name}" is not in ${folder} on agent ${agentId}, or leads out of it: ${hint}`);
+    const hint =
+      near === undefined ? '"rimrock files ls" lists the files' : `did you mean "${near}"?`;
+    fail(`"${name}" was not found in ${folder} on agent ${agent}, or links outside it; ${hint}`);
   };
 }
 

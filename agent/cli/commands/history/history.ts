@@ -33,33 +33,33 @@ const several = (placeholder: string, help: string): Flag => ({ kind: "texts", p
 
 /** By parameter. */
 const filterFlags: Record<(typeof historyParameters)[HistoryKind][number], Flag> = {
-  task: one("NAME", "only this task, by name or id"),
-  framework: one("NAME", "only of this framework, by name or id"),
-  agent: one("NAME", "only of this agent, by host name or id"),
-  role: one("ROLE", "only of this role and those below it"),
-  principal: one("NAME", "only of this principal"),
-  state: several("STATE", "only in one of these states"),
-  types: several("TYPE", "only events of these types"),
-  label: several("KEY[=VALUE]", "only with this label or attribute"),
-  call: one("TYPE", "only calls or operations of this type"),
-  text: one("TEXT", "part of an id, a name, a reason or a message"),
+  task: one("NAME", "filter by task name or ID, or by service or job"),
+  framework: one("NAME", "filter by framework name or ID"),
+  agent: one("NAME", "filter by agent hostname or ID"),
+  role: one("ROLE", "filter by role, including its subroles"),
+  principal: one("NAME", "filter by principal (user or framework identity)"),
+  state: several("STATE", "filter by state"),
+  types: several("TYPE", "filter by event type"),
+  label: several("KEY[=VALUE]", "filter by label or agent attribute"),
+  call: one("TYPE", "filter by type of API call or operation"),
+  text: one("TEXT", "search for this text in IDs, names, reasons and messages"),
 };
 
 const commonFlags: Flags = {
-  since: one("TIME", "from an age like 7d, a date or a time on"),
-  until: one("TIME", "before an age, a date or a time"),
+  since: one("TIME", "only entries since TIME (a date, a timestamp, or an age like 7d)"),
+  until: one("TIME", "only entries before TIME"),
   limit: {
     kind: "integer",
     placeholder: "N",
     minimum: 1,
-    help: `how many at most; ${LATEST} without --since or --all`,
+    help: `show at most N entries (default ${LATEST}, unless --since or --all is set)`,
   },
-  all: { kind: "switch", short: "a", help: "everything that matches" },
+  all: { kind: "switch", short: "a", help: "show all matching entries" },
   source: {
     kind: "text",
     placeholder: "SOURCE",
     choices: historySources,
-    help: "where to read; the database if there is one",
+    help: "data source (default: the database, if configured)",
   },
   csv: { kind: "switch", help: "print CSV, with more columns" },
 };
@@ -72,8 +72,8 @@ export const historyCommands: readonly Command[] = historyKinds.map((kind) =>
     name: `history ${kind}`,
     changedBy: ["task", "framework", "agent", "operation", "audit"],
     summary: historyViews[kind].summary,
-    description: `The newest first. Without a database, the cluster keeps only its latest entries, and the
-command says how far back they reach.`,
+    description: `Lists the newest entries first. Without a PostgreSQL history database, the cluster keeps only
+recent entries, and the command reports how far back they go.`,
     flags: {
       ...Object.fromEntries(
         historyParameters[kind].map((name) => [flagOf(name), filterFlags[name]]),
@@ -94,8 +94,8 @@ async function printHistory<K extends HistoryKind>(
   context: CommandContext,
 ): Promise<number> {
   const { csv, all, limit } = values;
-  if (csv && context.json) failUsage("give --csv or --json, not both");
-  if (all && limit !== undefined) failUsage("give --all or --limit, not both");
+  if (csv && context.json) failUsage("use either --csv or --json, not both");
+  if (all && limit !== undefined) failUsage("use either --all or --limit, not both");
   const view: HistoryView<K> = historyViews[kind];
   const items: HistoryEntry<K>[] = [];
   let heads = [Object.keys(view.csv)];
@@ -109,7 +109,7 @@ async function printHistory<K extends HistoryKind>(
     printListing(context, {
       items,
       columns: view.columns,
-      empty: "history has nothing that matches",
+      empty: "no history entries match",
     });
   for (const note of notes) warn(context, note);
   return 0;
@@ -144,9 +144,11 @@ async function readPages<K extends HistoryKind>(
     cursor = page.next;
     if (cursor !== undefined) continue;
     const { source, reaches_back_to: reach = "" } = page;
-    return reach > (since ?? "") ? [`history in the ${source} reaches back to ${reach}`] : [];
+    return reach > (since ?? "")
+      ? [`the history goes back only to ${reach} (source: ${source})`]
+      : [];
   }
-  return [`stopped after ${limit}; --limit N or --all shows older entries`];
+  return [`showing only the newest ${limit}; use --limit N or --all to see older entries`];
 }
 
 /** An age would mean another time for each page. */
@@ -154,6 +156,6 @@ function fixedTime(values: AnyFlagValues, flag: string): string | undefined {
   const text = values[flag];
   if (typeof text !== "string") return undefined;
   const ms =
-    parseMomentMs(text, Date.now()) ?? failUsage(`--${flag} is '${text}'; give ${MOMENT_FORM}`);
+    parseMomentMs(text, Date.now()) ?? failUsage(`--${flag} must be ${MOMENT_FORM}, not "${text}"`);
   return new Date(ms).toISOString();
 }

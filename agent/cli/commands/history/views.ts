@@ -51,14 +51,14 @@ const place = {
 
 export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
   tasks: {
-    summary: "List finished tasks, and how they ended",
+    summary: "List finished tasks and their final states",
     example: "--state failed --role web",
     columns: {
       TIME: time,
       ID: ({ id }) => id,
       NAME: ({ name }) => name,
       STATE: ({ state }) => state,
-      TOOK: (task) => {
+      DURATION: (task) => {
         const seconds = secondsTaken(task);
         return seconds === undefined ? "-" : span(seconds);
       },
@@ -83,7 +83,7 @@ export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
     },
   },
   frameworks: {
-    summary: "List when frameworks came, lost their connection and left",
+    summary: "List when frameworks registered, disconnected and were removed",
     example: "--type framework.removed",
     columns: {
       TIME: time,
@@ -101,7 +101,7 @@ export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
     },
   },
   agents: {
-    summary: "List when agents joined, were away, were drained and left",
+    summary: "List when agents joined, became unreachable, were drained and left",
     example: "--type agent.unreachable",
     columns: {
       TIME: time,
@@ -119,7 +119,7 @@ export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
     },
   },
   operations: {
-    summary: "List finished operations on reservations and volumes",
+    summary: "List completed operations on resource reservations and volumes",
     example: "--call RESERVE",
     columns: {
       TIME: time,
@@ -140,7 +140,7 @@ export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
     },
   },
   audit: {
-    summary: "List changes and refused calls, further back than the audit does",
+    summary: "Search the long-term audit log of changes and denied requests",
     example: "--principal alice",
     columns: {
       TIME: (entry) => entry.time,
@@ -165,7 +165,7 @@ function secondsTaken({ launched, status }: TaskRecord): number | undefined {
 const CHANGES_SHOWN = 3;
 
 function auditText({ refusal, changes, left_out = 0 }: AuditRecord): string {
-  if (refusal !== undefined) return `refused: ${refusal}`;
+  if (refusal !== undefined) return `denied: ${refusal}`;
   const shown = changes
     .slice(0, CHANGES_SHOWN)
     .map(

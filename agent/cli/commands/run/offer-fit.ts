@@ -1,11 +1,13 @@
 /**
  * Which offers a task of `rimrock run` can use, and a sentence about those that it cannot. Pure.
  */
+
 import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { comparedText, hasValue } from "../../../../worker/sdk/placement/site.ts";
 import { takeResources, type Wanted } from "../../../../worker/sdk/resources.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { agentLabel } from "../../toolkit/known-agents.ts";
 import { attributeText } from "../../toolkit/print.ts";
 
 /** What a task asks of the agent that runs it. */
@@ -28,7 +30,7 @@ export function fitTasks(
   demand: Demand,
   count: number,
 ): Result<readonly (readonly mesos.Resource[])[], Misfit> {
-  const where = `${offer.hostname} (${offer.agent_id.value})`;
+  const where = `agent ${agentLabel({ id: offer.agent_id.value, hostname: offer.hostname })}`;
   const lack = lackOf(offer.rimrock, demand.abilities);
   if (lack !== undefined) return err({ isPermanent: true, sentence: `${where} is ${lack}` });
   for (const [name, value] of demand.attributes) {
@@ -52,9 +54,10 @@ export function fitTasks(
     }
     if (fitting.length > 0) break;
     const lacks = result.shortages.map(({ name, wanted, available }) => {
-      return `${available} of ${wanted} ${name}${name === "mem" || name === "disk" ? " (MB)" : ""}`;
+      const unit = name === "mem" || name === "disk" ? " MB" : "";
+      return `${name} (needs ${wanted}${unit}, ${available}${unit} available)`;
     });
-    const sentence = `${where} offers only ${lacks.join(" and ")}`;
+    const sentence = `${where} has insufficient ${lacks.join(" and ")}`;
     return err({ isPermanent: false, sentence });
   }
   return ok(fitting);

@@ -4,12 +4,14 @@
  */
 
 import { commandExitCode } from "../../../../worker/protocol/exit-code.ts";
+import { shortId } from "../../../../worker/protocol/ids.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { isFromOldAgent } from "../../../../worker/sdk/run-task.ts";
 import { followFile, outputPath } from "../../../../worker/sdk/sandbox.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
+import { errorText } from "../../toolkit/error-line.ts";
 import { paint } from "../../toolkit/print.ts";
 import { outputSink } from "../../toolkit/task-place.ts";
 import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./tasks.ts";
@@ -42,7 +44,9 @@ export function runPrinter(
     const sink = outputSink(context, taskId, stream, areMany ? instance : undefined);
     const path = outputPath(frameworkId, executorId, stream);
     const onGap = () =>
-      note(`part of the ${stream} of ${taskId} was removed before it could be read`);
+      note(
+        `part of the ${stream} of task ${taskId} is missing: the agent deleted it before it was read`,
+      );
     const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, onGap, ...until };
     try {
       for await (const bytes of followFile(operator, follow)) sink.write(bytes);
@@ -50,7 +54,9 @@ export function runPrinter(
     } catch (error) {
       sink.end();
       if (!SchedulerError.is(error)) throw error;
-      note(`the ${stream} of ${taskId} on agent ${agentId} is not complete: ${error.message}`);
+      note(
+        `the ${stream} of task ${taskId} on agent ${shortId(agentId)} is incomplete: ${errorText(error)}`,
+      );
     }
   };
   return {
@@ -62,11 +68,15 @@ export function runPrinter(
     },
     left: (isTornDown) => {
       if (isTornDown) return;
-      note(`the master does not answer: it kills what still runs ${FAILOVER_SECONDS} s later`);
+      note(
+        `the master is not responding; it kills the remaining tasks ${FAILOVER_SECONDS} s after this command disconnects`,
+      );
     },
     disconnected: (error) =>
-      note(`lost the master, the tasks go on; trying again: ${error.message}`),
-    reconnected: () => note(`connected to ${master.url} again`),
+      note(
+        `lost the connection to the master; the tasks keep running. Reconnecting: ${errorText(error)}`,
+      ),
+    reconnected: () => note(`reconnected to ${master.url}`),
     waiting: (state) => {
       if (state.pending > 0) note(waitSentence(state));
     },
@@ -86,10 +96,10 @@ function isWorthANote({ state, message }: mesos.TaskStatus): boolean {
 function stateSentence(instance: string, { state, reason, message }: mesos.TaskStatus): string {
   const why = [reason, message].filter((part) => part !== undefined && part !== "").join(": ");
   if (isFromOldAgent(message ?? "")) {
-    return `${instance} is ${state}: its agent is too old to take a --file; upgrade it`;
+    return `task ${instance} is ${state}: its agent is too old to support --file; run "rimrock agent upgrade --all"`;
   }
-  const next = state === "TASK_UNREACHABLE" ? "; waiting for its agent to come back" : "";
-  return `${instance} is ${state}${why === "" ? "" : ` (${why})`}${next}`;
+  const next = state === "TASK_UNREACHABLE" ? "; waiting for its agent to reconnect" : "";
+  return `task ${instance} is ${state}${why === "" ? "" : ` (${why})`}${next}`;
 }
 
 function stateEvent(instance: string, status: mesos.TaskStatus) {
@@ -105,11 +115,11 @@ function stateEvent(instance: string, status: mesos.TaskStatus) {
 }
 
 function waitSentence({ pending, misfits }: WaitState): string {
-  const what = pending === 1 ? "an offer" : `offers for ${pending} tasks`;
+  const what = pending === 1 ? "the task is pending" : `${pending} tasks are pending`;
   if (misfits.size === 0) {
-    return `waiting for ${what}; none came yet: is an agent free? see: rimrock agent list`;
+    return `${what}: no agent has offered free resources yet; see: rimrock agent list`;
   }
   const shown = [...misfits.values()].slice(0, MISFITS_SHOWN).join("; ");
   const more = misfits.size > MISFITS_SHOWN ? `; and ${misfits.size - MISFITS_SHOWN} more` : "";
-  return `waiting for ${what}: ${shown}${more}`;
+  return `${what}: ${shown}${more}`;
 }

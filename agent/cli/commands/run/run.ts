@@ -61,52 +61,63 @@ const SUFFIX_LENGTH = 6;
 
 export const run = defineCommand({
   name: "run",
-  summary: "Run a command on the cluster, show its output and exit with its exit code",
-  description: `The command is run as it is, without a shell: rimrock run -- ls -l /tmp
-One single word without -- is a line for sh -c: rimrock run 'echo hi; exit 3'
+  summary: "Run a one-off command on the cluster and show its output",
+  description: `A command after -- runs directly, without a shell. A single argument without -- runs in sh -c:
 
-Exit code: the command's own; 128 + n when signal n ended it; 125 when the task ended without one
-(refused, lost); 124 after --timeout; 130 after Ctrl-C. With several instances: the first that is
-not 0. Ctrl-C and --timeout kill the tasks and wait up to ${STOP_MS / 1_000} s for their end; a second Ctrl-C
-leaves at once.
+  rimrock run -- ls -l /tmp
+  rimrock run 'echo hi; exit 3'
 
-A --file travels within the task, ${formatExactBytes(RUN_FILES_BYTES)} in all, and keeps its executable bit. It lies in the
-folder that the command starts in; with an --image that sets another one, in $MESOS_SANDBOX.
---image and --volume need agents whose containerizer is cgroups.
+Ctrl-C and --timeout kill the tasks, and wait up to ${STOP_MS / 1_000} s for them to exit. A
+second Ctrl-C stops waiting. With --detach, the run continues in the background and only its ID
+is printed; use "rimrock runs" to follow it, or to start a group of tasks.
 
-With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.
+--file uploads up to ${formatExactBytes(RUN_FILES_BYTES)} in total, and keeps the executable
+bit. The files are placed in the task's sandbox, $MESOS_SANDBOX, which is the working directory
+unless --workdir or the image sets another. --image and --volume need agents started with
+--containerizer cgroups. With --json, each line of stdout is one event: STATE, OUTPUT and
+finally EXIT.
 
-With --detach the cluster takes the run over, and the command prints its id and returns. See
-rimrock runs for following it, and for groups of tasks.`,
+Exits with the command's exit code (with several instances, the first nonzero one), or with:
+
+  124      --timeout expired
+  125      the task stopped without an exit code, for example because it was rejected or lost
+  128 + N  signal N killed the command
+  130      you pressed Ctrl-C`,
   flags: {
-    detach: { kind: "switch", short: "d", help: "leave the run to the cluster, and print its id" },
+    detach: { kind: "switch", short: "d", help: "run in the background, and print the run's ID" },
     cpus: {
       kind: "number",
       placeholder: "N",
-      help: "cpus of each task",
+      help: "CPUs per task",
       minimum: 0.01,
       fallback: RUN_DEFAULTS.cpus,
     },
     mem: {
       kind: "size",
       placeholder: "SIZE",
-      help: "memory of each task, such as 512M; a bare number is MB",
+      help: "memory per task, such as 512M; a plain number means MB",
       minimum: 1,
       fallback: RUN_DEFAULTS.mem,
     },
-    disk: { kind: "size", placeholder: "SIZE", help: "disk of each task", minimum: 0, fallback: 0 },
-    name: { kind: "text", placeholder: "NAME", help: "name of the task (default: the command's)" },
+    disk: {
+      kind: "size",
+      placeholder: "SIZE",
+      help: "disk space per task",
+      minimum: 0,
+      fallback: 0,
+    },
+    name: { kind: "text", placeholder: "NAME", help: "task name (default: the command's name)" },
     role: {
       kind: "text",
       placeholder: "ROLE",
-      help: "role whose share is used (default: *, or your token's first)",
+      help: "role (resource group) to run in (default: *, or your token's first role)",
     },
     ...taskFlags,
-    workdir: { kind: "text", short: "w", placeholder: "DIR", help: "folder to start in" },
+    workdir: { kind: "text", short: "w", placeholder: "DIR", help: "working directory" },
     instances: {
       kind: "integer",
       placeholder: "N",
-      help: "how many tasks to run",
+      help: "number of copies of the task to run",
       minimum: 1,
       maximum: RUN_INSTANCES_MAX,
       fallback: 1,
@@ -114,12 +125,12 @@ rimrock runs for following it, and for groups of tasks.`,
     "agent-attribute": {
       kind: "texts",
       placeholder: "NAME=VALUE",
-      help: "only on agents with this attribute",
+      help: "run only on agents that have this attribute",
     },
     timeout: {
       kind: "duration",
       placeholder: "TIME",
-      help: "kill what still runs after this time, such as 90s or 2h; a bare number is seconds",
+      help: "kill the tasks after this time, such as 90s or 2h; a plain number means seconds",
       minimum: 1,
       maximum: TIMEOUT_MAX_MS,
     },
@@ -134,7 +145,8 @@ rimrock runs for following it, and for groups of tasks.`,
     "rimrock run --detach --name backup --timeout 2h --file backup.sh -- ./backup.sh",
   ],
   run: async (values, context) => {
-    const refuse = (problem: string) => failUsage(`${problem}\n(more: rimrock run --help)`);
+    const refuse = (problem: string) =>
+      failUsage(`${problem}\nRun "rimrock run --help" for usage.`);
     const { cpus, mem, disk, instances, role, timeout, user, workdir } = values;
     const { words, afterDashes } = context.operands;
     const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
@@ -234,7 +246,7 @@ async function requireCapableAgent(
   const phrases = found.agents.map(({ lacks = [] }) => lackOf(limitsLacking(lacks), abilities));
   if (phrases.includes(undefined)) return;
   fail(
-    `no agent can run the task: ${formatCount(found.count, "agent")} ${[...new Set(phrases)].join(", or ")}`,
+    `no agent can run the task: the cluster has ${formatCount(found.count, "agent")} ${[...new Set(phrases)].join(", or ")}`,
   );
 }
 
@@ -264,14 +276,14 @@ async function watched(
     stoppedWith = code;
     framework.stop();
     // An unreachable agent or master would never report that the tasks ended.
-    stopTimer = setTimeout(() => leave("leaving, as the tasks have not ended in time"), STOP_MS);
+    stopTimer = setTimeout(() => leave("exiting, because the tasks did not stop in time"), STOP_MS);
   };
   const offInterrupt = context.onInterrupt(() => {
     if (stoppedWith !== undefined || framework.isOver) {
       stoppedWith ??= EXIT_INTERRUPTED;
-      return leave("leaving");
+      return leave("exiting without waiting");
     }
-    printer.note("killing the tasks; again to leave at once");
+    printer.note("killing the tasks; press Ctrl-C again to exit without waiting");
     stop(EXIT_INTERRUPTED);
   });
   context.onReaderGone(() => {
@@ -287,7 +299,7 @@ async function watched(
   const timeUp = (): void => {
     // Once all tasks have ended, the remaining steps have their own timeouts.
     if (stoppedWith !== undefined || framework.isOver) return;
-    printer.note(`killing the tasks: ${Number(timeoutMs) / 1_000} s are over`);
+    printer.note(`timed out after ${Number(timeoutMs) / 1_000} s; killing the tasks`);
     stop(EXIT_TIMEOUT);
   };
   const timeoutTimer = timeoutMs === undefined ? undefined : setTimeout(timeUp, timeoutMs);

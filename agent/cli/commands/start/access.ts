@@ -49,12 +49,18 @@ export function planAccess(values: Values, context: CommandContext): AccessPlan 
   const prepare = async (url: string) => {
     const operator = administratorAt(url, data);
     if (!isOpen)
-      writeWholeFile(mark, "While this file exists, a start without flags needs credentials.\n");
+      writeWholeFile(
+        mark,
+        'While this file exists, \\"rimrock start\\" requires authentication by default.\n',
+      );
     if (acls !== undefined) await putAcls(operator, acls);
     if (credentials !== undefined) {
       const revoked = await importPasswords(operator, { credentials, replace: true });
       for (const principal of revoked)
-        warn(context, `the password of ${principal} is revoked: the credentials file lacks it`);
+        warn(
+          context,
+          `revoked the password of ${principal}, because it is not in the --credentials file`,
+        );
     }
     if (isOpen || agents === 0) return undefined;
     const terms = {
@@ -78,7 +84,12 @@ async function agentsPrincipal(operator: Operator): Promise<string> {
     typeof principals === "string" ? [] : principals,
   );
   const admitted = ["agent", ...named].find((name) => rulingOf(acls, name, { list }).isAllowed);
-  return admitted ?? fail(`the access lists admit no agent: add to ${list}, or give --agents 0`);
+  return (
+    admitted ??
+    fail(
+      `the access lists do not allow any agent to register: add a principal to ${list}, or use --agents 0`,
+    )
+  );
 }
 
 /** Calls directly, so that no proxy of the environment sees the token. */
@@ -93,14 +104,21 @@ export function reportAccess(
 ): void {
   if (cause === "LOOPBACK") return;
   if (isWhollyOpen(open)) {
-    warn(context, `OPEN: everyone who reaches ${host} can run anything, without credentials`);
+    warn(
+      context,
+      `WARNING: authentication is disabled; anyone who can reach ${host} can run commands on this cluster`,
+    );
     return;
   }
   if (cause === "EARLIER_START")
-    warn(context, "an earlier start closed this cluster, so it stays closed; --open opens it");
-  if (open.length > 0) warn(context, `OPEN without credentials: ${open.join(", ")}`);
+    warn(
+      context,
+      'authentication is required, because an earlier "rimrock start" enabled it; use --open to disable it',
+    );
+  if (open.length > 0)
+    warn(context, `WARNING: authentication is disabled for these APIs: ${open.join(", ")}`);
   if (!isLoopbackHost(host))
-    warn(context, "credentials cross the network in plain http: put a TLS proxy or a VPN in front");
+    warn(context, "credentials are sent over unencrypted HTTP; use a TLS proxy or a VPN");
 }
 
 /** Even an open cluster refuses the token of another one, which commands might send here. */

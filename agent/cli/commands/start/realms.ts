@@ -15,29 +15,33 @@ const mesosSwitch = (callers: string) =>
   ({
     kind: "text",
     placeholder: "",
-    help: `${callers} need credentials; also =true, =false, --no-…`,
+    help: `require authentication for ${callers}`,
   }) as const;
 const authenticator = (only: string) =>
   ({
     kind: "text",
     placeholder: "NAME",
-    help: "for Mesos' command lines",
+    help: "accepted for Mesos compatibility; the only value",
     choices: [only],
   }) as const;
 
 export const accessFlags = {
   open: {
     kind: "switch",
-    help: "serve every caller without credentials (or set RIMROCK_OPEN=yes)",
+    help: "disable authentication (or set RIMROCK_OPEN=yes)",
   },
   credentials: {
     kind: "text",
     placeholder: "FILE",
-    help: "Mesos' credentials file; replaces the stored passwords",
+    help: "Mesos credentials file; replaces the stored passwords",
   },
-  acls: { kind: "text", placeholder: "FILE", help: "Mesos' access lists, as a file or as JSON" },
-  authenticate_http_readonly: mesosSwitch("readers"),
-  authenticate_http_readwrite: mesosSwitch("operators"),
+  acls: {
+    kind: "text",
+    placeholder: "FILE",
+    help: "Mesos access control lists, as a file or inline JSON",
+  },
+  authenticate_http_readonly: mesosSwitch("read-only API calls"),
+  authenticate_http_readwrite: mesosSwitch("API calls that change the cluster"),
   authenticate_http_frameworks: mesosSwitch("frameworks"),
   authenticate_frameworks: mesosSwitch("frameworks"),
   authenticate_agents: mesosSwitch("agents"),
@@ -83,7 +87,8 @@ export function chooseRealms(
   const disputed = listed?.find((realm) => needs[realm]);
   if (disputed !== undefined) {
     failUsage(
-      `${values.open ? "--open" : "RIMROCK_OPEN"} opens the realm ${disputed}, but an --authenticate flag closes it`,
+      `${values.open ? "--open" : "RIMROCK_OPEN"} disables authentication for the ${disputed} ` +
+        "API, but an --authenticate flag requires it; remove one of them",
     );
   }
   const isAsked =
@@ -93,8 +98,8 @@ export function chooseRealms(
   if (!isAsked && !wasClosed) {
     if (isLoopbackHost(host)) return { open: realms, cause: "LOOPBACK" };
     failUsage(
-      `--host ${host} would let other machines run anything here: give --credentials FILE, ` +
-        "set RIMROCK_OPEN=no to use tokens only, or give --open on a network that you trust",
+      `--host ${host} would let other machines run commands here without authentication: use ` +
+        "--credentials FILE for passwords, RIMROCK_OPEN=no for tokens only, or --open on a trusted network",
     );
   }
   const hasHttpFlag =
@@ -127,5 +132,5 @@ function truthOf(
   const text = values[name];
   if (text === undefined) return undefined;
   if (/^(?:true|false|1|0)$/.test(text)) return text === "true" || text === "1";
-  failUsage(`--${name} is true or false, not "${text}"`);
+  failUsage(`--${name} must be true or false, not "${text}"`);
 }

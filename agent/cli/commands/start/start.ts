@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isWhollyOpen, type Realm } from "../../../../worker/api/realms.ts";
+import { shortId } from "../../../../worker/protocol/ids.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { Cluster } from "../../../dev/cluster.ts";
@@ -21,18 +22,22 @@ const WATCH_NPM_MS = 500;
 
 export const start = defineCommand({
   name: "start",
-  summary: "Start a cluster on this machine: control plane and agents",
-  description: `Runs until Ctrl-C, which ends everything, tasks included. The state stays in the data
-folder, and the next start goes on from it. The administrator's token is in its admin-token.
+  summary: "Start a local cluster: a master and agents on this machine",
+  description: `Runs in the foreground. Ctrl-C stops the cluster and its tasks. The cluster's state is kept in
+the --data directory, and the next start resumes from it. The administrator token is in the file
+admin-token in that directory.
 
-On loopback the cluster is open. --credentials or RIMROCK_OPEN=no closes all of it; with
---authenticate_http_* flags, only their realms are closed, as in Mesos. On another address,
-nothing is open unless you ask for that. A later start without these flags stays closed.`,
+On a loopback address, authentication is disabled by default. --credentials or RIMROCK_OPEN=no
+requires it for every API; each --authenticate_http_* flag requires it for one API only, as in
+Mesos. On any other --host, you must either require authentication or pass --open. Once enabled,
+authentication stays required on later starts, unless you pass --open.
+
+The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and --no-FLAG.`,
   flags: {
     port: {
       kind: "integer",
       placeholder: "N",
-      help: "port of the URL; 0: any free one",
+      help: "port to listen on; 0 picks a free port",
       minimum: 0,
       maximum: MAX_PORT,
       fallback: DEFAULT_PORT,
@@ -40,39 +45,39 @@ nothing is open unless you ask for that. A later start without these flags stays
     host: {
       kind: "text",
       placeholder: "ADDRESS",
-      help: "address to listen on; 0.0.0.0 lets other machines in, and needs --credentials or --open",
+      help: "address to listen on; 0.0.0.0 needs --credentials or --open",
       fallback: "127.0.0.1",
     },
     agents: {
       kind: "integer",
       placeholder: "N",
-      help: "agents to run here; each offers its share of this machine",
+      help: "number of local agents, which split this machine's resources",
       minimum: 0,
       maximum: MAX_AGENTS,
       fallback: 2,
     },
     data: {
       kind: "text",
-      placeholder: "FOLDER",
-      help: "where the state lives",
+      placeholder: "DIR",
+      help: "directory for the cluster's state",
       fallback: ".rimrock",
     },
     containerizer: {
       kind: "text",
       placeholder: "NAME",
-      help: "how agents run tasks: process (no isolation) or cgroups (limits; needs root)",
+      help: "task runtime: process (no isolation) or cgroups (needs root)",
       fallback: "process",
     },
     cpus: {
       kind: "number",
       placeholder: "N",
-      help: "processors that each agent offers",
+      help: "CPUs per agent",
       minimum: 0.001,
     },
     mem: {
       kind: "size",
       placeholder: "SIZE",
-      help: "memory that each agent offers, such as 2GB; a bare number is MB",
+      help: "memory per agent, such as 2GB; a plain number means MB",
       minimum: 1,
     },
     ...accessFlags,
@@ -91,7 +96,7 @@ nothing is open unless you ask for that. A later start without these flags stays
     const kinds: readonly string[] = mesosContainerizerKinds;
     if (!kinds.includes(values.containerizer)) {
       context.terminal.err(
-        `rimrock start: no containerizer "${values.containerizer}": choose one of ${kinds.join(", ")}\n`,
+        `rimrock: --containerizer must be one of ${kinds.join(", ")}, not "${values.containerizer}"\n`,
       );
       return 2;
     }
@@ -146,7 +151,8 @@ async function announce(
   { terminal, json, environment }: CommandContext,
 ): Promise<void> {
   const operator = administratorAt(url, data);
-  if (!json) terminal.out(`Rimrock runs at ${url}, its state in ${data}\nIts web UI: ${url}/ui/\n`);
+  if (!json)
+    terminal.out(`Rimrock is running at ${url} (data directory: ${data})\nWeb UI: ${url}/ui/\n`);
   const joined = await waitForAgents(agents, () =>
     activeAgents(operator).catch((error: unknown) => {
       // The control plane is restarting; ask again.
@@ -160,16 +166,16 @@ async function announce(
   }
   for (const { id, resources } of joined) {
     const [cpus, mem] = [scalarIn(resources, "cpus"), scalarIn(resources, "mem")];
-    terminal.out(`  agent ${id}: ${cpus} cpus, ${mem} MB\n`);
+    terminal.out(`  agent ${shortId(id)}: ${cpus} CPUs, ${mem} MB\n`);
   }
   if (joined.length < agents) {
     terminal.err(
-      `${agents - joined.length} of ${agents} agents have not joined: see ${data}/logs\n`,
+      `${agents - joined.length} of ${agents} agents have not joined the cluster; see their logs in ${data}/logs\n`,
     );
   }
   const needsToken = !isWhollyOpen(open) || hasOtherLogin(url, environment);
   const lines = nextSteps(url, open, needsToken ? adminTokenPath(data) : undefined);
-  terminal.out(`\n${lines.join("\n")}\nCtrl-C ends everything here.\n`);
+  terminal.out(`\n${lines.join("\n")}\nPress Ctrl-C to stop the cluster and its tasks.\n`);
 }
 
 /** Every command names the master, because it would otherwise reach the current context. */
@@ -181,11 +187,16 @@ function nextSteps(url: string, open: readonly Realm[], tokenFile: string | unde
     ? ""
     : ` --join "$(npx rimrock token create --kind join ${flags})"`;
   return [
-    "In another terminal:",
+    "Try these in another terminal:",
     `  npx rimrock run ${flags} --cpus 0.1 --mem 32 -- sh -c 'echo hello; sleep 1; exit 3'`,
     `  npx rimrock agent list ${flags}`,
-    ...(token ? ["To do without these two flags:", `  npx rimrock login ${url}${token}`] : []),
-    "Another agent, which keeps its tasks when this ends:",
+    ...(token
+      ? [
+          "To save the address and token, so that you can omit both flags:",
+          `  npx rimrock login ${url}${token}`,
+        ]
+      : []),
+    "To add an agent whose tasks keep running when you stop this command:",
     `  npx rimrock-agent ${master}${join}`,
   ];
 }

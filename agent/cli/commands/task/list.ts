@@ -2,26 +2,30 @@
 
 import { idPrefix } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "../../toolkit/command.ts";
+import { agentLabel } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
-import { printListing } from "../../toolkit/list/listing.ts";
+import { isShortForm, printListing } from "../../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";
 import { plainResources, scalarIn } from "../../toolkit/print.ts";
+import { workloadNamesOf } from "../../toolkit/task-aliases.ts";
 import { frameworkIdOf } from "../framework.ts";
 
 export const taskList = defineList({
   name: "task list",
   changedBy: ["task"],
   summary: "List the tasks and their states",
-  description: `Shows the tasks that are alive, those on unreachable agents included; with --all also
-the completed ones that the master still remembers.`,
+  description: `Lists active tasks, including those on unreachable agents. --all adds recently completed tasks;
+for older ones, use "rimrock history tasks". Besides a task state, --state accepts live, ended
+and faulty (failed, lost or unhealthy).`,
   flags: {
-    all: { kind: "switch", short: "a", help: "also completed tasks" },
+    all: { kind: "switch", short: "a", help: "include completed tasks" },
     framework: {
       kind: "text",
       placeholder: "FRAMEWORK",
-      help: "only tasks of this framework: its id or its name",
+      help: "filter by framework name or ID",
     },
     ...searchFlags.tasks,
   },
@@ -34,6 +38,7 @@ the completed ones that the master still remembers.`,
     const { operator } = context;
     const { all, framework } = values;
     const search = searchIn("tasks", values);
+    const names = isShortForm(context) ? await namesById(operator) : new Map<string, string>();
     return printListing(context, {
       items: await (search
         ? foundTasks(operator, { state: all ? undefined : "live", ...search, framework })
@@ -47,16 +52,37 @@ the completed ones that the master still remembers.`,
         AGENT: ({ agent_id }) => agent_id,
         FRAMEWORK: ({ framework_id }) => framework_id,
       },
-      short: { FRAMEWORK: frameworkOf },
+      short: {
+        NAME: ({ id, name }) => workloadNamesOf({ task_id: { value: id } })[0] ?? name,
+        AGENT: ({ agent_id }) => names.get(agent_id) ?? agent_id,
+        FRAMEWORK: (task) => names.get(task.framework_id) || frameworkOf(task),
+      },
       wide: { REASON: ({ reason }) => reason ?? "-", MESSAGE: ({ message }) => message ?? "-" },
       empty: search
-        ? "no task matches"
+        ? "no tasks match the filters"
         : all
-          ? "no tasks: run one with: rimrock run -- echo hello"
-          : "no tasks are alive (completed ones: --all)",
+          ? "there are no tasks; start one with: rimrock run -- echo hello"
+          : "there are no active tasks; use --all to include completed tasks",
     });
   },
 });
+
+/** Names for the ids of agents and frameworks. Empty if the master has no search, as in Mesos. */
+async function namesById(operator: Operator): Promise<ReadonlyMap<string, string>> {
+  try {
+    const [agents, frameworks] = await Promise.all([
+      searchAll(operator, "agents", { fields: ["id", "hostname"] }),
+      searchAll(operator, "frameworks", { fields: ["id", "name"] }),
+    ]);
+    return new Map([
+      ...agents.map((agent) => [agent.id, agentLabel(agent)] as const),
+      ...frameworks.map(({ id, name }) => [id, name] as const),
+    ]);
+  } catch (error) {
+    if (!SchedulerError.is(error)) throw error;
+    return new Map();
+  }
+}
 
 type PlainTask = ReturnType<typeof plainTask>;
 

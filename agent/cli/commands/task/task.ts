@@ -1,3 +1,4 @@
+import { shortId } from "../../../../worker/protocol/ids.ts";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -13,7 +14,7 @@ import {
   someOperands,
 } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
-import { unavailableAgents } from "../../toolkit/known-agents.ts";
+import { agentLabel, agentLabelOf, unavailableAgents } from "../../toolkit/known-agents.ts";
 import {
   type Next,
   type Page,
@@ -23,7 +24,7 @@ import {
   span,
   timeOf,
 } from "../../toolkit/print.ts";
-import { TASK_HELP, withoutMember } from "../../toolkit/task-aliases.ts";
+import { TASK_HELP, taskLabel, withoutMember } from "../../toolkit/task-aliases.ts";
 import { findTask } from "../../toolkit/task-lookup.ts";
 import { allTasks, isSame, longName, pickTask, sandboxOf } from "../../toolkit/task-place.ts";
 import { failIfWaiting } from "../../toolkit/waiting-run.ts";
@@ -31,18 +32,26 @@ import { taskList } from "./list.ts";
 
 const taskShow = defineCommand({
   name: "task show",
-  summary: "Show one task: its history, agent and command",
+  summary: "Show a task's state, agent, command and status history",
   description: `${TASK_HELP}
-A shared name means the newest task. The command is known while the task lives.`,
+
+If several tasks match, the newest is shown. The command line is shown only for active tasks.`,
   operands: { kind: "words", placeholder: "TASK" },
   examples: ["rimrock task show web", "rimrock task show 0003/web --json"],
   run: async (_values, context) => {
     const { operator } = context;
-    const task = await findTask(context, oneOperand(context, "name one task"));
-    const [command, all] = await Promise.all([commandOf(operator, task), allTasks(operator)]);
+    const task = await findTask(
+      context,
+      oneOperand(context, "specify one task, by name or ID; see: rimrock task list"),
+    );
+    const [command, all, agent] = await Promise.all([
+      commandOf(operator, task),
+      allTasks(operator),
+      agentLabelOf(operator, task.agent_id.value),
+    ]);
     const namesakes = all.filter(({ task_id }) => task_id.value === task.task_id.value);
-    const name = namesakes.length > 1 ? longName(task) : task.task_id.value;
-    return printPage(pageOf(task, { command, name }), context);
+    const name = namesakes.length > 1 ? longName(task) : taskLabel(task);
+    return printPage(pageOf(task, { command, name, agent }), context);
   },
 });
 
@@ -76,7 +85,11 @@ function quoted(word: string): string {
 
 function pageOf(
   task: mesos.Task,
-  { command, name }: { readonly command: string | undefined; readonly name: string },
+  {
+    command,
+    name,
+    agent,
+  }: { readonly command: string | undefined; readonly name: string; readonly agent: string },
 ): Page {
   const { state, statuses = [], container, user } = task;
   const resources = plainResources(task.resources);
@@ -85,12 +98,14 @@ function pageOf(
   const role = task.resources?.[0]?.allocation_info?.role;
   const facts = { role, image, command, user, sandbox: sandboxOf(task) };
   return {
-    title: `${longName(task)}, called ${task.name}`,
+    title: `task ${name}`,
     facts: {
       state: `${state}${sinceText(task)}`,
       healthy: healthy === undefined ? undefined : healthy ? "yes" : "no",
+      name: task.name,
+      id: task.task_id.value,
       framework: task.framework_id.value,
-      agent: task.agent_id.value,
+      agent,
       resources: resourcesText(resources),
       ...facts,
     },
@@ -130,19 +145,21 @@ function sinceText({ state, statuses = [] }: mesos.Task): string {
 }
 
 function nextOf({ state, agent_id }: mesos.Task, name: string): readonly Next[] {
-  const agent = agent_id.value;
+  const agent = shortId(agent_id.value);
   if (isTerminal(state)) {
     return [
-      [`logs --all ${name}`, "what it wrote"],
-      [`files ls ${name}`, "what it left"],
+      [`logs --all ${name}`, "show its output"],
+      [`files ls ${name}`, "list the files in its sandbox"],
     ];
   }
-  if (state === "TASK_UNREACHABLE") return [[`agent show ${agent}`, "since when it is away"]];
-  if (state === "TASK_STAGING") return [[`agent show ${agent}`, "whether its agent is there"]];
+  if (state === "TASK_UNREACHABLE")
+    return [[`agent show ${agent}`, "see how long its agent has been unreachable"]];
+  if (state === "TASK_STAGING")
+    return [[`agent show ${agent}`, "check that its agent is connected"]];
   return [
-    [`logs -f ${name}`, "its output, as it comes"],
-    [`exec -it ${name} -- sh`, "a shell beside it"],
-    [`task kill ${name}`, "end it"],
+    [`logs -f ${name}`, "follow its output"],
+    [`exec -it ${name} -- sh`, "open a shell in its container"],
+    [`task kill ${name}`, "stop it"],
   ];
 }
 
@@ -151,18 +168,21 @@ const POLL_MS = 500;
 
 const taskKill = defineCommand({
   name: "task kill",
-  summary: "Kill tasks, of any framework",
-  description: `The framework learns that an operator killed the task, and may launch it again. Killing one task
-kills its whole group. On an agent that is away a task is killed when the agent comes back.
+  summary: "Kill tasks",
+  description: `Works on the tasks of any framework. The framework is notified and may start a replacement, as
+services do. Killing one task of a pod or task group kills the whole group. A task on an
+unreachable agent is killed when the agent reconnects. If TASK matches several active tasks, the
+command lists them and kills nothing.
+
 ${TASK_HELP}`,
   flags: {
     grace: {
       kind: "duration",
       placeholder: "TIME",
-      help: "grace period, such as 30s (default: the task's own)",
+      help: "time to shut down before SIGKILL, such as 30s (default: set by the task)",
       minimum: 0,
     },
-    wait: { kind: "switch", help: "wait for the tasks to end, and report how they ended" },
+    wait: { kind: "switch", help: "wait for the tasks to exit, and show their final states" },
     ...yesFlag,
   },
   operands: { kind: "words", placeholder: "TASK..." },
@@ -177,7 +197,7 @@ ${TASK_HELP}`,
     const picked = words.map((word) => orFail(pickTask(all, word, "REFUSED")));
     const named = picked.filter((task, at) => picked.findIndex((it) => isSame(it, task)) === at);
     const alive = named.filter(({ state }) => !isTerminal(state));
-    const names = alive.map(({ task_id }) => task_id.value).join(", ");
+    const names = alive.map(taskLabel).join(", ");
     const question = `Kill ${alive.length} tasks: ${names}?`;
     if (alive.length > 1 && !yes) await confirmOrFail(context, question);
     const nanoseconds = grace === undefined ? undefined : BigInt(Math.round(grace * 1e6));
@@ -191,7 +211,7 @@ ${TASK_HELP}`,
     for (const task of named) {
       if (!isTerminal(task.state)) await kill(operator, task, kill_policy);
       const outcome = killOutcome(task, away.get(task.agent_id.value));
-      if (!context.json) terminal.out(`${task.task_id.value} ${outcome}\n`);
+      if (!context.json) terminal.out(`${taskLabel(task)} ${outcome}\n`);
     }
     return wait ? await waitForAll(named, context) : printKilled(named, context);
   },
@@ -216,12 +236,12 @@ async function kill(
 
 /** `awayHost`: the agent's host name, if the agent is unavailable. */
 function killOutcome({ state, agent_id }: mesos.Task, awayHost: string | undefined): string {
-  if (isTerminal(state)) return `was over already (${state})`;
+  if (isTerminal(state)) return `has already exited (${state})`;
   if (awayHost !== undefined || state === "TASK_UNREACHABLE") {
-    const agent = awayHost === undefined ? agent_id.value : `${agent_id.value} (${awayHost})`;
-    return `is killed when its agent ${agent} comes back; until then it may run on`;
+    const agent = agentLabel({ id: agent_id.value, hostname: awayHost });
+    return `will be killed when agent ${agent} reconnects; until then it may keep running`;
   }
-  return state === "TASK_STAGING" ? "has not started yet, and will not" : "is being killed";
+  return state === "TASK_STAGING" ? "is being killed before it starts" : "is being killed";
 }
 
 async function waitForAll(named: readonly mesos.Task[], context: CommandContext): Promise<number> {
@@ -260,7 +280,7 @@ function printKilled(
     for (const task of tasks) {
       const message = task.statuses?.at(-1)?.message;
       const how = message === undefined ? "" : `: ${message}`;
-      terminal.out(`${task.task_id.value} ${task.state}${how}\n`);
+      terminal.out(`${taskLabel(task)} ${task.state}${how}\n`);
     }
   }
   return 0;

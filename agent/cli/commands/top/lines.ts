@@ -11,13 +11,13 @@ import { views } from "./views.ts";
 export const FRAME_LINES = 3;
 const CELL_WIDTH = { least: 12, most: 40 };
 
-export const KEYS = `Tab, :tasks, :agents, :frameworks   choose the table
-j k g G, arrows, Page Up and Down   move
-/  Ctrl-Z  Esc                      filter; only faults; clear both
-a column's capital initial          sort by it, or reverse
-Enter                               an agent's or framework's tasks
-l s d y w                           logs, shell, describe, JSON, why no offers
-Ctrl-K  r  c  u                     kill; drain; deactivate; reactivate. Each asks first
+export const KEYS = `Tab, :tasks, :agents, :frameworks   switch between tables
+j k g G, arrows, Page Up and Down   move the selection
+/  Ctrl-Z  Esc                      filter by text; show only problems; clear both filters
+Shift + a column's first letter     sort by that column; press again to reverse
+Enter                               list the tasks of the selected agent or framework
+l s d y w                           logs; shell; describe; JSON; explain scheduling (why)
+Ctrl-K  r  c  u                     kill; drain; deactivate; reactivate. Each asks to confirm
 q                                   quit`;
 
 /** `height` counts rows of the table, and `width` the columns of the screen. */
@@ -44,7 +44,7 @@ export function linesOf(
     ...Object.entries(filters).flatMap(([name, value]) =>
       value ? `${name}=${printable(value.endsWith("-0000") ? value : shortId(value))}` : [],
     ),
-    ...(problem ? [paint(terminal, "red", `not current: ${printable(problem)}`)] : []),
+    ...(problem ? [paint(terminal, "red", `cannot refresh: ${printable(problem)}`)] : []),
   ];
   const headTexts = columns.map(({ head }) => head);
   const texts = rows.slice(0, height).map((row) => row.cells.map(printable));

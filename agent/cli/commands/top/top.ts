@@ -3,8 +3,8 @@
 import type { ListKind } from "../../../../worker/protocol/records/lists.ts";
 import { asEntered } from "../../../../worker/sdk/paths.ts";
 import { assert } from "../../../../worker/std/assert.ts";
-import { errorLine } from "../../toolkit/cli.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
+import { errorLine } from "../../toolkit/error-line.ts";
 import { changes } from "../../toolkit/list/changes.ts";
 import { parseCommandLine } from "../../toolkit/parse.ts";
 import { paint, printable } from "../../toolkit/print.ts";
@@ -15,17 +15,17 @@ import { kinds, LIST, type Model, opened, pressed, withPage } from "./model.ts";
 
 export const top = defineCommand({
   name: "top",
-  summary: "Watch tasks, agents and frameworks live, and act on them by key",
-  description: KEYS,
+  summary: "Browse tasks, agents and frameworks in a live terminal UI",
+  description: `Keys:\n\n${KEYS}`,
   operands: { kind: "words", placeholder: "[tasks|agents|frameworks]" },
   examples: ["rimrock top", "rimrock top agents"],
   run: async (_values, context) => {
     const { keyboard, operands, json } = context;
     const kind =
       kinds.find((name) => name.startsWith(operands.words.join(" "))) ??
-      failUsage(`name one of ${kinds.join(", ")}`);
+      failUsage(`specify one of: ${kinds.join(", ")}`);
     if (json || !keyboard.isTerminal || !keyboard.size())
-      fail("top needs a terminal; in a script use: rimrock task list --watch");
+      fail('"rimrock top" requires a terminal; in a script, use: rimrock task list --watch');
     // Fails before it takes the screen if the cluster is out of reach.
     await context.operator.records.search(kind, { limit: 0 });
     await new Top(context, kind).run();
@@ -144,7 +144,7 @@ class Top {
       .catch((error: unknown) => terminal.err(`${printable(errorLine(error))}\n`));
     this.#keys.takeBack();
     if (!interrupt.signal.aborted) {
-      terminal.out(`${paint(terminal, "dim", "Any key goes back.")}\n`);
+      terminal.out(`${paint(terminal, "dim", "Press any key to go back.")}\n`);
       await new Promise((resolve) => {
         this.#onKey = resolve;
       });

@@ -17,31 +17,34 @@ import { usageColumns, usageCsv, usageLines } from "./table.ts";
 export const usage = defineList({
   name: "usage",
   changedBy: ["usage"],
-  summary: "Sum the resource-hours of roles, frameworks or agents, and what they cost",
-  description: `Shows what tasks and executors were allocated, and what agents measured as used, up to this
-moment. The range is widened to whole hours; days are those of UTC. Memory and disk are in
-gigabyte-hours. --csv also has what was offered; --json has resource-seconds and megabytes.
-With RIMROCK_PRICES set on the master, each line has the cost of what was allocated.`,
+  summary: "Report resource usage and cost by role, framework or agent",
+  description: `Shows the resources allocated to tasks and executors, and their measured usage (the USED
+columns), in CPU-hours and GB-hours. The time range is rounded outward to whole hours, and days
+are in UTC. If RIMROCK_PRICES is set on the master, each row also shows the cost of the
+allocated resources.
+
+--csv adds the resources that were offered to frameworks. --json reports seconds and MB instead
+of hours and GB.`,
   flags: {
     by: {
       kind: "texts",
-      placeholder: "WHAT",
-      help: `group by ${usageDimensions.join(", ")}; commas separate several (default: role)`,
+      placeholder: "FIELD,...",
+      help: `group by ${usageDimensions.join(", ")} (default: role)`,
     },
     since: {
       kind: "text",
       placeholder: "TIME",
-      help: "an age like 7d, or a date (default: all that is kept)",
+      help: "start of the range: a date, or an age like 7d (default: all data)",
     },
-    until: { kind: "text", placeholder: "TIME", help: "the end of the range (default: now)" },
-    role: { kind: "text", placeholder: "ROLE", help: "only this role and those below it" },
-    framework: { kind: "text", placeholder: "NAME", help: "only this framework, by name or id" },
-    agent: { kind: "text", placeholder: "NAME", help: "only this agent, by host name or id" },
+    until: { kind: "text", placeholder: "TIME", help: "end of the range (default: now)" },
+    role: { kind: "text", placeholder: "ROLE", help: "filter by role, including its subroles" },
+    framework: { kind: "text", placeholder: "NAME", help: "filter by framework name or ID" },
+    agent: { kind: "text", placeholder: "NAME", help: "filter by agent hostname or ID" },
     source: {
       kind: "text",
       placeholder: "SOURCE",
       choices: historySources,
-      help: "where to read (default: the database, if there is one)",
+      help: "data source (default: the database, if configured)",
     },
     csv: { kind: "switch", help: "print CSV" },
   },
@@ -51,21 +54,24 @@ With RIMROCK_PRICES set on the master, each line has the cost of what was alloca
     "rimrock usage --since 2026-03-01 --until 2026-04-01",
   ],
   run: async ({ csv, role, framework, agent, source, ...flags }, context) => {
-    if (csv && context.json) failUsage("give --csv or --json, not both");
+    if (csv && context.json) failUsage("use either --csv or --json, not both");
     const by = dimensionsIn(flags.by);
     const [since, until] = [fixedTime("since", flags.since), fixedTime("until", flags.until)];
     const report = await wholeReport(context, { by, since, until, role, framework, agent, source });
     if (report.incomplete)
-      warn(context, "some usage is missing: the database has not caught up yet");
+      warn(
+        context,
+        "the report is incomplete: the history database has not received the latest usage yet",
+      );
     if (context.json) return printJson(context, report);
     const { reaches_back_to: oldest = "" } = report;
-    if ((since ?? "") < oldest) warn(context, `usage reaches back to ${oldest}`);
+    if ((since ?? "") < oldest) warn(context, `usage data goes back only to ${oldest}`);
     if (!csv) {
       const items = report.usage.length > 0 ? usageLines(report) : [];
       return printListing(context, {
         items,
         columns: usageColumns(report, by),
-        empty: "no usage matches",
+        empty: "no usage data matches",
       });
     }
     context.terminal.out(csvText(usageCsv(report, by)));
@@ -79,7 +85,7 @@ function dimensionsIn(given: readonly string[]): readonly UsageDimension[] {
   return [...names].map(
     (name) =>
       usageDimensions.find((known) => known === name) ??
-      failUsage(`--by takes ${usageDimensions.join(", ")}, not '${name}'`),
+      failUsage(`--by must be one or more of ${usageDimensions.join(", ")}, not "${name}"`),
   );
 }
 
@@ -87,7 +93,7 @@ function dimensionsIn(given: readonly string[]): readonly UsageDimension[] {
 function fixedTime(flag: string, text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   return timeOf(
-    parseMomentMs(text, Date.now()) ?? failUsage(`--${flag} is '${text}'; give ${MOMENT_FORM}`),
+    parseMomentMs(text, Date.now()) ?? failUsage(`--${flag} must be ${MOMENT_FORM}, not "${text}"`),
   );
 }
 

@@ -16,8 +16,8 @@ const outputFlag: Flags = {
   output: {
     kind: "text",
     short: "o",
-    placeholder: "FORM",
-    help: "wide, json, name, or a template like '{{.name}}'",
+    placeholder: "FORMAT",
+    help: "output format: wide, json, name, or a template like '{{.name}}'",
   },
 };
 
@@ -41,7 +41,7 @@ export function defineList<const F extends Flags>({
           ? undefined
           : orFail(parseOutput(String(values.output)), failUsage);
       if (output && (given.json || values.csv))
-        failUsage(`give -o or --${given.json ? "json" : "csv"}, not both`);
+        failUsage(`use either -o or --${given.json ? "json" : "csv"}, not both`);
       const context = { ...given, output, json: given.json || output?.form === "json" };
       return values.watch
         ? watchOutput(context, changedBy, (watched) => command.run(values, watched))

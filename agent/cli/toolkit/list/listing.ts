@@ -32,9 +32,10 @@ export function printListing<T>(context: CommandContext, listing: Listing<T>): n
 const NAME_WIDTH = 48;
 
 function linesOf<T>(
-  { terminal, keyboard, environment, output }: CommandContext,
+  context: CommandContext,
   { items, columns, short, wide }: Listing<T>,
 ): readonly string[] {
+  const { terminal, output } = context;
   if (output?.form === "template")
     return orFail(fillTemplate(output.template, items, printable), failUsage);
   if (output?.form === "name") {
@@ -43,7 +44,7 @@ function linesOf<T>(
     return names.filter(Boolean).map((name) => printable(String(name)));
   }
   const isWide = output?.form === "wide";
-  const isShort = keyboard.size() !== undefined && environment.TERM !== "dumb" && !isWide;
+  const isShort = isShortForm(context);
   const shown = Object.entries({ ...columns, ...(isShort && short), ...(isWide && wide) });
   const cells = shown.map(([head, cell]) => {
     const texts = items.map((item) => printable(cell(item)));
@@ -82,4 +83,10 @@ export function stateColour(state: string): Colour {
   return /FINISHED|SUCCEEDED|SCHEDULED|IDLE|KILLED|COMPLETED|REMOVED|GONE/i.test(state)
     ? "dim"
     : "yellow";
+}
+
+/** Whether a list is a table for a person at a terminal, with short ids, names and ages. */
+export function isShortForm({ keyboard, environment, json, output }: CommandContext): boolean {
+  const isTable = !json && (output?.form ?? "table") === "table";
+  return isTable && keyboard.size() !== undefined && environment.TERM !== "dumb";
 }

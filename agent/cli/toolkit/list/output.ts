@@ -17,7 +17,7 @@ export function parseOutput(text: string): Result<Output, string> {
   const literal = template.replace(FIELD, "");
   if (literal !== template && !literal.includes("{{")) return ok({ form: "template", template });
   return err(
-    `-o is wide, json, name, or a template of fields like '{{.id}} {{.resources.cpus}}', not "${text}"`,
+    `-o must be wide, json, name, or a template like '{{.id}} {{.resources.cpus}}', not "${text}"`,
   );
 }
 
@@ -31,7 +31,9 @@ export function fillTemplate(
   for (const [, path = ""] of template.matchAll(FIELD)) {
     const [name = ""] = path.split(".");
     if (name !== "" && items.length > 0 && !known.has(name))
-      return err(`there is no field .${name}; there are: ${[...known].join(", ")}`);
+      return err(
+        `the -o template uses the unknown field .${name}; available fields: ${[...known].join(", ")}`,
+      );
   }
   const valueAt = (item: unknown, path: string): unknown =>
     path

@@ -14,18 +14,18 @@ const texts = (placeholder: string, help: string) =>
   ({ kind: "texts", placeholder, help }) as const;
 
 const common = {
-  state: texts("STATE", "only in this state, or live or ended"),
-  text: text("WORDS", "only with these words in an id, name or message"),
-  name: text("NAME", "only with this name"),
-  role: text("ROLE", "only of this role and those below it"),
-  since: text("TIME", "only if changed since an age like 2h, or a time"),
-  until: text("TIME", "only if unchanged since then"),
-  sort: text("KEY", "such as name, state or since; -KEY reverses"),
-  limit: { kind: "integer", placeholder: "N", minimum: 1, help: "at most so many" },
+  state: texts("STATE", "filter by state, or by a group of states such as live or ended"),
+  text: text("WORDS", "search for these words in IDs, names and messages"),
+  name: text("NAME", "filter by exact name"),
+  role: text("ROLE", "filter by role, including its subroles"),
+  since: text("TIME", "only those changed since TIME (a timestamp, or an age like 2h)"),
+  until: text("TIME", "only those last changed before TIME"),
+  sort: text("KEY", "sort by KEY, such as name, state or since; -KEY reverses the order"),
+  limit: { kind: "integer", placeholder: "N", minimum: 1, help: "show at most N results" },
 } as const;
-const label = texts("KEY[=VALUE]", "only with this label");
-const attribute = texts("KEY[=VALUE]", "only with this attribute of the agent");
-const agent = text("AGENT", "only on this agent: its id or host name");
+const label = texts("KEY[=VALUE]", "filter by label");
+const attribute = texts("KEY[=VALUE]", "filter by agent attribute");
+const agent = text("AGENT", "filter by agent hostname or ID");
 
 export const searchFlags = {
   tasks: {
@@ -33,12 +33,12 @@ export const searchFlags = {
     agent,
     label,
     attribute,
-    healthy: { ...text("BOOLEAN", "only with this health"), choices: ["true", "false"] },
+    healthy: { ...text("BOOLEAN", "filter by health check result"), choices: ["true", "false"] },
   },
   agents: {
     ...common,
     attribute,
-    framework: text("FRAMEWORK", "only with a task of this framework: its id or name"),
+    framework: text("FRAMEWORK", "only agents that run a task of this framework (name or ID)"),
   },
   frameworks: { ...common, agent, label },
 } as const;
@@ -60,7 +60,7 @@ export async function searchAll<K extends ListKind, F extends ListField<K> = Lis
 ): Promise<readonly Pick<Listed[K], F>[]> {
   // The master would ignore it, and a script with an unset variable would act on every row.
   for (const [name, value] of Object.entries(parameters))
-    if ([value].flat().includes("")) failUsage(`--${name} is empty`);
+    if ([value].flat().includes("")) failUsage(`--${name} must not be empty`);
   const wanted = Number(parameters.limit ?? Number.POSITIVE_INFINITY);
   const rows: Pick<Listed[K], F>[] = [];
   for (let cursor: string | undefined; ; ) {
@@ -105,6 +105,7 @@ async function wholeId(
   const found = page?.[kind]?.filter(isMeant) ?? [];
   const live = found.filter(({ state }) => state !== "REMOVED" && state !== "GONE");
   const ids = (live.length > 0 ? live : found).map(({ id }) => id);
-  if (ids.length > 1) fail(`"${word}" may be one of ${ids.length} ${kind}: ${ids.join(", ")}`);
+  if (ids.length > 1)
+    fail(`"${word}" matches ${ids.length} ${kind}; specify one of: ${ids.join(", ")}`);
   return ids[0] ?? word;
 }

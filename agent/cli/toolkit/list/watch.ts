@@ -1,13 +1,15 @@
 /** `--watch`: a terminal shows the latest output, and a pipe gets each version that differs. */
+
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { abortable } from "../../../../worker/sdk/transport.ts";
 import type { CommandContext } from "../command.ts";
+import { errorText } from "../error-line.ts";
 import { paint, printable } from "../print.ts";
 import { drawScreen, takeScreen } from "../screen.ts";
 import { changes } from "./changes.ts";
 
 export const watchFlag = {
-  watch: { kind: "switch", short: "w", help: "keep it current until Ctrl-C" },
+  watch: { kind: "switch", short: "w", help: "keep the output up to date until Ctrl-C" },
 } as const;
 
 type Print = (context: CommandContext) => Promise<unknown>;
@@ -32,7 +34,10 @@ export async function watchOutput(
     for await (const _ of changes(operator, types, stop.signal)) {
       const now = await abortable(captured(context, print), stop.signal).catch((error: unknown) => {
         if (last === undefined || !SchedulerError.is(error) || !error.retryable) throw error;
-        return { out: last.out, err: `rimrock: not current: ${printable(error.message)}\n` };
+        return {
+          out: last.out,
+          err: `rimrock: cannot refresh, showing old data: ${printable(errorText(error))}\n`,
+        };
       });
       for (const stream of ["out", "err"] as const)
         if (!isScreen && now[stream] !== last?.[stream]) terminal[stream](now[stream]);
@@ -65,5 +70,5 @@ function fitted({ terminal, keyboard }: CommandContext, { out, err }: Printed): 
   const lines = (err + out).trimEnd().split("\n");
   const room = (keyboard.size()?.rows || 24) - 1;
   const more = lines.length > room ? `${lines.length - room} more lines; ` : "";
-  return [...lines.slice(0, room), paint(terminal, "dim", `${more}Ctrl-C ends`)];
+  return [...lines.slice(0, room), paint(terminal, "dim", `${more}press Ctrl-C to exit`)];
 }
