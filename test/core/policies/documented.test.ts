@@ -1,4 +1,4 @@
-/** The example of docs/guides/policies.md compiles here and keeps the policy contract. */
+/** The example in docs/examples/custom-policy compiles here and keeps the policy contract. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { policies } from "../../../worker/core/allocator/policies/index.ts";
@@ -8,11 +8,11 @@ import { memory } from "./memory.ts";
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
 const page = read("../../../docs/guides/policies.md");
 
-test("the page shows the file, as it would be in the folder of policies", () => {
+test("the example is the tested file, as it would be in the directory of policies", () => {
   const file = read("./memory.ts")
     .replace('"../../../worker/core/allocator/policy.ts"', '"../policy.ts"')
     .replace('"../../../worker/core/allocator/policies/role-tree.ts"', '"./role-tree.ts"');
-  expect(page).toContain(`\`\`\`ts\n// worker/core/allocator/policies/memory.ts\n${file}\`\`\``);
+  expect(read("../../../docs/examples/custom-policy/memory.ts")).toBe(file);
 });
 
 test("the page names every policy that there is", () => {

@@ -1,5 +1,5 @@
-/** The commands of docs/guides/volumes.md, with PostgreSQL on two real agents. */
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+/** The commands of docs/examples/move-postgresql, on two real agents. */
+import { chmodSync, copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { Operator } from "../../../worker/sdk/index.ts";
@@ -18,7 +18,8 @@ import {
 import { requirement } from "../../support/require.ts";
 
 const [postgres, root] = [requirement("postgres"), requirement("root")];
-const guide = readFileSync(join(ROOT, "docs/guides/volumes.md"), "utf8");
+const example = join(ROOT, "docs/examples/move-postgresql");
+const guide = readFileSync(join(example, "README.md"), "utf8");
 const blocksOf = (language: string) =>
   [...guide.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "gs"))].map(([, text]) => text);
 
@@ -39,10 +40,10 @@ test.skipIf(postgres.missing || root.missing)(
     await until(async () => (await operator.records.search("agents", {})).count === 2, {
       what: () => "both agents have registered",
     });
-    writeFileSync(join(cwd, "db.yaml"), blocksOf("yaml")[0]);
+    copyFileSync(join(example, "db.yaml"), join(cwd, "db.yaml"));
     const script = blocksOf("sh")
       .join("")
-      .replaceAll("npx rimrock", `"${process.execPath}" "${ROOT}/agent/bin/rimrock.mjs"`);
+      .replaceAll("rimrock ", `"${process.execPath}" "${ROOT}/agent/bin/rimrock.mjs" `);
     const env = { RIMROCK_MASTER: cluster.url };
     const ran = await succeed(startProcess("sh", ["-exc", script], { cwd, env }));
     expect(textOf(ran)).toMatch(/answer\s+-+\s+42/);
