@@ -71,7 +71,7 @@ export function textFailure(status: number, message: string, headers: object = {
 export function ownDialect(advice: string): Dialect {
   return {
     failure: textFailure,
-    notFound: `There is nothing at this path. ${advice}`,
+    notFound: `No route matches this path. ${advice}`,
     notAllowed: (method, allowed) => requestErrors.METHOD_NOT_ALLOWED(method, allowed).body,
     servesHead: false,
   };
@@ -110,7 +110,7 @@ export function refuse(status: number, sentence: string): never {
 export function valid<T>(result: Result<T, Refusal>, subject = "The definition"): T {
   return result.ok
     ? result.value
-    : refuse(result.error.status, `${subject} is refused: ${refusalText(result.error)}`);
+    : refuse(result.error.status, `${subject} is invalid: ${refusalText(result.error)}`);
 }
 
 export function granted<T>(
@@ -134,7 +134,7 @@ export function parametersOf<R extends RouteName, Table extends Record<string, P
 ): ParameterValues<Table> {
   // An empty value counts as absent, but `?plan` must not make the change.
   if (asking.req.queries("plan")?.includes(""))
-    refuse(400, "The parameter 'plan' needs true or false.");
+    refuse(400, "The parameter 'plan' must be true or false.");
   return checked(readParameters<Table>(asking, table));
 }
 

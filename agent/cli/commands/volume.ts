@@ -25,7 +25,7 @@ import { allPages } from "../toolkit/list/pages.ts";
 import { applicable, counted, printPage, warn } from "../toolkit/print.ts";
 import { PART_SUFFIX } from "./files/download.ts";
 
-const NAMING = `Name a volume as "rimrock volume list" does, or by its service if that has only one.`;
+const NAMING = `VOLUME is a name from "rimrock volume list", or the ID of a service with only one volume.`;
 const CREATE_POLL_MS = 250;
 const CREATE_POLLS = 120;
 const oneVolume = { kind: "words", placeholder: "VOLUME" } as const;
@@ -37,24 +37,32 @@ export const volumeColumns: Columns<Volume> = {
   HOST: hostOf,
   SIZE: ({ size_mb }) => formatAmount("disk", size_mb),
   MEMBER: ({ member }) => String(member ?? ""),
-  WHY: ({ why = "" }) => why,
+  REASON: ({ why = "" }) => why,
 };
 
 const list = defineList({
   name: "volume list",
   changedBy: [],
   summary: "List the persistent volumes of services",
-  description: `A volume is in-use, idle (its instance is not running), kept (its service was removed,
-and gets it back when it is deployed again), detached (it has no instance) or creating.`,
+  description: `States:
+  in-use    the volume's instance is running
+  idle      the volume's instance is not running
+  kept      the service was removed; deploying it again reattaches the volume
+  detached  the volume does not belong to any instance
+  creating  the volume has not been created on its agent yet`,
   flags: {
-    service: { kind: "text", placeholder: "SERVICE", help: "only of this service or group" },
-    agent: { kind: "text", placeholder: "AGENT", help: "only on this agent" },
+    service: {
+      kind: "text",
+      placeholder: "SERVICE",
+      help: "only volumes of this service or group",
+    },
+    agent: { kind: "text", placeholder: "AGENT", help: "only volumes on this agent" },
   },
   examples: ["rimrock volume list", "rimrock volume list --service /shop/db -o name"],
   run: async ({ service, agent }, context) => {
     const { operator } = context;
     // A script with an unset variable would otherwise act on every volume.
-    if (service === "" || agent === "") failUsage("a filter is empty");
+    if (service === "" || agent === "") failUsage("a filter flag has an empty value");
     const { NAME, ...others } = volumeColumns;
     return printListing(context, {
       items: await allPages<"volumes", Volume>("volumes", (page) =>
@@ -62,7 +70,7 @@ and gets it back when it is deployed again), detached (it has no instance) or cr
       ),
       columns: { ...(NAME && { NAME }), SERVICE: (volume) => volume.service, ...others },
       wide: { ROLE: ({ role }) => role, SINCE: ({ since }) => since, ID: ({ id }) => id },
-      empty: (service ?? agent) ? "no volume matches" : "there are no volumes",
+      empty: (service ?? agent) ? "no volumes match the filters" : "there are no volumes",
     });
   },
 });
@@ -74,16 +82,20 @@ const show = defineCommand({
   operands: oneVolume,
   examples: ["rimrock volume show 4c1f09ab/data", "rimrock volume show /shop/db"],
   run: async (_values, context) => {
-    const volume = await context.operator.volumes.get(oneOperand(context, "name one volume"));
+    const volume = await context.operator.volumes.get(oneOperand(context, "specify one volume"));
     const { id, name, service, state, member, path, role, since, why } = volume;
     const size = formatAmount("disk", volume.size_mb);
     const host = hostOf(volume);
-    const facts = { why, service, member: member?.toString(), path, size, host, role, since, id };
+    const facts = { reason: why, service, member: member?.toString(), path, size, host, role, since, id };
     const next = applicable([
-      [state === "in-use", `service stop ${service} --wait`, "release it for a consistent copy"],
-      [state !== "creating", `volume download ${name} FILE`, "back it up"],
-      [state === "kept", "service deploy FILE", `bring ${service} back on it`],
-      [state === "detached", `volume attach ${name}`, `let ${service} use it`],
+      [
+        state === "in-use",
+        `service stop ${service} --wait`,
+        "stop the service to get a consistent backup",
+      ],
+      [state !== "creating", `volume download ${name} FILE`, "back up the volume"],
+      [state === "kept", "service deploy FILE", `deploy ${service} again with this volume`],
+      [state === "detached", `volume attach ${name}`, `attach the volume to ${service}`],
     ]);
     const title = `volume ${name} is ${state}`;
     return printPage({ title, facts, tables: [], next, json: volume }, context);
@@ -93,12 +105,12 @@ const show = defineCommand({
 const download = defineCommand({
   name: "volume download",
   summary: "Save a volume's content as a gzipped tar archive",
-  description: `The archive has the owners, modes, times and links of the files. - writes it to standard
+  description: `The archive preserves file owners, modes, times and links. Use - as FILE to write to standard
 output. Stop the service first: a copy of a running database is not a usable backup.
 
 ${NAMING}`,
   flags: {
-    live: { kind: "switch", help: "copy it while it is in use, although files may change" },
+    live: { kind: "switch", help: "copy the volume while in use; files may be inconsistent" },
     force: { kind: "switch", help: "replace the file if it exists" },
   },
   operands: volumeAndFile,
@@ -107,9 +119,9 @@ ${NAMING}`,
     const { operator, terminal } = context;
     const [name, file] = volumeAndFileIn(context, "- for standard output");
     if (file === "-" && context.keyboard.size() !== undefined)
-      failUsage("an archive is not for a terminal; name a file, or redirect the output");
+      failUsage("cannot write an archive to a terminal; specify a file, or redirect the output");
     if (file !== "-" && !force && existsSync(file))
-      fail(`${file} exists; name another file, or replace it with --force`);
+      fail(`${file} already exists; specify another file, or overwrite it with --force`);
     const volume = await operator.volumes.get(name, { use: live ? "download-live" : "download" });
     const archive = verified(await operator.volumes.download(volume.id, { live }), volume);
     if (file === "-") {
@@ -126,8 +138,9 @@ ${NAMING}`,
 const upload = defineCommand({
   name: "volume upload",
   summary: "Replace a volume's content with a tar archive",
-  description: `The archive may be gzipped, and - reads it from standard input. The volume must not be in
-use. It changes only once the whole archive has arrived, so its agent needs room for both.
+  description: `The archive may be gzipped. Use - as FILE to read standard input. The volume must not be in
+use. Its content is replaced only after the whole archive has arrived, so the agent needs disk
+space for both the old and the new files.
 
 ${NAMING}`,
   flags: yesFlag,
@@ -136,7 +149,8 @@ ${NAMING}`,
   run: async ({ yes }, context) => {
     const { operator, keyboard } = context;
     const [name, file] = volumeAndFileIn(context, "- for standard input");
-    if (file === "-" && keyboard.isTerminal) failUsage("pipe an archive in, or name a file");
+    if (file === "-" && keyboard.isTerminal)
+      failUsage("pipe an archive to standard input, or specify a file");
     const volume = await operator.volumes.get(name, { use: "upload" });
     const handle = file === "-" ? undefined : await open(file);
     try {
@@ -154,19 +168,25 @@ ${NAMING}`,
 
 const create = defineCommand({
   name: "volume create",
-  summary: "Create a service's volumes on another agent, empty and detached",
-  description: `This prints their names, and reserves the resources of one instance there. To move a
-service, stop it, download its volume, upload that into the new one, and attach it.`,
+  summary: "Create empty, detached volumes for a service on another agent",
+  description: `Prints the names of the new volumes, and reserves resources for one instance on the agent.
+To move a service: stop the service, download the old volume, upload the archive to the new
+volume, and attach the new volume.`,
   flags: {
-    agent: { kind: "text", placeholder: "AGENT", help: "the agent to create them on" },
-    member: { kind: "integer", placeholder: "N", help: "for this member of a set", minimum: 0 },
+    agent: { kind: "text", placeholder: "AGENT", help: "agent to create the volumes on" },
+    member: {
+      kind: "integer",
+      placeholder: "N",
+      help: "member number, if the service is a set",
+      minimum: 0,
+    },
   },
   operands: { kind: "words", placeholder: "SERVICE" },
   examples: ["rimrock volume create /shop/db --agent node2"],
   run: async ({ agent: word, member }, context) => {
     const { operator } = context;
-    const service = oneOperand(context, "name one service");
-    const agent = await agentIdOf(operator, word ?? failUsage("name an agent with --agent"));
+    const service = oneOperand(context, "specify one service");
+    const agent = await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
     const { volumes: asked } = await operator.volumes.create(service, { agent, member });
     const names = asked.map(({ name }) => name);
     for (let polls = 1; ; polls++) {
@@ -176,7 +196,7 @@ service, stop it, download its volume, upload that into the new one, and attach 
       if (polls === CREATE_POLLS)
         fail(
           `${pending.name} is still pending. ${pending.why} ` +
-            `To withdraw the request, run: rimrock volume delete ${names.join(" ")}`,
+            `To cancel the request, run: rimrock volume delete ${names.join(" ")}`,
         );
       await sleep(CREATE_POLL_MS);
     }
@@ -185,16 +205,20 @@ service, stop it, download its volume, upload that into the new one, and attach 
 
 const attach = defineCommand({
   name: "volume attach",
-  summary: "Let a service use a detached volume, on that volume's agent",
-  description: `It takes the place of an instance that is stopped or unreachable. That instance's volumes
-are detached and keep their data, so attaching them again undoes this.`,
+  summary: "Attach a detached volume to its service",
+  description: `A new instance on the volume's agent replaces a stopped or unreachable instance. The replaced
+instance's volumes are detached and keep their data; attach them again to undo the change.`,
   flags: {
-    instance: { kind: "text", placeholder: "NAME", help: "the one to replace, if it has several" },
+    instance: {
+      kind: "text",
+      placeholder: "NAME",
+      help: "instance to replace, if the service has several",
+    },
   },
   operands: oneVolume,
   examples: ["rimrock volume attach 4c1f09ab/data"],
   run: async ({ instance }, context) => {
-    const name = oneOperand(context, "name one volume");
+    const name = oneOperand(context, "specify one volume");
     const attached = await context.operator.volumes.attach(name, { instance });
     const lines = attached.volumes.map((volume) => `Attached ${described(volume)}.`);
     return printDone(context, lines.join("\n"), attached);
@@ -203,9 +227,9 @@ are detached and keep their data, so attaching them again undoes this.`,
 
 const remove = defineCommand({
   name: "volume delete",
-  summary: "Destroy volumes that are not in use, with their data",
-  description: `This also frees the resources that their instance has reserved. The volumes of one instance
-are deleted together, so name them all.`,
+  summary: "Delete unused volumes and their data",
+  description: `Also frees the resources reserved for the volumes' instance. All volumes of an instance must
+be deleted together, so specify all of them.`,
   flags: yesFlag,
   operands: { kind: "words", placeholder: "VOLUME..." },
   examples: ["rimrock volume delete 4c1f09ab/data"],
@@ -214,7 +238,8 @@ are deleted together, so name them all.`,
     const { volumes } = await operator.volumes.delete(someOperands(context, "volume"), {
       plan: true,
     });
-    if (!yes) await confirmOrFail(context, `Destroy ${volumes.map(described).join(", ")}?`);
+    if (!yes)
+      await confirmOrFail(context, `Permanently delete ${volumes.map(described).join(", ")}?`);
     const deleted = await operator.volumes.delete(volumes.map(({ id }) => id));
     const lines = deleted.volumes.map((volume) => `Deleted ${described(volume)}.`);
     return printDone(context, lines.join("\n"), deleted);
@@ -235,7 +260,7 @@ function volumeAndFileIn({ operands }: CommandContext, dash: string): readonly [
   const [name, file, extra] = operands.words;
   return name && file && extra === undefined
     ? [name, file]
-    : failUsage(`name a volume and a file, or ${dash}`);
+    : failUsage(`specify a volume and a file, or ${dash}`);
 }
 
 /** Passes the archive on, and fails at its end unless gzip's checksum holds. */

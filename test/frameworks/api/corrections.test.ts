@@ -32,7 +32,7 @@ test.for(["crash", "sick"])(
     expect(running()).toEqual(["web:good"]);
     expect((await services.history("web")).deployments).toMatchObject([
       { state: "succeeded" },
-      { state: "superseded", why: expect.stringContaining("It was failing") },
+      { state: "superseded", why: expect.stringContaining("This deployment was failing") },
     ]);
   },
 );
@@ -52,7 +52,7 @@ test.for([
 test("a deployment keeps its lock if it is only slow, against a new count, and in Marathon's API", async () => {
   const { cluster, deploy, run } = await failingShell();
   await deploy(web("slow"));
-  expect((await deploy(web("good"))).err).toContain("is still changing this service");
+  expect((await deploy(web("good"))).err).toContain("is still in progress for this service");
   await deploy(web("crash"), "--force");
   expect((await run("scale web 2")).code).toBe(1);
   expect((await cluster.request("PUT", "/v2/apps/web", { cmd: "good" })).status).toBe(409);

@@ -82,7 +82,7 @@ test("the system form names users, and @reboot leaves a job to run by hand", () 
   ).toMatchObject([
     {
       job: { name: "p-warm", user: "www-data", schedule: undefined },
-      notes: [expect.stringContaining("only by hand")],
+      notes: [expect.stringContaining("only runs when started manually")],
     },
   ]);
 });

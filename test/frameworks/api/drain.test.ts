@@ -70,7 +70,7 @@ test("instances that cannot move leave the endpoints and stop after the others",
     app("/single", { ...SINGLE, rimrock }),
   ]);
   const { err } = await agent("drain agent-1");
-  expect(err).toMatch(/\/db: Pinned by its volume.*\n.*\/single: Must not run twice/);
+  expect(err).toMatch(/\/db: .* pinned to this agent by its volume.*\n.*\/single: .* may not run two/);
   await cluster.advance(30_000);
   expect([await states("/db"), await states("/single")]).toEqual([["running"], ["running"]]);
   for (const task of cluster.tasks()) task.setHealthy(true);
@@ -98,7 +98,7 @@ test("a drained agent holds up no update of a service on every agent", async () 
 test("instances without room elsewhere run until the deadline", async () => {
   const { cluster, agent, hosts, record } = await setUp([app("/web")], { others: 0 });
   const { err } = await agent("drain agent-1 --deadline 2m --mark-gone");
-  expect(err).toContain("/web: Other agents have room for 0 of 1.");
+  expect(err).toContain("/web: The other agents have capacity for 0 of 1 instance.");
   await cluster.advance(110_000);
   expect(hosts()).toEqual(["agent-1"]);
   await cluster.advance(15_000);
@@ -139,10 +139,10 @@ test("--plan says what happens to each service and task, and changes nothing", a
     0,
     [
       "SERVICE INSTANCES ACTION DETAILS",
-      "/db 1 stop Pinned by its volume, so it is stopped until the agent is reactivated. Instances that keep serving: 0.",
-      "/single 1 restart Must not run twice, so it is down until it has restarted on another agent.",
-      "/unique 1 move Other agents have room for 0 of 1. Instances that have not moved are stopped at the deadline.",
-      "/web 2 move Replacements start on other agents first.",
+      "/db 1 stop The instance is pinned to this agent by its volume, so it is stopped until the agent is reactivated. Ready instances on other agents: 0.",
+      "/single 1 restart The service may not run two instances at once, so it is down until it has restarted on another agent.",
+      "/unique 1 move The other agents have capacity for 0 of 1 instance. Instances that have not moved are stopped at the drain deadline.",
+      "/web 2 move Replacements start on other agents before these instances stop.",
       "",
       "TASK FRAMEWORK ACTION",
       expect.stringMatching(/^batch.* stop after the moves$/),
@@ -189,7 +189,7 @@ test("a member of a set stops only while the members on other agents serve", asy
       .sort();
   expect(members()).toEqual(["agent-1", "agent-2", "agent-3"]);
   const plan = await shell.start("agent drain agent-1 agent-2 --plan").end();
-  expect(plan.out).toContain("only while enough others serve");
+  expect(plan.out).toContain("only if enough other instances are ready");
   await shell.start("agent drain agent-1 agent-2").end();
   await cluster.advance(60_000);
   expect(members()).toEqual(["agent-2", "agent-3"]);

@@ -70,7 +70,7 @@ test("flags become a definition that can be added again, and the manual's file i
     timeLimitSeconds: 120,
   });
   expect(input.secrets[input.env.S.secret]).toEqual({ source: "db:key" });
-  expect((await job("add -", { input })).out).toBe("= a  By hand; paused\nNothing has changed.\n");
+  expect((await job("add -", { input })).out).toBe("= No changes to job a: Manual (no schedule); paused\nNo changes.\n");
   const page = readFileSync(new URL("../../../docs/guides/jobs.md", import.meta.url), "utf8");
   expect((await job("add -", { answer: /```yaml\n(.*?)```/s.exec(page)?.[1] })).out).toContain(
     "Saved 2 jobs.",
@@ -88,7 +88,7 @@ test("mistakes are named, and save nothing", async () => {
     "add a --schedule @daily --zone Paris -- true": "Europe/Paris",
     "add a --cpus 99 -- true": "--anyway",
     "add a --after b -- true": "parent 'b' does not exist",
-    "kill a ": "due time",
+    "kill a ": "scheduled time",
     "run a K=V": "-p K=V",
     "list --text=": "empty",
   })) {

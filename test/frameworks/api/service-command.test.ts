@@ -39,12 +39,12 @@ describe("a plan", () => {
     await cluster.request("POST", "/api/v1", limitOf("team", 1));
     const mount = { containerPath: "data", mode: "RW", persistent: { type: "mount", size: 1 } };
     for (const [fields, why] of [
-      [{ cpus: 4.001 }, "with less than 4.*reserved for 'other'"],
-      [{ instances: 5 }, "room for 4 of 5"],
+      [{ cpus: 4.001 }, "Insufficient CPU.*needs 4.*reserved for role 'other'"],
+      [{ instances: 5 }, "Only 4 of 5 instances"],
       [{ instances: 2, constraints: [["hostname", "UNIQUE"]] }, "hostname:UNIQUE"],
       [{ constraints: [["rack", "IS", "3"]] }, "rack:IS:3"],
       [{ requirePorts: true, portDefinitions: [{ port: 80 }] }, "without port 80"],
-      [{ container: { type: "MESOS", volumes: [mount] } }, "without a mount disk"],
+      [{ container: { type: "MESOS", volumes: [mount] } }, "short of mount disk space"],
       [{ role: "team/a", instances: 2 }, "the role 'team' allows 1"],
     ] as const) {
       const { code, err } = await deploy(app("web", fields));
@@ -53,8 +53,8 @@ describe("a plan", () => {
     expect((await services.list()).count).toBe(0);
     const exact = app("web", { cpus: 8, role: "other", constraints: [["rack", "IS", "2.5"]] });
     expect(await deploy(exact, "--wait")).toMatchObject({ code: 0 });
-    expect((await deploy({ ...exact, cmd: "new" }, "--plan")).out).toContain("beside the old ones");
-    expect((await deploy(app("more"), "--plan")).out).toContain("may have to wait");
+    expect((await deploy({ ...exact, cmd: "new" }, "--plan")).out).toContain("update would stall");
+    expect((await deploy(app("more"), "--plan")).out).toContain("may stay pending");
     expect((await deploy({ ...exact, constraints: [["rack", "IS", "3"]] }, "--plan")).code).toBe(1);
   });
 
@@ -64,10 +64,10 @@ describe("a plan", () => {
     const planOf = async (file: object) => (await deploy(file, "--plan")).out;
     const web = app("web", { role: "team/a", instances: 2 });
     const more = app("more", { role: "team/b" });
-    expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may have to wait: .*role 'team'/);
+    expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may stay pending: .*role 'team'/);
     await deploy(web);
     expect(await planOf(more)).toContain("role 'team' has 0 cpus left");
-    expect(await planOf({ ...web, cmd: "new" })).toMatch(/beside the old ones.*role 'team'/);
+    expect(await planOf({ ...web, cmd: "new" })).toMatch(/update would stall.*role 'team'/);
     const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0 };
     expect(await planOf({ ...web, cmd: "new", upgradeStrategy })).not.toContain("wait");
   });
@@ -146,7 +146,7 @@ describe("--wait", () => {
     ]);
     expect(await services.definition("web")).toMatchObject({ cmd: "serve" });
     expect((await run("wait web")).code).toBe(1);
-    expect((await run("rollback web")).err).toContain("no other definition");
+    expect((await run("rollback web")).err).toContain("no earlier successfully deployed version");
   });
 
   test("exits with 3 at canaries, which can be cancelled or promoted", async () => {
@@ -162,7 +162,7 @@ describe("--wait", () => {
       expect((await run(`${verb} web --wait`)).code).toBe(0);
       expect(commands()).toEqual([cmd, cmd]);
     }
-    expect((await run("promote web")).err).toContain("no deployment is under way");
+    expect((await run("promote web")).err).toContain("no deployment is in progress");
   });
 });
 
@@ -174,7 +174,7 @@ test("rollback keeps the number of instances, and a shown definition deploys unc
   await run("rollback web");
   const definition = JSON.parse((await run("show web --definition")).out);
   expect(definition).toMatchObject({ cmd: "serve", instances: 3 });
-  expect((await deploy(definition)).out).toBe("= /web  Stays as it is.\n");
+  expect((await deploy(definition)).out).toBe("= No changes to /web\n");
   const { versions } = await services.versions("web");
   expect(versions.map(({ changed }) => changed)).toEqual([["cmd"], ["instances"], ["cmd"], []]);
   await run(`rollback web --to ${versions[2]?.version}`);
@@ -187,7 +187,7 @@ test("volumes go only by wipe or delete, and only after a yes", async () => {
   const volumes = async () => (await services.get("db")).instances.flatMap((it) => it.volumes);
   const before = await volumes();
   expect((await run("kill db 0")).code).toBe(0);
-  expect((await run("kill db 0 --replace")).err).toContain("is not lost");
+  expect((await run("kill db 0 --replace")).err).toContain("is still reachable");
   expect((await run("kill db 0 7 --wipe")).err).toContain("no instance '7'");
   expect((await run("kill db 0 --wipe", { answer: "n\n" })).err).toContain("1 persistent volume");
   expect((await run("delete db", { answer: "\n" })).err).toContain("persistent volumes?");
@@ -326,7 +326,7 @@ test("import takes what it can, reports the rest, and keeps the cluster's token 
   });
   expect(await run("import http://old.example --group pair", { elsewhere })).toEqual({
     code: 0,
-    out: "= /pair  Stays as it is.\n",
+    out: "= No changes to /pair\n",
     err: "",
   });
 });

@@ -114,7 +114,7 @@ describe("removal", () => {
     const [old] = shell.onDisk();
     await shell.deploy(WITHOUT_DB);
     const { out } = await shell.deploy(db(withVolumes({ other: 10 })), "--wait");
-    expect(out).toMatch(/warning: It does not get 1 persistent volume of the removed service back/);
+    expect(out).toMatch(/warning: Cannot reattach 1 persistent volume from the earlier service/);
     expect(await shell.inUse()).toEqual([expect.stringMatching(/#other$/)]);
     expect(shell.onDisk()).toContain(old);
   });
@@ -184,7 +184,7 @@ describe("resizing", () => {
 
   test("a volume cannot be renamed", async () => {
     const { err } = await (await setUp()).deploy(db(withVolumes({ other: 10 })));
-    expect(err).toContain("Only the size of a volume can change");
+    expect(err).toContain("Only the size of a persistent volume can be changed");
   });
 });
 
@@ -197,7 +197,7 @@ describe("the volume commands", () => {
       new RegExp(`${name} +in-use +agent-. +10 M`),
     );
     expect((await volume(`delete ${name}`)).err).toContain(
-      "in use. Run: rimrock service stop /t/db",
+      "in use. Stop the service first: rimrock service stop /t/db",
     );
     await shell.run("stop /t/db");
     expect((await volume("show /t/db")).out).toContain(`volume ${name} is idle`);
@@ -254,7 +254,7 @@ describe("the volume commands", () => {
       .volumes;
     await cluster.advance(3_000);
     expect([state, (await operator.volumes.get(id)).state]).toEqual(["creating", "detached"]);
-    expect((await volume(`attach ${id}`)).err).toContain("is running. Run: rimrock service stop");
+    expect((await volume(`attach ${id}`)).err).toContain("is running. Stop the service first: rimrock service stop");
     await expect(operator.volumes.get("/t/db", { use: "upload" })).rejects.toThrow(/has 2 volumes/);
     for (const next of [id, old]) {
       await shell.run("stop /t/db");

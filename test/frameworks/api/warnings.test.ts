@@ -122,7 +122,7 @@ test("checks go to the task's address, and those of an earlier release also pass
   cluster.tasks()[0]?.report({ rimrock: { health_checks } });
   await cluster.settle();
   expect((await run("list")).out).toMatch(
-    /running .* 1 instance answers health checks only on 127.0.0.1/,
+    /running .* 1 instance responds to health checks only on 127.0.0.1/,
   );
   await deploy(web("v2", "/health"));
   expect(sent()).toEqual([[[1, 2], undefined]]);

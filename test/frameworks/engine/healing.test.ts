@@ -212,7 +212,7 @@ test("the failure of a task that a health check killed names the check's result"
     .task()
     .report({ state: "TASK_KILLED", healthy: false, message, rimrock: { health_checks } });
   await cluster.settle();
-  expect(engine.why()).toContain("It failed its health check: the answer has the status 500.");
+  expect(engine.why()).toContain("Health check failed: the answer has the status 500.");
 });
 
 test("kills by a health check delay nothing, but end in a crash loop however slow", async () => {

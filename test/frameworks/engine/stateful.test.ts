@@ -32,7 +32,7 @@ test("an instance returns to its volume after an outage, an update and a suspens
   const first = engine.task();
   first.agent.disconnect();
   await cluster.advance(200_000);
-  expect(engine.why()).toMatch(/which is away with its volumes. It starts when/);
+  expect(engine.why()).toMatch(/unreachable and has the instance's volumes. The instance starts/);
   first.agent.reboot();
   await cluster.advance(3_000);
   for (const instances of [1, 0, 1]) await engine.deploy({ ...WITH_VOLUME, cmd: "v2", instances });
@@ -52,7 +52,7 @@ test("the loss of an agent without tasks is noticed, although its event was lost
   await cluster.advance(200_000);
   cluster.loseCalls(0);
   await cluster.advance(70_000);
-  expect(engine.why()).toMatch(/which is away with its volumes. It starts when/);
+  expect(engine.why()).toMatch(/unreachable and has the instance's volumes. The instance starts/);
   const { agents, strays, session } = engine.state();
   const lost = agents.rows().filter(({ isLost }) => isLost);
   expect(lost.map(({ hostname }) => hostname)).toEqual([first.agent.hostname]);
@@ -124,7 +124,7 @@ test("a dead machine holds its member until the time limit, and its data is kept
   const first = engine.task();
   first.agent.disconnect();
   await cluster.advance(120_000);
-  expect(engine.why()).toMatch(/Member 0 waits for agent-\d, which is away; it is given up in/);
+  expect(engine.why()).toMatch(/Member 0 is assigned to agent agent-\d, which is unreachable. The instance is replaced in/);
   await cluster.advance(60_000);
   first.agent.reconnect();
   await cluster.advance(2_000);
@@ -153,7 +153,7 @@ test.each([
   await engine.deploy({ ...set, instances: 1 });
   await cluster.advance(10_000);
   expect(cluster.tasks().filter((task) => task !== first)).toEqual([]);
-  expect(engine.why()).toMatch(/Member 0 waits for agent-\d, which is away/);
+  expect(engine.why()).toMatch(/Member 0 is assigned to agent agent-\d, which is unreachable/);
   first.agent.reconnect();
   await cluster.advance(10_000);
   expect([first.isLive, engine.commands()]).toEqual([false, ["v1"]]);

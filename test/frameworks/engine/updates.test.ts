@@ -173,7 +173,7 @@ test("a service whose step has not begun heals with its old definition", async (
     ?.end();
   await engine.cluster.settle();
   expect(engine.commands()).toEqual(["db", "slow", "v1"]);
-  expect(engine.why("/shop/web")).toBe("Its deployment waits for /shop/db.");
+  expect(engine.why("/shop/web")).toBe("Waiting for /shop/db to be deployed first.");
 });
 
 test("a group's old version brings deleted services back, and removes later ones", async () => {

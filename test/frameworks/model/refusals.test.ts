@@ -56,7 +56,7 @@ test.each<[string, object]>([
   ["422 /networks Network name must", { networks: [{}] }],
   ["422 /networks May specify a single", { networks: [{ mode: "host" }, ...BRIDGE] }],
   ["422 /networks CNI networks", { networks: BRIDGE }],
-  ["422 /container/docker not defined; give an image", { container: {} }],
+  ["422 /container/docker not defined; specify an image", { container: {} }],
   ["422 /container/appc AppC", { container: { appc: {} } }],
   ["422 /container/docker/network unsupported", docker({ network: "NONE" })],
   ["422 /container/docker/image is not an image", docker({ image: "A B" })],
@@ -160,7 +160,7 @@ test("a definition of 1 MB is accepted if its tasks can be launched; limits coun
   );
   const containers = [BOX, { ...BOX, name: "second" }];
   expect(refusal({ environment: env, containers })).toContain(
-    "the tasks of one instance have more",
+    "The tasks of one instance, including",
   );
 });
 

@@ -56,7 +56,7 @@ test.each(Object.entries({ haproxy, nginx, caddy }))(
     const { text, problems } = proxyConfiguration(program, [misplaced, ...bad], options);
     expect(text).toBe(good.text);
     expect(problems).toHaveLength(bad.length + 1);
-    expect(problems.at(-1)).toBe("/bad, port 0: web.example already belongs to /web");
+    expect(problems.at(-1)).toBe("/bad, port 0: web.example is already used by /web");
   },
 );
 
@@ -82,7 +82,7 @@ test("a disabled port is not served, and a label without effect is reported", ()
 
 test.each([
   ["/a;", undefined, '"/a;" is not a path'],
-  ["/login", "other", "web.example already belongs to /web, of another role"],
+  ["/login", "other", "web.example is already used by /web, which is in another role"],
 ])("the path %s of the role %s gets no requests", (path, role, why) => {
   const own = { HAPROXY_0_VHOST: "web.example", HAPROXY_0_PATH: path };
   const services = [web, sample("/api", [address], { labels: own, role })];
@@ -101,7 +101,7 @@ test("the file keeps its mode and its links, and its content if the reload fails
   const file = { path, reload: `grep -q good ${path}` };
   expect(await install(file, "good")).toEqual(ok(undefined));
   expect(await install(file, "bad")).toEqual(
-    err(`the reload ended with 1; ${path} keeps its former content`),
+    err(`the reload command exited with 1; restored the previous ${path}`),
   );
   expect(readFileSync(real, "utf8")).toBe("good");
   expect(statSync(real).mode & 0o777).toBe(0o640);

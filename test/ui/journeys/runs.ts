@@ -38,7 +38,7 @@ export const journeys: Journeys = {
     await page.getByLabel("Required agent attributes").fill("hostname=node-2");
     await press("Add a task");
     await command.nth(1).fill("true");
-    await page.getByText("It can start now").waitFor();
+    await page.getByText("Can start now").waitFor();
     await inspect("run-something");
     await press("Run");
     await page.getByRole("log").getByText(MARKUP).waitFor();

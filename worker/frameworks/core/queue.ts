@@ -111,7 +111,8 @@ function newSearch(
   const failures = request.failures && { ...request.failures, agents: session.recentAgents() };
   const record = ({ misfit }: Verdict) => {
     if (misfit?.isMomentary) search.hasPostponed = true;
-    if (misfit?.isOnlyInOffers) search.reason = `It has declined an agent ${misfit.phrase}.`;
+    if (misfit?.isOnlyInOffers)
+      search.reason = `No suitable agent yet: the last agent checked is ${misfit.phrase}.`;
   };
   const { instances, spread } = peers ?? { instances: 1, spread: new Spread() };
   const placer = pool.placer({ needs, instances, spread, failures, rejections: { record } });

@@ -55,7 +55,9 @@ export function saveRefusal(caller: Identity, claims: Claims): string | undefine
   if (!mayUseRole(caller, role)) return `Not authorized to use the role '${role}'.`;
   for (const user of users) {
     if (isAuthorized(caller, { type: "RUN_TASK", user: user ?? "" })) continue;
-    const who = user ? `user '${user}'` : "the agent's own user; name another user";
+    const who = user
+      ? `user '${user}'`
+      : "the user that the agent runs as; set 'user' to another user";
     return `Not authorized to run tasks as ${who}.`;
   }
   if (hasPersistentVolumes && !mayKeepVolumes(caller, role))
@@ -64,7 +66,7 @@ export function saveRefusal(caller: Identity, claims: Claims): string | undefine
   if (secret === undefined) return undefined;
   return (
     `Secret '${secret}' does not exist, or you may not use it in the role '${role}'; ` +
-    "an operator grants that with `rimrock secret allow`."
+    "an operator can grant access with `rimrock secret allow`."
   );
 }
 

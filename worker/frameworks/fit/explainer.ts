@@ -7,15 +7,19 @@ import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { WhyAnswer, WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { Obstacle } from "../../protocol/services/answers.ts";
 import { SchedulerError } from "../../sdk/error.ts";
+import {
+  type FailureGroup,
+  failuresText,
+  mergeFailures,
+  shortagePhrase,
+} from "../../sdk/placement/failure-text.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
-import type { Verdict } from "../../sdk/placement/reasons.ts";
-import { formatCount } from "../../std/readable.ts";
+import { failuresOf, type Verdict } from "../../sdk/placement/reasons.ts";
 import { type FitContext, fitOf, mastersReasons } from "./fit.ts";
 import { askWhy } from "./survey.ts";
 
 /** Each question makes the master look at every agent. */
 const QUESTIONS_MAX = 5;
-const HOSTS_NAMED = 5;
 const OBSTACLES_SAID = 3;
 
 export interface Explanation {
@@ -58,35 +62,33 @@ export class Explainer<Context extends FitContext> {
     const ask = () => askWhy(this.context.operator, needs, named);
     try {
       const response = await askOnce(this.#responses, [needs, named], ask);
-      if (response === undefined) return { why: summary, obstacles: rejected(latest) };
+      if (response === undefined)
+        return { why: summary, obstacles: failuresOf(latest).map(obstacleOf) };
       if (response.agents === 0) return { why: "The cluster has no agents.", obstacles: [] };
-      const obstacles = obstaclesOf(response, latest);
-      const said = obstacles
-        .slice(0, OBSTACLES_SAID)
-        .map(({ agents, reason }) => `${formatCount(agents, "agent")} ${reason}`);
-      const why = said.length === 0 ? summary : `No agent takes it: ${said.join("; ")}.`;
-      return { why, obstacles };
+      const failures = allFailures(response, latest);
+      const why = failuresText(failures.slice(0, OBSTACLES_SAID), response.agents) || summary;
+      return { why, obstacles: failures.map(obstacleOf) };
     } catch (error) {
       if (!SchedulerError.is(error)) throw error;
-      const why = `${summary} The master gave no reason: ${error.message}`;
-      return { why, obstacles: rejected(latest) };
+      const why = `${summary} Could not get details from the master: ${error.message}`;
+      return { why, obstacles: failuresOf(latest).map(obstacleOf) };
     }
   }
 
   async #whyQueued(needs: Needs, recorded: string | undefined): Promise<string> {
     if (this.context.state().session.frameworkId === undefined)
-      return "The framework is connecting to the master.";
+      return "Pending: the scheduler is still connecting to the master.";
     try {
       const { starts, sentence } = await fitOf(this.context, needs, 1);
       if (starts !== "NOW") return sentence;
       return (
         recorded ??
         (await mastersReasons(this.context, needs))[0]?.text ??
-        "There is room, and it waits for the master's offer."
+        "Enough resources are free; waiting for the master to allocate them."
       );
     } catch (error) {
       if (!SchedulerError.is(error)) throw error;
-      return `It waits for an offer, and the master does not say why: ${error.message}`;
+      return `Waiting for resources. Could not get details from the master: ${error.message}`;
     }
   }
 }
@@ -99,40 +101,43 @@ function askOnce<T>(asked: Map<string, T>, question: unknown, ask: () => T): T |
 }
 
 /** A constraint rules an agent out for good. Otherwise the master's reason is the deeper one. */
-function obstaclesOf({ groups = [] }: WhyAnswer, latest: readonly Verdict[]): readonly Obstacle[] {
+function allFailures(
+  { groups = [] }: WhyAnswer,
+  latest: readonly Verdict[],
+): readonly FailureGroup[] {
   const isRuledOut = ({ misfit }: Verdict) => misfit?.reason === "UnfulfilledConstraint";
   const ruledOut = new Set(latest.filter(isRuledOut).map(({ site }) => site.agentId));
   const barriers = groups.filter(({ reason }) => reason !== "AVAILABLE" && reason !== "OFFERED");
   const barred = new Set(barriers.flatMap(({ agents = [] }) => agents.map(({ id }) => id)));
-  return [
+  return mergeFailures([
     ...barriers.map((group) => withheld(group, ruledOut)).filter(({ agents }) => agents > 0),
-    ...rejected(latest.filter((it) => isRuledOut(it) || !barred.has(it.site.agentId))),
-  ].sort((a, b) => b.agents - a.agents);
+    ...failuresOf(latest.filter((it) => isRuledOut(it) || !barred.has(it.site.agentId))),
+  ]);
 }
 
-function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): Obstacle {
-  const { agents = [], agent_count, text = group.reason } = group;
+function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): FailureGroup {
+  const { reason, agents = [], agent_count, text = reason, kind, wanted = 0, free = 0 } = group;
   const others = agents.filter(({ id }) => !ruledOut.has(id));
-  return {
-    reason: `not available (${clauseOf(text)})`,
+  const counted = {
     agents: agent_count - (agents.length - others.length),
-    hostnames: others.slice(0, HOSTS_NAMED).map(({ hostname }) => hostname),
+    hostnames: others.map(({ hostname }) => hostname),
   };
+  const isTotal = reason === "TOO_SMALL" || undefined;
+  if (kind !== undefined && free < wanted && (isTotal || reason === "IN_USE")) {
+    const shortage = { name: kind, needed: wanted, free, isTotal };
+    return { ...counted, phrase: shortagePhrase(shortage), shortage };
+  }
+  const cause = clauseOf(text);
+  return { ...counted, phrase: `blocked (${cause})`, cause };
 }
 
 /** Drops the ids of frameworks, which follow their names. */
 function clauseOf(sentence: string): string {
   return sentence
-    .replace(/^./, (first) => first.toLowerCase())
+    .replace(/^[A-Z](?![A-Z])/, (first) => first.toLowerCase())
     .replace(/ \([0-9a-f-]{41,}\)|\.$/g, "");
 }
 
-function rejected(verdicts: readonly Verdict[]): readonly Obstacle[] {
-  const phrases = new Set(verdicts.flatMap(({ misfit }) => misfit?.phrase ?? []));
-  return Array.from(phrases, (reason) => {
-    const hosts = verdicts.flatMap(({ misfit, site }) =>
-      misfit?.phrase === reason ? site.hostname : [],
-    );
-    return { reason, agents: hosts.length, hostnames: hosts.slice(0, HOSTS_NAMED) };
-  });
+function obstacleOf({ phrase, agents, hostnames }: FailureGroup): Obstacle {
+  return { reason: phrase, agents, hostnames };
 }

@@ -71,7 +71,12 @@ export class FitCheck {
 
   /** A message, if the instances would not fit even with nothing else running. */
   overCapacity(needs: Needs, instances: number): string | undefined {
-    return capacityFor(this.#empty, { needs, instances, homeRegion: this.#homeRegion }).sentence;
+    return capacityFor(this.#empty, {
+      needs,
+      instances,
+      homeRegion: this.#homeRegion,
+      areTotals: true,
+    }).sentence;
   }
 
   /** Where the instances would start now, apart from the agents in `excluded`. */
@@ -81,17 +86,17 @@ export class FitCheck {
     excluded?: ReadonlySet<string | undefined>,
     peers?: readonly Site[],
   ): Capacity {
-    if (this.#active.size === 0) return { sites: [], sentence: "No agent takes tasks now." };
+    if (this.#active.size === 0)
+      return { sites: [], sentence: "No agent is accepting tasks now. See: rimrock agent list" };
     const free = [...this.#active.values()]
       .filter(({ machine }) => !excluded?.has(machine.id))
       .map((it) => withRoom(it.machine, it.free));
-    const { sites, sentence } = capacityFor(free, {
+    return capacityFor(free, {
       needs,
       instances,
       homeRegion: this.#homeRegion,
       peers,
     });
-    return { sites, sentence: sentence && `Too little is free now. ${sentence}` };
   }
 
   /** Negative amounts are freed. */
@@ -134,5 +139,5 @@ function fitOn(check: FitCheck, needs: Needs, instances: number): RunFit {
   const agents = used.slice(0, AGENTS_NAMED).map(({ agentId: id, hostname }) => ({ id, hostname }));
   if (sentence !== undefined) return { starts: "LATER", sentence, agents };
   const where = formatCount(used.length, "agent");
-  return { starts: "NOW", sentence: `It can start now, on ${where}.`, agents };
+  return { starts: "NOW", sentence: `Can start now, on ${where}.`, agents };
 }

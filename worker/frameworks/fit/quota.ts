@@ -2,6 +2,7 @@
 
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
+import { resourceNoun } from "../../sdk/placement/failure-text.ts";
 import { formatAmount } from "../../std/readable.ts";
 import { minus } from "./survey.ts";
 
@@ -27,7 +28,7 @@ export class Quota {
     for (const { name, limit } of this.#above(role)) {
       const [kind, most] = Object.entries(limit).find(([it, max]) => (wanted[it] ?? 0) > max) ?? [];
       if (kind !== undefined)
-        return `It needs ${formatAmount(kind, wanted[kind])} ${kind}, and the quota of the role '${name}' allows ${formatAmount(kind, most)}.`;
+        return `Exceeds the ${resourceNoun(kind)} quota of role '${name}': needs ${formatAmount(kind, wanted[kind])}, the limit is ${formatAmount(kind, most)}.`;
     }
     return undefined;
   }
@@ -39,7 +40,7 @@ export class Quota {
         const has = Math.max(0, amount);
         if ((wanted[kind] ?? 0) <= has + TOLERANCE) continue;
         const shown = formatAmount(kind, Math.round(has * 1_000) / 1_000);
-        return `The quota of the role '${name}' has ${shown} ${kind} left for it.`;
+        return `Insufficient ${resourceNoun(kind)} quota in role '${name}': needs ${formatAmount(kind, wanted[kind])}, ${shown} is left.`;
       }
     }
     return undefined;

@@ -123,7 +123,7 @@ function refusalOf(
     return {
       state: "TASK_DROPPED",
       reason: "REASON_INVALID_OFFERS",
-      message: `One offer takes ${OPERATIONS_PER_CALL} operations at most`,
+      message: `An offer can be accepted with at most ${OPERATIONS_PER_CALL} operations`,
     };
   const message = problemOf({ type: "ACCEPT", accept: { operations: [operation] } });
   return message === undefined

@@ -139,7 +139,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
       return await this.#builtIn.serve(request, this.#visit(visited));
     } catch (error) {
       this.#ports.runtime.logError(`a request failed: ${stackOf(error)}`, traceFields(caller));
-      const message = "The request met a bug. It is in the master's log. Please report it.";
+      const message = "Internal error. The master's log has the details. Please report this bug.";
       return Response.json({ message }, { status: 500 });
     }
   }
@@ -199,12 +199,12 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
     const { runtime, texts, requestExchange, abort } = this.#ports;
     this.#streams
       .publish(life.notices.splice(0), () => texts.sync())
-      .catch((error: unknown) => abort(`a step did not become durable: ${String(error)}`));
+      .catch((error: unknown) => abort(`a state change could not be stored: ${String(error)}`));
     if (!life.needsExchange) this.#requestAgainMs = undefined;
     else if ((this.#requestAgainMs ?? 0) <= runtime.nowMs()) {
       this.#requestAgainMs = runtime.nowMs() + RETRY_MS;
       requestExchange().catch((error: unknown) =>
-        runtime.log(`the master did not answer: ${String(error)}`),
+        runtime.log(`the master did not respond: ${String(error)}`),
       );
     }
     this.#wakeUp.set(least([life.nextDueMs(), this.#requestAgainMs]));

@@ -41,7 +41,7 @@ export class Streams<Notice> {
 
   open(first: string, listener: Listener<Notice>): Response {
     if (this.#isFullFor(listener.caller)) {
-      const message = "Too many event streams are open. Close one, or try again later.";
+      const message = "Too many event streams are open. Close a stream, or try again later.";
       return Response.json({ message }, { status: 429, headers: { "Retry-After": "10" } });
     }
     const reader = new EventReader({

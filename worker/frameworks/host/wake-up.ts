@@ -34,7 +34,9 @@ export class WakeUp {
     this.#alarmMs = wantedMs;
     alarm.setAlarm(wantedMs).catch((error: unknown) => {
       this.#alarmMs = 0;
-      runtime.logError(`the alarm was not set, the next step tries again: ${String(error)}`);
+      runtime.logError(
+        `could not set the Durable Object alarm; retrying with the next state change: ${String(error)}`,
+      );
     });
   }
 

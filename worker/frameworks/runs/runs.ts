@@ -82,7 +82,7 @@ export const runs: BuiltIn<RunsKinds> = {
     notFound: "Use GET or POST /runs, POST /runs/plan, GET /runs/ID or POST /runs/ID/kill.",
     servesHead: true,
     masterFailed: ({ status, message }) =>
-      new Refused(status === 403 ? 403 : 503, `The agents cannot be read: ${message}`),
+      new Refused(status === 403 ? 403 : 503, `Could not list the agents: ${message}`),
   }),
 };
 

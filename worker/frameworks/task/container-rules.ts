@@ -21,7 +21,7 @@ export function* containerProblems(container: Container, task: TaskFields): Prob
   const { type, docker, volumes, portMappings = [], linuxInfo } = container;
   if (docker !== undefined) yield* below("/docker", dockerProblems(docker, task));
   else if (type === "DOCKER")
-    yield ["/docker", "not defined; give an image, or the container's type MESOS"];
+    yield ["/docker", "not defined; specify an image, or set the container's type to MESOS"];
   if (linuxInfo !== undefined && type === "DOCKER") {
     yield ["/linuxInfo", "is only supported in a container of type MESOS"];
   }
@@ -67,7 +67,7 @@ export function* linuxProblems({ seccomp, ipcInfo }: LinuxInfo = {}): Problems {
     yield ["/linuxInfo/seccomp", "must either have a profileName or be unconfined"];
   }
   if (ipcInfo?.shmSize !== undefined && ipcInfo.mode !== "PRIVATE") {
-    yield ["/linuxInfo/ipcInfo", "shmSize needs the mode PRIVATE"];
+    yield ["/linuxInfo/ipcInfo", "shmSize requires the IPC mode PRIVATE"];
   }
 }
 
@@ -114,7 +114,10 @@ function* volumeProblems(volume: Volume, { container, secrets }: TaskFields): Pr
   if (persistent === undefined) return;
   if (containerPath.includes("/")) yield ["/containerPath", 'value must not contain "/"'];
   else if (!/^(?!\.\.?$)[\w.-]{1,63}$/.test(containerPath)) {
-    yield ["/containerPath", "must be a folder name of up to 63 letters, digits, '_', '.' and '-'"];
+    yield [
+      "/containerPath",
+      "must be a directory name of up to 63 letters, digits, '_', '.' and '-'",
+    ];
   }
   if (mode === "RO") yield ["/mode", "does not equal RW"];
   yield* below("/persistent", persistentProblems(persistent));

@@ -18,9 +18,12 @@ function explained(groups: readonly (readonly [keys: string, why: string])[]) {
 
 /** The task works without these. */
 const IGNORED = explained([
-  ["name rm", "the agent names and removes its containers"],
-  ["restart", "the cluster restarts tasks"],
-  ["detach attach interactive tty sig-proxy detach-keys", "a task has no input or terminal"],
+  ["name rm", "the agent names and removes containers automatically"],
+  ["restart", "Rimrock restarts failed tasks, not Docker"],
+  [
+    "detach attach interactive tty sig-proxy detach-keys",
+    "tasks have no standard input or terminal",
+  ],
   [
     "memory kernel-memory oom-kill-disable cpus cpu-shares cpu-period cpu-quota",
     "the limits come from 'cpus', 'mem' and 'resourceLimits'",

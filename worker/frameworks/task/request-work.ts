@@ -37,7 +37,7 @@ export function excessiveWork(document: unknown): string | undefined {
     ofExpressions > ofPods
       ? formatCount(found.expressions.length, "regular expression")
       : formatCount(found.podWork.length, "pod");
-  return `Checking ${cause} of this size is too much work for one request. Split it into ${parts} or more.`;
+  return `Validating ${cause} of this size exceeds the processing limit of one request. Split the request into ${parts} or more parts.`;
 }
 
 function collect(value: unknown, found: Found): void {

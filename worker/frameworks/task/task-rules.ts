@@ -46,7 +46,10 @@ export function* placementProblems(constraints: readonly Constraint[]): Problems
 export function* variableProblems(variables: Variables, secrets: Secrets): Problems {
   for (const [name, value] of Object.entries(variables)) {
     if (name === "" || name.includes("=") || utf8Length(name) > VARIABLE_NAME_BYTES) {
-      yield [`/${name}`, `a variable's name has 1 to ${VARIABLE_NAME_BYTES} bytes and no '='`];
+      yield [
+        `/${name}`,
+        `an environment variable's name must have 1 to ${VARIABLE_NAME_BYTES} bytes and must not contain '='`,
+      ];
     }
     if (typeof value !== "string" && !Object.hasOwn(secrets, value.secret)) {
       yield [`/${name}/secret`, "references an undefined secret"];

@@ -17,7 +17,7 @@ export function taskWarnings(task: TaskFields): string[] {
   return [
     ...parameterWarnings(task),
     ...hostNameWarnings([cmd, ...args, ...Object.values(env)]),
-    ...(hasLabels ? ["The labels of networks are ignored."] : []),
+    ...(hasLabels ? ["Network labels are ignored."] : []),
   ];
 }
 
@@ -46,7 +46,7 @@ export function unknownFieldWarnings(
     if (!shown.includes(name)) names.push(cutText(name, NAME_LENGTH));
     if (names.length === FIELDS_NAMED) break;
   }
-  return names.map((name) => `The field '${name}' is unknown, and is ignored.`);
+  return names.map((name) => `The field '${name}' is unknown and is ignored.`);
 }
 
 function* droppedFields(sent: unknown, parsed: unknown): Iterable<string> {
@@ -76,7 +76,7 @@ export function hostNameWarnings(texts: readonly unknown[]): string[] {
   return [...found].flatMap((name) => {
     if (!name) return [];
     return name.startsWith(".")
-      ? `Names under thisdcos.directory do not resolve here; use SERVICE.marathon.mesos with the agent's --dns, or 'rimrock service proxy'.`
-      : `The name ${name} does not resolve here; use the cluster's URL.`;
+      ? `Names under thisdcos.directory do not resolve in Rimrock; use SERVICE.marathon.mesos with the agent's --dns, or 'rimrock service proxy'.`
+      : `The name ${name} does not resolve in Rimrock; use the cluster's URL.`;
   });
 }

@@ -86,7 +86,7 @@ export interface Failure {
 
 /** Each agent is counted at its first obstacle. */
 export interface Obstacle {
-  /** Completes "3 agents …". */
+  /** Completes "3 agents are …". */
   readonly reason: string;
   readonly agents: number;
   /** A few of them. */

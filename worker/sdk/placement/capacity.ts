@@ -2,9 +2,10 @@
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatNumber } from "../../std/readable.ts";
+import { failuresText } from "./failure-text.ts";
 import type { Needs } from "./needs.ts";
 import { type Lot, Placer } from "./placer.ts";
-import { misfitsText, Rejections } from "./reasons.ts";
+import { failuresOf, Rejections } from "./reasons.ts";
 import { type Site, siteOf } from "./site.ts";
 import { Spread } from "./spread.ts";
 
@@ -29,6 +30,8 @@ export function capacityFor(
     readonly homeRegion?: string | undefined;
     /** Where the service's other instances run, for its constraints. */
     readonly peers?: readonly Site[] | undefined;
+    /** The agents' `resources` are their totals. This only changes the wording of `sentence`. */
+    readonly areTotals?: boolean | undefined;
   },
 ): Capacity {
   const { needs, instances, homeRegion, peers = [] } = wish;
@@ -60,10 +63,16 @@ export function capacityFor(
   }
   if (sites.length >= instances) return { sites, sentence: undefined };
   if (agents.length === 0) return { sites, sentence: "The cluster has no agents." };
-  const why = misfitsText(rejections.latest().flatMap(({ misfit }) => misfit ?? []));
-  const some = `There is room for ${formatNumber(sites.length)} of ${formatNumber(instances)} instances`;
-  return {
-    sites,
-    sentence: sites.length === 0 ? `No agent fits: ${why}.` : `${some}, which leaves ${why}.`,
-  };
+  const failures = failuresOf(rejections.latest());
+  if (sites.length === 0) {
+    const isTotal = wish.areTotals || undefined;
+    const groups = failures.map((it) => ({
+      ...it,
+      shortage: it.shortage && { ...it.shortage, isTotal },
+    }));
+    return { sites, sentence: failuresText(groups, agents.length) };
+  }
+  const some = `Only ${formatNumber(sites.length)} of ${formatNumber(instances)} instances can be placed`;
+  const why = failuresText(failures, agents.length).replace(/^./, (first) => first.toLowerCase());
+  return { sites, sentence: `${some}. For the next instance: ${why}` };
 }

@@ -26,7 +26,7 @@ export interface Peers {
 
 /** A sentence about what is wrong with the constraint, if anything is. */
 export function checkConstraint({ field, operator, value }: Constraint): string | undefined {
-  if (field === "") return "A constraint needs a field";
+  if (field === "") return "A constraint needs a field, such as hostname or an agent attribute";
   const isCount = /^\d+$/.test(value ?? "") && Number(value) > 0;
   switch (operator) {
     case "UNIQUE":
@@ -34,9 +34,9 @@ export function checkConstraint({ field, operator, value }: Constraint): string 
     case "CLUSTER":
       return undefined;
     case "GROUP_BY":
-      return !value || isCount ? undefined : "GROUP_BY takes a whole number above 0, or no value";
+      return !value || isCount ? undefined : "GROUP_BY takes a positive integer, or no value";
     case "MAX_PER":
-      return isCount ? undefined : "MAX_PER needs a whole number above 0";
+      return isCount ? undefined : "MAX_PER needs a positive integer";
     case "IS":
     case "HAS":
       return value === undefined ? `${operator} needs a value` : undefined;

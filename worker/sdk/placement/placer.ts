@@ -67,7 +67,7 @@ export interface Placement extends Share {
 export interface Lot {
   readonly site: Site;
   readonly offerIds: mesos.OfferID[];
-  /** Set if the agent is in or near maintenance. Infinite if that has no end. */
+  /** Set if the agent is in maintenance or scheduled for it soon. Infinite if that has no end. */
   readonly unavailableUntilMs?: number | undefined;
   resources: readonly mesos.Resource[];
   /** Instances of any service that this batch has put here. */
@@ -163,7 +163,7 @@ export class Placer {
     const count = this.#failures.get(lot.site.agentId) ?? 0;
     if (failures === undefined || count <= this.#awaitedFailures) return undefined;
     lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, patienceEndMs(failures));
-    const phrase = "passed over for a moment after a failure there";
+    const phrase = "briefly avoided because the task recently failed there";
     return { reason: "UnfulfilledConstraint", phrase, isMomentary: true };
   }
 
@@ -173,7 +173,10 @@ export class Placer {
     const { homeRegion = site.region } = this.#circumstances;
     const isRemote = site.region !== undefined && site.region !== homeRegion;
     if (isRemote && !constraints.some(({ field }) => field === "@region")) {
-      return { reason, phrase: `outside the region ${homeRegion}` };
+      return {
+        reason,
+        phrase: `outside the master's region ${homeRegion} (allow other regions with a @region constraint)`,
+      };
     }
     const broken = constraints.find((constraint) => {
       const share = this.#shares.get(constraint);
@@ -181,25 +184,30 @@ export class Placer {
         share !== undefined && this.#wish.spread.beside(site, constraint.field) >= share;
       return isFull || !meets(site, constraint, this.#wish);
     });
-    return broken && { reason, phrase: `ruled out by ${cutText(constraintText(broken), 200)}` };
+    return (
+      broken && {
+        reason,
+        phrase: `excluded by the constraint ${cutText(constraintText(broken), 200)}`,
+      }
+    );
   }
 }
 
 function roleMisfit(lot: Lot, needs: Needs, holder: Holder | undefined): Misfit | undefined {
   const reason = "UnfulfilledRole";
   if (holder?.role === ANY_ROLE) {
-    return { reason, phrase: "on which the role * cannot reserve a volume" };
+    return { reason, phrase: "unable to reserve a volume for the default role '*' (set 'role')" };
   }
   if (lot.placed > 0 || usableResources(lot.resources, needs, holder).length > 0) return undefined;
-  const roles = (needs.acceptedRoles ?? [needs.role]).join(" or ");
-  return { reason, phrase: `without resources for the role ${roles}` };
+  const roles = (needs.acceptedRoles ?? [needs.role]).map((role) => `'${role}'`).join(" or ");
+  return { reason, phrase: `short of resources that role ${roles} may use` };
 }
 
 function volumeMisfit(lot: Lot, needs: Needs, holder: Holder): Misfit | undefined {
   const usable = usableResources(lot.resources, needs, holder);
   const missing = needs.volumes?.find((volume) => !findVolume(usable, volume, holder));
   const reason = "NoCorrespondingReservationFound";
-  return missing && { reason, phrase: `without the volume ${missing.containerPath}` };
+  return missing && { reason, phrase: `missing the persistent volume '${missing.containerPath}'` };
 }
 
 function abilityMisfit({ limits }: Lot, { abilities }: Needs): Misfit | undefined {
@@ -210,7 +218,11 @@ function abilityMisfit({ limits }: Lot, { abilities }: Needs): Misfit | undefine
 
 function maintenanceMisfit({ unavailableUntilMs }: Lot): Misfit | undefined {
   if (unavailableUntilMs === undefined) return undefined;
-  return { reason: "AgentMaintenance", phrase: "in or near maintenance", isOnlyInOffers: true };
+  return {
+    reason: "AgentMaintenance",
+    phrase: "in maintenance or scheduled for it soon",
+    isOnlyInOffers: true,
+  };
 }
 
 function sharesWhileWaiting(

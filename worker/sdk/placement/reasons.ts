@@ -1,6 +1,6 @@
 /** Why offers were of no use: as Marathon's funnel, and as one sentence. */
 
-import { formatCount } from "../../std/readable.ts";
+import { type FailureGroup, failuresText, mergeFailures, type Shortage } from "./failure-text.ts";
 import type { Site } from "./site.ts";
 
 /** In the order in which an offer is examined. */
@@ -22,8 +22,9 @@ export type RejectionReason = (typeof REJECTION_REASONS)[number];
 /** An agent's first obstacle. */
 export interface Misfit {
   readonly reason: RejectionReason;
-  /** Completes "3 agents …" as well as "1 agent …": "with less than 4 cpus". */
+  /** Completes "3 agents are …" as well as "Agent node1 is …": "short of CPU (needs 4)". */
   readonly phrase: string;
+  readonly shortage?: Shortage;
   /** An AgentInfo does not show this obstacle, so `capacityFor` may overlook it. */
   readonly isOnlyInOffers?: true;
   /** The same offer returns in a moment, and may fit then. */
@@ -77,8 +78,7 @@ export class Rejections {
 
   /** Undefined if no offer was rejected; then only the master knows why none comes. */
   sentence(): string | undefined {
-    const misfits = this.latest().flatMap(({ misfit }) => misfit ?? []);
-    return misfits.length === 0 ? undefined : `No offer fits: ${misfitsText(misfits)}.`;
+    return failuresText(failuresOf(this.latest())) || undefined;
   }
 }
 
@@ -94,12 +94,20 @@ export function funnelOf(
   });
 }
 
-/** "3 agents with less than 4 cpus, 1 agent in or near maintenance" */
-export function misfitsText(misfits: readonly Misfit[]): string {
-  return [...count(misfits.map(({ phrase }) => phrase))]
-    .sort((a, b) => b[1] - a[1])
-    .map(([phrase, agents]) => `${formatCount(agents, "agent")} ${phrase}`)
-    .join(", ");
+/** The agents whose offers were rejected, grouped by reason. */
+export function failuresOf(verdicts: readonly Verdict[]): readonly FailureGroup[] {
+  return mergeFailures(
+    verdicts.flatMap(({ misfit, site }) =>
+      misfit
+        ? {
+            phrase: misfit.phrase,
+            shortage: misfit.shortage,
+            agents: 1,
+            hostnames: [site.hostname],
+          }
+        : [],
+    ),
+  );
 }
 
 function count<Key>(keys: readonly Key[]): ReadonlyMap<Key, number> {

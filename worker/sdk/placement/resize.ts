@@ -39,7 +39,7 @@ export function takeResizing(
       missing -= thousandths;
     }
     if (missing > 0) {
-      const phrase = `without the ${formatAmount("disk", scalar.value)} to grow volume ${containerPath}`;
+      const phrase = `short of disk space to grow volume '${containerPath}' (needs ${formatAmount("disk", scalar.value)} more)`;
       return err({ reason: "InsufficientDisk", phrase });
     }
     const { source } = volume.disk;

@@ -2,10 +2,11 @@
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { ANY_ROLE, mayUse } from "../../resources/roles.ts";
-import { formatAmount, formatCount } from "../../std/readable.ts";
+import { formatAmount, formatNumber } from "../../std/readable.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { scalarOf, toThousandths } from "../resources.ts";
 import { admits } from "./constraints.ts";
+import { shortagePhrase } from "./failure-text.ts";
 import { type Needs, totalScalars, type VolumeNeeds } from "./needs.ts";
 import { type Misfit, REJECTION_REASONS, type RejectionReason } from "./reasons.ts";
 import {
@@ -142,12 +143,16 @@ function shortages(resources: readonly mesos.Resource[], needs: Needs): readonly
   const total = totalScalars(needs);
   const misfits: Misfit[] = [];
   for (const [name, value] of total) {
-    if (scalarOf(resources, name) >= value) continue;
+    const shortage = { name, needed: value, free: scalarOf(resources, name) };
+    if (shortage.free >= value) continue;
     const reason = SHORTAGES.get(name) ?? "DeclinedScarceResources";
-    misfits.push({ reason, phrase: `with less than ${formatAmount(name, value)} ${name}` });
+    misfits.push({ reason, phrase: shortagePhrase(shortage), shortage });
   }
   if (needs.sparesGpus && !total.has("gpus") && scalarOf(resources, "gpus") > 0) {
-    misfits.push({ reason: "DeclinedScarceResources", phrase: "kept for tasks that need GPUs" });
+    misfits.push({
+      reason: "DeclinedScarceResources",
+      phrase: "reserved for tasks that request GPUs",
+    });
   }
   return misfits;
 }
@@ -170,7 +175,7 @@ function takeDisks(
     const disk = existing ?? suitable[0];
     if (disk === undefined) {
       const size = formatAmount("disk", volume.sizeMb);
-      const phrase = `without a ${volume.type} disk for the ${size} of volume ${volume.containerPath}`;
+      const phrase = `short of ${volume.type} disk space for volume '${volume.containerPath}' (needs ${size})`;
       misfits.push({ reason: "InsufficientDisk", phrase });
       continue;
     }
@@ -203,8 +208,11 @@ function takePorts(
   const take = (port: number | undefined): mesos.Resource[] => {
     const taken = port === undefined ? undefined : stock.takePort(port);
     if (taken !== undefined) return [taken];
-    const lacking = port === undefined ? formatCount(wanted.length, "free port") : `port ${port}`;
-    misfits.push({ reason: "InsufficientPorts", phrase: `without ${lacking}` });
+    const phrase =
+      port === undefined
+        ? `short of free host ports (needs ${formatNumber(wanted.length)})`
+        : `unable to provide host port ${port} (in use, or outside the agent's port range)`;
+    misfits.push({ reason: "InsufficientPorts", phrase });
     return [];
   };
   const fixed = wanted.filter((port) => port !== 0).flatMap(take);

@@ -23,15 +23,19 @@ const ALL_OUTPUT = { streams: ["stdout", "stderr"], follow: true, tail: undefine
 
 export const run = defineCommand({
   name: "job run",
-  summary: "Run a job now, and then its children",
-  description: `It runs also while paused, and its schedule stays as it is. Each ARGUMENT is added to the
-command as one word. To wait for the children too: rimrock job graph JOB --wait.
+  summary: "Run a job now, followed by the jobs that depend on it",
+  description: `Works on paused jobs too, and does not change the schedule. Each ARGUMENT is appended to the
+job's command. To also wait for dependent jobs, run: rimrock job graph JOB --wait
 
 ${WAIT_HELP}`,
   flags: {
-    param: { kind: "texts", short: "p", placeholder: "K=V", help: "value of a parameter" },
-    key: { kind: "text", placeholder: "KEY", help: "commands with the same key start one run" },
-    follow: { kind: "switch", short: "f", help: "wait, and show the output" },
+    param: { kind: "texts", short: "p", placeholder: "K=V", help: "set a job parameter" },
+    key: {
+      kind: "text",
+      placeholder: "KEY",
+      help: "idempotency key: repeating a key starts no new run",
+    },
+    follow: { kind: "switch", short: "f", help: "wait for the run and follow its logs" },
     ...waitFlags,
   },
   operands: { kind: "words", placeholder: "JOB [-- ARGUMENT...]" },
@@ -42,7 +46,7 @@ ${WAIT_HELP}`,
   run: async ({ param, key, follow, wait, timeout }, context) => {
     const [name, extra] = wordsBeforeDashes(context);
     if (!name || extra !== undefined)
-      failUsage("name one job; give parameters with -p K=V, and arguments after --");
+      failUsage("specify one job; pass parameters with -p K=V, and arguments after --");
     if (key === "") failUsage("--key is empty");
     const parameters = Object.fromEntries(orFail(pairs("param", param), failUsage));
     const started = await context.operator.jobs.run(
@@ -53,7 +57,7 @@ ${WAIT_HELP}`,
     if (!follow && !wait && !timeout)
       return printDone(
         context,
-        `Added a run; follow it with: rimrock job logs ${name} ${started.due} -f`,
+        `Queued a run of ${name}. Follow it with: rimrock job logs ${name} ${started.due} -f`,
         started,
       );
     return await waitFor(context, timeout, async (waiting) => {
@@ -67,15 +71,15 @@ ${WAIT_HELP}`,
 
 export const retry = defineCommand({
   name: "job retry",
-  summary: "Run a due time again, from where its graph has failed",
-  description: `Without DUE, that is the job's newest. What has succeeded does not run again.\n\n${WAIT_HELP}`,
+  summary: "Retry a failed run and the jobs that depend on it",
+  description: `TIME is a scheduled time from "rimrock job history" (default: the latest). Jobs in the\ndependency graph that already succeeded for that time do not run again.\n\n${WAIT_HELP}`,
   flags: waitFlags,
   operands: runOperands,
   examples: ["rimrock job retry report --wait", "rimrock job retry backup 2027-01-31T01:30Z"],
   run: async ({ wait, timeout }, context) => {
     const { name, due } = runIn(context);
     const { runs } = await context.operator.jobs.retry(name, { due });
-    if (!wait && !timeout) return printRuns(context, runs, () => "runs again");
+    if (!wait && !timeout) return printRuns(context, runs, () => "is being retried");
     return await waitFor(context, timeout, (waiting) =>
       concludeGraph(waiting, { name, due: runs[0]?.due }),
     );
@@ -84,15 +88,16 @@ export const retry = defineCommand({
 
 export const kill = defineCommand({
   name: "job kill",
-  summary: "Kill the waiting and running runs of a job, or one of them",
-  description: "They are not retried, and their children do not run. The schedule goes on.",
+  summary: "Kill a job's pending and running runs, or only the run at TIME",
+  description:
+    "Killed runs are not retried, and dependent jobs are skipped. The schedule stays active.",
   flags: waitFlags,
   operands: runOperands,
   examples: ["rimrock job kill backup --wait"],
   run: async ({ wait, timeout }, context) => {
     const { name, due } = runIn(context);
     const { runs } = await context.operator.jobs.kill(name, { due });
-    if (runs.length === 0) warn(context, `${name} has nothing to kill`);
+    if (runs.length === 0) warn(context, `${name} has no pending or running runs`);
     return await waitFor(context, timeout, async (waiting) => {
       const last: JobRun[] = [];
       for (const each of runs)
@@ -114,26 +119,26 @@ function printRuns(
 
 export const pause = defineCommand({
   name: "job pause",
-  summary: "Skip the due times of jobs until they are resumed",
-  description: "What is running goes on.",
+  summary: "Pause jobs: skip their scheduled runs until resumed",
+  description: "Runs that have already started are not stopped.",
   operands: jobOperands,
   examples: ["rimrock job pause backup report"],
   run: async (_values, context) =>
     changeAll(context, await namedJobs(context), async (name) => {
       const { counts } = await context.operator.jobs.pause(name);
-      return `is paused${counts.running > 0 ? `; to end what is running: rimrock job kill ${name}` : ""}`;
+      return `is paused${counts.running > 0 ? `; to stop the current run: rimrock job kill ${name}` : ""}`;
     }),
 });
 
 export const resume = defineCommand({
   name: "job resume",
-  summary: "Let paused jobs run again, from their next due time",
+  summary: "Resume paused jobs from their next scheduled time",
   operands: jobOperands,
   examples: ["rimrock job resume backup"],
   run: async (_values, context) =>
     changeAll(context, await namedJobs(context), async (name) => {
       const { next_due } = await context.operator.jobs.resume(name);
-      return `is resumed${next_due ? `, and due at ${next_due}` : ""}`;
+      return `is resumed${next_due ? `; next run at ${next_due}` : ""}`;
     }),
 });
 
@@ -141,7 +146,7 @@ export const remove = defineCommand({
   name: "job delete",
   summary: "Delete jobs with their history, and kill their runs",
   description:
-    "Children follow a deleted job's parents instead. A child without any runs only by hand.",
+    "Jobs that depend on a deleted job inherit its parent jobs. A job that is left without\nparents only runs when started manually.",
   flags: yesFlag,
   operands: jobOperands,
   examples: ["rimrock job delete backup"],
@@ -152,12 +157,13 @@ export const remove = defineCommand({
     const orphans = [...new Set(jobs.flatMap(({ children }) => children))].filter(
       (it) => !names.includes(it),
     );
-    if (orphans.length > 0) warn(context, `this changes the parents of ${lastOf(orphans, NAMED)}`);
+    if (orphans.length > 0)
+      warn(context, `this changes the parent jobs of ${lastOf(orphans, NAMED)}`);
     const killed = running > 0 ? `, and kill ${formatCount(running, "run")}` : "";
     if (!yes)
       await confirmOrFail(context, `Delete ${lastOf(names, NAMED)} with all history${killed}?`);
     return await changeAll(context, jobs, (name) =>
-      context.operator.jobs.delete(name).then(() => "is deleted"),
+      context.operator.jobs.delete(name).then(() => "was deleted"),
     );
   },
 });

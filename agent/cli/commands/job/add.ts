@@ -8,17 +8,18 @@ import { wordsBeforeDashes } from "./operands.ts";
 import { previewLines, saveFlags, saveJobs } from "./save.ts";
 
 const USAGE =
-  "write: rimrock job add NAME --schedule '30 2 * * *' -- COMMAND, or: rimrock job add FILE...";
+  "usage: rimrock job add NAME --schedule '30 2 * * *' -- COMMAND, or: rimrock job add FILE...";
 
 export const add = defineCommand({
   name: "job add",
   summary: "Create or replace jobs, from flags or from files",
-  description: `A job runs on a --schedule, --after other jobs, or else by hand. The next five due times are
-shown first; at a terminal, more than sixty an hour need a yes.
+  description: `A job runs on a --schedule, --after other jobs, or only when started manually. The command
+prints the next five scheduled times. In a terminal, it asks for confirmation if the job
+would run more than 60 times an hour.
 
-A file holds a job or a list of jobs: as JSON, as YAML, or as the default export of a
-TypeScript or JavaScript module, which is run. - reads standard input. All are saved, or
-none. A definition replaces the stored one; the history stays, and so does a pause.`,
+A file defines a job or a list of jobs. It can be YAML, JSON, or a TypeScript or JavaScript
+module, which is executed to get its default export. Use - to read standard input. If any job
+is invalid, none are saved. Replacing a job keeps its history, and a paused job stays paused.`,
   flags: { ...definitionFlags, ...saveFlags },
   operands: { kind: "words", placeholder: "NAME -- COMMAND... | FILE..." },
   examples: [
@@ -40,11 +41,10 @@ none. A definition replaces the stored one; the history stays, and so does a pau
         failUsage(`"${name}" is not a file; ${USAGE}`);
       return await saveJobs(context, values, await readDefinitions(context, words));
     }
-    if (extra !== undefined) failUsage(`"${extra}" is one word too many; ${USAGE}`);
-    if (args.length > 0 && values.cmd !== undefined)
-      failUsage("give --cmd or -- COMMAND, not both");
+    if (extra !== undefined) failUsage(`unexpected argument "${extra}"; ${USAGE}`);
+    if (args.length > 0 && values.cmd !== undefined) failUsage("use --cmd or -- COMMAND, not both");
     if (args.length === 1 && /\s/.test(args.join()) && !values.image)
-      failUsage("the words after -- run without a shell; give a whole line with --cmd");
+      failUsage("the command after -- runs without a shell; use --cmd for a shell command line");
     const json = JSON.stringify({ name, args, ...definitionOf(values) });
     return await saveJobs(context, values, json, (updated) =>
       updated.map((each) => `This replaces the job ${each}.`),
@@ -54,7 +54,7 @@ none. A definition replaces the stored one; the history stays, and so does a pau
 
 export const preview = defineCommand({
   name: "job preview",
-  summary: "Show a schedule in words, and its next due times",
+  summary: "Explain a schedule and show its next run times",
   flags: zoneFlag,
   operands: { kind: "words", placeholder: "SCHEDULE" },
   examples: [
@@ -62,7 +62,7 @@ export const preview = defineCommand({
     "rimrock job preview R//PT90M",
   ],
   run: async ({ zone }, context) => {
-    const text = oneOperand(context, "give one schedule in quotes, like '30 2 * * *'");
+    const text = oneOperand(context, "specify one schedule in quotes, like '30 2 * * *'");
     const found = await context.operator.jobs.preview({ ...scheduleOf(text), zone });
     if (context.json) return printJson(context, found);
     context.terminal.out(`${[found.words, ...previewLines(found)].join("\n  ")}\n`);

@@ -84,10 +84,10 @@ function entryOf(
   const [, user = "", afterUser] = WITH_USER.exec(rest) ?? [];
   if (form === undefined && users.has(user))
     return err(
-      `has "${user}", which may be a user or a command: give --form system or --form user`,
+      `has "${user}", which may be a user or a command; specify --form system or --form user`,
     );
   const whole = form === "system" ? afterUser : rest;
-  if (whole === undefined) return err("needs a user and a command, unless you give --form user");
+  if (whole === undefined) return err("needs a user and a command, unless you specify --form user");
   if (whole.startsWith("-")) return err("has an option where its command should begin");
   const { command, input } = splitAtPercent(whole);
   if (command.trim() === "") return err("has no command");
@@ -96,14 +96,20 @@ function entryOf(
   const notes: readonly (readonly [applies: unknown, note: string])[] = [
     [
       isAtBoot,
-      "a cluster has no @reboot, so this job runs only by hand; a daemon should be a service",
+      "@reboot is not supported, so this job only runs when started manually; run daemons as services",
     ],
     [
       input !== undefined,
-      "as in cron, the text after % is the command's input; \\% is a percent sign",
+      "as in cron, the text after % is the command's standard input; \\% is a percent sign",
     ],
-    [command.includes("\\\\"), "\\\\ stays as it is, though some crons make one backslash of it"],
-    [MAILTO, "MAILTO becomes the owner, but no mail is sent; see rimrock hook add"],
+    [
+      command.includes("\\\\"),
+      "\\\\ is kept unchanged, although some cron implementations read it as one backslash",
+    ],
+    [
+      MAILTO,
+      "MAILTO becomes the job's owner, but no email is sent; for notifications, see rimrock hook add",
+    ],
     [RANDOM_DELAY, "RANDOM_DELAY is ignored"],
     [
       env.TZ && env.TZ !== zone && !CRON_TZ,

@@ -28,39 +28,44 @@ export const zoneFlag = {
 
 /** Also for the jobs of a crontab. */
 export const settingFlags = {
-  cpus: { kind: "number", placeholder: "N", help: "cpus of each run", minimum: 0.01 },
-  mem: { kind: "size", placeholder: "SIZE", help: "memory, such as 512M", minimum: 1 },
-  disk: { kind: "size", placeholder: "SIZE", help: "disk of each run", minimum: 0 },
-  role: { kind: "text", placeholder: "ROLE", help: "role whose share is used" },
+  cpus: { kind: "number", placeholder: "N", help: "CPU cores per run", minimum: 0.01 },
+  mem: { kind: "size", placeholder: "SIZE", help: "memory per run, such as 512M", minimum: 1 },
+  disk: { kind: "size", placeholder: "SIZE", help: "disk space per run", minimum: 0 },
+  role: { kind: "text", placeholder: "ROLE", help: "role whose resources and quota the job uses" },
   ...taskFlags,
-  agent: { kind: "text", placeholder: "HOST", help: "only on the agent with this host name" },
+  agent: { kind: "text", placeholder: "HOST", help: "run only on the agent with this hostname" },
   "agent-attribute": {
     kind: "texts",
     placeholder: "NAME=VALUE",
-    help: "only on agents with this attribute",
+    help: "run only on agents with this attribute",
   },
-  missed: choice(missedPolicies, "which missed due times still run"),
-  overlap: choice(overlapPolicies, "if the last run is still going on"),
-  retries: { kind: "integer", placeholder: "N", help: "attempts after a failure", minimum: 0 },
-  backoff: duration("pause before the first retry; it doubles"),
-  "time-limit": duration("end an attempt after this long"),
-  "start-deadline": duration("skip a run that has not started by then"),
+  missed: choice(missedPolicies, "which missed runs to catch up"),
+  overlap: choice(overlapPolicies, "if the previous run is still active"),
+  retries: {
+    kind: "integer",
+    placeholder: "N",
+    help: "number of retries after a failure",
+    minimum: 0,
+  },
+  backoff: duration("delay before the first retry; doubles each time"),
+  "time-limit": duration("kill an attempt that runs longer than this"),
+  "start-deadline": duration("skip a run that cannot start within this time"),
 } as const satisfies Flags;
 
 export const definitionFlags = {
   schedule: { kind: "text", placeholder: "WHEN", help: "cron expression or ISO 8601 interval" },
   ...zoneFlag,
   after: { kind: "texts", placeholder: "JOB", help: "run after this job has succeeded" },
-  when: choice(parentRules, "which of those jobs must succeed"),
+  when: choice(parentRules, "which --after jobs must succeed"),
   hours: { kind: "text", placeholder: "HH:MM-HH:MM", help: "start only within these hours" },
-  cmd: { kind: "text", placeholder: "LINE", help: "a line for sh -c, instead of -- COMMAND" },
+  cmd: { kind: "text", placeholder: "LINE", help: "shell command line, instead of -- COMMAND" },
   param: {
     kind: "texts",
     short: "p",
     placeholder: "K[=DEFAULT]",
-    help: "variable that job run may set",
+    help: "declare a parameter, which job run -p can set",
   },
-  description: { kind: "text", placeholder: "TEXT", help: "what the job is for" },
+  description: { kind: "text", placeholder: "TEXT", help: "description of the job" },
   ...settingFlags,
 } as const satisfies Flags;
 

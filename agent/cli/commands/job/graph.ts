@@ -10,19 +10,22 @@ const INDENT_MAX = 12;
 
 export const graph = defineCommand({
   name: "job graph",
-  summary: "Show a job with its parents and children, and their runs of one due time",
-  description: `Without DUE, that is the job's newest. --wait waits for all of these runs.\n\n${WAIT_HELP}`,
-  flags: { dot: { kind: "switch", help: "print it for Graphviz" }, ...waitFlags },
+  summary: "Show a job's dependency graph and the state of each job's run",
+  description: `Shows the runs for the scheduled time TIME (default: the latest). --wait waits for all of them.\n\n${WAIT_HELP}`,
+  flags: { dot: { kind: "switch", help: "print the graph in Graphviz DOT format" }, ...waitFlags },
   operands: runOperands,
   examples: ["rimrock job graph backup --wait", "rimrock job graph backup --dot"],
   run: async ({ dot, wait, timeout }, context) => {
-    if (dot && context.json) failUsage("give --dot or --json, not both");
+    if (dot && context.json) failUsage("use --dot or --json, not both");
     const { name, due } = runIn(context);
     const print = dot ? printDot : printGraph;
     const first = await context.operator.jobs.graph(name, { due });
-    if (first.truncated) warn(context, "the graph has more jobs than are shown");
+    if (first.truncated)
+      warn(context, "the dependency graph is too large; some jobs are not shown");
     if ((due || wait || timeout) && runsOf(first).length === 0)
-      fail(`the graph has no run${due ? " of that due time" : ""}: rimrock job history ${name}`);
+      fail(
+        `the dependency graph of ${name} has no runs${due ? " at that scheduled time" : ""}; see: rimrock job history ${name}`,
+      );
     if (!wait && !timeout) return print(context, first);
     return await waitFor(context, timeout, (waiting) =>
       concludeGraph(waiting, { name, due: first.due }, print),
@@ -55,15 +58,15 @@ function stateOf({ run, paused }: GraphNode): string {
 
 function printGraph(context: CommandContext, found: JobGraph): number {
   if (context.json) return printJson(context, found);
-  if (found.due) context.terminal.out(`due at ${found.due}\n`);
+  if (found.due) context.terminal.out(`Runs scheduled for ${found.due}\n`);
   return printListing(context, {
     items: found.nodes,
     columns: {
       NAME: ({ name, depth }) => "  ".repeat(Math.min(depth, INDENT_MAX)) + name,
       STATE: stateOf,
-      TOOK: ({ run }) => (run ? runColumns.TOOK(run) : "-"),
+      DURATION: ({ run }) => (run ? runColumns.DURATION(run) : "-"),
       AFTER: ({ parents, when }) => parents.join(when === "any" ? " or " : ", ") || "-",
-      WHY: ({ run }) => run?.why ?? "",
+      REASON: ({ run }) => run?.why ?? "",
     },
     empty: "the graph has no jobs",
   });

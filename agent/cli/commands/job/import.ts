@@ -29,12 +29,16 @@ const flags = {
     kind: "text",
     placeholder: "KIND",
     choices: crontabForms,
-    help: "system: a user precedes each command",
+    help: "crontab format; system has a user column",
   },
-  prefix: { kind: "text", placeholder: "NAME", help: "begins the names (default: the file's)" },
-  zone: { ...zoneFlag.zone, help: "time zone without CRON_TZ (default: this machine's)" },
-  print: { kind: "switch", help: "only print the definitions, to edit them for job add" },
-  replace: { kind: "switch", help: "replace jobs of the same names" },
+  prefix: {
+    kind: "text",
+    placeholder: "NAME",
+    help: "prefix of the job names (default: the file name)",
+  },
+  zone: { ...zoneFlag.zone, help: "time zone if CRON_TZ is unset (default: local)" },
+  print: { kind: "switch", help: "only print the definitions, for use with job add" },
+  replace: { kind: "switch", help: "replace existing jobs with the same names" },
   ...saveFlags,
   ...settingFlags,
 } as const satisfies Flags;
@@ -46,10 +50,12 @@ interface Imported extends Entry {
 
 export const importCrontab = defineCommand({
   name: "job import",
-  summary: "Make a job of each line of a crontab",
-  description: `/etc/crontab and the files of cron.d are read in the system form. - reads standard input.
-All lines are saved, or none. Unlike cron, a job skips a due time while it is still
-running, has a memory limit, and runs on any agent: see --overlap, --mem and --agent.`,
+  summary: "Import a crontab, creating one job per line",
+  description: `/etc/crontab and files in cron.d are read in the system format, which has a user column. Use -
+to read standard input. If any line is invalid, no jobs are saved.
+
+Unlike in cron, a job skips a run while the previous run is still active, has a memory limit,
+and can run on any agent. To change this, use --overlap, --mem and --agent.`,
   flags,
   operands: { kind: "words", placeholder: "FILE..." },
   examples: [
@@ -68,18 +74,20 @@ running, has a memory limit, and runs on any agent: see --overlap, --mem and --a
     }));
     printNotes(context, entries);
     if (jobs.some(({ user }) => !user))
-      warn(context, "without --user, the jobs run as the agent's own user");
+      warn(context, "without --user, the jobs run as the same user as the agent process");
     if (settings.constraints?.length === 0 && settings.mem === undefined)
       warn(
         context,
-        "unlike in cron, the jobs run on any agent and with little memory: see --agent and --mem",
+        "unlike in cron, the jobs can run on any agent and have a small default memory limit; see --agent and --mem",
       );
     if (values.print) return printJson(context, jobs);
     await reportLeftovers(context, entries);
     const review = (updated: readonly string[]) =>
       updated.length === 0 || values.replace || values.plan
         ? []
-        : fail(`this would change ${lastOf(updated, 10)}; give --replace, or another --prefix`);
+        : fail(
+            `this would overwrite the existing jobs ${lastOf(updated, 10)}; use --replace, or another --prefix`,
+          );
     return await saveJobs(context, values, JSON.stringify(jobs), review).catch((error) => {
       const entry =
         SchedulerError.is(error) &&
@@ -100,7 +108,7 @@ async function readCrontabs(
   const zone =
     values.zone ??
     Intl.DateTimeFormat().resolvedOptions().timeZone ??
-    failUsage("this machine's time zone has no name: give --zone");
+    failUsage("cannot determine this machine's time zone; specify --zone");
   const accounts = existsSync(PASSWD) ? readFileSync(PASSWD, "utf8").match(/^[^:\n]+/gm) : [];
   const users = new Set(["root", ...(accounts ?? [])]);
   let entries: readonly Imported[] = [];
@@ -121,7 +129,9 @@ async function readCrontabs(
     const found = orFail(parsed, (problem) => fail(`${file}: ${problem}`));
     entries = entries.concat(found.map((entry) => ({ ...entry, file, prefix })));
   }
-  return entries.length > 0 ? entries : fail("no line has a schedule and a command");
+  return entries.length > 0
+    ? entries
+    : fail("the crontab has no line with a schedule and a command");
 }
 
 /** Each note once, with its places. */
@@ -150,7 +160,7 @@ async function reportLeftovers(
     if (left.length > 0)
       warn(
         context,
-        `an earlier import has further jobs, which stay until: rimrock job delete ${left.join(" ")}`,
+        `some jobs from an earlier import are no longer in the crontab; to delete them, run: rimrock job delete ${left.join(" ")}`,
       );
   }
 }

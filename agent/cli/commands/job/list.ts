@@ -1,5 +1,6 @@
 import {
   type JobRun,
+  type JobState,
   jobRunStates,
   jobStates,
   type ListedJob,
@@ -13,25 +14,36 @@ import { allPages } from "../../toolkit/list/pages.ts";
 import { warn } from "../../toolkit/print.ts";
 import { jobIn, jobOperand } from "./operands.ts";
 
+const STATE_HELP: { readonly [S in JobState]: string } = {
+  running: "a run is in progress",
+  waiting: "a run is pending",
+  paused: "scheduled runs are skipped until the job is resumed",
+  failing: "a run has failed since the last success",
+  scheduled: "the next run is scheduled",
+  finished: "the schedule has no future times",
+  idle: "the job runs only after its parent jobs, or manually",
+};
+
 const stateFlag = { kind: "texts", placeholder: "STATE", help: "only in this state" } as const;
 
 export const list = defineList({
   name: "job list",
   // A skipped due time makes no event.
   changedBy: [],
-  summary: "List the jobs with their last and next runs",
-  description: `The states are: ${jobStates.join(", ")}.
---state troubled lists those that are failing or have an alarm.`,
+  summary: "List jobs with their last and next runs",
+  description: `States:\n${jobStates.map((it) => `  ${it.padEnd(11)}${STATE_HELP[it]}`).join("\n")}
+
+--state troubled lists jobs that are failing or have an active alert.`,
   flags: {
     state: stateFlag,
-    text: { kind: "text", placeholder: "WORDS", help: "only with these words in the name" },
-    role: { kind: "text", placeholder: "ROLE", help: "only of this role and those below it" },
+    text: { kind: "text", placeholder: "WORDS", help: "only jobs whose name contains these words" },
+    role: { kind: "text", placeholder: "ROLE", help: "only jobs in this role or its child roles" },
   },
   examples: ["rimrock job list", "rimrock job list --state failing,waiting -w"],
   run: async ({ state, text, role }, context) => {
     const given = [state, text ?? [], role ?? []].flat();
     // A script with an unset variable would otherwise act on every job.
-    if (given.includes("")) failUsage("a filter is empty");
+    if (given.includes("")) failUsage("a filter flag has an empty value");
     return printListing(context, {
       items: await allPages<"jobs", ListedJob>("jobs", (page) =>
         context.operator.jobs.list({ state, text, role, ...page }),
@@ -39,11 +51,11 @@ export const list = defineList({
       columns: {
         NAME: ({ name }) => name,
         STATE: (job) => job.state,
-        LAST: ({ last_run }) => last_run?.due ?? "-",
+        "LAST RUN": ({ last_run }) => last_run?.due ?? "-",
         RESULT: ({ last_run }) => last_run?.state ?? "-",
-        NEXT: ({ next_due = "-" }) => next_due,
-        WHEN: ({ words }) => words,
-        WHY: ({ why = "" }) => why,
+        "NEXT RUN": ({ next_due = "-" }) => next_due,
+        SCHEDULE: ({ words }) => words,
+        REASON: ({ why = "" }) => why,
       },
       wide: {
         ROLE: (job) => job.role,
@@ -51,36 +63,39 @@ export const list = defineList({
         FAILED: ({ counts }) => String(counts.failed),
         DESCRIPTION: ({ description = "" }) => description,
       },
-      empty: given.length > 0 ? "no job matches" : "there are no jobs: rimrock job add --help",
+      empty:
+        given.length > 0
+          ? "no jobs match the filters"
+          : "no jobs yet; to create one, see: rimrock job add --help",
     });
   },
 });
 
 export const runColumns = {
-  DUE: ({ due }) => due,
+  SCHEDULED: ({ due }) => due,
   STATE: ({ state, late }) => (late ? `${state} (late)` : state),
   EXIT: ({ exit_code }) => String(exit_code ?? "-"),
-  TOOK: ({ started, ended }) =>
+  DURATION: ({ started, ended }) =>
     started && ended ? formatSpan(Date.parse(ended) - Date.parse(started)) : "-",
   ATTEMPTS: ({ attempts }) => String(attempts.length),
   HOST: ({ attempts }) => attempts.at(-1)?.hostname ?? "-",
-  BY: ({ by, cause }) => by ?? cause,
-  WHY: ({ why = "", span }) =>
-    span ? `${formatCount(span.count, "due time")} until ${span.last}. ${why}` : why,
+  TRIGGER: ({ by, cause }) => by ?? (cause === "hand" ? "manual" : cause),
+  REASON: ({ why = "", span }) =>
+    span ? `${formatCount(span.count, "scheduled time")} until ${span.last}. ${why}` : why,
 } satisfies Columns<JobRun>;
 
 export const history = defineList({
   name: "job history",
   changedBy: [],
-  summary: "List a job's due times, newest first, and what became of each",
-  description: `The states are: ${jobRunStates.join(", ")}.
-A DUE names its run in job logs, graph, retry and kill.`,
+  summary: "List a job's runs and their results, newest first",
+  description: `States: ${jobRunStates.join(", ")}.
+A run is identified by its scheduled time. Pass that TIME to job logs, graph, retry or kill.`,
   flags: {
     state: stateFlag,
     limit: {
       kind: "integer",
       placeholder: "N",
-      help: "how many to list",
+      help: "maximum number of runs to list",
       minimum: 1,
       maximum: 1_000,
       fallback: 100,
@@ -99,9 +114,9 @@ A DUE names its run in job logs, graph, retry and kill.`,
         INPUT: ({ input: { parameters = {}, arguments: words = [] } = {} }) =>
           shellLine([...Object.entries(parameters).map((pair) => pair.join("=")), ...words]),
       },
-      empty: state.length > 0 ? "no run matches" : "it has not been due yet",
+      empty: state.length > 0 ? "no runs match the filters" : "the job has not run yet",
     });
-    if (next) warn(context, "there are older runs; see --limit");
+    if (next) warn(context, "older runs are not shown; raise --limit to see them");
     return 0;
   },
 });

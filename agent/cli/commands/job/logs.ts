@@ -8,16 +8,16 @@ import { pollRun, type Waiting, waitFor } from "./wait.ts";
 
 export const logs = defineCommand({
   name: "job logs",
-  summary: "Show the output of a job's run",
-  description: `Without DUE, that is the newest run that has started. Shows stdout and stderr.
-With -f it follows the run to its end, through its retries.`,
+  summary: "Show the logs of a job's run",
+  description: `Shows stdout and stderr of the run scheduled for TIME (default: the latest run that started).
+With -f, follows the run until it finishes, including retries.`,
   flags: {
     ...logFlags,
-    failed: { kind: "switch", help: "the newest run that has failed" },
+    failed: { kind: "switch", help: "show the latest failed run" },
     attempt: {
       kind: "integer",
       placeholder: "N",
-      help: "this attempt, from 0, instead of the last",
+      help: "show this attempt, counting from 0 (default: the last)",
       minimum: 0,
     },
   },
@@ -30,11 +30,11 @@ With -f it follows the run to its end, through its retries.`,
       if (values.follow && !run.ended && values.attempt === undefined)
         return await followOutput(waiting, run, choice);
       if (run.attempts.length === 0)
-        fail(printable(`the run of ${run.due} has no output. ${run.why ?? ""}`));
+        fail(printable(`the run scheduled for ${run.due} has no logs. ${run.why ?? ""}`));
       const attempt =
         run.attempts.findLast(({ number }) => number === (values.attempt ?? number)) ??
         fail(
-          `that run has only the attempts ${run.attempts.map(({ number }) => number).join(", ")}`,
+          `the run has no attempt ${values.attempt}; its attempts are: ${run.attempts.map(({ number }) => number).join(", ")}`,
         );
       const hasFailed = attempt.ended !== undefined && attempt.state !== "TASK_FINISHED";
       if (hasFailed) warn(context, failureOf(run, attempt));
@@ -50,7 +50,7 @@ async function chosenRun(
 ): Promise<JobRun> {
   const { jobs } = context.operator;
   const { name, due } = runIn(context);
-  if (due && failed) failUsage("give a due time or --failed, not both");
+  if (due && failed) failUsage("specify a scheduled time or --failed, not both");
   if (due) return await jobs.getRun(name, due);
   const state = failed ? ["failed"] : ["waiting", "running", "succeeded", "failed", "killed"];
   const { runs } = await jobs.history(name, { state, limit: 1_000 });
@@ -90,7 +90,9 @@ function failureOf(
   { due }: JobRun,
   { number, hostname, state, message = state }: JobAttempt,
 ): string {
-  return printable(`attempt ${number} for ${due} ended on ${hostname}: ${message}`);
+  return printable(
+    `attempt ${number} of the run scheduled for ${due} failed on ${hostname}: ${message}`,
+  );
 }
 
 /** The history outlasts the master's list of tasks, and says enough to find a sandbox. */

@@ -2,9 +2,9 @@ import { type CommandContext, failUsage, oneOperand } from "../../toolkit/comman
 
 export const jobOperand = { kind: "words", placeholder: "JOB" } as const;
 export const jobOperands = { kind: "words", placeholder: "JOB..." } as const;
-export const runOperands = { kind: "words", placeholder: "JOB [DUE]" } as const;
+export const runOperands = { kind: "words", placeholder: "JOB [TIME]" } as const;
 
-const USAGE = "name one job; rimrock job list shows them";
+const USAGE = "specify one job; see: rimrock job list";
 
 export function jobIn(context: CommandContext): string {
   return oneOperand(context, USAGE) || failUsage(USAGE);
@@ -14,7 +14,7 @@ export function runIn({ operands }: CommandContext): { name: string; due: string
   const [name, due, extra] = operands.words;
   if (!name) failUsage(USAGE);
   if (due === "" || extra !== undefined)
-    failUsage(`name at most one due time; rimrock job history ${name} shows them`);
+    failUsage(`specify at most one scheduled time; see: rimrock job history ${name}`);
   return { name, due };
 }
 

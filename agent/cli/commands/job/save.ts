@@ -14,10 +14,12 @@ import {
 } from "../../toolkit/command.ts";
 import { paint, printable, printJson } from "../../toolkit/print.ts";
 
+const VERBS = { create: "Create", update: "Update", none: "No changes to" } as const;
+
 export const saveFlags = {
-  plan: { kind: "switch", help: "only show what would happen" },
-  paused: { kind: "switch", help: "new jobs begin paused" },
-  anyway: { kind: "switch", help: "save even if a parent is missing or no agent is large enough" },
+  plan: { kind: "switch", help: "only show the plan; save nothing" },
+  paused: { kind: "switch", help: "create new jobs in the paused state" },
+  anyway: { kind: "switch", help: "save even if a parent job is missing or no agent fits" },
   ...yesFlag,
 } as const satisfies Flags;
 
@@ -36,21 +38,21 @@ export async function saveJobs(
   if (unfit && !anyway)
     fail(
       printable(
-        `${unfit.name} cannot run. ${unfit.misfit} Nothing was saved; --anyway lets it wait.`,
+        `job ${unfit.name} cannot run. ${unfit.misfit} Nothing was saved; use --anyway to save it regardless.`,
       ),
     );
   const doubts = [
     ...review(planned.jobs.flatMap(({ action, name }) => (action === "update" ? name : []))),
     ...planned.jobs
       .filter(isRescheduled)
-      .flatMap(({ name, preview }) => (preview?.frequent ? `${name} ${rateOf(preview)}` : [])),
+      .flatMap(({ name, preview }) => (preview?.frequent ? `Job ${name} ${rateOf(preview)}` : [])),
   ];
   if (plan) return 0;
   if (doubts.length > 0 && !yes) await confirmOrFail(context, `${doubts.join(" ")} Save?`);
   const saved = await operator.jobs.save(json, { paused, anyway });
   if (context.json) return printJson(context, saved);
   const count = saved.jobs.filter(({ action }) => action !== "none").length;
-  terminal.out(count === 0 ? "Nothing has changed.\n" : `Saved ${formatCount(count, "job")}.\n`);
+  terminal.out(count === 0 ? "No changes.\n" : `Saved ${formatCount(count, "job")}.\n`);
   return 0;
 }
 
@@ -59,13 +61,13 @@ export function previewLines(preview: SchedulePreview): readonly string[] {
     ...preview.next.map(({ local, clockChange }) =>
       clockChange ? `${local}  ! ${clockChange}` : local,
     ),
-    ...(preview.frequent ? [`! It ${rateOf(preview)}`] : []),
+    ...(preview.frequent ? [`! The job ${rateOf(preview)}`] : []),
     ...preview.warnings.map((warning) => `! ${warning}`),
   ];
 }
 
 function rateOf({ perHour }: SchedulePreview): string {
-  return `is due up to ${formatNumber(perHour)} times an hour.`;
+  return `runs up to ${formatNumber(perHour)} times an hour.`;
 }
 
 function isRescheduled({ action, fields }: SavedJob): boolean {
@@ -80,9 +82,8 @@ function printPlan(terminal: Terminal, { jobs, unchecked }: SavedJobs): void {
       ...(misfit ? [`! ${misfit}`] : []),
       ...warnings.map((warning) => `! ${warning}`),
     ];
-    terminal.out(
-      `${paint(terminal, ...MARKS[action])} ${name}  ${words}${paused ? "; paused" : ""}\n`,
-    );
+    const title = `${VERBS[action]} job ${name}: ${words}${paused ? "; paused" : ""}`;
+    terminal.out(`${paint(terminal, ...MARKS[action])} ${title}\n`);
     for (const line of lines) terminal.out(`    ${printable(line)}\n`);
   }
   if (unchecked !== undefined) terminal.out(`${printable(unchecked)}\n`);

@@ -12,9 +12,9 @@ const LISTED = 10;
 
 export const show = defineCommand({
   name: "job show",
-  summary: "Show a job: its next due times, its last runs, and why it waits",
+  summary: "Show a job's status, schedule and recent runs",
   flags: {
-    definition: { kind: "switch", help: "print only the definition, which job add accepts" },
+    definition: { kind: "switch", help: "print only the definition, as JSON that job add accepts" },
   },
   operands: jobOperand,
   examples: ["rimrock job show backup", "rimrock job show backup --definition"],
@@ -31,7 +31,7 @@ export const show = defineCommand({
         it.choices?.join(" | ") ?? "",
         it.description ?? "",
       ]),
-      "due times":
+      "next runs":
         job.preview && !job.paused ? previewLines(job.preview).map((line) => [line]) : [],
       history: runs.length > 0 ? [Object.keys(runColumns), ...runs] : [],
     }).map(([title, rows]) => ({ title, rows }));
@@ -52,20 +52,20 @@ function factsOf({
   const spanOf = (seconds: number | undefined) => (seconds ? formatSpan(seconds * 1_000) : "");
   const joined = (...parts: readonly (string | undefined)[]) => parts.filter(Boolean).join(" ");
   return {
-    why: shown.why,
+    reason: shown.why,
     description: job.description,
-    when: shown.words + (shown.paused ? "; paused" : ""),
-    hours: hours && joined(`${hours.from}-${hours.to}`, hours.days, hours.zone),
-    runs: joined(job.container?.docker?.image, job.cmd, shellLine(job.args)),
-    with: formatAmounts({ cpus, mem, ...(disk && { disk }), ...(gpus && { gpus }) }),
-    on: job.constraints.map((parts) => parts.join(" ")).join(", "),
+    schedule: shown.words + (shown.paused ? "; paused" : ""),
+    "allowed hours": hours && joined(`${hours.from}-${hours.to}`, hours.days, hours.zone),
+    command: joined(job.container?.docker?.image, job.cmd, shellLine(job.args)),
+    resources: formatAmounts({ cpus, mem, ...(disk && { disk }), ...(gpus && { gpus }) }),
+    constraints: job.constraints.map((parts) => parts.join(" ")).join(", "),
     role: job.role,
     user: job.user,
     owner: job.owner,
     policies: `missed: ${job.missed}, overlap: ${job.overlap}, retries: ${job.retries}`,
     "time limit": spanOf(job.timeLimitSeconds),
     "start deadline": spanOf(job.startDeadlineSeconds),
-    children: lastOf(shown.children, LISTED),
+    "dependent jobs": lastOf(shown.children, LISTED),
     results: `${counts.succeeded} succeeded, ${counts.failed} failed`,
     "last success": shown.last_success,
     saved: joined(shown.saved, shown.author && `by ${shown.author}`),
@@ -74,10 +74,10 @@ function factsOf({
 
 function nextSteps({ name, paused, last_run, runs, parents, children }: ShownJob): readonly Next[] {
   return applicable([
-    [paused, `job resume ${name}`, "let it run again"],
-    [runs.some(({ started }) => started), `job logs ${name}`, "the output of the last run"],
-    [last_run?.state === "failed", `job retry ${name}`, "run that due time again"],
-    [parents ?? children[0], `job graph ${name}`, "its parents and children"],
-    [true, `job run ${name} -f`, "run it now, and follow the output"],
+    [paused, `job resume ${name}`, "resume the schedule"],
+    [runs.some(({ started }) => started), `job logs ${name}`, "show the logs of the last run"],
+    [last_run?.state === "failed", `job retry ${name}`, "retry the failed run"],
+    [parents ?? children[0], `job graph ${name}`, "show the dependency graph"],
+    [true, `job run ${name} -f`, "run the job now and follow its logs"],
   ]);
 }

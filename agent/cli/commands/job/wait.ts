@@ -16,12 +16,12 @@ const POLL_MS = { first: 20, most: 1_000 };
 const QUIET_MS = 2_000;
 
 export const waitFlags = {
-  wait: { kind: "switch", help: "wait for the end" },
-  timeout: { ...timeoutFlag.timeout, help: "wait, for at most this long; the run goes on" },
+  wait: { kind: "switch", help: "wait until the run finishes" },
+  ...timeoutFlag,
 } as const satisfies Flags;
 
-export const WAIT_HELP = `Waiting exits with the command's exit code, ${EXIT_NO_STATUS} if the run ended badly without one, and
-${EXIT_TIMEOUT} after --timeout. Ctrl-C ends only the waiting.`;
+export const WAIT_HELP = `When waiting, the exit code is that of the job's command, ${EXIT_NO_STATUS} if the run did not succeed and
+has no exit code, and ${EXIT_TIMEOUT} after --timeout. Ctrl-C and --timeout do not stop the run.`;
 
 export interface Waiting extends CommandContext {
   readonly signal: AbortSignal;
@@ -62,12 +62,12 @@ export async function poll<T>(
   let said: string | undefined;
   for (let delayMs = POLL_MS.first; ; delayMs = Math.min(delayMs * 1.5, POLL_MS.most)) {
     signal.throwIfAborted();
-    let line = "The cluster does not answer; trying again.";
+    let line = "The cluster is not responding; retrying.";
     try {
       const value = await read();
       const run = pending(value);
       if (run === undefined) return value;
-      line = `${run.job}: ${run.why ?? `It runs on ${runColumns.HOST(run)}.`}`;
+      line = `${run.job}: ${run.why ?? `Running on ${runColumns.HOST(run)}.`}`;
     } catch (error) {
       if (signal.aborted || !SchedulerError.is(error) || !error.retryable) throw error;
     }
@@ -93,10 +93,12 @@ export function pollRun(
 export function judge(context: CommandContext, run: JobRun): number {
   const { job, due, state, why = "", exit_code, started } = run;
   if (state === "succeeded") {
-    context.terminal.err(`${job} succeeded${started ? ` in ${runColumns.TOOK(run)}` : ""}.\n`);
+    context.terminal.err(`${job} succeeded${started ? ` in ${runColumns.DURATION(run)}` : ""}.\n`);
     return 0;
   }
-  const hint = started ? `\n(its output: ${shellLine(["rimrock", "job", "logs", job, due])})` : "";
+  const hint = started
+    ? `\n(to see the logs: ${shellLine(["rimrock", "job", "logs", job, due])})`
+    : "";
   warn(context, `${job} ${state === "failed" ? state : `was ${state}`}. ${printable(why)}${hint}`);
   return exit_code || EXIT_NO_STATUS;
 }

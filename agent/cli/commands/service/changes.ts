@@ -26,14 +26,14 @@ import { conclude, WAIT_HELP, waitFlags } from "./wait.ts";
 export const changeFlags = {
   plan: {
     kind: "switch",
-    help: "only show what would happen; exits with 1 if it would be refused",
+    help: "only show the plan; exit with 1 if it would be rejected",
   },
-  force: { kind: "switch", help: "supersede a deployment that is under way" },
+  force: { kind: "switch", help: "override a deployment that is in progress" },
   ...waitFlags,
 } as const satisfies Flags;
 
 export const anywayFlag = {
-  anyway: { kind: "switch", help: "go ahead even if the present agents cannot hold it" },
+  anyway: { kind: "switch", help: "deploy even if the service cannot run on this cluster yet" },
 } as const satisfies Flags;
 
 /** Only the commands that can delete have `yes`. */
@@ -45,7 +45,8 @@ export async function change(
   send: (parameters: ChangeParameters) => Promise<Changed>,
 ): Promise<number> {
   const { plan, force, anyway, yes = true } = values;
-  if (plan && (values.wait || values.timeout)) failUsage("--plan starts nothing to wait for");
+  if (plan && (values.wait || values.timeout))
+    failUsage("--plan cannot be combined with --wait or --timeout");
   if (!plan && !yes && canAsk(context))
     await confirmDeletion(context, await send({ plan: true }), values);
   const changed = await send({ plan, force, anyway });
@@ -59,9 +60,13 @@ export async function change(
 function judgePlan({ services, locked_by }: Plan, { force, anyway }: Values): number {
   const unfit = services.find(({ misfit }) => misfit?.impossible);
   if (unfit && !anyway)
-    fail(`this would be refused, since ${unfit.id} cannot fit; --anyway lets it wait`);
+    fail(
+      `this change would be rejected because ${unfit.id} cannot run; use --anyway to deploy it and leave it pending`,
+    );
   if (!force && locked_by.length > 0)
-    fail(`this would be refused while deployment ${locked_by[0]} runs; --force supersedes that`);
+    fail(
+      `this change would be rejected because deployment ${locked_by[0]} is in progress; use --force to override it`,
+    );
   return 0;
 }
 
@@ -75,16 +80,22 @@ async function confirmDeletion(
   judgePlan(plan, values);
   const ids = deleted.map(({ id }) => id);
   const data = deleted.some((service) => service.destroys_data) ? " and persistent volumes" : "";
-  await confirmOrFail(context, `Delete ${lastOf(ids, 10)} for good, with all versions${data}?`);
+  await confirmOrFail(
+    context,
+    `Permanently delete ${lastOf(ids, 10)}, including all versions${data}?`,
+  );
 }
 
 export const deploy = defineCommand({
   name: "service deploy",
   summary: "Create or update services from files",
-  description: `A file holds a Marathon app, pod or group, or a list of them: as JSON, as YAML, or as the
-default export of a TypeScript or JavaScript module, which is run. - reads standard input.
-A definition replaces the stored one, and a group loses the apps that it no longer lists.
-Those keep their persistent volumes, and get them back when they are deployed again.
+  description: `A file defines a service, a pod, a group of services, or a list of these. It can be YAML,
+JSON, or a TypeScript or JavaScript module, which is executed to get its default export.
+Marathon's format is accepted. Use - to read standard input.
+
+Each definition replaces the stored definition. Deploying a group removes the services that
+the group no longer lists. Their persistent volumes are kept, and are reattached if those
+services are deployed again.
 
 ${WAIT_HELP}`,
   flags: {
@@ -110,15 +121,18 @@ ${WAIT_HELP}`,
 
 export const scale = defineCommand({
   name: "service scale",
-  summary: "Set the number of a service's instances",
-  description: "0 suspends the service. Instances that stop keep their persistent volumes.",
+  summary: "Set the number of instances of a service",
+  description:
+    "Scaling to 0 suspends the service. Stopped instances keep their persistent volumes.",
   flags: { ...changeFlags, ...anywayFlag },
   operands: { kind: "words", placeholder: "SERVICE COUNT" },
   examples: ["rimrock service scale web 5 --wait"],
   run: (values, context) => {
     const [, id = "", count] =
       /^([^\s=]+)[ =](\d+)$/.exec(context.operands.words.join(" ")) ??
-      failUsage("name a service and a whole number, like: rimrock service scale web 5");
+      failUsage(
+        "specify a service and an instance count, for example: rimrock service scale web 5",
+      );
     return change(context, values, (how) =>
       context.operator.services.scale(id, Number(count), how),
     );
@@ -128,7 +142,7 @@ export const scale = defineCommand({
 export const stop = defineCommand({
   name: "service stop",
   summary: "Stop all instances of a service, and keep its definition and volumes",
-  description: `This scales it to 0. "rimrock service start" brings back as many instances as it had.`,
+  description: `Scales the service to 0. "rimrock service start" restores the previous instance count.`,
   flags: changeFlags,
   operands: serviceOperand,
   examples: ["rimrock service stop db --wait"],
@@ -138,7 +152,7 @@ export const stop = defineCommand({
 
 export const start = defineCommand({
   name: "service start",
-  summary: "Start a stopped service, with as many instances as it had",
+  summary: "Start a stopped service with its previous instance count",
   flags: { ...changeFlags, ...anywayFlag },
   operands: serviceOperand,
   examples: ["rimrock service start db --wait"],
@@ -148,8 +162,8 @@ export const start = defineCommand({
 
 export const restart = defineCommand({
   name: "service restart",
-  summary: "Replace all instances of a service, as an update would",
-  description: "This also resumes a service that has stopped after crashing.",
+  summary: "Replace all instances of a service with a rolling restart",
+  description: "Also starts a service that was stopped because of a crash loop.",
   flags: { ...changeFlags, ...anywayFlag },
   operands: serviceOperand,
   examples: ["rimrock service restart web --wait"],
@@ -159,10 +173,10 @@ export const restart = defineCommand({
 
 export const rollback = defineCommand({
   name: "service rollback",
-  summary: "Deploy an earlier definition of a service",
-  description: `By default that is the definition before the last change, with today's number of instances.
-It skips definitions that were taken back. To take back a deployment that is still under
-way, use "rimrock service cancel".`,
+  summary: "Roll back a service to an earlier version",
+  description: `By default, deploys the previous version and keeps the current instance count. Versions that
+were rolled back are skipped. To roll back a deployment that is still in progress, use
+"rimrock service cancel".`,
   flags: {
     to: {
       kind: "text",

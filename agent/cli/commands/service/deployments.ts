@@ -11,7 +11,7 @@ const operands = { kind: "words", placeholder: "SERVICE|DEPLOYMENT" } as const;
 
 export const wait = defineCommand({
   name: "service wait",
-  summary: "Follow a service's latest deployment until it ends",
+  summary: "Wait for a service's latest deployment to finish",
   description: WAIT_HELP,
   flags: timeoutFlag,
   operands,
@@ -27,7 +27,7 @@ export const wait = defineCommand({
 
 export const promote = defineCommand({
   name: "service promote",
-  summary: "Let an update go on beyond its canaries",
+  summary: "Promote a canary deployment",
   flags: waitFlags,
   operands,
   examples: ["rimrock service promote web --wait"],
@@ -40,10 +40,10 @@ export const promote = defineCommand({
 
 export const cancel = defineCommand({
   name: "service cancel",
-  summary: "Take back the deployment that is under way",
-  description: "The services that it has created are removed, and keep their volumes.",
+  summary: "Cancel and roll back the current deployment",
+  description: "Services that the deployment created are removed. Their volumes are kept.",
   flags: {
-    keep: { kind: "switch", help: "only end it, and keep the new definition" },
+    keep: { kind: "switch", help: "cancel without rolling back; keep the new definition" },
     ...waitFlags,
     ...yesFlag,
   },
@@ -56,10 +56,13 @@ export const cancel = defineCommand({
     const created = running.services.flatMap(({ id, action }) => (action === "create" ? id : []));
     const lost = keep ? "" : lastOf(created, 10);
     if (lost && !yes)
-      await confirmOrFail(context, `This deletes ${lost}, and keeps any volumes. Go on?`);
+      await confirmOrFail(
+        context,
+        `Canceling deletes ${lost}. Persistent volumes are kept. Continue?`,
+      );
     const cancelled = await services.cancel(running.id, { keep });
     if (!context.json)
-      context.terminal.out(`The deployment is cancelled${lost && `, which deletes ${lost}`}.\n`);
+      context.terminal.out(`Canceled the deployment${lost && ` and deleted ${lost}`}.\n`);
     const back = cancelled.rolled_back_by;
     const answer = { cancelled, deployment: back ? await services.deployment(back) : undefined };
     return await conclude(context, answer, values);
@@ -71,7 +74,7 @@ async function deploymentIn(context: CommandContext): Promise<Deployment> {
   const word = serviceIn(context);
   if (/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(word)) return await services.deployment(word);
   const { deployments } = await services.history(word, { limit: 1 });
-  const latest = deployments[0] ?? fail(`no deployment of ${word} is on record`);
+  const latest = deployments[0] ?? fail(`${word} has no recorded deployments`);
   return latest.services_left_out ? await services.deployment(latest.id) : latest;
 }
 
@@ -79,6 +82,6 @@ async function runningIn(context: CommandContext): Promise<Deployment> {
   const deployment = await deploymentIn(context);
   const { id, ended, state } = deployment;
   return ended
-    ? fail(`no deployment is under way: ${id} ended at ${ended} (${state})`)
+    ? fail(`no deployment is in progress: deployment ${id} finished at ${ended} (${state})`)
     : deployment;
 }

@@ -12,7 +12,7 @@ export const servicesOperand = { kind: "words", placeholder: "[SERVICE|GROUP ...
 
 export const serviceEndpoints = defineCommand({
   name: "service endpoints",
-  summary: "Print the addresses of the instances that take requests",
+  summary: "Print the addresses of ready service instances",
   description: "An instance is listed while it is running, healthy, ready and not draining.",
   flags: {
     watch: { kind: "switch", short: "w", help: "print again at each change, until Ctrl-C" },
@@ -41,7 +41,7 @@ export async function namedEndpoints({
   for (const word of operands.words) {
     const prefix = `/${word}/`.replace(/\/+/g, "/");
     if (!services.some(({ id }) => `${id}/`.startsWith(prefix)))
-      fail(`there is no service '${printable(word)}'; rimrock service list shows them`);
+      fail(`there is no service '${printable(word)}'; see: rimrock service list`);
   }
   return services;
 }
@@ -75,6 +75,6 @@ function printTable(context: CommandContext, services: readonly ServiceEndpoints
     ),
   );
   const heads = ["SERVICE", "PORT", "SERVICE PORT", "ADDRESS", "AGENT"];
-  if (rows.length === 0) warn(context, "no instance takes requests on a port");
+  if (rows.length === 0) warn(context, "no ready instance has a port");
   else context.terminal.out(`${tableLines(context.terminal, heads, rows).join("\n")}\n`);
 }

@@ -26,7 +26,7 @@ export async function printFailure(
       say(`  | ${line}`);
   } catch (error) {
     if (!SchedulerError.is(error) && !signal.aborted) throw error;
-    say(`Its output cannot be read now; try: rimrock logs ${task_id}`);
+    say(`Could not read the task's logs. Try: rimrock logs ${task_id}`);
   }
 }
 

@@ -7,16 +7,18 @@ import { readMarathon } from "./marathon-source.ts";
 
 export const importServices = defineCommand({
   name: "service import",
-  summary: "Take over the apps, pods and groups of a Marathon",
-  description: `SOURCE is Marathon's URL, or a file with its answer to /v2/groups. Marathon is only read:
-its tasks run on until you stop them there. Its credentials come from MARATHON_USER and
-MARATHON_PASSWORD, or from MARATHON_TOKEN. What cannot be taken over is listed with the
-reason, the rest is deployed, and the exit code is then 1. Running it again is safe.`,
+  summary: "Import apps, pods and groups from a Marathon server",
+  description: `SOURCE is Marathon's URL, or a file with Marathon's response to GET /v2/groups. Marathon is
+not changed: its tasks keep running until you stop them there. To authenticate, set
+MARATHON_USER and MARATHON_PASSWORD, or MARATHON_TOKEN.
+
+If some definitions cannot be imported, the command lists them with the reason, deploys the
+rest and exits with 1. It is safe to run the command again.`,
   flags: {
-    group: { kind: "text", placeholder: "GROUP", help: "only this group or service" },
-    role: { kind: "text", placeholder: "ROLE", help: "run them in this role instead of theirs" },
-    suspended: { kind: "switch", help: "save them with 0 instances" },
-    replace: { kind: "switch", help: "overwrite services that exist here and differ" },
+    group: { kind: "text", placeholder: "GROUP", help: "import only this group or service" },
+    role: { kind: "text", placeholder: "ROLE", help: "run the imported services in this role" },
+    suspended: { kind: "switch", help: "import the services with 0 instances" },
+    replace: { kind: "switch", help: "overwrite existing services whose definitions differ" },
     ...changeFlags,
     ...anywayFlag,
   },
@@ -27,9 +29,9 @@ reason, the rest is deployed, and the exit code is then 1. Running it again is s
   ],
   run: async (values, context) => {
     const { group = "/", role, suspended, replace } = values;
-    const source = oneOperand(context, "give Marathon's URL, or a file");
+    const source = oneOperand(context, "specify Marathon's URL or a file");
     const found = within(await readMarathon(context, source), group);
-    if (found.services.length === 0) fail(`there are no apps or pods below ${group}`);
+    if (found.services.length === 0) fail(`there are no apps or pods in the group ${group}`);
     if (Buffer.byteLength(JSON.stringify(found)) > REQUEST_BYTES)
       fail("the definitions are too large for one request; import them in parts, with --group");
     let skipped: Imported["skipped"] = [];
@@ -42,10 +44,12 @@ reason, the rest is deployed, and the exit code is then 1. Running it again is s
       });
       skipped = imported.skipped;
       for (const { id, why } of imported.notes) warn(context, printable(`${id}: ${why}`));
-      for (const { id, why } of skipped) warn(context, printable(`${id} is left out: ${why}`));
+      for (const { id, why } of skipped) warn(context, printable(`skipped ${id}: ${why}`));
       return imported;
     });
-    return skipped.length === 0 ? code : fail(`${counted(skipped.length, "definition")} left out`);
+    return skipped.length === 0
+      ? code
+      : fail(`${counted(skipped.length, "definition")} could not be imported`);
   },
 });
 

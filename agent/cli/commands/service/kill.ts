@@ -7,21 +7,21 @@ import { changeFlags } from "./changes.ts";
 import { conclude, waitFlags } from "./wait.ts";
 
 const OUTCOMES: { readonly [M in KillMode]: string } = {
-  restart: "is being killed, and will start again",
-  scale: "is being stopped, and the service shrinks",
-  wipe: "is being wiped",
+  restart: "is being killed and will restart",
+  scale: "is being stopped, and the service is scaled down",
+  wipe: "is being removed with its volumes, and will be replaced",
   replace: "is being replaced",
 };
 
 export const kill = defineCommand({
   name: "service kill",
   summary: "Restart, remove, replace or wipe instances of a service",
-  description: `Name an instance as "rimrock service show" does, or by its id or a task's id. Without a
-flag it starts again, on its persistent volumes if it has any.`,
+  description: `INSTANCE is a name from "rimrock service show", an instance ID or a task ID. By default the
+instance is restarted and keeps its persistent volumes.`,
   flags: {
-    scale: { kind: "switch", help: "shrink the service instead" },
-    replace: { kind: "switch", help: "start anew on another machine; its volumes are detached" },
-    wipe: { kind: "switch", help: "destroy its volumes, and start a new instance" },
+    scale: { kind: "switch", help: "scale the service down instead of restarting the instance" },
+    replace: { kind: "switch", help: "replace the instance on another agent; detach its volumes" },
+    wipe: { kind: "switch", help: "destroy the instance's volumes and start a new instance" },
     force: changeFlags.force,
     ...waitFlags,
     ...yesFlag,
@@ -32,13 +32,13 @@ flag it starts again, on its persistent volumes if it has any.`,
     const { services } = context.operator;
     const [id, ...names] = context.operands.words;
     if (!id || names.length === 0)
-      failUsage("name a service and its instances; rimrock service show SERVICE lists them");
+      failUsage("specify a service and its instances; see: rimrock service show SERVICE");
     const [mode = "restart", other] = (["scale", "replace", "wipe"] as const).filter(
       (it) => values[it],
     );
-    if (other !== undefined) failUsage(`give --${mode} or --${other}, not both`);
+    if (other !== undefined) failUsage(`use --${mode} or --${other}, not both`);
     if (mode !== "scale" && (values.wait || values.timeout))
-      failUsage("only --scale starts a deployment to wait for");
+      failUsage("--wait and --timeout require --scale");
     if (values.wipe && !values.yes && canAsk(context)) {
       const { instances, strays } = await services.kill(id, names, { mode, plan: true });
       const { length } = [
@@ -48,19 +48,22 @@ flag it starts again, on its persistent volumes if it has any.`,
       if (length > 0)
         await confirmOrFail(
           context,
-          `Destroy ${counted(length, "persistent volume")} of ${id} for good?`,
+          `Permanently destroy ${counted(length, "persistent volume")} of ${id}?`,
         );
     }
     if (values.replace && !values.yes && canAsk(context)) {
       const { instances } = await services.kill(id, names, { mode, plan: true });
       if (instances.some(({ volumes }) => volumes.length > 0))
-        await confirmOrFail(context, `Start ${id} elsewhere with empty volumes, and keep the old?`);
+        await confirmOrFail(
+          context,
+          `Start ${id} on another agent with empty volumes? The old volumes are kept.`,
+        );
     }
     const killed = await services.kill(id, names, { mode, force: values.force });
     for (const instance of context.json ? [] : killed.instances)
       context.terminal.out(`Instance ${instanceName(instance)} ${OUTCOMES[mode]}.\n`);
     for (const stray of context.json ? [] : killed.strays)
-      context.terminal.out(`The stray ${stray.kind} ${stray.id} is being removed.\n`);
+      context.terminal.out(`The orphaned ${stray.kind} ${stray.id} is being removed.\n`);
     return await conclude(context, killed, values);
   },
 });

@@ -1,6 +1,7 @@
 import {
   type ListedService,
   type ServiceInstance,
+  type ServiceState,
   serviceStates,
 } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
@@ -11,27 +12,42 @@ import { allPages } from "../../toolkit/list/pages.ts";
 import { warn } from "../../toolkit/print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 
+const STATE_HELP: { readonly [S in ServiceState]: string } = {
+  stopped: "crashed repeatedly and is no longer restarted",
+  paused: "canaries are ready and need to be promoted",
+  failing: "an instance crashed and will restart after a backoff",
+  deploying: "a deployment is in progress",
+  waiting: "an instance is pending because no agent can run it",
+  degraded: "fewer instances are ready than desired",
+  suspended: "scaled to 0 instances",
+  running: "all instances are ready",
+};
+
 const filters = {
-  state: { kind: "texts", placeholder: "STATE", help: "only in this state" },
-  group: { kind: "text", placeholder: "GROUP", help: "only those below this group" },
-  text: { kind: "text", placeholder: "WORDS", help: "only with these words in the id" },
-  role: { kind: "text", placeholder: "ROLE", help: "only of this role and those below it" },
-  label: { kind: "texts", placeholder: "KEY[=VALUE]", help: "only with this label" },
-  secret: { kind: "text", placeholder: "NAME", help: "only those that use this secret" },
+  state: { kind: "texts", placeholder: "STATE", help: "only services in this state" },
+  group: { kind: "text", placeholder: "GROUP", help: "only services in this group" },
+  text: { kind: "text", placeholder: "WORDS", help: "only services whose ID contains these words" },
+  role: {
+    kind: "text",
+    placeholder: "ROLE",
+    help: "only services in this role or its child roles",
+  },
+  label: { kind: "texts", placeholder: "KEY[=VALUE]", help: "only services with this label" },
+  secret: { kind: "text", placeholder: "NAME", help: "only services that use this secret" },
 } as const;
 
 export const list = defineList({
   name: "service list",
   changedBy: ["service", "task"],
-  summary: "List the services, and why any of them is not running in full",
-  description: `The states are: ${serviceStates.join(", ")}.`,
+  summary: "List services, with the reason if any are not fully running",
+  description: `States:\n${serviceStates.map((it) => `  ${it.padEnd(11)}${STATE_HELP[it]}`).join("\n")}`,
   flags: filters,
   examples: ["rimrock service list", "rimrock service list --group /shop --state waiting,failing"],
   run: async ({ state, group, text, role, label, secret }, context) => {
     const filter = { state, group, text, role, label, secret };
     const given = Object.values(filter).flatMap((value) => value ?? []);
     // A script with an unset variable would otherwise act on every service.
-    if (given.includes("")) failUsage("a filter is empty");
+    if (given.includes("")) failUsage("a filter flag has an empty value");
     const items = await allPages<"services", ListedService>("services", async (page) => {
       const found = await context.operator.services.list({ ...filter, ...page });
       if (found.strays && !found.next)
@@ -47,7 +63,7 @@ export const list = defineList({
         CPUS: ({ resources }) => String(resources.cpus),
         MEM: ({ resources }) => String(resources.mem),
         CHANGED: ({ version }) => version,
-        WHY: ({ why, warnings = [] }) => [why ?? [], warnings].flat().join(" "),
+        REASON: ({ why, warnings = [] }) => [why ?? [], warnings].flat().join(" "),
       },
       wide: {
         KIND: ({ kind }) => kind,
@@ -56,8 +72,8 @@ export const list = defineList({
       },
       empty:
         given.length > 0
-          ? "no service matches"
-          : "there are no services: rimrock service deploy FILE",
+          ? "no services match the filters"
+          : "no services yet; create one with: rimrock apply -f FILE",
     });
   },
 });
@@ -71,7 +87,7 @@ export const instanceColumns: Columns<ServiceInstance> = {
   HOST: ({ hostname = "-" }) => hostname,
   PORTS: ({ ports }) => ports.join(",") || "-",
   SINCE: ({ since }) => since,
-  WHY: ({ why = "" }) => why,
+  REASON: ({ why = "" }) => why,
 };
 
 export const instances = defineList({
@@ -85,7 +101,7 @@ export const instances = defineList({
       items: await allInstances(context, serviceIn(context)),
       columns: instanceColumns,
       wide: { VERSION: ({ version }) => version, ID: ({ id }) => id },
-      empty: "it has no instances",
+      empty: "the service has no instances",
     }),
 });
 

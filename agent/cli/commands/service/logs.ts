@@ -20,20 +20,20 @@ type Tasks = readonly (readonly [string, string])[];
 
 export const logs = defineCommand({
   name: "service logs",
-  summary: "Show the output of a service's instances",
-  description: `Shows their stdout on stdout and their stderr on stderr. Each line begins
-with its instance's name. If no instance runs, shows the last failure. With -f it also follows
-the instances that start later, until Ctrl-C.`,
+  summary: "Show the logs of a service's instances",
+  description: `Prints the instances' stdout to stdout and their stderr to stderr, with the instance name
+before each line. If no instance is running, shows the logs of the last failed task. With -f,
+also follows instances that start later, until Ctrl-C.`,
   flags: {
     ...logFlags,
-    follow: { ...logFlags.follow, help: "follow the output" },
-    failed: { kind: "switch", help: "show the task that failed last" },
+    follow: { ...logFlags.follow, help: "follow the logs" },
+    failed: { kind: "switch", help: "show the logs of the last failed task" },
   },
   operands: { kind: "words", placeholder: "SERVICE [INSTANCE...]" },
   examples: ["rimrock service logs web -f --tail 10", "rimrock service logs db 0 --since 1h -t"],
   run: async (values, context) => {
     const [id, ...names] = context.operands.words;
-    if (!id) failUsage("name a service; rimrock service list shows them");
+    if (!id) failUsage("specify a service; see: rimrock service list");
     const choice = logChoice(values, context);
     const instances = await allInstances(context, id);
     const unknown = names.find(
@@ -43,7 +43,7 @@ the instances that start later, until Ctrl-C.`,
         ),
     );
     if (unknown !== undefined)
-      fail(`${id} has no instance "${unknown}": rimrock service show ${id}`);
+      fail(`${id} has no instance "${unknown}"; see: rimrock service show ${id}`);
     const tasks = tasksOf(instances, names);
     return await untilInterrupted(context, async (signal) => {
       if (values.failed || (tasks.length === 0 && !values.follow))
@@ -55,7 +55,7 @@ the instances that start later, until Ctrl-C.`,
       if (tasks.length > TASKS_MAX)
         warn(
           context,
-          `showing ${TASKS_MAX} of ${tasks.length} tasks; name instances to see others`,
+          `showing ${TASKS_MAX} of ${tasks.length} tasks; specify instance names to see the others`,
         );
       const current = async () => tasksOf(await allInstances(context, id), names);
       if (values.follow) return await followAll(context, current, { ...choice, signal });
@@ -92,8 +92,13 @@ async function showFailure(
 ): Promise<number> {
   const { last_failure: failure, why = "" } = await context.operator.services.get(id);
   if (failure === undefined)
-    fail(`no task of ${id} ${choice.failed ? "" : "runs or "}has failed. ${why}`.trim());
-  warn(context, printable(`this task failed at ${failure.at}: ${failure.message}`));
+    fail(`${id} has no ${choice.failed ? "" : "running or "}failed tasks. ${why}`.trim());
+  warn(
+    context,
+    printable(
+      `showing the task that failed on ${failure.hostname} at ${failure.at}: ${failure.message}`,
+    ),
+  );
   const task = await lookUpTask(context, failure.task_id);
   return await showLogs(context, { ...choice, task }, choice.signal);
 }

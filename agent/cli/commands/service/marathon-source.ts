@@ -25,7 +25,7 @@ export async function readMarathon(
   return (
     found ??
     fail(
-      `${isUrl ? "the answer" : source} is not Marathon's JSON for /v2/groups, /v2/apps or /v2/pods`,
+      `${isUrl ? "the response" : source} is not Marathon's JSON for /v2/groups, /v2/apps or /v2/pods`,
     )
   );
 }
@@ -36,7 +36,7 @@ async function download(context: CommandContext, source: string): Promise<string
   if (!URL.canParse(source)) failUsage("Marathon's address is not a valid URL");
   const url = new URL(source);
   if (url.username)
-    failUsage("put the credentials into MARATHON_USER and MARATHON_PASSWORD, not the URL");
+    failUsage("set the credentials in MARATHON_USER and MARATHON_PASSWORD, not in the URL");
   const {
     MARATHON_USER: principal,
     MARATHON_PASSWORD: secret = "",
@@ -55,7 +55,7 @@ async function download(context: CommandContext, source: string): Promise<string
     const isRefused = error.status === 401 || error.status === 403;
     const advice = isRefused ? "; set MARATHON_USER and MARATHON_PASSWORD, or MARATHON_TOKEN" : "";
     return fail(
-      `cannot read Marathon: ${error.message.replace(/\s+/g, " ").slice(0, 200)}${advice}`,
+      `cannot read from Marathon: ${error.message.replace(/\s+/g, " ").slice(0, 200)}${advice}`,
     );
   });
 }

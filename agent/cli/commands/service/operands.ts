@@ -3,6 +3,6 @@ import { type CommandContext, failUsage, oneOperand } from "../../toolkit/comman
 export const serviceOperand = { kind: "words", placeholder: "SERVICE" } as const;
 
 export function serviceIn(context: CommandContext): string {
-  const usage = "name one service; rimrock service list shows them";
+  const usage = "specify one service; see: rimrock service list";
   return oneOperand(context, usage) || failUsage(usage);
 }

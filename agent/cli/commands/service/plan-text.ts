@@ -12,8 +12,8 @@ export function printPlan(terminal: Terminal, { services, replaces = [], uncheck
   const unchanged = services.length - changed.length;
   const shown = unchanged > UNCHANGED_SHOWN ? changed : services;
   const lines = shown.flatMap((service) => serviceLines(terminal, service));
-  if (shown === changed) lines.push(`= ${counted(unchanged, "service")} stay as they are.`);
-  for (const id of replaces) lines.push(`Replaces deployment ${id}, which is failing.`);
+  if (shown === changed) lines.push(`= No changes to ${counted(unchanged, "service")}`);
+  for (const id of replaces) lines.push(`Supersedes deployment ${id}, which is failing.`);
   if (unchecked !== undefined) lines.push(printable(unchecked));
   terminal.out(`${lines.join("\n") || "No service changes."}\n`);
 }
@@ -23,12 +23,14 @@ function serviceLines(terminal: Terminal, service: PlannedService): readonly str
   const lines = fields.map((field) => printable(fieldText(field)));
   if (misfit !== undefined) {
     const verdict = misfit.impossible
-      ? paint(terminal, "red", "cannot fit:")
-      : paint(terminal, "yellow", "may have to wait:");
+      ? paint(terminal, "red", "cannot run:")
+      : paint(terminal, "yellow", "may stay pending:");
     lines.push(`${verdict} ${printable(misfit.why)}`);
   }
   for (const warning of warnings)
     lines.push(`${paint(terminal, "yellow", "warning:")} ${printable(warning)}`);
-  const head = `${paint(terminal, ...MARKS[action])} ${id}  ${summary}`;
+  // The summaries of older masters do not name the service.
+  const title = summary.includes(id) ? summary : `${id}  ${summary}`;
+  const head = `${paint(terminal, ...MARKS[action])} ${title}`;
   return [head, ...lines.map((line) => `    ${line}`)];
 }

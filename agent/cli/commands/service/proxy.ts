@@ -19,18 +19,31 @@ import { nginx } from "./proxy/nginx.ts";
 import { proxyConfiguration } from "./proxy/routes.ts";
 
 const flags = {
-  haproxy: { kind: "switch", help: "for HAProxy: HTTP and TCP" },
-  nginx: { kind: "switch", help: "for nginx: HTTP" },
-  caddy: { kind: "switch", help: "for Caddy: HTTP" },
-  file: { kind: "text", placeholder: "PATH", help: "replace this file instead of printing" },
-  reload: { kind: "text", placeholder: "COMMAND", help: "run this after each write of the file" },
-  watch: { kind: "switch", short: "w", help: "keep the file current until Ctrl-C" },
-  bind: { kind: "text", placeholder: "IP", fallback: "0.0.0.0", help: "where the proxy listens" },
+  haproxy: { kind: "switch", help: "generate HAProxy configuration (HTTP and TCP)" },
+  nginx: { kind: "switch", help: "generate nginx configuration (HTTP)" },
+  caddy: { kind: "switch", help: "generate Caddy configuration (HTTP)" },
+  file: {
+    kind: "text",
+    placeholder: "PATH",
+    help: "write to this file instead of standard output",
+  },
+  reload: {
+    kind: "text",
+    placeholder: "COMMAND",
+    help: "shell command to run after each update of the file",
+  },
+  watch: { kind: "switch", short: "w", help: "keep the file up to date until Ctrl-C" },
+  bind: {
+    kind: "text",
+    placeholder: "IP",
+    fallback: "0.0.0.0",
+    help: "IP address that the proxy listens on",
+  },
   ports: {
     kind: "text",
     placeholder: "FROM-TO",
     fallback: "1024-65535",
-    help: "the ports that services may claim",
+    help: "range of proxy ports that services may use",
   },
   "http-port": {
     kind: "integer",
@@ -38,18 +51,18 @@ const flags = {
     minimum: 1,
     maximum: 65_535,
     fallback: 80,
-    help: "the port of virtual hosts",
+    help: "HTTP port for virtual hosts",
   },
   group: { kind: "text", placeholder: "NAME", help: "only services with this HAPROXY_GROUP label" },
-  fragment: { kind: "switch", help: "omit global settings, to be included in your own file" },
+  fragment: { kind: "switch", help: "omit global settings, for inclusion in your own file" },
 } as const;
 
 export const serviceProxy = defineCommand({
   name: "service proxy",
-  summary: "Write the configuration of HAProxy, nginx or Caddy for services",
-  description: `The proxy serves each service on its service ports, and under the host names in its
-label HAPROXY_0_VHOST. Without operands it serves all services. The file stays as it is
-while the control plane is away, and gets its former content back if a reload fails.`,
+  summary: "Generate HAProxy, nginx or Caddy configuration for services",
+  description: `The proxy exposes each service on its service ports, and under the hostnames in the service's
+label HAPROXY_0_VHOST. By default, all services are included. The file is left unchanged while
+the control plane is unreachable. If a reload fails, the previous file is restored.`,
   flags,
   operands: servicesOperand,
   examples: [
@@ -78,9 +91,9 @@ function renderer(values: FlagValues<typeof flags>, context: CommandContext): Re
     values.caddy && caddy,
   ].filter((each) => each !== false);
   if (!program || second) return failUsage("choose one of --haproxy, --nginx and --caddy");
-  if (isIP(bind) === 0) failUsage("--bind takes an IP address, like 127.0.0.1");
+  if (isIP(bind) === 0) failUsage("--bind must be an IP address, like 127.0.0.1");
   const [, from = 0, to = 0] = /^(\d+)-(\d+)$/.exec(values.ports)?.map(Number) ?? [];
-  if (from < 1 || to < from || to > 65_535) failUsage("--ports takes a range, like 10000-19999");
+  if (from < 1 || to < from || to > 65_535) failUsage("--ports must be a range, like 10000-19999");
   const options = {
     bind,
     group,
@@ -92,7 +105,7 @@ function renderer(values: FlagValues<typeof flags>, context: CommandContext): Re
   return (services) => {
     const { text, problems } = proxyConfiguration(program, services, options);
     for (const problem of problems)
-      if (!known.has(problem)) warn(context, `left out: ${printable(problem)}`);
+      if (!known.has(problem)) warn(context, `skipped: ${printable(problem)}`);
     known = new Set(problems);
     return text;
   };
@@ -108,7 +121,7 @@ async function keepCurrent(
     pause,
     report: (outcome) => {
       if (outcome.ok) context.terminal.out(`${new Date().toISOString()} wrote ${file.path}\n`);
-      else warn(context, `${outcome.error}; trying again`);
+      else warn(context, `${outcome.error}; retrying`);
     },
   });
   try {

@@ -17,9 +17,9 @@ import { versionColumns } from "./versions.ts";
 
 export const show = defineCommand({
   name: "service show",
-  summary: "Show a service: its instances, what it waits for, and its history",
+  summary: "Show a service's status, instances and deployment history",
   flags: {
-    definition: { kind: "switch", help: "print only the definition, which can be deployed again" },
+    definition: { kind: "switch", help: "print only the definition, as JSON that can be deployed" },
     at: {
       kind: "text",
       placeholder: "VERSION",
@@ -55,7 +55,7 @@ export const show = defineCommand({
       volumes: firstRows(
         (service.volumes ?? []).map((it) => Object.values(volumeColumns).map((cell) => cell(it))),
       ),
-      obstacles: service.obstacles.map(({ agents, reason, hostnames }) => [
+      "placement failures": service.obstacles.map(({ agents, reason, hostnames }) => [
         counted(agents, "agent"),
         reason,
         hostnames.join(", "),
@@ -75,14 +75,16 @@ export const show = defineCommand({
 function factsOf(service: Service): Record<string, string | undefined> {
   const { why, counts, resources, role, labels, last_failure: failure } = service;
   return {
-    why,
+    reason: why,
     warning: service.warnings?.join(" "),
     version: service.version_number
       ?.toString()
       .concat(service.author ? `, saved by ${service.author}` : ""),
     ready: `${counts.ready} of ${counts.wanted}`,
-    runs: programOf(service.definition),
-    each: formatAmounts(Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0))),
+    command: programOf(service.definition),
+    "per instance": formatAmounts(
+      Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0)),
+    ),
     role,
     labels: Object.entries(labels)
       .map((pair) => pair.join("="))
@@ -100,7 +102,7 @@ function programOf(spec: RunSpec): string {
 function deploymentRow(deployment: Deployment, serviceId: string): readonly string[] {
   const { started, services, state, rolls_back, why = "" } = deployment;
   const action = services.find(({ id }) => id === serviceId)?.action ?? "";
-  return [started, rolls_back ? "roll back" : action, state, state === "running" ? "" : why];
+  return [started, rolls_back ? "rollback" : action, state, state === "running" ? "" : why];
 }
 
 export function nextSteps({
@@ -111,12 +113,12 @@ export function nextSteps({
   instances,
 }: Service): readonly Next[] {
   return applicable([
-    [state === "paused", `service promote ${id}`, "go on beyond the canaries"],
-    [deployment, `service cancel ${id}`, "take the deployment back"],
-    [state === "stopped", `service restart ${id}`, "try again"],
-    [state === "suspended", `service start ${id}`, "start it again"],
-    [last_failure, `service logs ${id} --failed`, "the output of the last failure"],
-    [instances.length > 0, `service logs ${id} -f`, "follow the output"],
+    [state === "paused", `service promote ${id}`, "promote the canary deployment"],
+    [deployment, `service cancel ${id}`, "cancel and roll back the deployment"],
+    [state === "stopped", `service restart ${id}`, "restart after the crash loop"],
+    [state === "suspended", `service start ${id}`, "start the service again"],
+    [last_failure, `service logs ${id} --failed`, "show the logs of the last failed task"],
+    [instances.length > 0, `service logs ${id} -f`, "follow the logs"],
     [instances.length > 0, `service instances ${id} -w`, "watch all instances"],
   ]);
 }

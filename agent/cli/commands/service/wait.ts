@@ -22,7 +22,7 @@ export const timeoutFlag = {
   timeout: {
     kind: "duration",
     placeholder: "TIME",
-    help: "wait, for at most this long; the deployment goes on",
+    help: "like --wait, but stop waiting after this long",
     minimum: 1,
     // The longest delay of a timer.
     maximum: 24 * 86_400_000,
@@ -30,12 +30,12 @@ export const timeoutFlag = {
 } as const satisfies Flags;
 
 export const waitFlags = {
-  wait: { kind: "switch", help: "show the progress and the first failure, until it ends" },
+  wait: { kind: "switch", help: "wait for the deployment to finish, and show its progress" },
   ...timeoutFlag,
 } as const satisfies Flags;
 
-export const WAIT_HELP = `Waiting exits with 0 if the deployment succeeds, 1 if it does not, ${EXIT_PAUSED} when canaries wait
-for promote, and ${EXIT_TIMEOUT} after --timeout. Ctrl-C ends only the waiting.`;
+export const WAIT_HELP = `When waiting, the exit code is 0 if the deployment succeeds, 1 if it fails, ${EXIT_PAUSED} if canaries need
+to be promoted, and ${EXIT_TIMEOUT} after --timeout. Ctrl-C and --timeout do not stop the deployment.`;
 
 /** Ends a command that may have begun a deployment. With --json, prints the answer. */
 export async function conclude(
@@ -99,7 +99,7 @@ async function follow(context: CommandContext, first: Known, signal: AbortSignal
     const now = await services.deployment(first.id, { signal }).catch(() => undefined);
     if (now?.why && now.state === "running" && last.state === "running") say("why", now.why);
   };
-  const onDisconnected = () => say("progress", "The cluster does not answer; trying again.");
+  const onDisconnected = () => say("progress", "The cluster is not responding; retrying.");
   try {
     for await (const now of services.follow(first.id, { signal, onDisconnected })) {
       last = now;
@@ -138,7 +138,7 @@ function progressOf({ services }: Deployment): string {
   const sum = (name: keyof InstanceCounts) =>
     services.reduce((total, { counts }) => total + (counts?.[name] ?? 0), 0);
   const subject = services.length === 1 ? services[0]?.id : counted(services.length, "service");
-  if (sum("wanted") === 0) return `${subject}: going to 0 instances`;
+  if (sum("wanted") === 0) return `${subject}: scaling to 0 instances`;
   const others = (["outdated", "unhealthy"] as const)
     .filter((name) => sum(name) > 0)
     .map((name) => `, ${sum(name)} ${name}`);
@@ -146,20 +146,22 @@ function progressOf({ services }: Deployment): string {
 }
 
 function verdictOf({ id, state, why, started = "", ended = "", ...rest }: Known): string {
-  const subject = rest.rolls_back ? "The roll-back" : "The deployment";
-  const name = rest.services?.length === 1 ? rest.services[0]?.id : id;
+  const only = rest.services?.length === 1 ? rest.services[0]?.id : undefined;
+  const subject = `${rest.rolls_back ? "Rollback" : "Deployment"}${only ? ` of ${only}` : ""}`;
+  const name = only ?? id;
   switch (state) {
     case undefined:
     case "running":
-      return `${subject} is under way; follow it with: rimrock service wait ${name}`;
+      return `${subject} is in progress. Follow it with: rimrock service wait ${name}`;
     case "paused":
-      return `The canaries are ready. Go on with "rimrock service promote ${name}", or back with "rimrock service cancel ${name}".`;
+      return `The canaries are ready. Run "rimrock service promote ${name}" to continue, or "rimrock service cancel ${name}" to roll back.`;
     case "succeeded":
       return `${subject} succeeded in ${formatSpan(Date.parse(ended) - Date.parse(started))}.`;
     case "failed":
-      return `${subject} failed. ${why}`;
+      return `${subject} failed. ${only ? why?.replace(`${only}: `, "") : why}`;
     case "cancelled":
+      return `${subject} was canceled.`;
     case "superseded":
-      return `${subject} was ${state}.`;
+      return `${subject} was superseded by a newer deployment.`;
   }
 }

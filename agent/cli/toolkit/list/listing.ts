@@ -49,7 +49,7 @@ function linesOf<T>(
   const cells = shown.map(([head, cell]) => {
     const texts = items.map((item) => printable(cell(item)));
     if (head === "STATE") return texts.map((state) => paint(terminal, stateColour(state), state));
-    if (!isShort || head === "DUE") return texts;
+    if (!isShort || head === "SCHEDULED") return texts;
     if (head !== "NAME") return forPeople(texts);
     // Without an id, the name is what the user types next.
     return "ID" in columns ? texts.map((text) => cutToWidth(text, NAME_WIDTH)) : texts;

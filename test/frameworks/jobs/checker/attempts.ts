@@ -51,7 +51,7 @@ function isAbandoned({ state }: JobAttempt): boolean {
 }
 
 function isUnconfirmed({ message = "" }: JobAttempt): boolean {
-  return message.endsWith("never reported its start");
+  return message.endsWith("never reported that the task started");
 }
 
 export function* attemptProblems(

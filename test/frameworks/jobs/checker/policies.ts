@@ -26,7 +26,7 @@ const REASONS: readonly (readonly [RegExp, (job: JobEvidence, line: Line) => boo
   [/^Paused after/, ({ plan, counts }) => counts.failed >= (plan.pauseAfterFailures ?? Infinity)],
   [/^Killed by/, ({ kills }, line) => kills.some((asked) => wasOpenIn(line, asked))],
   [
-    /had not ended$/,
+    /had not finished yet$/,
     (job, line) =>
       job.plan.overlap === "skip" &&
       (othersAt(job, line, line.endedMs).length > 0 ||
@@ -41,9 +41,9 @@ const REASONS: readonly (readonly [RegExp, (job: JobEvidence, line: Line) => boo
       othersAt(job, line, line.endedMs).length + Math.min(tasksWithoutRun(job).length, 1) >
         job.plan.queueLimit,
   ],
-  [/replaced it($|\. Its result is unknown)/, ({ plan }) => plan.overlap === "replace"],
+  [/replaced this run($|\. Result unknown)/, ({ plan }) => plan.overlap === "replace"],
   [
-    /before the next due time$/,
+    /before the next scheduled time$/,
     ({ plan, lines }, { dueMs, endedMs }) =>
       plan.missed !== "all" &&
       lines.some((next) => dueMs < next.dueMs && next.dueMs <= endedMs + NAMING_MS),
@@ -53,13 +53,13 @@ const REASONS: readonly (readonly [RegExp, (job: JobEvidence, line: Line) => boo
     ({ plan: { closed } }, line) => closed !== undefined && wasOpenIn(line, closed),
   ],
   [
-    /^It could not start within/,
+    /^Could not start within/,
     ({ plan: { missed, startDeadlineSeconds = Infinity } }, { dueMs, endedMs }) =>
       endedMs + NAMING_MS - dueMs >=
       Math.min(startDeadlineSeconds * 1_000, missed === "none" ? MISSED_AFTER_MS : Infinity),
   ],
-  [/^More due times passed/, (_, { span }) => span !== undefined],
-  [/^Its parent/, (job, { dueMs }) => !haveParentsPassed(job, dueMs)],
+  [/^Missed during an outage/, (_, { span }) => span !== undefined],
+  [/^Parent job/, (job, { dueMs }) => !haveParentsPassed(job, dueMs)],
 ];
 
 /** A task of a deleted job of this name counts as an earlier run until its end is reported. */

@@ -91,7 +91,7 @@ test("when: each counts successes across restarts, so A, A, B, B starts the chil
 test("a cycle is refused by name, with all that was sent beside it", async () => {
   const s = await startScene(diamond);
   expect(await s.save([{ name: "new" }, { parents: ["d"] }])).toBe(
-    "400 The parents form a cycle: a → b → d → a.",
+    "400 The parent jobs form a cycle: a → b → d → a.",
   );
   expect(s.state().jobCount).toBe(5);
   expect(await s.save([{ name: "d", parents: ["e"] }, { name: "e" }])).toBeUndefined();
@@ -104,7 +104,7 @@ test("a graph has at most 1,000 jobs, saved or named", async () => {
     parents: ["a", ...Array.from({ length: n === 0 ? 98 : 99 }, (_, m) => `p-${n}-${m}`)],
   }));
   expect(await s.save(jobs)).toBeUndefined();
-  expect(await s.save([{ name: "more", parents: ["a"] }])).toMatch(/^409 The graph of 'more'/);
+  expect(await s.save([{ name: "more", parents: ["a"] }])).toMatch(/^409 The dependency graph of 'more'/);
 });
 
 test("children inherit the parents of a deleted job, also for the run that waits", async () => {

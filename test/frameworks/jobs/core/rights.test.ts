@@ -20,7 +20,7 @@ test("a team can neither use another's role, nor change, start or follow its job
   ]).toEqual([
     "403 Not authorized to use the role 'web'.",
     "403 Not authorized to change the job 'a'.",
-    "403 Not authorized to follow the job 'a'.",
+    "403 Not authorized to use the job 'a' as a parent.",
     "404 There is no job 'a'.",
   ]);
   await s.command({ type: "MARK_SUCCESS", name: "a" }, web);

@@ -44,7 +44,10 @@ export function runIn(
 } {
   // A script with an unset variable would otherwise kill every run.
   if (asking.req.query("due") === "") refuse(400, "The parameter 'due' is empty.");
-  const due = { ...moment, wanted: "a due time from the history, like 2026-03-01T08:30:00.000Z" };
+  const due = {
+    ...moment,
+    wanted: "a scheduled time from the job's history, like 2026-03-01T08:30:00.000Z",
+  };
   const given = parametersOf(asking, { name: anyText, due });
   return { job: jobNamed(asking.env, given.name), dueMs: given.due };
 }

@@ -9,7 +9,7 @@ import type { Asking } from "./asking.ts";
 /** Each job is read from disk. */
 const JOBS_MAX = 1_000;
 
-const omitted = gauge("jobs_omitted", "Jobs whose series this scrape leaves out.");
+const omitted = gauge("jobs_omitted", "Jobs omitted from this scrape because of the series limit.");
 const lastSuccess = gauge(
   "job_last_success_timestamp_seconds",
   "When a run of the job last succeeded. Absent before the first success.",
@@ -17,7 +17,7 @@ const lastSuccess = gauge(
 const failures = gauge("job_consecutive_failures", "Runs that failed since the last success.");
 const troubled = gauge(
   "job_troubled",
-  "1 if the job is failing or has an alarm, unless a person paused it.",
+  "1 if the job is failing or has an active alert, unless it was paused manually.",
 );
 
 export function metrics(asking: Asking<"GET /jobs/metrics">): Response {

@@ -27,7 +27,7 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
     const missing = parents.find(
       (it) => !names.has(it) && !before.includes(it) && !findJob(state, visit.caller, it).ok,
     );
-    if (missing) misfits.set(name, `Its parent '${missing}' does not exist.`);
+    if (missing) misfits.set(name, `The parent job '${missing}' does not exist.`);
   }
   const resized = jobs.filter(
     (job) => !state.jobs.get(job.name) || !isSameJson(needsOf(job), state.needsOf(job.name)),
@@ -36,7 +36,7 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
   try {
     let check = await FitCheck.read(visit, "first");
     if (check.survey.machines.length === 0)
-      return { misfits, unchecked: "The cluster has no agents; runs will wait." };
+      return { misfits, unchecked: "The cluster has no agents; runs will stay pending." };
     const verdicts = new Map<string, string | undefined>();
     for (const job of resized) {
       const author = nextAuthor(visit.caller, state.jobs.get(job.name)?.author);
@@ -45,7 +45,7 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
       if (!verdicts.has(key) && verdicts.size === KINDS_CHECKED)
         return {
           misfits,
-          unchecked: `The fit was checked only for the jobs before '${job.name}'.`,
+          unchecked: `Cluster capacity was checked only for the jobs before '${job.name}'.`,
         };
       if (!verdicts.has(key)) {
         if (check.isPartial && check.overCapacity(needs, 1))
@@ -58,6 +58,6 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
     return { misfits };
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
-    return { misfits, unchecked: `The fit was not checked: ${error.message}` };
+    return { misfits, unchecked: `Cluster capacity was not checked: ${error.message}` };
   }
 }

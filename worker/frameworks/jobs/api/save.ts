@@ -37,7 +37,7 @@ export async function save(asking: Asking<"POST /jobs">): Promise<SavedJobs> {
   const how = parametersOf(asking, { plan: truth, anyway: truth, paused: truth });
   const documents = [await bodyOf(asking)].flat();
   if (documents.length === 0 || documents.length > SAVED_MAX)
-    refuse(422, `Send one job, or a list of 1 to ${SAVED_MAX}.`);
+    refuse(422, `Send one job, or a list of 1 to ${SAVED_MAX} jobs.`);
   const sent = readJobs(visit, documents);
   const [{ misfits, unchecked }, secrets] = await Promise.all([
     misfitsOf(visit, sent),
@@ -55,7 +55,7 @@ export async function save(asking: Asking<"POST /jobs">): Promise<SavedJobs> {
   if (unfit && !how.anyway)
     refuse(
       422,
-      `The job '${unfit.name}' cannot run. ${unfit.misfit} To save it and let it wait, set 'anyway'.`,
+      `The job '${unfit.name}' cannot run. ${unfit.misfit} To save the job anyway, use --anyway (API: anyway=true).`,
     );
   // An unchanged job is saved too: its runs use the rights of its latest author.
   const saves = jobs.map((job, at) => ({

@@ -28,5 +28,5 @@ const ROUTES: Handlers<JobsVisit, keyof JobRoutes> = {
 
 export const serveJobs = routerOf(
   pathsOf<JobsVisit>(ROUTES),
-  ownDialect("One job is at /jobs/job?name=NAME."),
+  ownDialect("To read one job, use /jobs/job?name=NAME."),
 );

@@ -37,10 +37,10 @@ const CAUSES: Readonly<Record<Run["trigger"], JobRun["cause"]>> = {
   MARK: "hand",
 };
 const ALARMS: Readonly<Record<Exclude<Alarm, "failing">, string>> = {
-  late: "A run has not started in time.",
-  long: "A run has taken too long.",
-  missed: "A due time was skipped.",
-  silent: "No run has succeeded for too long.",
+  late: "A run did not start on time.",
+  long: "A run took longer than alarms.longSeconds allows.",
+  missed: "A scheduled run was skipped.",
+  silent: "No run has succeeded within alarms.silentSeconds.",
 };
 
 /** The lines in which a failure's message is looked for. */
@@ -64,7 +64,7 @@ export function stateOf(state: State, job: JobRow): JobState {
 export function whenInWords({ schedule, parents = [], when }: Rules): string {
   if (schedule) return wordsOf(schedule);
   return parents.length === 0
-    ? "By hand"
+    ? "Manual (no schedule)"
     : `After ${parents.join(when === "any" ? " or " : " and ")}`;
 }
 
@@ -149,10 +149,11 @@ function whyOf(state: State, run: Run): string | undefined {
   if (run.state === "WAITING") return whyWaiting(state, run);
   if (run.state !== "RUNNING") return run.message;
   if (last?.state === "TASK_UNREACHABLE")
-    return `${last.site.hostname} is unreachable. The run stays open until that agent returns or is marked gone.`;
+    return `Agent ${last.site.hostname} is unreachable. The run counts as running until the agent returns or is marked gone.`;
   if (last?.state === "TASK_UNKNOWN")
-    return "The master has forgotten its agent. Kill the run to go on.";
-  if (last?.state === "TASK_FINISHED") return "It waits for its task's report of the result.";
+    return `Agent ${last.site.hostname} is no longer known to the master, so the result is unknown. To continue, run: rimrock job kill ${run.name}`;
+  if (last?.state === "TASK_FINISHED")
+    return "The command has exited; waiting for the asynchronous job to report its result.";
   return run.stop?.message;
 }
 

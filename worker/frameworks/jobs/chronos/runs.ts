@@ -33,7 +33,8 @@ export async function reportProgress(asking: JobsContext): Promise<Response> {
   const body = read(progressSchema, await bodyOf(asking));
   const { name } = jobInPath(asking);
   const taskId = asking.req.param("task") ?? "";
-  if (parseTaskId(taskId)?.name !== name) refuse(400, `That is not a task of the job '${name}'.`);
+  if (parseTaskId(taskId)?.name !== name)
+    refuse(400, `The task does not belong to the job '${name}'.`);
   return change(asking, { type: "PROGRESS", taskId, count: body.numAdditionalElementsProcessed });
 }
 

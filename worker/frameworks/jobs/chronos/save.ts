@@ -51,7 +51,7 @@ async function save(asking: JobsContext, triggerOf: TriggerReader): Promise<Resp
   const row = found.ok ? found.value : undefined;
   const before = row && visit.state().definitionOf(row.name);
   if (!before && settings.uris.length > 0 && settings.fetch.length > 0) {
-    refuse(400, "A new job has either 'uris' or 'fetch', not both.");
+    refuse(400, "A new job may have either 'uris' or 'fetch', not both.");
   }
   const { schedule, parents } = triggerOf(standing, row);
   const fields = before
@@ -61,7 +61,7 @@ async function save(asking: JobsContext, triggerOf: TriggerReader): Promise<Resp
   const known = isSameJson(schedule, before?.schedule) ? before : undefined;
   const parsed = valid(parseJob({ ...fields, schedule, parents }, visit.nowMs(), known));
   const unknown = before && parents?.find((name) => !find(name).ok);
-  if (unknown) refuse(400, `The parent '${unknown}' does not exist.`);
+  if (unknown) refuse(400, `The parent job '${unknown}' does not exist.`);
   const job = remembering(parsed, settings);
   valid(checked(job, sizeProblems(job)));
   const counters = countersOf(standing);
@@ -82,7 +82,10 @@ function replacing(before: Job, settings: Settings, trigger: Trigger): Record<st
     ),
   );
   if ("container" in changes && hasHiddenParts(before)) {
-    refuse(400, "The container has settings that Chronos lacks. Change it with `rimrock job add`.");
+    refuse(
+      400,
+      "The container has settings that the Chronos API cannot express. Change the job with `rimrock job add`.",
+    );
   }
   if (isObject(changes.env)) {
     const secrets = Object.entries(before.env).filter(([, value]) => typeof value !== "string");

@@ -50,8 +50,8 @@ export const serveChronos = routerOf<JobsVisit>(
   {
     failure: (status, message, headers) =>
       Response.json({ status: String(status), message }, { status, headers }),
-    notFound: "There is nothing at this path. Jobs are at /v1/scheduler/jobs.",
-    notAllowed: (_method, allowed) => `This path takes ${allowed}.`,
+    notFound: "No route matches this path. Jobs are at /v1/scheduler/jobs.",
+    notAllowed: (_method, allowed) => `This path only supports ${allowed}.`,
     servesHead: true,
     masterFailed: ({ status = 503, message }) => new Refused(status, message),
   },

@@ -52,7 +52,7 @@ export function jobStatistics(asking: JobsContext): Response {
 export async function ranking({ env, req }: JobsContext): Promise<Response> {
   const measure =
     MEASURES.get(req.param("measure") ?? "") ??
-    refuse(400, `The statistics are ${[...MEASURES.keys()].join(", ")}.`);
+    refuse(400, `Unknown statistic. Use one of: ${[...MEASURES.keys()].join(", ")}.`);
   const timeOf = (state: State, row: JobRow) => [
     { jobNameLabel: row.name, time: measure(durationsMsOf(state, row)) / 1_000 },
   ];

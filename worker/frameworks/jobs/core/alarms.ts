@@ -42,7 +42,7 @@ export function recover(turn: JobsTurn, run: RunFacts): void {
     turn,
     job,
     "job.recovered",
-    `${runText(run)} succeeded, which ends: ${ended.join(", ")}`,
+    `${runText(run)} succeeded. Cleared alerts: ${ended.join(", ")}`,
   );
 }
 
@@ -78,5 +78,5 @@ export function after(fromMs: number, seconds: number | undefined): number | und
 }
 
 export function runText({ dueMs }: RunName): string {
-  return `The run due at ${new Date(dueMs).toISOString()}`;
+  return `The run scheduled for ${new Date(dueMs).toISOString()}`;
 }

@@ -44,7 +44,7 @@ export function concludeAttempt(
   else if (run.isImported && isLost)
     endRun(turn, run, {
       state: "FAILED",
-      message: "Its result is unknown: it ended after the export of a backup",
+      message: "Result unknown: the run finished after the backup that was restored had been taken",
     });
   else if (run.stop || reason === "REASON_MAX_COMPLETION_TIME_REACHED")
     failAttempt(turn, run, timeLimitText(run));
@@ -87,10 +87,10 @@ function noteSuccess({ state }: JobsTurn, run: RunningRun): void {
 }
 
 export function timeLimitText({ timeLimitMs = 0 }: RunningRun): string {
-  return `It exceeded its time limit of ${formatSpan(timeLimitMs)}`;
+  return `Exceeded the time limit of ${formatSpan(timeLimitMs)}`;
 }
 
 function awaitReport(turn: JobsTurn, run: RunningRun, statusCode: number | undefined): void {
   if (statusCode === undefined) putRun(turn, run);
-  else failAttempt(turn, run, `It reported the status ${statusCode}`);
+  else failAttempt(turn, run, `The job reported status code ${statusCode}`);
 }

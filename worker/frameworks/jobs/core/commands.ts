@@ -22,7 +22,7 @@ import { liveTaskOf } from "./state.ts";
 
 type Touched = Result<readonly Run[], JobRefusal>;
 
-const NO_TASK = { status: 404, message: "No run is at a task with that id." } as const;
+const NO_TASK = { status: 404, message: "No active run has a task with that ID." } as const;
 
 /** The reply's rows may change further in this step. */
 export function obey(
@@ -86,7 +86,9 @@ function runNow(
   const earlier = earlierMs === undefined ? undefined : state.line({ name, dueMs: earlierMs });
   if (earlier) {
     if (isSameJson(earlier.input ?? {}, input ?? {})) return ok([earlier]);
-    return conflict("This key has started a run with other input; use a new key");
+    return conflict(
+      "This idempotency key was already used for a run with different parameters or arguments; use a new key",
+    );
   }
   const full = whyFull(state, { name, trigger: "HAND", input });
   if (full !== undefined) return conflict(full);
@@ -141,7 +143,7 @@ function markSuccess(
   endRun(
     turn,
     { ...run.value, ...facts },
-    { state: "SUCCEEDED", message: `Marked as a success by ${nameOf(caller)}` },
+    { state: "SUCCEEDED", message: `Marked as succeeded by ${nameOf(caller)}` },
   );
   return ok([run.value]);
 }
@@ -150,9 +152,15 @@ function reopenFailed(turn: JobsTurn, job: JobRow, dueMs: number): Result<Waitin
   const found = findRun(turn.state, job, dueMs);
   if (!found.ok) return found;
   const line = found.value;
-  if (isLive(line)) return conflict("That run has not ended");
-  if (line.state === "SUCCEEDED") return conflict("That run has succeeded; start a new one");
-  if (line.stretch) return conflict("That line stands for many due times; start a new run");
+  if (isLive(line)) return conflict("Cannot retry a run that has not finished");
+  if (line.state === "SUCCEEDED")
+    return conflict(
+      `Cannot retry a run that succeeded; start a new run with: rimrock job run ${job.name}`,
+    );
+  if (line.stretch)
+    return conflict(
+      `Cannot retry a history entry that covers several scheduled times; start a new run with: rimrock job run ${job.name}`,
+    );
   reopenDescendants(turn, line);
   return ok(reopen(turn, line));
 }
@@ -174,7 +182,10 @@ function hearTask(turn: JobsTurn, { name }: JobRow, command: TaskCommand): Touch
     return ok([before]);
   }
   if (!before.reportsResult)
-    return err({ status: 400, message: `The job '${name}' does not report its result.` });
+    return err({
+      status: 400,
+      message: `The job '${name}' is not asynchronous, so it cannot report a result.`,
+    });
   const run = withAttempt(before, { statusCode: command.statusCode });
   if (liveTaskOf(run)) putRun(turn, run);
   else concludeAttempt(turn, run);

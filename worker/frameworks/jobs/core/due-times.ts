@@ -119,7 +119,9 @@ function skipStretch(
   const dueMs = state.line({ name, dueMs: firstMs }) ? nextDueMs(schedule, firstMs) : firstMs;
   if (dueMs === undefined || dueMs > untilMs) return;
   const count = 1 + countDue(schedule, dueMs, untilMs);
-  const message = paused?.message ?? "More due times passed during an outage than a job catches up";
+  const message =
+    paused?.message ??
+    "Missed during an outage, and beyond the limit of runs that a job catches up";
   putEnded(state, {
     ...factsOf(newRun(state, { name, dueMs, trigger: "SCHEDULE", readyMs: dueMs })),
     state: "SKIPPED",

@@ -5,7 +5,8 @@ import type { JobsTurn } from "./kinds.ts";
 import { IMPORT_ASK_MS } from "./limits.ts";
 import { hasBegun } from "./rows.ts";
 
-export const BEFORE_IMPORT = "It may have run between the export and the import of a backup";
+export const BEFORE_IMPORT =
+  "May already have run between the time a backup was taken and its restore";
 
 export function distrustImported(turn: JobsTurn): void {
   const { state, nowMs } = turn;

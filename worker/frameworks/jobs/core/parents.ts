@@ -35,7 +35,7 @@ function checkParents(turn: JobsTurn, run: LiveRun): void {
   const refusals = verdicts.filter((verdict) => typeof verdict === "object");
   const refusal = refusals.find(({ reason }) => reason === "PARENT_FAILED") ?? refusals[0];
   const needed = when === "any" ? 1 : parents.length;
-  if (parents.length === 0) skip(turn, run, "PARENT_NOT_DUE", "It no longer has parents");
+  if (parents.length === 0) skip(turn, run, "PARENT_NOT_DUE", "The job no longer has parent jobs");
   else if (passed.length >= needed)
     admit(
       turn,
@@ -50,7 +50,7 @@ function checkParents(turn: JobsTurn, run: LiveRun): void {
 function verdictOf(state: State, child: JobRow, name: string, dueMs: number): Verdict {
   const because = (reason: SkipReason, what: string) => ({
     reason,
-    message: `Its parent ${name} ${what}`,
+    message: `Parent job ${name} ${what}`,
   });
   const parent = parentOf(state, child, name);
   if (parent === undefined) return because("PARENT_NOT_DUE", "does not exist");
@@ -58,7 +58,7 @@ function verdictOf(state: State, child: JobRow, name: string, dueMs: number): Ve
   if (line === undefined)
     return isExpected(state, parent, dueMs)
       ? "OPEN"
-      : because("PARENT_NOT_DUE", "has no run for this due time");
+      : because("PARENT_NOT_DUE", "has no run for this scheduled time");
   if (isLive(line)) return "OPEN";
   if (passes(parent, line)) return "PASSED";
   if (line.state === "SKIPPED") return because("PARENT_SKIPPED", "was skipped");

@@ -23,8 +23,8 @@ import {
 import type { State } from "./state.ts";
 import { needsSize } from "./usage.ts";
 
-export const NOTHING_COULD_RUN = "It could not start before the next due time";
-const OUTSIDE_HOURS = "It could not start within the allowed hours";
+export const NOTHING_COULD_RUN = "Could not start before the next scheduled time";
+const OUTSIDE_HOURS = "Could not start within the job's allowed hours";
 
 /** Takes a run that its schedule or its parents have made ready. MISSED: during an outage. */
 export function admit(turn: JobsTurn, run: WaitingRun, arrival: "ON_TIME" | "MISSED"): void {
@@ -56,7 +56,7 @@ export function whyFull(
   const runs = holdings.tally("jobRuns");
   const share = shareOf("scheduledRuns", runs.heldByOthers(owner, "scheduledRuns"));
   if (own >= (runs.of(owner) < share / 2 ? JOB_LIVE_MAX : BACKLOG_RUNS))
-    return `The job already has ${formatCount(own, "live run")}`;
+    return `The job already has ${formatCount(own, "pending or running run")}, which is the limit`;
   // Schedules leave room for the children of their runs, and for people.
   const total = trigger === "SCHEDULE" ? "scheduledRuns" : "jobRuns";
   return (
@@ -111,7 +111,7 @@ export function skipIfOverdue(turn: JobsTurn, run: WaitingRun): boolean {
   const { deadline = Infinity, missed = Infinity } = timesOf(turn.state.job(run.name).rules, run);
   const lastMs = Math.min(deadline, missed);
   if (turn.nowMs < lastMs) return false;
-  const message = `It could not start within ${formatSpan(lastMs - run.readyMs)}`;
+  const message = `Could not start within ${formatSpan(lastMs - run.readyMs)}`;
   skip(turn, run, lastMs === deadline ? "DEADLINE" : "MISSED", message);
   return true;
 }
@@ -141,9 +141,9 @@ function applyOverlap(turn: JobsTurn, run: WaitingRun): void {
   const newer = others.find((other) => isAutomatic(other) && other.dueMs > run.dueMs);
   if (earlier === undefined) enqueue(turn, run);
   else if (overlap === "replace" && newer !== undefined) {
-    skip(turn, run, "OVERLAP", `${runText(newer)} replaced it`);
+    skip(turn, run, "OVERLAP", `${runText(newer)} replaced this run`);
   } else if (overlap === "replace") {
-    const message = `${runText(run)} replaced it`;
+    const message = `${runText(run)} replaced this run`;
     for (const other of others) {
       if (isSkippable(other)) skip(turn, other, "OVERLAP", message);
       else stopRun(turn, other, { cause: "REPLACED", message });
@@ -154,7 +154,7 @@ function applyOverlap(turn: JobsTurn, run: WaitingRun): void {
     enqueue(turn, { ...run, isQueued: true });
   } else {
     const full = overlap === "queue" ? ", and the queue was full" : "";
-    skip(turn, run, "OVERLAP", `${runText(earlier)} had not ended${full}`);
+    skip(turn, run, "OVERLAP", `${runText(earlier)} had not finished yet${full}`);
   }
 }
 

@@ -26,7 +26,7 @@ export function saveProblem(
   const names = new Set<string>();
   for (const job of jobs) {
     if (names.has(job.name))
-      return { status: 400, message: `The job '${job.name}' is given twice.` };
+      return { status: 400, message: `The job '${job.name}' is defined twice.` };
     names.add(job.name);
     const message =
       claimsRefusal(nextAuthor(caller, state.jobs.get(job.name)?.author), job) ??
@@ -79,7 +79,7 @@ function namesRefusal(state: State, caller: Identity, { name, parents }: Job): s
   const before = state.jobs.get(name);
   if (before && !mayChange(caller, before)) return changeRefusal(name);
   const hidden = parents?.find((parent) => isHidden(state, caller, parent));
-  return hidden && `Not authorized to follow the job '${hidden}'.`;
+  return hidden && `Not authorized to use the job '${hidden}' as a parent.`;
 }
 
 function isHidden(state: State, caller: Identity, name: string): boolean {
@@ -102,14 +102,14 @@ function graphProblem(
     if (relatives.length > GRAPH_MAX)
       return {
         status: 409,
-        message: `The graph of '${name}' would have more than ${formatCount(GRAPH_MAX, "job")}.`,
+        message: `The dependency graph of '${name}' would have more than ${formatCount(GRAPH_MAX, "job")}.`,
       };
     for (const relative of relatives) counted.add(relative);
   }
   const cycle = cycleAbove(edges, rewired)?.map((name) =>
     isHidden(state, caller, name) ? "…" : name,
   );
-  return cycle && { status: 400, message: `The parents form a cycle: ${cycle.join(" → ")}.` };
+  return cycle && { status: 400, message: `The parent jobs form a cycle: ${cycle.join(" → ")}.` };
 }
 
 function edgesAfter(state: State, jobs: readonly Job[]): Edges {

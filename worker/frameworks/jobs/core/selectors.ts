@@ -23,7 +23,10 @@ export function findRun(state: State, { name }: JobRow, dueMs: number): Result<R
   const run = state.line({ name, dueMs });
   return run
     ? ok(run)
-    : err({ status: 404, message: `The job '${name}' has no run that was due at that time.` });
+    : err({
+        status: 404,
+        message: `The job '${name}' has no run at that scheduled time. See: rimrock job history ${name}`,
+      });
 }
 
 /** By name. It reads `limit` rows, so a page may be short or empty and still have a `next`. */
@@ -68,10 +71,11 @@ export function durationsMsOf(state: State, job: JobRow): readonly number[] {
 export function whyAsleep(state: State, job: JobRow): string | undefined {
   const { parents, when } = job.rules;
   if (parents === undefined) return undefined;
-  if (parents.length === 0) return "Its last parent was deleted, so it runs only by hand.";
+  if (parents.length === 0)
+    return "The job's last parent job was deleted, so the job only runs when started manually.";
   const missing = parents.filter((name) => !parentOf(state, job, name));
   if (missing.length < (when === "any" ? parents.length : 1)) return undefined;
-  return `It sleeps until these parents exist: ${missing.join(", ")}.`;
+  return `The job does not run until these parent jobs exist: ${missing.join(", ")}.`;
 }
 
 /** For an OFFER, the agents say more. */
@@ -79,18 +83,18 @@ export function whyWaiting(state: State, { name, wait, obstacle }: WaitingRun): 
   switch (wait.for) {
     case "PARENTS": {
       const open = state.parentsOf(name).filter((parent) => !wait.passed.includes(parent));
-      return `It waits for ${open.join(", ") || "its parents"}.`;
+      return `Waiting for parent jobs${open.length > 0 ? `: ${open.join(", ")}` : ""}.`;
     }
     case "EARLIER_RUN":
       return whyBehind(state, name);
     case "HOURS":
-      return `Its allowed hours begin at ${new Date(wait.untilMs).toISOString()}.`;
+      return `Waiting for the job's allowed hours, which begin at ${new Date(wait.untilMs).toISOString()}.`;
     case "RETRY":
-      return `Its next attempt is at ${new Date(wait.untilMs).toISOString()}.`;
+      return `Waiting to retry at ${new Date(wait.untilMs).toISOString()}.`;
     case "IMPORT":
-      return "A backup was just imported. It waits for the agents to report their tasks.";
+      return "A backup was just restored. Waiting for the agents to report their tasks.";
     case "OFFER":
-      return obstacle ?? "It waits for an agent with room.";
+      return obstacle ?? "Waiting for an agent with enough free resources.";
     default:
       return unreachable(wait);
   }
@@ -98,14 +102,14 @@ export function whyWaiting(state: State, { name, wait, obstacle }: WaitingRun): 
 
 function whyBehind(state: State, name: string): string {
   const [stray] = state.straysOf(name);
-  if (stray) return `It waits for the end of the task ${stray.taskId}.`;
+  if (stray) return `Waiting for task ${stray.taskId} of an earlier run to exit.`;
   const earlier = state.liveRunsOf(name).find(liveTaskOf);
   const task = liveTaskOf(earlier);
   if (task?.state === "TASK_UNREACHABLE" && earlier?.state === "RUNNING" && earlier.timeLimitMs)
-    return `An earlier run is on ${task.site.hostname}, which is unreachable. It waits until that run's time limit has passed.`;
+    return `An earlier run is on agent ${task.site.hostname}, which is unreachable. This run is pending until that run's time limit has passed.`;
   if (task?.state === "TASK_UNREACHABLE")
-    return `An earlier run is on ${task.site.hostname}, which is unreachable. It waits until that agent returns or is marked gone.`;
+    return `An earlier run is on agent ${task.site.hostname}, which is unreachable. This run is pending until that agent returns or is marked gone.`;
   if (task?.state === "TASK_UNKNOWN")
-    return `An earlier run was on ${task.site.hostname}, which the master has forgotten. Kill that run to go on.`;
-  return "It waits for an earlier run.";
+    return `An earlier run was on agent ${task.site.hostname}, which the master no longer knows. To continue, kill that run with: rimrock job kill ${name} TIME`;
+  return "Waiting for an earlier run of this job to finish.";
 }

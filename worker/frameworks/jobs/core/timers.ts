@@ -37,7 +37,8 @@ export function notedIfLate<R extends LiveRun>(turn: JobsTurn, run: R): R {
   // One look at the reason serves a whole backlog.
   const { alarms, troubledMs } = state.job(run.name);
   if (alarms.includes("late") && troubledMs === nowMs) return { ...run, isLate: true };
-  const why = run.state === "WAITING" ? whyWaiting(state, run) : "Its task has not started yet.";
+  const why =
+    run.state === "WAITING" ? whyWaiting(state, run) : "The run's task has not started yet.";
   raise(
     turn,
     run.name,
@@ -61,8 +62,8 @@ function abandonAttempt(turn: JobsTurn, before: RunningRun): void {
   const { taskId, site, startedMs } = lastAttemptOf(before);
   const message =
     startedMs === undefined
-      ? `Its result is unknown: ${site.hostname} is unreachable, and never reported its start`
-      : `Its result is unknown: ${site.hostname} is unreachable`;
+      ? `Result unknown: agent ${site.hostname} is unreachable and never reported that the task started`
+      : `Result unknown: agent ${site.hostname} is unreachable`;
   const run = withAttempt(before, { state: "TASK_UNKNOWN", endedMs: turn.nowMs, message });
   if (stop && stop.cause !== "TIME_LIMIT")
     endRun(turn, run, { state: "KILLED", message: `${stop.message}. ${message}` });
@@ -85,7 +86,12 @@ function tendRunning(turn: JobsTurn, before: RunningRun): void {
   const run = long <= nowMs ? { ...before, isLong: true } : before;
   if (long <= nowMs) {
     const span = formatSpan(nowMs - startedMs);
-    raise(turn, run.name, "long", `${runText(run)} has been on ${site.hostname} for ${span}`);
+    raise(
+      turn,
+      run.name,
+      "long",
+      `${runText(run)} has been running on ${site.hostname} for ${span}`,
+    );
   }
   if (isAway(run)) state.session.ledger.ask(taskId);
   const message = timeLimitText(run);

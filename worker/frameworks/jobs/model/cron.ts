@@ -69,7 +69,8 @@ const NAMED: ReadonlyMap<string, string> = new Map([
 
 export function parseCron(given: string): Result<Cron, string> {
   const text = NAMED.get(given.trim().toLowerCase()) ?? given.trim().toUpperCase();
-  if (text.startsWith("@")) return err(`the known names are ${[...NAMED.keys()].join(", ")}`);
+  if (text.startsWith("@"))
+    return err(`is not a known schedule name; use one of ${[...NAMED.keys()].join(", ")}`);
   const written = text.split(/\s+/).map((part) => (part === "?" ? "*" : part));
   const parts = written.length === 5 ? ["0", ...written] : written;
   if (parts.length !== FIELDS.length) {
@@ -127,10 +128,10 @@ function parseRange(item: string, field: Field): Result<readonly number[], strin
     return err(`must be ${least} to ${most}${names ? `, or ${names[0]} to ${names.at(-1)}` : ""}`);
   }
   if (field === WEEKDAY && last === 0 && first > 0) last = most;
-  if (first > last) return err(`runs backwards; write ${first}-${most},${least}-${last}`);
+  if (first > last) return err(`is a descending range; write ${first}-${most},${least}-${last}`);
   const [step, size] = [Number(every ?? 1), most - least + 1];
   if (step < 1 || step > size) {
-    return err(`needs a step of 1 to ${size}; for longer ones, use an interval like R//PT90M`);
+    return err(`needs a step of 1 to ${size}; for longer periods, use an interval like R//PT90M`);
   }
   const values: number[] = [];
   for (let value = first; value <= last; value += step) {

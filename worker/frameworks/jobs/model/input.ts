@@ -23,10 +23,13 @@ export function parseInput(job: Job, document: unknown): Result<RunInput, Refusa
 
 function* inputProblems(job: Job, input: RunInput): Problems {
   if (utf8Length(JSON.stringify(input)) > INPUT_BYTES) {
-    yield ["", `Parameters and arguments must not exceed ${formatBytes(INPUT_BYTES)} in all`];
+    yield ["", `Parameters and arguments must not exceed ${formatBytes(INPUT_BYTES)} in total`];
   }
   if (input.arguments?.length && !takesArguments(job)) {
-    yield ["/arguments", "the job's command does not end with a program that could take them"];
+    yield [
+      "/arguments",
+      "cannot be appended, because the job's shell command does not end with a program that takes arguments",
+    ];
   }
   const given = new Map(Object.entries(input.parameters ?? {}));
   for (const name of given.keys()) {

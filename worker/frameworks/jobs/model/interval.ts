@@ -41,7 +41,7 @@ export function parseInterval(text: string, zoneName?: string): Result<Interval,
     return err("must have a period of at least one second, unless it begins with R1");
   }
   const start = parseStart(startText, zoneName);
-  if (start === undefined) return err("must have a start that exists, like 2030-01-31T02:30:00Z");
+  if (start === undefined) return err("must have a valid start time, like 2030-01-31T02:30:00Z");
   if (start.startMs < 0) return err("must not start before 1970");
   return ok({ repetitions, period, ...start });
 }

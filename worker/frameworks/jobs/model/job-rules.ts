@@ -33,7 +33,10 @@ export function* jobProblems(job: Job, nowMs: number, before: Job | undefined): 
 
 export function* sizeProblems(job: Job): Problems {
   if (utf8Length(JSON.stringify(job)) > DEFINITION_BYTES) {
-    yield ["", `A job must not exceed ${formatBytes(DEFINITION_BYTES)}; fetch large files by URL`];
+    yield [
+      "",
+      `A job must not exceed ${formatBytes(DEFINITION_BYTES)}; download large files with 'fetch' instead`,
+    ];
   }
 }
 
@@ -43,16 +46,16 @@ export function* scheduleProblems(job: Pick<Job, "schedule" | "chronos">, nowMs:
   if (!table.ok) {
     yield ["/schedule", table.error];
   } else if (firstDueMs(job, nowMs) === undefined) {
-    if ("cron" in table.value) yield ["/schedule", "is never due: no such day or time exists"];
+    if ("cron" in table.value) yield ["/schedule", "never triggers: no such date or time exists"];
     // R0 is how Chronos' users define a job that runs only by hand.
-    else if (!job.chronos) yield ["/schedule", "is never due: no repetition lies in the future"];
+    else if (!job.chronos) yield ["/schedule", "never triggers: all of its times are in the past"];
   }
 }
 
 function* jobTaskProblems(job: Job): Problems {
   const { cmd, args, container, constraints, networks } = job;
   if (cmd !== undefined && args.length > 0)
-    yield ["", "A job has either 'cmd' or 'args', not both"];
+    yield ["", "A job may have either 'cmd' or 'args', not both"];
   else if (cmd?.trim() || (cmd === undefined && (args.length > 0 || container?.docker))) {
     yield* taskProblems(job);
   } else yield ["", "A job needs a command or an image"];
@@ -71,14 +74,17 @@ function* jobTaskProblems(job: Job): Problems {
       (operator === "CLUSTER" && !value)
     ) {
       const advice = "use IS, LIKE or UNLIKE";
-      yield [`/constraints(${index})`, `${operator} relates the instances of a service; ${advice}`];
+      yield [
+        `/constraints(${index})`,
+        `${operator} only applies to services, which have several instances; ${advice}`,
+      ];
     }
   }
 }
 
 function* parentProblems({ name, parents, schedule }: Job, before: Job | undefined): Problems {
   if (parents === undefined) return;
-  if (schedule !== undefined) yield ["", "A job has either a schedule or parents, not both"];
+  if (schedule !== undefined) yield ["", "A job may have either a schedule or parents, not both"];
   if (parents.length === 0 && before?.parents?.length !== 0)
     yield ["/parents", "must not be empty"];
   if (hasDuplicates(parents)) yield ["/parents", "must not name a job twice"];
@@ -91,10 +97,13 @@ function* parameterProblems({ parameters, env, schedule, parents }: Job): Proble
   for (const [name, { default: value, choices }] of entries) {
     const path = `/parameters/${name}`;
     if (!/^[a-z]\w{0,127}$/i.test(name)) {
-      yield [path, "must be named like a variable: a letter, then up to 127 letters, digits and _"];
+      yield [
+        path,
+        "must be a valid environment variable name: a letter, then up to 127 letters, digits and _",
+      ];
     }
     if (Object.hasOwn(env, name) || GIVEN_VARIABLE.test(name)) {
-      yield [path, "is already a variable of the task"];
+      yield [path, "is already an environment variable of the job"];
     }
     if (choices?.length === 0) yield [`${path}/choices`, "must not be empty"];
     if (value === undefined && (schedule || parents)) {

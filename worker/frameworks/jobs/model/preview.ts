@@ -86,8 +86,8 @@ function affected(table: Timetable, dueMs: number): string | undefined {
   }
   const asked = zonedText(oldOffsetMs, dueMs).slice(11, 16);
   return stepMs > 0
-    ? `The clocks skip ${asked} on this day, so the run is ${formatSpan(stepMs)} later.`
-    : `The clocks show ${asked} twice on this day; the run is at the first.`;
+    ? `Daylight saving time skips ${asked} on this day, so the run starts ${formatSpan(stepMs)} later.`
+    : `Daylight saving time makes ${asked} occur twice on this day; the job runs only the first time.`;
 }
 
 function isFixedTime(table: Timetable, wallMs: number): boolean {
@@ -105,31 +105,31 @@ function changeBetween(zone: Zone, beforeMs: number, dueMs: number): string | un
 function* zoneWarnings(zone: Zone): Iterable<string> {
   if (typeof zone !== "string" || !/^(?!UTC|GMT)[a-z]{3}$/i.test(zone)) return;
   const { timeZone } = new Intl.DateTimeFormat("en-US", { timeZone: zone }).resolvedOptions();
-  yield `The abbreviation ${zone} is read as ${timeZone}. A name like Europe/London is unambiguous.`;
+  yield `The time zone abbreviation ${zone} is interpreted as ${timeZone}. Use a name like Europe/London to avoid ambiguity.`;
 }
 
 function* cronWarnings({ text, matchesEitherDay, days, months }: Cron): Iterable<string> {
   const [first = 1] = days;
   if (matchesEitherDay) {
-    yield "It runs when either the day of the month or the day of the week matches.";
+    yield "The job runs when either the day of the month or the day of the week matches.";
   } else if (
     first !== LAST_DAY &&
     months.some((each) => daysInMonth(COMMON_YEAR, each - 1) < first)
   ) {
-    yield `It skips months without day ${first}. L stands for the last day of a month.`;
+    yield `The schedule skips months that have no day ${first}. Use L for the last day of the month.`;
   }
   const [hour = "", ...others] = text.split(" ").slice(0, -3).reverse();
   const isUneven = (field: string, size: number) => size % Number(field.split("*/")[1] ?? 1) > 0;
   if (isUneven(hour, 24) || others.some((field) => isUneven(field, 60))) {
-    yield "The step restarts at 0, so the gaps are uneven. An interval like R//PT7M has even gaps.";
+    yield "The cron step (*/N) restarts at 0 every minute, hour or day, so runs are unevenly spaced. For even spacing, use an interval like R//PT7M.";
   }
 }
 
 function* intervalWarnings({ zone, period, repetitions }: Interval): Iterable<string> {
   if (repetitions <= 1 || period.ms % DAY_MS !== 0) return;
   if (typeof zone === "number" && zone !== 0) {
-    yield "A fixed offset does not follow clock changes. Name a zone to keep the local time.";
+    yield "A fixed UTC offset ignores daylight saving time. Specify a time zone to keep the same local time.";
   } else if (typeof zone === "string" && zone !== "UTC" && period.ms > 0) {
-    yield "A period in hours does not follow clock changes. One in days keeps the local time.";
+    yield "A period in hours ignores daylight saving time. Use a period in days, like P1D, to keep the same local time.";
   }
 }

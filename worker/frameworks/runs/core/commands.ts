@@ -33,7 +33,8 @@ export function createRun(
     if (earlier.request?.digest === request?.digest) return ok(earlier);
     return err({
       status: 409,
-      message: "This key has created a run with another definition; use a new key.",
+      message:
+        "This idempotency key was already used for a run with a different definition; use a new key.",
     });
   }
   const author = inTrace(authorOf(caller), caller.traceparent);

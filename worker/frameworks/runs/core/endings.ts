@@ -17,7 +17,7 @@ export function stopOverdue(turn: RunsTurn): void {
     if (id === undefined) return;
     const run = turn.state.run(id);
     const span = formatSpan((run.deadlineMs ?? turn.nowMs) - run.createdMs);
-    stopRun(turn, run, { state: "TIMED_OUT", message: `Its time limit of ${span} is over` });
+    stopRun(turn, run, { state: "TIMED_OUT", message: `Exceeded the time limit of ${span}` });
   }
 }
 

@@ -92,7 +92,8 @@ function updated(
 ): TaskEntry {
   if (task.isAbandoned) return task;
   if (isOverdue && status.state === "TASK_UNREACHABLE" && !isOver(task)) {
-    const message = "Its agent is unreachable, and enforces the time limit by itself";
+    const message =
+      "The task's agent is unreachable; the agent stops the task at the time limit on its own";
     return { id: task.id, state: status.state, message, isAbandoned: true };
   }
   const isNews = wasOvertaken(status, task.state) || (status.state !== task.state && !isOver(task));

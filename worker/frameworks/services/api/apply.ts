@@ -2,6 +2,7 @@
 
 import { truth } from "../../../api/parameters.ts";
 import type { Changed, ChangeParameters } from "../../../protocol/services/answers.ts";
+import { formatCount } from "../../../std/readable.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { refuse } from "../../route.ts";
 import type { ChangeRequest } from "../core/commands.ts";
@@ -55,10 +56,13 @@ export function commit(
   if (how.plan) return { plan };
   const [first, ...others] = how.anyway ? [] : plan.services.filter((it) => it.misfit?.impossible);
   if (first !== undefined) {
-    const more = others.length > 0 ? ` The plan names ${others.length} more.` : "";
+    const more =
+      others.length > 0
+        ? ` ${formatCount(others.length, "other service")} cannot run either; --plan lists them.`
+        : "";
     refuse(
       422,
-      `'${first.id}' cannot run on the present agents. ${first.misfit?.why}${more} To save it and let it wait, set 'anyway'.`,
+      `Service '${first.id}' cannot run on this cluster. ${first.misfit?.why}${more} To deploy it anyway and leave it pending, use --anyway (API: anyway=true).`,
     );
   }
   const isIdle = steps.services.length + steps.groups.length + steps.removedGroups.length === 0;

@@ -91,7 +91,11 @@ export function remove(asking: Asking<"POST /services/delete">): Promise<Changed
   const { id: given, ...how } = parametersOf(asking, OF_ONE);
   const id = idOf(given);
   // A script with an unset variable would send "/".
-  if (id === ROOT) refuse(400, "The root holds every service. Delete its members one by one.");
+  if (id === ROOT)
+    refuse(
+      400,
+      "The root group '/' cannot be deleted. Delete its services and groups individually.",
+    );
   return apply(visit, how, () => ({
     change: groupOf(visit.state(), id)
       ? removeGroup(id, treeOf(visit.state()))
@@ -121,6 +125,6 @@ function previous(visit: ServicesVisit, service: ServiceRow): RunSpec {
   }
   return refuse(
     409,
-    `Service '${service.id}' has no other definition that was deployed with success.`,
+    `Service '${service.id}' has no earlier successfully deployed version to roll back to.`,
   );
 }

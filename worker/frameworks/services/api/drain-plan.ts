@@ -2,7 +2,7 @@
 
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
-import { formatNumber } from "../../../std/readable.ts";
+import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { needsFor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { parametersOf, required } from "../../route.ts";
@@ -55,16 +55,16 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
     return { ...subject, action: "stop", ...pinned(spec, { here, elsewhere }) };
   const shortage = takeRoom(planning, spec, { here, elsewhere });
   if (!canMove(spec, target.count)) {
-    const message = `Must not run twice, so it is down until it has restarted on another agent.${shortage ? ` ${shortage}` : ""}`;
+    const message = `The service may not run two instances at once, so it is down until it has restarted on another agent.${shortage ? ` ${shortage}` : ""}`;
     return { ...subject, action: "restart", disrupted: true, message };
   }
   const isStopFirst = forbidsOverlap(spec, target.count);
   const how = isStopFirst
-    ? "One instance at a time stops, then starts on another agent."
-    : "Replacements start on other agents first.";
+    ? "Instances move one at a time: each stops, then starts on another agent."
+    : "Replacements start on other agents before these instances stop.";
   const message = shortage
-    ? `${shortage} Instances that have not moved are stopped at the deadline.`
-    : `${fleet.isUpdating ? "Moves after its update has finished. " : ""}${how}`;
+    ? `${shortage} Instances that have not moved are stopped at the drain deadline.`
+    : `${fleet.isUpdating ? "The service moves after its current update has finished. " : ""}${how}`;
   const disrupted = shortage !== undefined || target.rollout?.isPaused === true;
   return { ...subject, action: "move", disrupted, message };
 }
@@ -74,12 +74,18 @@ function pinned(
   { elsewhere }: Split,
 ): Pick<DrainedService, "disrupted" | "message"> {
   if (spec.rimrock.everyAgent)
-    return { disrupted: false, message: "Runs on every agent, and stops after the moves." };
+    return {
+      disrupted: false,
+      message:
+        "The service runs on every agent. Its instance here stops after the other services have moved.",
+    };
   const cause = isResident(spec) ? "by its volume" : "as a member of a set";
   const left = formatNumber(elsewhere.filter(isServing).length);
   const wait =
-    instancesOf(spec) > 1 ? " Until the deadline, it stops only while enough others serve." : "";
-  const message = `Pinned ${cause}, so it is stopped until the agent is reactivated. Instances that keep serving: ${left}.${wait}`;
+    instancesOf(spec) > 1
+      ? " Before the drain deadline, the instance stops only if enough other instances are ready."
+      : "";
+  const message = `The instance is pinned to this agent ${cause}, so it is stopped until the agent is reactivated. Ready instances on other agents: ${left}.${wait}`;
   return { disrupted: true, message };
 }
 
@@ -97,7 +103,7 @@ function takeRoom(
   const { sites } = check.place(needs, here.length, excluded, peers);
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
   if (sites.length < here.length)
-    return `Other agents have room for ${formatNumber(sites.length)} of ${formatNumber(here.length)}.`;
+    return `The other agents have capacity for ${formatNumber(sites.length)} of ${formatCount(here.length, "instance")}.`;
   const needsExtra = !forbidsOverlap(spec, here.length + elsewhere.length);
   return needsExtra ? check.quota.shortage(spec.role, amountsOf(spec, 1)) : undefined;
 }

@@ -25,7 +25,7 @@ export function endpoints(asking: Asking<"GET /services/endpoints">): EndpointPa
     name: anyText,
     cursor: wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   });
-  if (id && name) refuse(400, "Give either 'id' or 'name'.");
+  if (id && name) refuse(400, "Specify either the parameter 'id' or 'name', not both.");
   const state = asking.env.state();
   // The oldest keeps a name, so that no one can take another's clients.
   const rows = name

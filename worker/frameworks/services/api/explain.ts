@@ -8,7 +8,7 @@ import { instancesOfService } from "../core/selectors.ts";
 import { pinnedText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";
 
-const NO_OFFER = "It waits for an offer.";
+const NO_OFFER = "Waiting for an agent with enough free resources.";
 
 /** Without asking the master. */
 export function engineWhy(visit: ServicesVisit, id: string): string | undefined {

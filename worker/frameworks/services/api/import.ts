@@ -38,7 +38,10 @@ export async function importMarathon(asking: Asking<"POST /services/import">): P
   if (!v.is(v.object({ services: documents, groups: documents }), found))
     refuse(400, "The body needs 'services' and 'groups', each a list of definitions.");
   if (found.services.length + found.groups.length > ENTRIES_MAX)
-    refuse(413, `One request may import at most ${ENTRIES_MAX} services and groups. Split it.`);
+    refuse(
+      413,
+      `One request may import at most ${ENTRIES_MAX} services and groups. Import them in batches, with --group.`,
+    );
   const fit = await fitOf(visit, { change: sift(visit, found, how, new Map()).draft.change() });
   const { draft, skipped, dropped } = sift(visit, found, how, how.anyway ? new Map() : fit.misfits);
   const notes = notesOf(visit, draft, dropped);
@@ -61,7 +64,10 @@ function sift(
   const skipped: ImportNote[] = [];
   const consider = (id: unknown, read: Result<TreeChange, Refusal>) => {
     if (draft.lookups > REQUEST_WORK_MAX)
-      refuse(413, "Checking these dependencies is too much work for one request. Split it.");
+      refuse(
+        413,
+        "These services have too many dependencies to check in one request. Import them in batches, with --group.",
+      );
     const skip = (why: string) =>
       void skipped.push({ id: cutText(typeof id === "string" ? id : "?", 200), why });
     if (!read.ok) return skip(refusalText(read.error));
@@ -70,7 +76,7 @@ function sift(
     const misfit = misfits.get(specs[0]?.id ?? "");
     const why =
       objection(visit, change, how) ??
-      (misfit?.impossible && `It cannot run on the present agents. ${misfit.why}`);
+      (misfit?.impossible && `The service cannot run on this cluster. ${misfit.why}`);
     return why ? skip(why) : draft.add(change);
   };
   for (const { id, dependencies, enforceRole } of found.groups) {
@@ -100,7 +106,9 @@ function objection(
   const differs = plan.value.services.some(
     ({ before, spec }) => before && spec && changeKind(before.spec, spec) !== "NONE",
   );
-  return differs && !how.replace ? "It exists here with another definition." : undefined;
+  return differs && !how.replace
+    ? "A service with this ID and a different definition already exists. Use --replace to overwrite it."
+    : undefined;
 }
 
 /** The roles whose resources it accepted belong to its old role. */
@@ -121,9 +129,12 @@ function notesOf(
     const missing = dependenciesOf(spec).filter((id) => !draft.spec(id) && !draft.group(id));
     const secrets = Object.values(spec.secrets).map(({ source }) => source);
     return [
-      isResident(spec) && "Its persistent volumes start empty; copy the data yourself.",
-      secrets.length > 0 && `The values of its secrets are not copied: ${secrets.join(", ")}.`,
-      missing.length > 0 && `It starts without its dependency ${missing.join(", ")}.`,
+      isResident(spec) &&
+        "Persistent volumes start empty. Copy the data with 'rimrock volume upload'.",
+      secrets.length > 0 &&
+        `Secret values are not imported: ${secrets.join(", ")}. Set them with 'rimrock secret set'.`,
+      missing.length > 0 &&
+        `The service starts without waiting for these dependencies, which are missing: ${missing.join(", ")}.`,
       ...(dropped?.get(spec.id) ?? []),
       ...specWarnings(spec),
     ].flatMap((why) => (why ? { id: spec.id, why } : []));

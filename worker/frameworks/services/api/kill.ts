@@ -37,7 +37,10 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
   const rows = [...new Set(others.map((name) => instanceNamed(visit, id, name)))];
   for (const row of rows) checkMode(row, mode);
   if (mode !== "wipe" && strays.some(({ kind }) => kind === "volume" || mode !== "restart"))
-    refuse(409, "A stray task can be killed or wiped, and a stray volume can only be wiped.");
+    refuse(
+      409,
+      "An orphaned task can only be killed or wiped, and an orphaned volume can only be wiped (--wipe).",
+    );
   const found = { instances: rows.map((row) => shownInstance(state, row)), strays };
   if (plan) return found;
   const instanceIds = [...rows, ...strays].map((it) => it.id);
@@ -68,7 +71,10 @@ export function instanceNamed(
   const [found, other] = instancesOfService(visit.state(), id).filter((it) => isNamed(it, name));
   if (found === undefined) refuse(404, `Service '${id}' has no instance '${cutText(name, 200)}'.`);
   return other
-    ? refuse(409, `'${name}' may be ${found.id} or ${other.id}. Give the whole id.`)
+    ? refuse(
+        409,
+        `Instance name '${name}' is ambiguous: it matches ${found.id} and ${other.id}. Use the full ID.`,
+      )
     : found;
 }
 
@@ -76,10 +82,10 @@ function checkMode(instance: InstanceRow, mode: KillMode): void {
   const { launch, reservation, lostSinceMs, site } = instance;
   const name = instanceName(instance);
   if (mode === "restart" && launch === undefined)
-    refuse(409, `Instance ${name} has no task to kill.`);
+    refuse(409, `Instance ${name} is not running, so there is no task to kill.`);
   if (mode === "replace" && reservation?.volumeIds.length && lostSinceMs === undefined)
     refuse(
       409,
-      `Instance ${name} has its volumes on ${site?.hostname}, which is not lost. To move them, see: rimrock volume create --help`,
+      `Instance ${name} cannot be replaced: its volumes are on agent ${site?.hostname}, which is still reachable. To move the volumes, see: rimrock volume create --help`,
     );
 }

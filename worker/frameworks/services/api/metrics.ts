@@ -10,9 +10,15 @@ import { listedService } from "./shapes.ts";
 const SERVICES_MAX = 1_000;
 
 const byState = gauge("services", "Services by state.");
-const omitted = gauge("services_omitted", "Services whose series this scrape leaves out.");
-const wanted = gauge("service_instances_wanted", "Instances that the service should have.");
-const ready = gauge("service_instances_ready", "Instances that run and pass all their checks.");
+const omitted = gauge(
+  "services_omitted",
+  "Services omitted from this scrape because of the series limit.",
+);
+const wanted = gauge("service_instances_wanted", "Desired instances of the service.");
+const ready = gauge(
+  "service_instances_ready",
+  "Instances that are running and pass all their checks.",
+);
 
 export function metrics(asking: Asking<"GET /services/metrics">): Response {
   parametersOf(asking, {});

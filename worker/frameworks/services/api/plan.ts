@@ -8,7 +8,7 @@ import {
   type RunSpec,
 } from "../../../protocol/services/run-spec.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
-import { formatCount, formatSpan } from "../../../std/readable.ts";
+import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
 import { rollingBounds } from "../core/bounds.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import type { ChangePlan, ServiceChange } from "../core/plan.ts";
@@ -59,7 +59,7 @@ export function shownPlan(
       (spec): PlannedService => ({
         id: spec.id,
         action: "none",
-        summary: "Stays as it is.",
+        summary: `No changes to ${spec.id}`,
         instances: { before: countOf(spec), after: countOf(spec) },
         fields: [],
         destroys_data: false,
@@ -82,26 +82,29 @@ function plannedService(state: State, change: Described): PlannedService {
   const data = volumeEffects(state, change);
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
+  const fields = before && spec ? differences(before.spec, spec) : [];
+  const facts = { outdated: stopped, isEdited: fields.length > 0 };
+  const title = spec ? titleOf(change, spec, facts) : `Delete ${id} (stops ${counted(stopped)})`;
+  const isRolling = spec && kind === "RESTART" && stopped > 0;
+  const notes = [...(isRolling ? rolloutNotes(spec, change) : []), ...data.notes];
   return {
     id,
     action: ACTIONS[kind],
     version_number: spec && nextNumber(state, { before }),
-    summary: spec
-      ? `${summaryOf(change, spec, stopped)}${data.text}`
-      : `Is deleted, which stops ${counted(stopped)}${data.text}.`,
+    summary: notes.length > 0 ? `${[title, ...notes].join(". ")}.` : title,
     instances: { before: countOf(before?.spec), after: countOf(spec) },
-    fields: before && spec ? differences(before.spec, spec) : [],
+    fields,
     destroys_data: data.destroys,
     ...(warnings.length > 0 && { warnings }),
   };
 }
 
-/** `text` continues the summary. */
+/** `notes` are sentences of the summary, without their periods. */
 function volumeEffects(
   state: State,
   { id, before, spec, keepsVolumes }: ServiceChange,
-): { text: string; destroys: boolean; warnings: readonly string[] } {
-  const none = { text: "", destroys: false, warnings: [] };
+): { notes: readonly string[]; destroys: boolean; warnings: readonly string[] } {
+  const none = { notes: [], destroys: false, warnings: [] };
   const holders = instancesWithData(state, id);
   const [first] = holders;
   if (first === undefined || (before && spec)) return none;
@@ -109,57 +112,49 @@ function volumeEffects(
   const volumes = formatCount(length, "persistent volume");
   if (spec === undefined)
     return keepsVolumes
-      ? { ...none, text: `, and keeps ${volumes} for when it is deployed again` }
-      : { ...none, text: `, and destroys ${volumes}`, destroys: true };
+      ? { ...none, notes: [`Keeps ${volumes} until the service is deployed again`] }
+      : { ...none, notes: [`Destroys ${volumes}`], destroys: true };
   if (takesVolumesOf(spec, definitionOf(state, first).spec))
-    return { ...none, text: ` It gets ${volumes} back.` };
+    return { ...none, notes: [`Reattaches ${volumes}`] };
   const warning =
-    `It does not get ${volumes} of the removed service back: its volumes, 'role' or 'set' differ. ` +
-    `The data is kept: rimrock volume list --service ${id}`;
+    `Cannot reattach ${volumes} from the earlier service ${id}, because the new definition has different volumes, 'role' or 'set'. ` +
+    `The data is kept. See: rimrock volume list --service ${id}`;
   return { ...none, warnings: [warning] };
 }
 
-function summaryOf(
-  { kind, before, isRollBack }: Described,
+function titleOf(
+  { id, kind, before, isRollBack }: Described,
   spec: RunSpec,
-  outdated: number,
+  { outdated, isEdited }: { readonly outdated: number; readonly isEdited: boolean },
 ): string {
-  const more = countOf(spec) - countOf(before?.spec);
-  const some = (count: number) =>
-    spec.rimrock.everyAgent ? "an instance on every agent" : counted(count);
-  if (kind === "CREATE")
-    return more > 0 ? `Is new, and starts ${some(more)}.` : "Is new, and suspended.";
-  if (kind === "RESTART")
-    return outdated > 0
-      ? restartText(spec, { outdated, isRollBack })
-      : `Runs ${some(countOf(spec))}; none has to restart.`;
-  if (more > 0) return `Starts ${some(more)}; nothing restarts.`;
-  if (more < 0)
-    return `Stops ${some(-more)}; ${isResident(spec) ? "all volumes stay" : "nothing restarts"}.`;
-  return kind === "SCALE" && countOf(spec) > 0
-    ? "Takes up what its last deployment left undone."
-    : "Is updated; nothing restarts or moves.";
+  const [from, to] = [countOf(before?.spec), countOf(spec)];
+  const { set, everyAgent } = spec.rimrock;
+  const size = everyAgent && to > 0 ? "one instance per agent" : counted(to);
+  if (kind === "CREATE") return `Create ${id} (${size})`;
+  if (kind === "RESTART") {
+    const verb = isRollBack ? "Roll back" : isEdited ? "Update" : "Restart";
+    if (outdated === 0) return `${verb} ${id} (${size}, no restarts needed)`;
+    const count = everyAgent ? outdated : to;
+    const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, outdated);
+    const pace = kept > 0 ? `keeping at least ${kept} running` : "with possible downtime";
+    return `${verb} ${id} (replaces ${counted(outdated)}, ${set ? "one at a time" : pace})`;
+  }
+  const effect = to < from && isResident(spec) ? "keeps all volumes" : "no restarts";
+  if (from !== to && everyAgent) return `${to > 0 ? "Start" : "Stop"} ${id} on every agent`;
+  if (from !== to) return `Scale ${id} from ${formatNumber(from)} to ${size} (${effect})`;
+  return kind === "SCALE" && to > 0
+    ? `Resume the unfinished deployment of ${id}`
+    : `Update ${id} in place (no restarts)`;
 }
 
-function restartText(
-  spec: RunSpec,
-  { outdated, isRollBack }: { outdated: number; isRollBack: boolean | undefined },
-): string {
-  const { set, everyAgent, canaries, rollBack, deadlineSeconds } = spec.rimrock;
-  const count = everyAgent ? outdated : countOf(spec);
-  const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, outdated);
-  const pace = kept > 0 ? `keeping at least ${kept} up` : "which may leave none up meanwhile";
-  const parts = [
-    `Restarts ${counted(outdated)}`,
-    set ? "one at a time" : pace,
-    !isRollBack &&
-      canaries > 0 &&
-      `with a pause after ${formatCount(canaries, "canary", "canaries")}`,
-    rollBack &&
-      deadlineSeconds > 0 &&
-      `and goes back unless it succeeds within ${formatSpan(deadlineSeconds * 1_000)}`,
+function rolloutNotes({ rimrock }: RunSpec, { isRollBack }: Described): readonly string[] {
+  const { canaries, rollBack, deadlineSeconds } = rimrock;
+  const pause = `Pauses after ${formatCount(canaries, "canary", "canaries")} until promoted`;
+  const deadline = `Rolls back if not healthy within ${formatSpan(deadlineSeconds * 1_000)}`;
+  return [
+    ...(!isRollBack && canaries > 0 ? [pause] : []),
+    ...(rollBack && deadlineSeconds > 0 ? [deadline] : []),
   ];
-  return `${parts.filter(Boolean).join(", ")}.`;
 }
 
 function countOf(spec: RunSpec | undefined): number {

@@ -47,5 +47,5 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
 
 export const serveServices = routerOf(
   pathsOf<ServicesVisit>(ROUTES),
-  ownDialect("One service is at /services/service?id=ID."),
+  ownDialect("To read one service, use /services/service?id=ID."),
 );

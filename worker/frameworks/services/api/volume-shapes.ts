@@ -46,16 +46,17 @@ function ofInstance(state: State, instance: InstanceRow): readonly OwnedVolume[]
     role: reservation.role,
     agent_id: site.agentId,
     hostname: site.hostname,
-    why: isAway ? `${site.hostname} is unreachable.` : isCreating ? WAITING : undefined,
+    why: isAway ? `Agent ${site.hostname} is unreachable.` : isCreating ? WAITING : undefined,
   });
 }
 
-const WAITING = "It waits for an offer of its agent.";
+const WAITING = "Waiting for free resources on the volume's agent.";
 
 function ofStray(state: State, stray: StrayRow): readonly OwnedVolume[] {
   const { id, serviceId, agentId, hostname, role, sinceMs, volumes = [], pending } = stray;
   const isOfSet = state.services.get(serviceId)?.spec.rimrock.set !== undefined;
-  const misfit = pending?.misfit && `It does not fit: ${hostname} is an agent ${pending.misfit}.`;
+  const misfit =
+    pending?.misfit && `Cannot create the volume: agent ${hostname} is ${pending.misfit}.`;
   return shown(volumes, ownedOfStray(state, stray), {
     service: serviceId,
     instance_id: id,

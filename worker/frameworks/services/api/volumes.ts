@@ -62,7 +62,7 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
     agents.find(({ id }) => id === agentId) ??
     refuse(404, `There is no agent '${cutText(agentId, 200)}'. See: rimrock agent list`);
   if (state !== "ACTIVE")
-    refuse(409, `Agent ${hostname} is ${state.toLowerCase()}, and takes no new volumes.`);
+    refuse(409, `Agent ${hostname} is ${state.toLowerCase()}, so volumes cannot be created on it.`);
   const command = { type: "CREATE_VOLUMES", serviceId, agentId, hostname, member } as const;
   return volumesOfInstance(visit, serviceId, accepted(visit.command(command)).volumeKey);
 }
@@ -87,10 +87,16 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
     if (!mayChange(visit.caller, owned)) refuse(403, `Not authorized to delete volume ${name}.`);
     const instance = visit.state().instances.get(instance_id);
     if (instance?.goal === "RUNNING" || (instance?.launch && !instance.lostSinceMs))
-      refuse(409, `Volume ${name} is in use. Run: rimrock service stop ${service} --wait`);
+      refuse(
+        409,
+        `Volume ${name} is in use. Stop the service first: rimrock service stop ${service} --wait`,
+      );
     const siblings = volumesOfInstance(visit, service, instance_id).volumes;
     if (siblings.some((it) => !volumes.has(it.id)))
-      refuse(409, `An instance's volumes are deleted together. Name all: ${namesOf(siblings)}`);
+      refuse(
+        409,
+        `All volumes of an instance must be deleted together. Specify all of them: ${namesOf(siblings)}`,
+      );
   }
   const instanceIds = named.map(({ volume }) => volume.instance_id);
   if (!plan) accepted(visit.command({ type: "KILL", instanceIds, wipe: true }));
@@ -133,7 +139,7 @@ function volumeNamed(
   if (found === undefined) refuse(404, `There is no volume '${shown}'. See: rimrock volume list`);
   if (other === undefined) return found;
   const names = namesOf(matches.map(({ volume }) => volume));
-  return refuse(409, `'${shown}' has ${matches.length} volumes. Name one of them: ${names}`);
+  return refuse(409, `'${shown}' matches ${matches.length} volumes. Specify one of them: ${names}`);
 }
 
 function namesOf(volumes: readonly Volume[]): string {
@@ -147,8 +153,11 @@ function checkUse({ caller }: ServicesVisit, { volume, owned }: OwnedVolume, use
   const { owner, user = "" } = owned;
   if (!mayChange(caller, owned) || !isAuthorized(caller, { type: "ACCESS_SANDBOX", owner, user }))
     refuse(403, `Not authorized to access the data of volume ${name}.`);
-  if (state === "creating") refuse(409, `Volume ${name} is not yet created. ${why}`);
+  if (state === "creating") refuse(409, `Volume ${name} has not been created yet. ${why}`);
   if (state !== "in-use" || use === "download-live") return;
   const live = use === "download" ? " To copy files that may be changing, add --live." : "";
-  refuse(409, `Volume ${name} is in use.${live} Run: rimrock service stop ${service} --wait`);
+  refuse(
+    409,
+    `Volume ${name} is in use.${live} To stop the service, run: rimrock service stop ${service} --wait`,
+  );
 }

@@ -44,7 +44,7 @@ export function serviceWarnings(
     const named = [...new Set(stale.flat())].map((name) => `'${name}'`).join(", ");
     warnings.push(
       `${formatCount(stale.length, "instance has", "instances have")} an old value of secret ${named}; ` +
-        `new instances get the current one. To update all, run 'rimrock service restart ${spec.id}'.`,
+        `new instances get the current value. To update all instances, run 'rimrock service restart ${spec.id}'.`,
     );
   }
   const local = instances.filter(({ launch }) =>
@@ -52,8 +52,8 @@ export function serviceWarnings(
   );
   if (local.length > 0) {
     warnings.push(
-      `${formatCount(local.length, "instance answers", "instances answer")} health checks only on 127.0.0.1, where clients cannot connect. ` +
-        "Listen on 0.0.0.0, or use the protocol MESOS_HTTP, MESOS_HTTPS or MESOS_TCP.",
+      `${formatCount(local.length, "instance responds", "instances respond")} to health checks only on 127.0.0.1, where clients cannot connect. ` +
+        "Listen on 0.0.0.0, or use the health check protocol MESOS_HTTP, MESOS_HTTPS or MESOS_TCP.",
     );
   }
   return warnings.length > 0 ? warnings : undefined;

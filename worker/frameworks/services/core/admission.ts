@@ -30,7 +30,7 @@ export function overTotals(state: State, change: Changed): string | undefined {
   );
   if (exceeded === undefined) return undefined;
   const { what, advice } = TOTALS[exceeded];
-  return `It would exceed the cluster's total for ${what}. ${advice}`;
+  return `The change would exceed the cluster-wide limit on ${what}. ${advice}`;
 }
 
 function growthOf(state: State, caller: Holder, change: Changed): Holdings {

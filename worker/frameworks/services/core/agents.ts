@@ -46,7 +46,7 @@ export function loseAgent(turn: Turn, agentId: string): void {
     const { launch, lostSinceMs = nowMs, member, goal } = instance;
     if (launch === undefined) putInstance(turn, { ...instance, lostSinceMs, isDrained: undefined });
     if (member === undefined || goal !== "RUNNING") continue;
-    const message = `Member ${member} waits for ${agent.hostname}, which is away.`;
+    const message = `Member ${member} stays assigned to agent ${agent.hostname}, which is unreachable.`;
     announce(turn, definitionOf(state, instance), "service.member_held", message);
   }
   forgetLostAgent(turn, agentId);

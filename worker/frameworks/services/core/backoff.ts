@@ -110,7 +110,7 @@ function countFailure(
   if (isCrashLoop) announce(turn, definition, "service.crash_loop", crashLoopText(delayed));
   else if (isAtLimit && before < crashLimit) {
     const count = `${formatCount(failures, "failure")} in a row${failureClause(target.lastFailure)}`;
-    const text = `Retrying every ${formatSpan(longestMs)} after ${count}.`;
+    const text = `Crash loop: restarting every ${formatSpan(longestMs)} after ${count}.`;
     announce(turn, definition, "service.crash_loop", text);
   }
 }
@@ -137,11 +137,11 @@ function mayLackQuorum({ state }: Turn, { member, serviceId }: InstanceRow): boo
 
 export function crashLoopText({ backoff, lastFailure }: TargetRow): string {
   const failures = formatCount(backoff?.failures ?? 0, "failure");
-  return `Launching has stopped after ${failures} in a row${failureClause(lastFailure)}.`;
+  return `Crash loop: stopped restarting after ${failures} in a row${failureClause(lastFailure)}.`;
 }
 
 export function failureClause(failure: Failure | undefined): string {
   if (failure === undefined) return "";
   const { state, hostname, message } = failure;
-  return `; the last task ended as ${state} on ${hostname}${message && `: ${message.replace(/\.$/, "")}`}`;
+  return `. Last failure on ${hostname}: ${message.replace(/\.$/, "") || state}`;
 }

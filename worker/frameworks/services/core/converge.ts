@@ -85,10 +85,15 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
     });
     notify(turn, deployment.scopes, { type: "DEPLOYMENT_PAUSED", deployment });
     const canaries = formatCount(fleet.fresh.filter(isDone).length, "canary", "canaries");
-    announce(turn, definition, "service.paused", `The update waits with ${canaries}.`);
+    announce(
+      turn,
+      definition,
+      "service.paused",
+      `The update is paused with ${canaries} ready. To continue, run: rimrock service promote ${id}`,
+    );
   } else if (hasPassed(state, rollout.deadlineMs)) {
     const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
-    const reason = `${id} missed its deadline of ${span}. ${whyUnfinished(state, id, nowMs)}`;
+    const reason = `${id} did not become healthy within ${span}. ${whyUnfinished(state, id, nowMs)}`;
     failDeployment(turn, deployment, { culprit: definition, reason });
   } else return;
   turn.dirty.add(id);

@@ -128,7 +128,7 @@ function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
     backoff: type === "RESTART" || target.backoff?.isCrashLoop ? undefined : target.backoff,
     rollout: { ...rollout, canaries, deadlineMs: deadlineOf(turn, service) },
   });
-  announce(turn, service, "service.deploying", `Deployment ${deployment.id} has begun.`);
+  announce(turn, service, "service.deploying", `Deployment ${deployment.id} started.`);
 }
 
 /** The waiting instances of the old revision sit out its delay; the new revision has none. */
@@ -157,6 +157,7 @@ function markDeployed(turn: Turn, service: Definition, { id, isRollBack }: Deplo
     state.targets.put({ ...target, provedVersion: service.version });
   // All that was asked for runs now, so tasks from before a restore are surplus.
   killStrayTasks(turn, service.id);
-  if (isRollBack) announce(turn, service, "service.rolled_back", "The earlier version runs again.");
-  else announce(turn, service, "service.deployed", `Deployment ${id} has succeeded.`);
+  if (isRollBack)
+    announce(turn, service, "service.rolled_back", "Rolled back to an earlier version.");
+  else announce(turn, service, "service.deployed", `Deployment ${id} succeeded.`);
 }

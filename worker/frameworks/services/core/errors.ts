@@ -5,16 +5,17 @@ import { describeError, type ErrorOf } from "../../../std/error-table.ts";
 const ERRORS = {
   FORBIDDEN: ({ reason }: { reason: string }) => reason,
   LOCKED: ({ deploymentIds }: { deploymentIds: readonly string[] }) =>
-    `Deployment ${deploymentIds.join(", ")} is still changing this service. ` +
-    "Wait for it, roll it back, or force the change.",
+    `Deployment ${deploymentIds.join(", ")} is still in progress for this service. ` +
+    "Wait for it to finish, cancel it, or override it with --force (API: force=true).",
   OVER_SHARE: ({ reason }: { reason: string }) => `${reason}.`,
-  TOO_LARGE: "The change touches too many services for one deployment. Split it.",
+  TOO_LARGE:
+    "The change affects too many services for one deployment. Deploy them in smaller batches.",
   SERVICE_NOT_FOUND: ({ id }: { id: string }) => `Service '${id}' does not exist.`,
-  DEPLOYMENT_NOT_FOUND: ({ id }: { id: string }) => `Deployment '${id}' is not running.`,
+  DEPLOYMENT_NOT_FOUND: ({ id }: { id: string }) => `Deployment '${id}' is not in progress.`,
   NO_CANARIES: ({ id }: { id: string }) => `Deployment '${id}' has no canaries to promote.`,
   CANNOT_SHRINK: ({ id }: { id: string }) =>
-    `Service '${id}' cannot shrink by this instance: a set gives up its last members, and ` +
-    "`everyAgent` follows the agents.",
+    `Service '${id}' cannot be scaled down by removing this instance: a set removes its highest-numbered members first, and ` +
+    "an `everyAgent` service always has one instance per agent.",
   VOLUME_CONFLICT: ({ reason }: { reason: string }) => reason,
   CANNOT_ROLL_BACK: ({ reason }: { reason: string }) => `Cannot roll back: ${reason}`,
 };

@@ -32,7 +32,7 @@ import { detach } from "./volumes.ts";
 
 const FORBIDDEN = err<CommandError>({
   code: "FORBIDDEN",
-  reason: "Not authorized to change all services that this affects.",
+  reason: "Not authorized to change some of the services that this request affects.",
 });
 
 type Of<Type> = Extract<Command, { readonly type: Type }>;
@@ -89,8 +89,8 @@ function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   const deployment = draftDeployment(turn, plan, { version, author, traceparent, isRollBack });
   for (const old of superseded) {
     const reason = replaces.includes(old.id)
-      ? `It was failing, and deployment ${deployment.id} replaced it.`
-      : `Deployment ${deployment.id} was forced in its place.`;
+      ? `This deployment was failing and was superseded by deployment ${deployment.id}.`
+      : `Superseded by deployment ${deployment.id}, which was forced.`;
     endDeployment(turn, old, { outcome: "SUPERSEDED", reason }, deployment);
   }
   reportSaved(turn, plan, author);
@@ -116,7 +116,7 @@ function cancel(turn: Turn, caller: Caller, command: Of<"CANCEL">): Reply {
   const { deploymentId, rollBack, keepsVolumes } = command;
   const found = changeableDeployment(turn, caller, deploymentId);
   if (!found.ok) return found;
-  const reason = `The deployment was cancelled${caller.value ? ` by ${caller.value}` : ""}.`;
+  const reason = `The deployment was canceled${caller.value ? ` by ${caller.value}` : ""}.`;
   const ending = { outcome: "CANCELLED", reason } as const;
   if (!rollBack) {
     endDeployment(turn, found.value, ending);

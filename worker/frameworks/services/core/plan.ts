@@ -209,7 +209,7 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
     ...change.groups.flatMap(({ id }) => servicesBelow(state, id)),
   ];
   if (!touched.every((service) => mayChange(caller, ownedOf(service)))) {
-    return "Not authorized to change a service of another principal or role.";
+    return "Not authorized to change a service that belongs to another principal or role.";
   }
   for (const spec of change.specs) {
     const ofVolumes = volumeRefusal(state, caller, spec);

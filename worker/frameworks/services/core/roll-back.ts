@@ -67,7 +67,7 @@ export function failDeployment(
   if (back.ok) return;
   endDeployment(turn, deployment, {
     ...ending,
-    reason: `${reason} It cannot go back: ${back.error}`,
+    reason: `${reason} The automatic rollback is not possible: ${back.error}`,
   });
 }
 

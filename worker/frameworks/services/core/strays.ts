@@ -61,8 +61,8 @@ export function noteStray(turn: Turn, stray: Omit<StrayRow, "seq" | "sinceMs">):
   state.strays.put({ ...stray, seq: state.tables.newSeq(), sinceMs: turn.nowMs });
   const message =
     stray.kind === "TASK"
-      ? `Task ${stray.id} belongs to no known instance. It is left running.`
-      : `The volumes of ${stray.id} belong to no known instance. They are kept.`;
+      ? `Found the orphaned task ${stray.id}, which belongs to no known instance. The task is left running.`
+      : `Found orphaned volumes of the unknown instance ${stray.id}. The volumes are kept.`;
   const about = { id: stray.serviceId, message, ...ownedOfStray(state, stray) };
   turn.effects.push({ type: "ANNOUNCE", announcement: { type: "service.stray_found", ...about } });
 }

@@ -108,8 +108,13 @@ function expunge(turn: Turn, { definition }: Fleet, instance: InstanceRow): void
   if (reservation?.isConfirmed && mayHaveData(instance)) detach(turn, instance);
   else removeInstance(turn, instance);
   if (member === undefined || goal !== "RUNNING") return;
-  const away = `${site?.hostname} has been away for ${formatSpan(turn.nowMs - lostSinceMs)}`;
-  announce(turn, definition, "service.member_replaced", `Member ${member} starts afresh: ${away}.`);
+  const away = `agent ${site?.hostname} has been unreachable for ${formatSpan(turn.nowMs - lostSinceMs)}`;
+  announce(
+    turn,
+    definition,
+    "service.member_replaced",
+    `Member ${member} is being replaced by a new instance: ${away}.`,
+  );
 }
 
 /** During an update, an old instance that died returns as it was until its turn comes. */

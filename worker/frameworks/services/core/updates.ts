@@ -46,7 +46,7 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
     notifyOfTask(turn, instance, task, { type: "KILLED_UNHEALTHY" });
     // The task's own message names only the signal.
     const cause = task.health.find(({ isAlive }) => isAlive === false)?.lastFailureCause;
-    const message = cause ? `It failed its health check: ${cause}` : task.message;
+    const message = cause ? `Health check failed: ${cause}` : task.message;
     recordFailure(turn, instance, { ...task, message });
   }
   if (tasks.every(({ state }) => isTerminal(state))) endLaunch(turn, instance, status);

@@ -36,7 +36,7 @@ export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): st
   if (instance === undefined) return undefined;
   const before = state.services.get(id) ?? definitionOf(state, instance);
   if (!mayChange(caller, ownedOf(before)))
-    return `Not authorized to use the id '${id}': a removed service of another principal or role keeps volumes under it.`;
+    return `Not authorized to use the service ID '${id}': volumes are still kept for a deleted service with that ID, which belonged to another principal or role.`;
   const isResized = !isSameJson(volumeSizesOf(before.spec), volumeSizesOf(spec));
   return isResized && !isAuthorized(caller, { type: "RESIZE_VOLUME", role })
     ? `Not authorized to resize volumes in the role '${role}'.`
@@ -54,16 +54,18 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
   if (refusal !== undefined) return forbidden(refusal);
   if (!isResident(spec)) return conflict(`Service '${id}' defines no persistent volume.`);
   if (spec.rimrock.everyAgent)
-    return conflict(`Service '${id}' runs on every agent, and creates its volumes there.`);
+    return conflict(
+      `Service '${id}' runs on every agent, so its volumes are created automatically.`,
+    );
   if (spec.rimrock.set === undefined && member !== undefined)
     return conflict(`Service '${id}' is not a set, so it has no member ${member}.`);
   const members = Math.max(instancesOf(spec), service.stoppedCount ?? 0);
   if (spec.rimrock.set !== undefined && (member ?? Infinity) >= members)
-    return conflict(`Service '${id}' is a set of ${members}. Name a member, counting from 0.`);
+    return conflict(`Service '${id}' is a set of ${members}. Specify --member N, counting from 0.`);
   const waiting = straysOf(turn.state, id).find(({ pending }) => pending);
   if (waiting !== undefined)
     return conflict(
-      `Service '${id}' still waits for a new volume on ${waiting.hostname}. See: rimrock volume list --service ${id}`,
+      `Service '${id}' already has a pending volume on ${waiting.hostname}. See: rimrock volume list --service ${id}`,
     );
   const author = authorOf(caller);
   return ok({ volumeKey: requestVolumes(turn, service, { agentId, hostname, member, author }) });
@@ -80,8 +82,10 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     return forbidden(`Not authorized to change both the volume and service '${id}'.`);
   const lock = lockOf(state, id);
   if (lock !== undefined)
-    return conflict(`Deployment ${lock.id} is changing '${id}'. Run: rimrock service wait ${id}`);
-  if (stray.pending) return conflict(`The volume is not yet created on ${stray.hostname}.`);
+    return conflict(
+      `Deployment ${lock.id} of '${id}' is in progress. Run: rimrock service wait ${id}`,
+    );
+  if (stray.pending) return conflict(`The volume has not been created yet on ${stray.hostname}.`);
   const { spec } = service;
   const pathsOf = (sizes: readonly VolumeSize[]) => sizes.map(({ path }) => path).sort();
   if (spec.role !== role || !isSameJson(pathsOf(volumes), pathsOf(volumeSizesOf(spec))))
@@ -90,17 +94,21 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     );
   const member = spec.rimrock.set && memberInId(stray.id);
   if (member !== undefined && !(member < Math.max(instancesOf(spec), service.stoppedCount ?? 0)))
-    return conflict(`The volume belongs to no current member of the set '${id}'.`);
+    return conflict(`The volume does not belong to any current member of the set '${id}'.`);
   const [replaced, other] = instancesOfService(state, id).filter(
     (it) => it.member === member && it.id === (command.replacedId ?? it.id),
   );
   if (replaced === undefined && command.replacedId !== undefined)
-    return conflict(`The volume belongs to member ${member}, and can replace no other.`);
+    return conflict(
+      `The volume belongs to member ${member} and cannot be attached to another member.`,
+    );
   if (other !== undefined)
-    return conflict(`Service '${id}' has several instances. Name the one to replace: --instance.`);
+    return conflict(
+      `Service '${id}' has several instances. Choose the instance to replace with --instance.`,
+    );
   if (replaced?.launch && replaced.lostSinceMs === undefined)
     return conflict(
-      `Instance ${instanceName(replaced)} of '${id}' is running. Run: rimrock service stop ${id} --wait`,
+      `Instance ${instanceName(replaced)} of '${id}' is running. Stop the service first: rimrock service stop ${id} --wait`,
     );
   attach(turn, stray, { service, replaced });
   return ok({});

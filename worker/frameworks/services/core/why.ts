@@ -18,11 +18,12 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const lock = lockOf(state, serviceId);
   if (lock !== undefined && target?.rollout === undefined) {
     const ids = pendingTargets(state, lock.id).map(({ id }) => id);
-    return `Its deployment waits for ${ids.slice(0, 3).join(", ")}${ids.length > 3 ? " and others" : ""}.`;
+    return `Waiting for ${ids.slice(0, 3).join(", ")}${ids.length > 3 ? " and other services" : ""} to be deployed first.`;
   }
   if (target === undefined) return undefined;
   if (target.backoff?.isCrashLoop) return crashLoopText(target);
-  if (target.rollout?.isPaused) return "The canaries run; promote the update, or cancel it.";
+  if (target.rollout?.isPaused)
+    return `The canaries are ready. Run "rimrock service promote ${serviceId}" to continue, or "rimrock service cancel ${serviceId}" to roll back.`;
   const fleet = fleetOf(state, serviceId, nowMs);
   const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
   const behind = [...fleet.fresh, ...fleet.leaving, ...stranded, ...fleet.old].filter(
@@ -31,13 +32,13 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const first = behind.find((it) => !it.site || !memberAhead(fleet, it));
   const why = first && whyInFleet(fleet, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
-  return "The framework is catching up with the master.";
+  return "The service scheduler is synchronizing task states with the master.";
 }
 
 /** As `whyWaiting`, with what the offers have shown. */
 export function whyUnfinished(state: State, serviceId: string, nowMs: number): string {
   const why = whyWaiting(state, serviceId, nowMs) ?? offerStatisticsOf(state, serviceId).sentence;
-  return why ?? "No suitable agent has made an offer.";
+  return why ?? "No suitable agent had enough free resources.";
 }
 
 /** As `whyWaiting`, for each of some instances of one service. */
@@ -53,8 +54,8 @@ export function whyInstancesWait(
 /** For an instance whose agent an operator has taken out of service. */
 export function pinnedText(instance: InstanceRow, agentState: string): string {
   const host = instance.site?.hostname;
-  const pinned = `${nameOf(instance)} is pinned ${hasVolumes(instance) ? "by its volume" : "to its agent"}`;
-  return `${pinned}, and ${host} is ${agentState}: rimrock agent reactivate ${host}`;
+  const pinned = `${nameOf(instance)} is pinned to agent ${host}${hasVolumes(instance) ? " by its volume" : ""}`;
+  return `${pinned}, and that agent is ${agentState}. Run: rimrock agent reactivate ${host}`;
 }
 
 function nameOf({ member }: InstanceRow): string {
@@ -65,47 +66,48 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
   const { site, launch, goal } = instance;
   const name = nameOf(instance);
   if (instance.lostSinceMs !== undefined && fleet.keepsUnreachable) {
-    return `${name} may still be running on ${site?.hostname}, which is unreachable. If the machine is down for good, run: rimrock agent gone ${site?.agentId}`;
+    return `${name} may still be running on ${site?.hostname}, which is unreachable. If the machine is permanently down, run: rimrock agent gone ${site?.hostname}`;
   }
   if (instance.lostSinceMs !== undefined && goal === "RUNNING") {
     const leftMs = expungeMsOf(fleet, instance) - nowMs;
     if (leftMs <= 0)
-      return `${name} on ${site?.hostname} is unreachable, and is kept until its replacement runs.`;
+      return `${name} on ${site?.hostname} is unreachable. The instance is removed once its replacement is running.`;
     const host = site?.hostname;
     if (instance.isDrained) return pinnedText(instance, "drained");
-    const waits = `${name} waits for ${host}, which is away`;
-    if (leftMs < Infinity) return `${waits}; it is given up in ${formatSpan(leftMs)}.`;
-    const data = hasVolumes(instance) ? " with its volumes" : "";
-    return `${waits}${data}. It starts when the agent returns; see: rimrock agent show ${host}`;
+    const waits = `${name} is assigned to agent ${host}, which is unreachable`;
+    if (leftMs < Infinity)
+      return `${waits}. The instance is replaced in ${formatSpan(leftMs)} unless the agent returns.`;
+    const data = hasVolumes(instance) ? " and has the instance's volumes" : "";
+    return `${waits}${data}. The instance starts when the agent returns. See: rimrock agent show ${host}`;
   }
   if (launch !== undefined)
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;
-  if (!isWaiting(instance))
-    return `${name} is stopped, and keeps its volumes on ${site?.hostname}.`;
+  if (!isWaiting(instance)) return `${name} is stopped; its volumes are kept on ${site?.hostname}.`;
   const delayMs = launchMsOf(fleet, instance) - nowMs;
   if (delayMs === Infinity) return crashLoopText(fleet.target);
   if (delayMs > 0) {
-    return `The next launch is in ${formatSpan(delayMs)}${failureClause(fleet.target.lastFailure)}.`;
+    return `Restarting in ${formatSpan(delayMs)} (backoff)${failureClause(fleet.target.lastFailure)}.`;
   }
   const ahead = site && memberAhead(fleet, instance);
   return (
     ahead &&
-    `${name} starts once member ${ahead.member} ${ahead.site ? "is ready" : "has a place"}.`
+    `${name} starts once member ${ahead.member} ${ahead.site ? "is ready" : "has been assigned to an agent"}.`
   );
 }
 
 function launchClause(instance: InstanceRow, { stop, tasks }: Launch): string {
-  if (stop?.state === "DRAINING") return "finishes its requests before it stops";
+  if (stop?.state === "DRAINING") return "is draining connections before it stops";
   if (stop !== undefined || tasks.some(({ state }) => state === "TASK_KILLING"))
     return "is stopping";
   if (!isRunning(instance)) return "is starting";
   const because = (cause: string | undefined) => (cause ? `: ${cause.replace(/\.$/, "")}` : "");
   const health = tasks.flatMap((task) => task.health).find(({ isAlive }) => !isAlive);
   if (health !== undefined) {
-    const verb = health.isAlive === false ? "fails" : "has yet to pass";
+    const verb = health.isAlive === false ? "is failing" : "has not yet passed";
     return `${verb} its health check${because(health.lastFailureCause)}`;
   }
   const unready = tasks.find(({ isReady }) => !isReady);
-  if (unready === undefined) return "has yet to run long enough to prove itself";
+  if (unready === undefined)
+    return "has started, and must keep running briefly to count as healthy";
   return `is not ready${because(unready.readiness?.find(({ ready }) => !ready)?.last_failure_cause)}`;
 }

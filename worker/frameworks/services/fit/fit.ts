@@ -28,7 +28,7 @@ import { noRoomToGrow } from "./growth.ts";
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
 const STUCK =
-  "No new instance fits beside the old ones; a lower minimumHealthCapacity lets an old one stop first.";
+  "The rolling update would stall: there is no capacity to start a new instance before an old instance stops. Lower upgradeStrategy.minimumHealthCapacity to stop an old instance first.";
 
 export interface Wish {
   readonly spec: RunSpec;
@@ -83,7 +83,7 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
     if (!SchedulerError.is(error)) throw error;
     reason = error.message;
   }
-  return { misfits: new Map(), unchecked: `Whether it fits was not checked: ${reason}` };
+  return { misfits: new Map(), unchecked: `Cluster capacity was not checked: ${reason}` };
 }
 
 /** The services of one change compete for what is free, in the order given. */
@@ -96,7 +96,7 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     if (steps > STEPS_MAX)
       return {
         misfits,
-        unchecked: `The change is too large to check whether ${spec.id} and those after it fit.`,
+        unchecked: `Cluster capacity was not checked for ${spec.id} and the services after it: the change is too large.`,
       };
     steps += check.survey.machines.length + instancesOf(spec);
     const author = nextAuthor(visit.caller, state.services.get(spec.id)?.author);
@@ -125,10 +125,10 @@ function checkedNeeds({ survey }: FitCheck, spec: RunSpec): Needs {
 
 function overCapacity(check: FitCheck, needs: Needs, spec: RunSpec): string | undefined {
   const sentence = check.overCapacity(needs, instancesOf(spec));
-  if (!sentence?.includes("less than")) return sentence;
+  if (sentence === undefined || !/insufficient/i.test(sentence)) return sentence;
   const roles = check.survey.machines.flatMap(({ reserved }) => Object.keys(reserved));
   const other = roles.find((role) => !mayUse(spec.role, role));
-  return other ? `${sentence} What is reserved for '${other}' does not count.` : sentence;
+  return other ? `${sentence} Resources reserved for role '${other}' are not counted.` : sentence;
 }
 
 function takeRoom(

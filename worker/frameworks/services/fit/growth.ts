@@ -4,6 +4,7 @@ import type { Amounts } from "../../../protocol/records/records.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { persistentVolumesOf, type RunSpec, sizesOf } from "../../../protocol/services/run-spec.ts";
 import { mayUse } from "../../../resources/roles.ts";
+import { resourceNoun } from "../../../sdk/placement/failure-text.ts";
 import { formatAmount } from "../../../std/readable.ts";
 import type { FitCheck } from "../../fit/fit.ts";
 import { type Machine, minus } from "../../fit/survey.ts";
@@ -28,8 +29,8 @@ export function noRoomToGrow(
       if (more < left + 0.0005) continue;
       const [needed, has] = [more, left].map((amount) => formatAmount(name, amount));
       return (
-        `Instance ${instanceName(instance)} is pinned to ${machine.hostname} by its volume, ` +
-        `and needs ${needed} more ${name} there; at most ${has} is free.`
+        `Instance ${instanceName(instance)} is pinned to ${machine.hostname} by its persistent volume ` +
+        `and needs ${needed} more ${resourceNoun(name)} there, but at most ${has} is free.`
       );
     }
     free.set(machine.id, minus(room, growth));

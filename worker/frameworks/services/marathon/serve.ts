@@ -48,7 +48,7 @@ function route(request: Request, body: Uint8Array, visit: Visit<ServicesKinds>) 
   if (decoded === undefined) return failure(400, "The path has a malformed percent escape.");
   const segments = segmentsOf(decoded).slice(1);
   if (segments.some((segment) => segment === "." || segment === ".."))
-    return failure(400, "An id in a path must not contain '.' or '..' as a segment.");
+    return failure(400, "An ID in a path must not contain '.' or '..' as a segment.");
   const path = `/${segments.join("/")}`;
   const matches = ROUTES.flatMap(({ pattern, handlers }) => {
     const match = pattern.exec(path);

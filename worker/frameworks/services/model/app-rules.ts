@@ -32,7 +32,7 @@ export function* appProblems(app: App): Problems {
   if (healthChecks.length > 1 || readinessChecks.length > 0) {
     yield [
       "/executor",
-      "a custom executor runs the checks itself, and gets only one health check and no readiness check",
+      "a service with a custom executor may have only one health check and no readiness check, because the executor runs the checks",
     ];
   }
 }

@@ -43,7 +43,7 @@ export function changeApps(sent: readonly Sent[], reading: Reading, mode: Update
 export function changePod(sent: Sent, reading: Reading): Changed {
   const own = ownId(sent);
   if (sent.id !== undefined && own !== undefined && absoluteId(own) !== absoluteId(sent.id)) {
-    const message = `The id in the body does not match '${absoluteId(sent.id)}'.`;
+    const message = `The ID in the body does not match '${absoluteId(sent.id)}'.`;
     return err({ status: 400, message, details: [] });
   }
   return change([{ ...sent, kind: "pods" }], reading, "REPLACE");
@@ -67,7 +67,7 @@ export function changeFile(file: unknown, reading: Reading): Changed {
   const documents: readonly unknown[] = Array.isArray(file) ? file : [file];
   if (documents.length === 0) return refuse("", "The file defines no service");
   if (isObject(file) && (file.id ?? file.name) === undefined && ("app" in file || "apps" in file)) {
-    const advice = "For a saved answer of Marathon's API, use 'rimrock service import'";
+    const advice = "For a saved response from Marathon's API, use 'rimrock service import'";
     return refuse("/id", `is required, unless the file is a plain list. ${advice}`);
   }
   return change(

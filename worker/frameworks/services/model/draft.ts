@@ -115,7 +115,10 @@ function idOf(
   if (parent !== undefined && parentOf(id) !== parent)
     return refuse("/id", `Identifier is not child of '${parent}'`);
   if (id.length <= shared.ID_LENGTH) return ok(id);
-  return refuse("/id", `must not be longer than ${shared.ID_LENGTH} characters with its groups`);
+  return refuse(
+    "/id",
+    `must not be longer than ${shared.ID_LENGTH} characters, including the names of its groups`,
+  );
 }
 
 function addGroup(draft: Draft, id: string, { document, path }: Entry): Result<string, Refusal> {

@@ -60,7 +60,7 @@ function* environmentProblems(variables: Variables, { secrets }: Pod): Problems 
 function* containerProblems(container: PodContainer, pod: Pod): Problems {
   const { name, exec, image, endpoints, volumeMounts } = container;
   if (pod.id.length + name.length > ID_LENGTH) {
-    yield ["/name", `must not be longer than ${ID_LENGTH} characters together with the pod's id`];
+    yield ["/name", `must not be longer than ${ID_LENGTH} characters together with the pod's ID`];
   }
   if (exec === undefined && image === undefined) yield ["", "must have an exec or an image"];
   if (image !== undefined) yield* below("/image", pullConfigProblems(image, pod.secrets));

@@ -42,7 +42,7 @@ export function withServicePorts(
   if (next <= LAST_SERVICE_PORT + 1) return ok(numbered);
   const message =
     `All service ports from ${FIRST_SERVICE_PORT} to ${LAST_SERVICE_PORT} are in use. ` +
-    'Name a port, or send "portDefinitions": [] if the app needs none.';
+    'Specify a service port, or set "portDefinitions": [] if the app needs none.';
   return err({ status: 409, message, details: [] });
 }
 

@@ -19,7 +19,9 @@ const SMALL_BYTES = 20_000;
 
 export function sizeRefusal(spec: RunSpec): Refusal | undefined {
   const why = whyTooLarge(spec);
-  return why === undefined ? undefined : invalid([["", `${why}; fetch large content as a file`]]);
+  return why === undefined
+    ? undefined
+    : invalid([["", `${why}; download large content with 'fetch' instead`]]);
 }
 
 function whyTooLarge(spec: RunSpec): string | undefined {
@@ -32,7 +34,7 @@ function whyTooLarge(spec: RunSpec): string | undefined {
     const limit = (task.executor ? EXECUTOR_INFO_BYTES : TASK_INFO_BYTES) - SPARE_BYTES;
     total += utf8Length(encodeJson("mesos.v1.TaskInfo", task));
     if (total > limit)
-      return `With their variables and labels, the tasks of one instance have more than ${limit} bytes`;
+      return `The tasks of one instance, including their environment variables and labels, exceed ${limit} bytes`;
     const long = longWord(task.executor?.command ?? task.command ?? {});
     if (long !== undefined) return `${long} would be longer than ${WORD_BYTES} bytes`;
   }

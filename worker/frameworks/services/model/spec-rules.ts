@@ -56,7 +56,8 @@ function* roleProblems(spec: RunSpec, tree: Tree): Problems {
   if (role !== enforced && role !== tree.spec(id)?.role)
     yield ["/role", `got ${role}, expected one of: [${enforced}]`];
   if (role === "*" && isResident(spec)) yield ["/role", `Resident ${kind}s cannot have the role *`];
-  else if (role === "*" && spec.rimrock.set) yield ["/role", "A set cannot have the role *"];
+  else if (role === "*" && spec.rimrock.set)
+    yield ["/role", "A set cannot use the default role '*'; set 'role'"];
   const accepted = acceptedRolesOf(spec) ?? [];
   if (accepted.some((each) => each !== "*" && each !== role)) {
     const allowed = [...new Set(["*", role])].join(" and ");
@@ -120,7 +121,10 @@ const NEW_SERVICE = "If you need to make this change, please create a new servic
 function* updateProblems(before: RunSpec, after: RunSpec, dialect: Reading["dialect"]): Problems {
   const changes = (part: (spec: RunSpec) => unknown) => !isSameJson(part(before), part(after));
   if (changes(({ rimrock }) => rimrock.set === undefined)) {
-    yield ["/rimrock/set", `A service cannot become a set, or stop being one. ${NEW_SERVICE}`];
+    yield [
+      "/rimrock/set",
+      `The field 'set' cannot be added to or removed from an existing service. ${NEW_SERVICE}`,
+    ];
   }
   if (!isResident(before) && !isResident(after)) return;
   // Marathon refuses to resize. A mount disk is taken whole, so its volume has a fixed size.
@@ -137,7 +141,11 @@ function* updateProblems(before: RunSpec, after: RunSpec, dialect: Reading["dial
         ? "persistent volumes cannot be updated"
         : "Persistent volumes can not be changed!",
     ];
-    if (resizes) yield ["", "Only the size of a volume can change, and not that of a mount disk"];
+    if (resizes)
+      yield [
+        "",
+        "Only the size of a persistent volume can be changed, and volumes on mount disks cannot be resized",
+      ];
     return;
   }
   const fixed = (what: string, forApps: string = what) =>

@@ -13,15 +13,15 @@ export function specWarnings(spec: RunSpec): string[] {
     .find((name) => /^vip_?\d{0,5}$/i.test(name));
   if (vip !== undefined) {
     warnings.push(
-      `The port label ${vip} is ignored: there are no virtual IPs. Use ${dnsNameOf(spec.id)} with the agent's --dns, or 'rimrock service proxy'.`,
+      `The port label ${vip} is ignored: Rimrock has no virtual IPs. Use the DNS name ${dnsNameOf(spec.id)} with the agent's --dns, or 'rimrock service proxy'.`,
     );
   }
   const proxyLabels = ignoredProxyLabels(spec.labels, ports.length);
   if (proxyLabels.length > 0)
-    warnings.push(`'rimrock service proxy' ignores ${proxyLabels.join(", ")}.`);
+    warnings.push(`'rimrock service proxy' ignores these labels: ${proxyLabels.join(", ")}.`);
   if (spec.labels.DCOS_SERVICE_NAME !== undefined) {
     warnings.push(
-      "The label DCOS_SERVICE_NAME is ignored: there is no Admin Router. Use HAPROXY_0_VHOST with 'rimrock service proxy'.",
+      "The label DCOS_SERVICE_NAME is ignored: Rimrock has no DC/OS Admin Router. Use HAPROXY_0_VHOST with 'rimrock service proxy'.",
     );
   }
   return warnings;

@@ -32,7 +32,7 @@ export async function install(file: ProxyFile, text: string): Promise<Result<voi
     if (!failure) return ok(undefined);
     if (before === undefined) return err(failure);
     writeWholeFile(path, before, fresh, access);
-    return err(`${failure}; ${file.path} keeps its former content`);
+    return err(`${failure}; restored the previous ${file.path}`);
   } catch (cause) {
     return err(`cannot write ${file.path}: ${errnoOf(cause)}`);
   }
@@ -47,8 +47,8 @@ async function reloadFailure(command: string): Promise<string | undefined> {
     killSignal: "SIGKILL",
   });
   const [code, signal] = await once(child, "exit").catch((cause) => [errnoOf(cause)]);
-  if (child.killed) return `the reload took more than ${RELOAD_TIMEOUT_MS / 1_000} s`;
-  return code === 0 ? undefined : `the reload ended with ${signal ?? code}`;
+  if (child.killed) return `the reload command took more than ${RELOAD_TIMEOUT_MS / 1_000} s`;
+  return code === 0 ? undefined : `the reload command exited with ${signal ?? code}`;
 }
 
 interface KeeperPorts {

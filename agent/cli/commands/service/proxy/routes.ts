@@ -121,7 +121,7 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   const claim = (what: number | string): boolean => {
     const owner = routing.owners.get(what);
     if (owner === undefined) routing.owners.set(what, id);
-    else omit(`${what} already belongs to ${owner}`);
+    else omit(`${what} is already used by ${owner}`);
     return owner === undefined;
   };
   const names = listOf(label("VHOST")?.toLowerCase());
@@ -133,11 +133,11 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   if (label("PATH") && names.length === 0) omit(`a path needs the label HAPROXY_${index}_VHOST`);
   const addresses = names.flatMap((host) => {
     if (mode === "tcp") return omit("a virtual host needs the mode http") ?? [];
-    if (!VIRTUAL_HOST.test(host)) return omit(`${quoted(host)} is not a host name`) ?? [];
+    if (!VIRTUAL_HOST.test(host)) return omit(`${quoted(host)} is not a valid hostname`) ?? [];
     const first = routing.firstUsers.get(host) ?? service;
     // Otherwise another team could take over /login of an existing site.
     if (first.role !== service.role)
-      return omit(`${host} already belongs to ${first.id}, of another role`) ?? [];
+      return omit(`${host} is already used by ${first.id}, which is in another role`) ?? [];
     routing.firstUsers.set(host, first);
     return paths
       .filter((path) => claim(path === "/" ? host : host + path))
@@ -147,7 +147,8 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   const { from, to } = routing.ports;
   const isAllowed = /^\d+$/.test(asked ?? "") && Number(asked) >= from && Number(asked) <= to;
   if (asked !== undefined && !isAllowed) omit(`${quoted(asked)} is outside --ports ${from}-${to}`);
-  if (asked === undefined && names.length === 0) omit(`it needs the label HAPROXY_${index}_PORT`);
+  if (asked === undefined && names.length === 0)
+    omit(`the port needs the label HAPROXY_${index}_PORT`);
   const port = isAllowed && claim(Number(asked)) ? Number(asked) : undefined;
   if (port === undefined && addresses.length === 0) return undefined;
   const name = PLAIN_ID.test(id) ? id.slice(1).replaceAll("/", "_") : `service__${service.number}`;
@@ -163,7 +164,9 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
 /** As in marathon-lb, blanks separate several paths. */
 function pathsOf(text: string | undefined, omit: (why: string) => undefined): readonly string[] {
   const paths = new Set((text?.trim() || "/").split(/\s+/));
-  return [...paths].filter((path) => PATH.test(path) || omit(`${quoted(path)} is not a path`));
+  return [...paths].filter(
+    (path) => PATH.test(path) || omit(`${quoted(path)} is not a valid path`),
+  );
 }
 
 /** An agent reports its own address, so that is checked too. */
@@ -177,7 +180,7 @@ function serversOf(
     .filter((address) => {
       const { ip, port } = address;
       const isValid = isIP(ip) !== 0 && !ip.includes("%") && port >= 1 && port <= 65_535;
-      return isValid || omit(`${quoted(addressText(address))} is not an address`);
+      return isValid || omit(`${quoted(addressText(address))} is not a valid address`);
     });
   return [...new Set(addresses.map(addressText))].sort();
 }

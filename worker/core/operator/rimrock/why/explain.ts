@@ -150,7 +150,8 @@ function explainLack(scene: Scene, asker: Asker, place: AgentScene): Finding {
     const [own] = offers;
     if (own !== undefined) return offeredSince(own, scene.nowMs);
   } else if (rejection.reason !== "BELOW_MINIMUM") return rejection;
-  return { reason: "IN_USE", amount, holder: mainHolder(scene, agent) };
+  const facts = shortest(minimumOf(framework, role), resourcesFor(freeWithoutOffers(place), role));
+  return { reason: "IN_USE", amount, ...facts, holder: mainHolder(scene, agent) };
 }
 
 /** Why even the whole agent would not suffice; undefined if it would. */
@@ -167,9 +168,7 @@ function wholeFinding(
     return { reason: "NOT_UNDERSTOOD", amount, capability: lackedCapability(framework, usable) };
   }
   if (suits(total)) return { reason: "RESERVED", amount, role: mostReservedTo(total, usable) };
-  const { kind, wanted } = shortest(minimumOf(framework, role), total);
-  const facts = { kind, wanted: wanted / 1_000, free: amountIn(total, kind) / 1_000 };
-  return { reason: "TOO_SMALL", amount, ...facts };
+  return { reason: "TOO_SMALL", amount, ...shortest(minimumOf(framework, role), total) };
 }
 
 /** Undefined if the rules allow an offer in either stage. */
@@ -250,11 +249,11 @@ function mostReservedTo(total: Resources, usable: Resources): string {
 function shortest(
   anyOf: readonly Quantities[],
   has: Resources,
-): { readonly kind: string; readonly wanted: number } {
+): { readonly kind: string; readonly wanted: number; readonly free: number } {
   const [least = {}] = anyOf;
   const short = Object.entries(least).find(([kind, wanted]) => amountIn(has, kind) < wanted);
   const [kind, wanted] = short ?? Object.entries(least)[0] ?? ["cpus", 0];
-  return { kind, wanted };
+  return { kind, wanted: wanted / 1_000, free: amountIn(has, kind) / 1_000 };
 }
 
 /** For example "cpus:2; mem:512 or gpus:1". */

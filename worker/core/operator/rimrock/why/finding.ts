@@ -20,7 +20,8 @@ export type Finding =
   | Because<"TOO_SMALL", "amount" | "kind" | "wanted" | "free">
   | Because<"RESERVED", "amount" | "role">
   | Because<"NOT_UNDERSTOOD", "amount" | "capability">
-  | (Because<"IN_USE", "amount"> & Pick<rimrock.WhyGroup, "holder">)
+  /** As TOO_SMALL, but `free` is what tasks have left. */
+  | (Because<"IN_USE", "amount" | "kind" | "wanted" | "free"> & Pick<rimrock.WhyGroup, "holder">)
   /** Another client has the offer. The shares are those of `Standings.compare`. */
   | Because<"LOWER_SHARE" | "EQUAL_SHARE", Lost | "share" | "other_share" | "difference">
   | Because<"HIGHER_PRIORITY", Lost | "priority" | "other_priority">

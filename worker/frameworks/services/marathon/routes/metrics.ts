@@ -53,6 +53,6 @@ function gaugesOf(exchange: Exchange, root: PastTree) {
     gauge("groups.active", visibleGroups(caller, root).length, "Groups below the root."),
     gauge("deployments.active", listDeployments(state, caller).length, "Running deployments."),
     gauge("instances.running", running, "Running instances."),
-    gauge("instances.staged", staged, "Launched instances that do not run yet."),
+    gauge("instances.staged", staged, "Launched instances that are not running yet."),
   ];
 }

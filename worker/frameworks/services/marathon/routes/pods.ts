@@ -103,7 +103,7 @@ function killNamed(
 ): Answered {
   const malformed = ids.find((id) => parseTaskId(id)?.instanceId !== id);
   if (malformed !== undefined)
-    return refusal(invalid([["", `'${malformed}' is not the id of an instance`]]));
+    return refusal(invalid([["", `'${malformed}' is not a valid instance ID`]]));
   const instances = [...new Set(ids)]
     .flatMap((id) => exchange.state.instances.get(id) ?? [])
     .filter(({ serviceId }) => serviceId === exchange.id);
