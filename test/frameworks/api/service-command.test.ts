@@ -19,13 +19,13 @@ describe("a plan", () => {
     ];
     const { code, out } = await deploy({ id: "shop", apps }, "--plan");
     expect(out).toMatchInlineSnapshot(`
-      "- /shop/d  Is deleted, which stops 1 instance.
-      ! /shop/a  Restarts 1 instance, keeping at least 1 up, and goes back unless it succeeds within 10 min.
+      "- Delete /shop/d (stops 1 instance)
+      ! Update /shop/a (replaces 1 instance, keeping at least 1 running). Rolls back if not healthy within 10 min.
           mem: 128 → 64  (restarts)
-      ~ /shop/b  Is updated; nothing restarts or moves.
+      ~ Update /shop/b in place (no restarts)
           labels.x: (none) → "?1"
-      + /shop/e  Is new, and starts 1 instance.
-      = /shop/c  Stays as it is.
+      + Create /shop/e (1 instance)
+      = No changes to /shop/c
       "
     `);
     expect([code, cluster.tasks().map(({ id }) => id)]).toEqual([0, before]);
@@ -88,9 +88,9 @@ test("a service that waits says why, and starts when an agent joins", async () =
   await deploy([app("limited", { role: "team" }), app("big", { cpus: 8 }), picky], "--anyway");
   expect([await why("limited"), await why("big"), await why("picky")]).toMatchInlineSnapshot(`
     [
-      "No agent takes it: 1 agent not available (the role 'team' may have cpus:1.5 at most and has 1; 1 is wanted).",
-      "No agent takes it: 1 agent not available (too little is free for cpus:8; mem:128: tasks have the rest, mostly of 'marathon' in 'team').",
-      "No agent takes it: 1 agent ruled out by rack:IS:3.",
+      "Blocked on agent agent-1: quota exceeded for the role 'team': needs 1 cpus, but 1 of its limit of 1.5 is already allocated.",
+      "Insufficient CPU on agent agent-1: needs 8, only 7 is free.",
+      "Agent agent-1 is excluded by the constraint rack:IS:3.",
     ]
   `);
 });
@@ -311,12 +311,12 @@ test("import takes what it can, reports the rest, and keeps the cluster's token 
   };
   const { code, err } = await run("import http://old.example/ui/#/apps", { elsewhere });
   expect(err).toMatchInlineSnapshot(`
-    "rimrock: /shop/web: It starts without its dependency /shop/huge.
-    rimrock: /shop/db: Its persistent volumes start empty; copy the data yourself.
-    rimrock: /shop/huge is left out: It cannot run on the present agents. No agent fits: 1 agent with less than 99 cpus.
-    rimrock: /shop/bad is left out: instances: got -1, expected between 0 and 100000.
-    rimrock: /shop/mine is left out: It exists here with another definition.
-    rimrock: 3 definitions left out
+    "rimrock: /shop/web: The service starts without waiting for these dependencies, which are missing: /shop/huge.
+    rimrock: /shop/db: Persistent volumes start empty. Copy the data with 'rimrock volume upload'.
+    rimrock: skipped /shop/huge: The service cannot run on this cluster. Insufficient CPU on agent agent-1: needs 99, the agent has 8 in total.
+    rimrock: skipped /shop/bad: instances: got -1, expected between 0 and 100000.
+    rimrock: skipped /shop/mine: A service with this ID and a different definition already exists. Use --replace to overwrite it.
+    rimrock: 3 definitions could not be imported
     "
   `);
   expect([code, requests]).toEqual([1, ["GET http://old.example/v2/groups null"]]);
