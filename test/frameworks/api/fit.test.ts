@@ -11,10 +11,10 @@ test("every framework looks beyond the hundred emptiest agents before it says th
       (await operator.runs.plan({ command: "true", attributes: { rack } })).sentence,
       await cluster.request("POST", "/jobs?plan=true", job).then(({ text }) => text),
       await cluster.request("POST", "/services?plan=true", service).then(({ text }) => text),
-    ].map((text) => /No agent fits: \d+ agents/.exec(text)?.[0] ?? "fits");
+    ].map((text) => /All \d+ agents are excluded/.exec(text)?.[0] ?? "fits");
   };
   expect(await fitsIn("far")).toEqual(Array(3).fill("fits"));
-  expect(await fitsIn("none")).toEqual(Array(3).fill("No agent fits: 101 agents"));
+  expect(await fitsIn("none")).toEqual(Array(3).fill("All 101 agents are excluded"));
 });
 
 test("a list asks the master about five sizes, and equal sizes share a question", async () => {
@@ -31,6 +31,6 @@ test("a list asks the master about five sizes, and equal sizes share a question"
   await cluster.advance(10_000);
   const [{ services }, { jobs }] = [await operator.services.list(), await operator.jobs.list()];
   const explained = [true, true, true, true, true, false, true];
-  expect(services.map(({ why }) => why?.startsWith("No agent takes it"))).toEqual(explained);
-  expect(jobs.map(({ why }) => why?.startsWith("No agent fits"))).toEqual(explained);
+  expect(services.map(({ why }) => why?.endsWith("in total."))).toEqual(explained);
+  expect(jobs.map(({ why }) => why?.startsWith("Insufficient CPU"))).toEqual(explained);
 });

@@ -43,7 +43,7 @@ describe("a plan", () => {
       [{ instances: 5 }, "Only 4 of 5 instances"],
       [{ instances: 2, constraints: [["hostname", "UNIQUE"]] }, "hostname:UNIQUE"],
       [{ constraints: [["rack", "IS", "3"]] }, "rack:IS:3"],
-      [{ requirePorts: true, portDefinitions: [{ port: 80 }] }, "without port 80"],
+      [{ requirePorts: true, portDefinitions: [{ port: 80 }] }, "unable to provide host port 80"],
       [{ container: { type: "MESOS", volumes: [mount] } }, "short of mount disk space"],
       [{ role: "team/a", instances: 2 }, "the role 'team' allows 1"],
     ] as const) {
@@ -66,7 +66,7 @@ describe("a plan", () => {
     const more = app("more", { role: "team/b" });
     expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may stay pending: .*role 'team'/);
     await deploy(web);
-    expect(await planOf(more)).toContain("role 'team' has 0 cpus left");
+    expect(await planOf(more)).toContain("CPU quota in role 'team': needs 1, none is left");
     expect(await planOf({ ...web, cmd: "new" })).toMatch(/update would stall.*role 'team'/);
     const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0 };
     expect(await planOf({ ...web, cmd: "new", upgradeStrategy })).not.toContain("wait");
@@ -104,7 +104,9 @@ test("a service names the framework that holds the offers", async () => {
     body: JSON.stringify({ type: "SUBSCRIBE", subscribe }),
   });
   await deploy(app("web"));
-  expect((await services.list()).services[0]?.why).toContain("offered to 'hoarder'");
+  expect((await services.list()).services[0]?.why).toContain(
+    "offered to framework 'hoarder' (role '*')",
+  );
   await body?.cancel();
 });
 
@@ -203,7 +205,7 @@ test("cancelling a first deployment asks before it deletes the service", async (
   const { cluster, deploy, run, services } = await openShell();
   cluster.onLaunch = () => {};
   await deploy(app("db", WITH_VOLUME));
-  expect((await run("cancel db", { answer: "n\n" })).err).toContain("This deletes /db");
+  expect((await run("cancel db", { answer: "n\n" })).err).toContain("Canceling deletes /db");
   expect((await run("cancel db --keep", { answer: "n\n" })).code).toBe(0);
   expect(await services.get("db")).toMatchObject({ last_deployment: { state: "cancelled" } });
 });

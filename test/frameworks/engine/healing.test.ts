@@ -108,7 +108,7 @@ test("a service that fits nowhere lets the object sleep, and starts when an agen
   expect(engine.counts.length).toBe(steps);
   cluster.restartFramework();
   await engine.deploy({ id: "/small", cmd: "small" });
-  expect(engine.why()).toBe("No offer fits: 1 agent with less than 20 cpus.");
+  expect(engine.why()).toMatch(/^Insufficient CPU on agent agent-1: needs 20, only \d+ is free\.$/);
   await cluster.addAgent({ resources: "cpus:32;mem:1024;ports:[1000-1001]" });
   expect(engine.commands()).toEqual(["small", "v1"]);
 });

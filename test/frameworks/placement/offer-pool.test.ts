@@ -25,7 +25,9 @@ test("fixed ports are set aside before others are chosen, and no port is given t
   ];
   const { placements, rejections } = place([having("ports:[80-82]")], { parts }, { instances: 2 });
   expect(placements).toMatchObject([{ parts: [{ ports: [80, 82] }, { ports: [81] }] }]);
-  expect(rejections.sentence()).toBe("No offer fits: 1 agent without port 81.");
+  expect(rejections.sentence()).toBe(
+    "Agent h is unable to provide host port 81 (in use, or outside the agent's port range).",
+  );
   const any = place([offer("h")], { parts: [{ scalars: {}, ports: [0] }] }, { instances: 11 });
   const ports = any.placements.flatMap((it) => it.parts[0]?.ports);
   expect([ports.length, new Set(ports).size]).toEqual([10, 10]);
@@ -105,9 +107,9 @@ test("capacity says how many can ever fit, and what stops the others", () => {
     capacityFor(agents, { needs, instances }).sentence;
   expect(sentence(3)).toBeUndefined();
   expect(sentence(3, { ...SMALL, constraints: [constraint("hostname UNIQUE")] })).toBe(
-    "There is room for 2 of 3 instances, which leaves 2 agents ruled out by hostname:UNIQUE.",
+    "Only 2 of 3 instances can be placed. For the next instance: both agents are excluded by the constraint hostname:UNIQUE.",
   );
   expect(sentence(1, { ...SMALL, parts: [{ scalars: { mem: 2_048 } }] })).toBe(
-    "No agent fits: 2 agents with less than 2 GB mem.",
+    "Insufficient memory on both agents: needs 2 GB, at most 1 GB is free.",
   );
 });

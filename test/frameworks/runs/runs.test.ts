@@ -28,8 +28,10 @@ test("a waiting run says why, lets others pass, and starts when there is room", 
   const large = await api.create({ command, cpus: 5, instances: 2 });
   await cluster.advance(1_000);
   cluster.restartFramework("runs");
-  expect((await api.get(far.id)).why).toBe("No agent fits: 1 agent ruled out by rack:HAS:r1.");
-  expect((await api.get(large.id)).why).toMatch(/Too little is free now.*less than 5 cpus/);
+  expect((await api.get(far.id)).why).toBe(
+    "Agent agent-1 is excluded by the constraint rack:HAS:r1.",
+  );
+  expect((await api.get(large.id)).why).toMatch(/Insufficient CPU.*needs 5, only \d is free/);
   cluster.tasks()[0]?.end("TASK_FINISHED");
   await cluster.advance(1_000);
   await cluster.addAgent({ attributes: "rack:r1" });
@@ -45,7 +47,7 @@ test("a run names the quota or the maintenance that holds it back", async () => 
   });
   expect((await api.plan({ command, role: "batch", cpus: 2 })).starts).toBe("NEVER");
   const limited = await api.create({ command, role: "batch", cpus: 0.6, instances: 2 });
-  expect((await api.get(limited.id)).why).toMatch(/may have cpus:1 at most/);
+  expect((await api.get(limited.id)).why).toMatch(/Quota exceeded.*limit of 1/);
   const unavailability = { start: { nanoseconds: BigInt(cluster.nowMs()) * 1_000_000n } };
   const schedule = (windows: readonly maintenance.Window[]) =>
     operator.change({
@@ -190,7 +192,9 @@ test("a run belongs to its author", async () => {
   expect((await cluster.request("GET", `/runs/${id}`, undefined, viewer)).text).not.toContain(
     "private",
   );
-  expect((await cluster.request("GET", `/runs/${id}`, undefined, web)).json.why).toMatch(/5 cpus/);
+  expect((await cluster.request("GET", `/runs/${id}`, undefined, web)).json.why).toMatch(
+    /CPU.*needs 5/,
+  );
   expect(await post("/runs/plan", { ...definition, cpus: 1 }, web)).toBe(200);
   expect(await post(`/runs/${id}/kill`, {}, web)).toBe(200);
   expect(await api.get(id)).toMatchObject({ state: "KILLED", message: "Killed by web" });

@@ -135,7 +135,7 @@ function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): FailureGroup 
 function clauseOf(sentence: string): string {
   return sentence
     .replace(/^[A-Z](?![A-Z])/, (first) => first.toLowerCase())
-    .replace(/ \([0-9a-f-]{41,}\)|\.$/g, "");
+    .replace(/ \([0-9a-f-]{41,}\)|(?<=\()[0-9a-f-]{41,}, |\.$/g, "");
 }
 
 function obstacleOf({ phrase, agents, hostnames }: FailureGroup): Obstacle {

@@ -40,7 +40,7 @@ export class Quota {
         const has = Math.max(0, amount);
         if ((wanted[kind] ?? 0) <= has + TOLERANCE) continue;
         const shown = formatAmount(kind, Math.round(has * 1_000) / 1_000);
-        return `Insufficient ${resourceNoun(kind)} quota in role '${name}': needs ${formatAmount(kind, wanted[kind])}, ${shown} is left.`;
+        return `Insufficient ${resourceNoun(kind)} quota in role '${name}': needs ${formatAmount(kind, wanted[kind])}, ${has === 0 ? "none" : `only ${shown}`} is left.`;
       }
     }
     return undefined;

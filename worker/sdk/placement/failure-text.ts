@@ -68,13 +68,14 @@ function failureText(group: FailureGroup, total: number | undefined): string {
     const needs = `needs ${formatAmount(shortage.name, shortage.needed)}`;
     return `Insufficient ${resourceNoun(shortage.name)} on ${where}: ${needs}, ${freeText(shortage, agents)}.`;
   }
-  if (cause !== undefined) return `Blocked on ${where}: ${cause}.`;
-  return `${where.replace(/^a/, "A")} ${agents === 1 ? "is" : "are"} ${phrase}.`;
+  if (cause !== undefined)
+    return `Cannot start on ${where.replace(/^all/, "any of the").replace(/^both agents/, "either agent")}: ${cause}.`;
+  return `${where.charAt(0).toUpperCase()}${where.slice(1)} ${agents === 1 ? "is" : "are"} ${phrase}.`;
 }
 
 function agentsText({ agents, hostnames: [first] }: FailureGroup, total = 0): string {
   if (agents === 1) return first === undefined ? "1 agent" : `agent ${first}`;
-  if (agents === total) return `all ${formatNumber(agents)} agents`;
+  if (agents === total) return agents === 2 ? "both agents" : `all ${formatNumber(agents)} agents`;
   return `${formatNumber(agents)}${total > agents ? ` of ${formatNumber(total)}` : ""} agents`;
 }
 

@@ -56,7 +56,7 @@ describe.each(zones)("at each clock change in %s", (zone) => {
         ).toEqual(asked.map((ms) => (ms < dueMs ? times.slice(0, 2) : times.slice(1))));
         expect(countDue(schedule, dueMs - 1.5 * DAY_MS, dueMs + 1.5 * DAY_MS), wall).toBe(3);
         expect(previewOf(schedule, dueMs - 1).next[0]?.clockChange, wall).toContain(
-          `${newMs > oldMs ? "skip" : "show"} ${hour}:${minute}`,
+          `${newMs > oldMs ? "skips" : "makes"} ${hour}:${minute}`,
         );
       }
     }

@@ -67,10 +67,13 @@ function Step({ id, summary, fields, misfit, destroys_data, warnings = [] }: Pla
   const differences = fields.flatMap(({ field, before, after, restarts }) =>
     differencesOf(before, after, field).map((difference) => ({ ...difference, restarts })),
   );
+  const at = summary.indexOf(id);
   return (
     <div>
       <p>
-        <strong>{id}</strong> {summary.charAt(0).toLowerCase() + summary.slice(1)}
+        {summary.slice(0, at)}
+        <strong>{id}</strong>
+        {summary.slice(at + id.length)}
       </p>
       <Differences of={differences} />
       {destroys_data && (
