@@ -5,62 +5,68 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 
-/** `operator.tokens` */
+/** `operator.tokens`: creates, lists and revokes credentials. */
 export class Tokens extends RouteGroup {
-  /** Also lists passwords and the keys of machines, without their secrets. */
+  /** Lists tokens, passwords and machine keys, without their secret values. */
   list(options: CallOptions = {}): Promise<rimrock.Tokens> {
     return this.routes.call("GET /tokens", options);
   }
 
-  /** No later response has the token. */
+  /** Creates a token. Its value is in this response only, and cannot be retrieved later. */
   create(terms: rimrock.CreateToken, options: CallOptions = {}): Promise<rimrock.CreatedToken> {
     return this.routes.call("POST /tokens", options, terms);
   }
 
-  /** `recursive` also revokes the tokens and passwords that it created, `machines` the keys. */
+  /**
+   * Revokes a credential. `recursive` also revokes the tokens and passwords that were created with
+   * it, and `machines` also revokes the keys of the machines that joined with it.
+   */
   revoke(id: string, options: CallOptions & Omit<rimrock.RevokeToken, "id"> = {}): Promise<void> {
     return this.routes.call("DELETE /tokens/:id", { ...options, id });
   }
 
-  /** Imports up to 200 passwords. */
+  /** Imports up to 200 principals and passwords, in the format of a Mesos credentials file. */
   importPasswords(file: rimrock.ImportCredentials, options: CallOptions = {}): Promise<void> {
     return this.routes.call("POST /credentials", options, file);
   }
 }
 
-/** `operator.secrets` */
+/** `operator.secrets`: manages the secrets that tasks can use. */
 export class Secrets extends RouteGroup {
-  /** Without their values, which no route returns. */
+  /** Lists the secrets. Their values cannot be read back. */
   list(options: CallOptions = {}): Promise<rimrock.Secrets> {
     return this.routes.call("GET /secrets", options);
   }
 
-  /** Sets the value, who may use it, or both. */
+  /** Creates or updates a secret: sets its value, who may use it, or both. */
   set(name: string, secret: rimrock.PutSecret, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /secrets/:name", { ...options, name }, secret);
   }
 
+  /** Deletes a secret. */
   remove(name: string, options: CallOptions = {}): Promise<void> {
     return this.routes.call("DELETE /secrets/:name", { ...options, name });
   }
 
-  /** Encrypts all secrets again with the newest root secret. */
+  /** Re-encrypts all secrets with the newest root secret. Use it after rotating RIMROCK_SECRET. */
   reseal(options: CallOptions = {}): Promise<rimrock.Resealed> {
     return this.routes.call("POST /secrets/reseal", options);
   }
 }
 
-/** `operator.acls` */
+/** `operator.acls`: manages the access lists (ACLs), which restrict what principals may do. */
 export class Acls extends RouteGroup {
+  /** Returns the access lists. */
   get(options: CallOptions = {}): Promise<AclDocument> {
     return this.routes.call("GET /acls", options);
   }
 
-  /** Replaces all lists. A string is their JSON. */
+  /** Replaces all access lists. Accepts an object or a JSON string. */
   set(acls: AclDocument | string, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /acls", options, acls);
   }
 
+  /** Checks whether a principal is allowed to perform an action, and explains why. */
   check(
     question: rimrock.AccessQuestion,
     options: CallOptions = {},
@@ -69,51 +75,58 @@ export class Acls extends RouteGroup {
   }
 }
 
-/** `operator.isolation` */
+/** `operator.isolation`: manages how strictly tasks are isolated from the host and each other. */
 export class Isolation extends RouteGroup {
+  /** Returns the isolation mode, the allowed host paths, and the agents that cannot enforce it. */
   get(options: CallOptions = {}): Promise<rimrock.Isolation> {
     return this.routes.call("GET /isolation", options);
   }
 
-  /** Without `allow`, the allow list stays. Running tasks are not affected. */
+  /** Sets the mode. Omit `allow` to keep the allowed host paths. Running tasks are not affected. */
   set(setting: rimrock.SetIsolation, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /isolation", options, setting);
   }
 }
 
-/** `operator.issuers`: OpenID Connect issuers. Only the administrator may use it. */
+/** `operator.issuers`: manages OpenID Connect identity providers. For the administrator only. */
 export class Issuers extends RouteGroup {
+  /** Lists the issuers. */
   list(options: CallOptions = {}): Promise<rimrock.Issuers> {
     return this.routes.call("GET /issuers", options);
   }
 
-  /** Adds an issuer, or replaces the one of that name. */
+  /** Adds an issuer, or replaces the issuer with the same name. */
   set(issuer: rimrock.Issuer, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /issuers", options, issuer);
   }
 
+  /** Removes an issuer. */
   remove(name: string, options: CallOptions = {}): Promise<void> {
     return this.routes.call("DELETE /issuers/:name", { ...options, name });
   }
 }
 
-/** `operator.sessions`: the session cookie of a browser. */
+/** `operator.sessions`: signs a browser in and out. */
 export class Sessions extends RouteGroup {
-  /** The names of the issuers at which a browser can sign in. */
+  /** Lists the names of the issuers that are available for browser sign-in. */
   issuers(options: CallOptions = {}): Promise<{ readonly issuers: readonly string[] }> {
     return this.routes.call("GET /session", options);
   }
 
-  /** A short-lived code that signs a browser in with this client's credentials. */
+  /** Creates a short-lived code that signs a browser in with this client's credentials. */
   createCode(options: CallOptions = {}): Promise<{ readonly code: string }> {
     return this.routes.call("POST /session/code", options);
   }
 
-  /** In a page of the cluster's origin: trades this client's credentials for the cookie. */
+  /**
+   * Exchanges this client's credentials for a session cookie. Call it from a web page on the
+   * cluster's origin.
+   */
   signIn(options: CallOptions = {}): Promise<void> {
     return this.routes.call("POST /session", options);
   }
 
+  /** Clears the session cookie. */
   signOut(options: CallOptions = {}): Promise<void> {
     return this.routes.call("DELETE /session", options);
   }

@@ -4,31 +4,34 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 
-/** `operator.allocation` */
+/** `operator.allocation`: explains and configures how resources are shared between roles. */
 export class Allocation extends RouteGroup {
   /** Explains why a framework or a role is or is not offered resources. */
   why(question: rimrock.Why, options: CallOptions = {}): Promise<rimrock.WhyAnswer> {
     return this.routes.call("GET /why", { ...question, ...options });
   }
 
-  /** Simulates a change, and changes nothing. */
+  /** Simulates a change to quotas, weights, agents or tasks, without applying it. */
   whatIf(change: rimrock.WhatIf, options: CallOptions = {}): Promise<rimrock.WhatIfAnswer> {
     return this.routes.call("POST /what-if", options, change);
   }
 
+  /** Returns the allocation policy. */
   policy(options: CallOptions = {}): Promise<rimrock.Policy> {
     return this.routes.call("GET /policy", options);
   }
 
+  /** Sets the allocation policy by name. */
   setPolicy(policy: string, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /policy", options, { policy });
   }
 
+  /** Lists the priorities of roles. */
   priorities(options: CallOptions = {}): Promise<rimrock.Priorities> {
     return this.routes.call("GET /priorities", options);
   }
 
-  /** Other roles keep their priorities. */
+  /** Sets the priorities of the given roles. Other roles keep theirs. */
   setPriorities(
     priorities: readonly rimrock.RolePriority[],
     options: CallOptions = {},
@@ -37,38 +40,42 @@ export class Allocation extends RouteGroup {
   }
 }
 
-/** `operator.clusters`. Only the administrator may use it. */
+/** `operator.clusters`: manages the clusters of a deployment. For the administrator only. */
 export class Clusters extends RouteGroup {
+  /** Lists the clusters. */
   list(options: CallOptions = {}): Promise<rimrock.Clusters> {
     return this.routes.call("GET /clusters", options);
   }
 
+  /** Creates an empty cluster. */
   create(cluster: rimrock.Cluster, options: CallOptions = {}): Promise<void> {
     return this.routes.call("POST /clusters", options, cluster);
   }
 
+  /** Replaces the hostnames under which a cluster is reached. */
   setHosts(name: string, hosts: readonly string[], options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /clusters", options, { name, hosts });
   }
 
-  /** `force` deletes it even while tasks run. */
+  /** Deletes a cluster. With `force`, deletes it even if tasks are running. */
   delete(name: string, options: { readonly force?: boolean } & CallOptions = {}): Promise<void> {
     return this.routes.call("DELETE /clusters/:name", { ...options, name });
   }
 }
 
-/** `operator.backups`. docs/internals/formats.md describes the file. */
+/** `operator.backups`: exports, imports and restores a cluster's state. */
 export class Backups extends RouteGroup {
-  /** The response's body is the file, unread. The caller bounds the wait. */
+  /** Downloads a backup file as the response's body. It has no timeout; use `signal`. */
   export(request: rimrock.Export, { signal }: Required<CallOptions>): Promise<Response> {
     return this.routes.open("POST /export", { signal }, request);
   }
 
-  /** Sends one line of the file. The last line's response counts what was imported. */
+  /** Uploads one line of a backup file. The response to the last line counts what was imported. */
   importLine(line: rimrock.Import, options: CallOptions = {}): Promise<rimrock.Census | undefined> {
     return this.routes.call("POST /import", options, line);
   }
 
+  /** Restores the cluster to a point in time, or undoes the last restore. */
   restore(request: rimrock.Restore, options: CallOptions = {}): Promise<rimrock.Census> {
     return this.routes.call("POST /restore", options, request);
   }

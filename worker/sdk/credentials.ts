@@ -3,26 +3,29 @@ import { encodeBase64 } from "../protocol/wire/base64.ts";
 import { SchedulerError } from "./error.ts";
 import type { Transport } from "./transport.ts";
 
-export type Credentials =
-  /** A bearer token. A function is called for every request, so it can renew the token. */
-  { readonly token: string | (() => string | Promise<string>) } | Password;
+/**
+ * A bearer token, or a principal and password. `token` can be a function, which is called for every
+ * request and can therefore renew the token.
+ */
+export type Credentials = { readonly token: string | (() => string | Promise<string>) } | Password;
 
-/** Sent with HTTP Basic, as in Mesos. */
+/** A principal (user name) and its password, sent with HTTP Basic authentication. */
 export interface Password {
   readonly principal: string;
   readonly secret: string;
 }
 
-/** Both are sent to the master's origin only, even after a redirect. */
+/** How a client authenticates. Neither option is sent to another origin after a redirect. */
 export interface AccessOptions {
+  /** Omit this only if the cluster has authentication disabled. */
   readonly credentials?: Credentials | undefined;
-  /** For an access policy in front of the master. */
+  /** Extra HTTP headers, for an access proxy in front of the master. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
 /**
- * Reads RIMROCK_TOKEN, or RIMROCK_PRINCIPAL with RIMROCK_PASSWORD. Undefined if none is set. Throws
- * `INVALID_CALL` for any other combination.
+ * Reads credentials from RIMROCK_TOKEN, or from RIMROCK_PRINCIPAL and RIMROCK_PASSWORD. Returns
+ * undefined if none is set. Throws `INVALID_CALL` for any other combination.
  */
 export function credentialsFromEnvironment(
   environment: Readonly<Record<string, string | undefined>>,

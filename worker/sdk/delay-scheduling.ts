@@ -11,9 +11,10 @@
  * A task's clock starts with the first offer that it skips.
  */
 
-/** How close an agent is to what a task prefers. */
+/** Whether an agent is a task's preferred agent, is in a preferred rack, or is neither. */
 export type Locality = "AGENT" | "RACK" | "ANY";
 
+/** How long a task waits for an offer close to its data. */
 export interface DelayPolicy {
   /** How long to wait for a preferred agent before accepting a preferred rack. */
   readonly agentWaitMs: number;
@@ -23,22 +24,24 @@ export interface DelayPolicy {
 
 /** Where a task prefers to run. */
 export interface Preference {
-  /** Agents (ids or host names) that have the task's data; empty = no preference. */
+  /** The IDs or hostnames of the agents that have the task's data. Empty for no preference. */
   readonly agents: ReadonlySet<string>;
-  /** Racks of those agents; empty = racks play no part. */
+  /** The racks of those agents. Empty to ignore racks. */
   readonly racks: ReadonlySet<string>;
 }
 
+/** The agent and rack that an offer is for, named in the same way as in `Preference`. */
 export interface OfferPlace {
   readonly agent: string;
   readonly rack?: string;
 }
 
-/** Take the offer at this locality, or skip it until a deadline on the caller's clock. */
+/** Whether to accept an offer. If not, `takesAnyAtMs` is when the task will accept any agent. */
 export type DelayDecision =
   | { readonly take: true; readonly locality: Locality }
   | { readonly take: false; readonly takesAnyAtMs: number };
 
+/** Returns how close an offer's agent is to the task's preferred agents and racks. */
 export function localityOf(preference: Preference, place: OfferPlace): Locality {
   if (preference.agents.has(place.agent)) return "AGENT";
   if (place.rack !== undefined && preference.racks.has(place.rack)) return "RACK";
@@ -46,10 +49,8 @@ export function localityOf(preference: Preference, place: OfferPlace): Locality 
 }
 
 /**
- * The decision for one task and one offer. Pure.
- *
- * `waitingSinceMs`: when the task first let an offer pass since it last had one taken; undefined =
- * never.
+ * Decides whether a task should accept an offer or wait for one closer to its data. It keeps no
+ * state. `waitingSinceMs` is when the task first skipped an offer, or undefined if it has not.
  */
 export function decideDelay(
   policy: DelayPolicy,
@@ -71,20 +72,24 @@ export function decideDelay(
   return takes ? { take: true, locality } : { take: false, takesAnyAtMs: sinceMs + anyAfterMs };
 }
 
-/** Tracks waiting times by any key, such as a task id, or a job id for all of a job's tasks. */
+/**
+ * Delay scheduling: lets tasks skip offers for a limited time while they wait for an agent close to
+ * their data. Tracks the waiting time by any key, such as a task ID or a job ID.
+ */
 export class DelayScheduling<K> {
   readonly #policy: DelayPolicy;
   readonly #waitingSinceMs = new Map<K, number>();
 
+  /** `policy` sets the waiting times. */
   constructor(policy: DelayPolicy) {
     this.#policy = policy;
   }
 
   /**
-   * Whether `key` takes this offer; remembers that it let it pass. Launching more than one task
-   * under a key: after each local launch the clock starts anew, after one that is not local it
-   * stays run out, as in the paper, so that a job which must wait does not wait again for every
-   * task.
+   * Decides whether `key` should accept an offer, and starts its waiting time if not.
+   *
+   * The waiting time resets after a launch on a preferred agent. It does not reset after a launch
+   * elsewhere, so a job that has already waited does not wait again for each of its tasks.
    */
   offered(key: K, preference: Preference, place: OfferPlace, nowMs: number): DelayDecision {
     const waitingSinceMs = this.#waitingSinceMs.get(key);
@@ -94,7 +99,7 @@ export class DelayScheduling<K> {
     return decision;
   }
 
-  /** Nothing waits under `key` any more. */
+  /** Discards the waiting time of `key`. Call it when the key has no more pending tasks. */
   forget(key: K): void {
     this.#waitingSinceMs.delete(key);
   }

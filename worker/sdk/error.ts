@@ -5,35 +5,36 @@
  * and what to do where that is known.
  */
 
+/** Why an SDK call failed. Match on the code; the message is for people and may change. */
 export type SchedulerErrorCode =
-  /** The master said that the call itself is wrong (400, 413): sending it again cannot help. */
+  /** The master rejected the call as invalid (400, 413). Retrying cannot help. */
   | "INVALID_CALL"
-  /** No or wrong credentials (401). */
+  /** Credentials are missing or invalid (401). */
   | "UNAUTHENTICATED"
-  /** The caller may not do this (403). */
+  /** Permission denied (403). */
   | "FORBIDDEN"
-  /** There is no live stream, or the call named one that another has replaced. */
+  /** The scheduler is not connected, or a newer subscription has replaced its own. */
   | "NOT_SUBSCRIBED"
-  /** The master does not know the framework (any more); subscribing makes it known again. */
+  /** The master does not know the framework (any more). Subscribe again. */
   | "FRAMEWORK_UNKNOWN"
-  /** The answer to SUBSCRIBE was an ERROR event: the framework's description was refused. */
+  /** The master rejected the subscription, for example because of invalid roles. */
   | "REFUSED"
-  /** Another instance has subscribed with this framework's id. */
+  /** Another scheduler instance has subscribed with this framework's ID. */
   | "FAILED_OVER"
-  /** The framework has been torn down, here or by an operator. */
+  /** The framework has been removed, by `teardown` or by an operator. */
   | "FRAMEWORK_REMOVED"
   /** 404: there is no master at this URL, or no such agent or file. */
   | "NOT_FOUND"
-  /** The master does not serve this call, or not in this form (405, 406, 415, 501). */
+  /** The master does not support this call, or not in this form (405, 406, 415, 501). */
   | "UNSUPPORTED"
   /**
-   * No answer: network failure, no leader (503), a failure of the master (5xx), too many calls
-   * (429).
+   * A temporary failure: a network error, no leading master (503), a server error (5xx), or a
+   * rate limit (429).
    */
   | "UNAVAILABLE"
-  /** Nothing came on the stream for several heartbeat intervals. */
+  /** No event arrived for several heartbeat intervals. */
   | "HEARTBEAT_LOST"
-  /** The master, or something in between, ended the stream. */
+  /** The master or a proxy closed the event stream. */
   | "STREAM_ENDED"
   /** The response violates the protocol. */
   | "PROTOCOL"
@@ -50,14 +51,16 @@ const RETRYABLE: ReadonlySet<SchedulerErrorCode> = new Set<SchedulerErrorCode>([
   "PROTOCOL",
 ]);
 
+/** The error that every SDK method throws or rejects with, including those of `Operator`. */
 export class SchedulerError extends Error {
   override readonly name = "SchedulerError";
+  /** The kind of failure. */
   readonly code: SchedulerErrorCode;
-  /** The HTTP status, when the master answered with one. */
+  /** The HTTP status, if the server responded with an error. */
   readonly status: number | undefined;
-  /** How long a 429 asked the caller to wait. */
+  /** How long to wait before retrying, if the server rate limited the request (HTTP 429). */
   readonly retryAfterMs: number | undefined;
-  /** Finds the request in the control plane's log. */
+  /** The request's ID, for finding it in the control plane's log. */
   readonly requestId: string | undefined;
   /** The URL of the request, if the server responded with an error status. */
   readonly url: string | undefined;
@@ -85,11 +88,12 @@ export class SchedulerError extends Error {
     this.serverMessage = options.serverMessage;
   }
 
-  /** True: trying again later may succeed. False: something has to be changed first. */
+  /** True if the same call may succeed later. False if something must be changed first. */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);
   }
 
+  /** Whether `error` is a `SchedulerError` and, if `code` is given, has that code. */
   static is(error: unknown, code?: SchedulerErrorCode): error is SchedulerError {
     return error instanceof SchedulerError && (code === undefined || error.code === code);
   }

@@ -11,42 +11,54 @@ import { err, ok, type Result } from "../std/result.ts";
 import type { SchedulerError } from "./error.ts";
 
 interface EventFields {
-  /** The stream is up. If `resumed`, it replaces an earlier one, whose offers are void. */
+  /** The scheduler is connected. If `resumed`, it reconnected, and earlier offers are invalid. */
   SUBSCRIBED: {
     readonly framework_id: mesos.FrameworkID;
     readonly heartbeat_interval_seconds: number;
     readonly master_info?: mesos.MasterInfo;
     readonly resumed: boolean;
   };
+  /** Free resources on agents, which the framework should accept or decline. */
   OFFERS: { readonly offers: readonly mesos.Offer[] };
+  /** The master withdrew an offer; it can no longer be accepted. */
   RESCIND: { readonly offer_id: mesos.OfferID };
+  /** A task's state changed, or the master reported it in response to `reconcile`. */
   UPDATE: { readonly status: mesos.TaskStatus };
+  /** Data from one of the framework's custom executors. */
   MESSAGE: {
     readonly agent_id: mesos.AgentID;
     readonly executor_id: mesos.ExecutorID;
     readonly data: Uint8Array;
   };
   /**
-   * Without `executor_id` the agent is gone; with it, that executor ended with `status` (wait(2)).
+   * An agent was lost or, if `executor_id` is set, an executor exited with the wait(2) `status`.
    */
   FAILURE: {
     readonly agent_id?: mesos.AgentID;
     readonly executor_id?: mesos.ExecutorID;
     readonly status?: number;
   };
+  /** Requests to vacate agents, for example before maintenance. */
   INVERSE_OFFERS: { readonly inverse_offers: readonly mesos.InverseOffer[] };
+  /** The master withdrew a request to vacate an agent. */
   RESCIND_INVERSE_OFFER: { readonly inverse_offer_id: mesos.OfferID };
+  /** The state of an operation with an ID, such as a reservation, changed. */
   UPDATE_OPERATION_STATUS: { readonly status: mesos.OperationStatus };
+  /** Sent periodically to show that the connection is alive. */
   HEARTBEAT: Readonly<Record<never, never>>;
-  /** The stream is lost and will be opened again after `retry_in_ms`; tasks go on meanwhile. */
+  /** The connection was lost. The scheduler reconnects after `retry_in_ms`; tasks keep running. */
   DISCONNECTED: { readonly error: SchedulerError; readonly retry_in_ms: number };
-  /** Only with `reportsReconciled`: the updates before it cover every task that may be alive. */
+  /** Only with `reportsReconciled`: every task that may be running has now been reported. */
   RECONCILED: Readonly<Record<never, never>>;
 }
 
+/** The `type` of a `SchedulerEvent`, such as "OFFERS" or "UPDATE". */
 export type SchedulerEventType = keyof EventFields;
 
-/** Distributes over T: `SchedulerEvent` is the union, `SchedulerEvent<"OFFERS">` one member. */
+/**
+ * An event that a scheduler receives. `SchedulerEvent` is any event, and `SchedulerEvent<"OFFERS">`
+ * is an event of one type.
+ */
 export type SchedulerEvent<T extends SchedulerEventType = SchedulerEventType> = {
   [K in T]: { readonly type: K } & EventFields[K];
 }[T];

@@ -13,11 +13,13 @@ import { abortable } from "./transport.ts";
 const SILENCE_MS = 45_000;
 const BACK_OFF = { initialMs: 500, maxMs: 5_000 };
 
+/** The options for following a stream of events. */
 export interface FollowEventsOptions {
-  /** Aborting ends the events without an error. */
+  /** Ends the stream without an error. */
   readonly signal?: AbortSignal;
+  /** Called each time the stream connects. */
   readonly onConnected?: () => void;
-  /** Called before each new attempt. A failure of the very first one is thrown instead. */
+  /** Called before each attempt to reconnect. If the first connection fails, it throws instead. */
   readonly onDisconnected?: (error: SchedulerError) => void;
 }
 

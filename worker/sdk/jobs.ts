@@ -19,30 +19,33 @@ import type { CallOptions } from "./master-client.ts";
 import { type KeyedOptions, RouteGroup } from "./routes.ts";
 
 interface DueOptions extends CallOptions {
-  /** The `due` of a run. */
+  /** The run's scheduled time, as in its `due` field. */
   readonly due?: string | undefined;
 }
 
-/** Every method rejects with a `SchedulerError` on failure. */
+/** `operator.jobs`: manages jobs, which run on a schedule or after other jobs. */
 export class Jobs extends RouteGroup {
+  /** Returns one page of jobs. */
   list(options: JobFilter & CallOptions = {}): Promise<JobPage> {
     return this.routes.call("GET /jobs", options);
   }
 
+  /** Returns a job's definition and status. */
   get(name: string, options: CallOptions = {}): Promise<ShownJob> {
     return this.routes.call("GET /jobs/job", { ...options, name });
   }
 
-  /** In Prometheus' text format. `records.metrics` includes them. */
+  /** Returns the job metrics in the Prometheus text format. `records.metrics` includes them. */
   async metrics(options: CallOptions = {}): Promise<string> {
     return new TextDecoder().decode((await this.routes.bytes("GET /jobs/metrics", options)).data);
   }
 
+  /** Validates a schedule and returns its next scheduled times. */
   async preview(schedule: Schedule | string, options: CallOptions = {}): Promise<SchedulePreview> {
     return this.routes.call("POST /jobs/preview", options, JSON.stringify(schedule));
   }
 
-  /** Creates or replaces jobs: all of them, or none. A string is their JSON. */
+  /** Creates or replaces jobs; if one is invalid, none is saved. Also accepts a JSON string. */
   save(
     jobs: JobDefinition | ShortJob | readonly (JobDefinition | ShortJob)[] | string,
     options: SaveParameters & CallOptions = {},
@@ -50,38 +53,45 @@ export class Jobs extends RouteGroup {
     return this.routes.call("POST /jobs", options, jobs);
   }
 
+  /** Returns one page of a job's runs, newest first. */
   history(name: string, options: HistoryFilter & CallOptions = {}): Promise<HistoryPage> {
     return this.routes.call("GET /jobs/history", { ...options, name });
   }
 
+  /** Returns the job's run for the scheduled time `due`. */
   getRun(name: string, due: string, options: CallOptions = {}): Promise<JobRun> {
     return this.routes.call("GET /jobs/run", { ...options, name, due });
   }
 
-  /** Default: the job's newest due time. */
+  /**
+   * Returns the jobs linked to this job by dependencies, with their runs for one scheduled time
+   * (default: the latest).
+   */
   graph(name: string, options: DueOptions = {}): Promise<JobGraph> {
     return this.routes.call("GET /jobs/graph", { ...options, name });
   }
 
-  /** Adds a run now, even to a paused job. Repeats the request if it gets no answer. */
+  /** Starts a run now, even if the job is paused. Retries safely if no response arrives. */
   run(name: string, input: RunInput = {}, options: KeyedOptions = {}): Promise<JobRun> {
     return this.routes.callKeyed("POST /jobs/run", { ...options, name }, input);
   }
 
-  /** Restarts a due time, by default the newest, from where its graph has failed. */
+  /** Reruns the failed jobs of a dependency graph for one scheduled time (default: the latest). */
   retry(name: string, options: DueOptions = {}): Promise<AffectedRuns> {
     return this.routes.call("POST /jobs/retry", { ...options, name });
   }
 
+  /** Pauses a job, so that it starts no scheduled runs. */
   pause(name: string, options: CallOptions = {}): Promise<ListedJob> {
     return this.routes.call("POST /jobs/pause", { ...options, name });
   }
 
+  /** Resumes a paused job. */
   resume(name: string, options: CallOptions = {}): Promise<ListedJob> {
     return this.routes.call("POST /jobs/resume", { ...options, name });
   }
 
-  /** Default: all of the job's runs that have not ended. */
+  /** Kills the run for the scheduled time `due`, or by default all of the job's unfinished runs. */
   kill(name: string, options: DueOptions = {}): Promise<AffectedRuns> {
     return this.routes.call("POST /jobs/kill", { ...options, name });
   }

@@ -12,9 +12,10 @@ const CAPABILITIES = [
 ] as const;
 
 /**
- * Fills unset fields with safe values: tasks survive a week without their scheduler, and a task on
- * a silent agent is UNREACHABLE instead of LOST, because it may return. With Mesos' own defaults,
- * tasks end when their scheduler disconnects.
+ * Returns `framework` with defaults for long-running tasks. Tasks keep running for a week while
+ * their scheduler is disconnected, and a task on an unreachable agent is reported as UNREACHABLE
+ * instead of LOST, because it may return. Without these settings, tasks are killed when their
+ * scheduler disconnects. Fields that you set are kept.
  */
 export function longLived(framework: mesos.FrameworkInfo): mesos.FrameworkInfo {
   const { failover_timeout = WEEK_SECONDS, capabilities = CAPABILITIES } = framework;

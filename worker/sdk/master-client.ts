@@ -46,8 +46,9 @@ export interface UploadOptions {
   readonly body: ReadableStream<Uint8Array>;
 }
 
-/** Aborting rejects the call with ABORTED; the master may have got it all the same. */
+/** The options that every SDK call accepts. */
 export interface CallOptions {
+  /** Cancels the call, which then rejects with ABORTED. The master may still have received it. */
   readonly signal?: AbortSignal;
 }
 

@@ -28,33 +28,55 @@ import { Volumes } from "./volumes.ts";
 /** Longer than for the master: a call may have to wait for the agent's next poll. */
 const CALL_TIMEOUT_MS = 30_000;
 
+/** The options of an `Operator`. */
 export interface OperatorOptions extends AccessOptions {
-  /** Base URL of the master, or of one cluster. */
+  /** The master's URL. For a named cluster, include its path: "https://host/c/blue". */
   readonly master: string;
+  /** Sends the HTTP requests. Default: `httpTransport()`. */
   readonly transport?: Transport;
+  /** How long to wait for a response. Default: 30,000. */
   readonly callTimeoutMs?: number;
 }
 
-/** Every method rejects with a `SchedulerError` on failure. */
+/**
+ * The client for managing a cluster: services, jobs, runs, secrets, agents and more. It can do what
+ * the `rimrock` command does. Every method rejects with a `SchedulerError` on failure.
+ */
 export class Operator extends UntypedCalls {
+  /** Lists of tasks, agents and frameworks; events, history, usage and metrics. */
   readonly records: Records;
+  /** Webhooks. */
   readonly hooks: Hooks;
+  /** One-off commands. */
   readonly runs: Runs;
+  /** Scheduled jobs, and jobs that run after other jobs. */
   readonly jobs: Jobs;
+  /** Long-running services and their deployments. */
   readonly services: Services;
+  /** The persistent volumes of services. */
   readonly volumes: Volumes;
+  /** The allocation policy, role priorities, and the `why` and `what-if` explanations. */
   readonly allocation: Allocation;
+  /** Tokens and other credentials. */
   readonly tokens: Tokens;
+  /** Stored secrets. */
   readonly secrets: Secrets;
+  /** Access lists. */
   readonly acls: Acls;
+  /** Isolation between tenants. */
   readonly isolation: Isolation;
+  /** OpenID Connect identity providers. */
   readonly issuers: Issuers;
+  /** Browser sign-in. */
   readonly sessions: Sessions;
+  /** The clusters of this deployment. */
   readonly clusters: Clusters;
+  /** Export, import and point-in-time restore. */
   readonly backups: Backups;
   readonly #client: MasterClient;
   readonly #routes: Routes;
 
+  /** Creates a client. It sends no request until you call a method. */
   constructor(options: OperatorOptions) {
     const client = new MasterClient({
       transport: httpTransport(),
@@ -82,24 +104,27 @@ export class Operator extends UntypedCalls {
     this.backups = new Backups(routes);
   }
 
-  /** Calls a JSON route of the contract by its name: `call("GET /jobs/job", { name })`. */
+  /** Calls any JSON route of the HTTP API, with types: `call("GET /jobs/job", { name })`. */
   call<R extends CalledRoute>(route: R, ...args: CallArguments<R>): Promise<ResponseOf<R>> {
     return this.#routes.call(route, ...args);
   }
 
+  /** Sends a read call of the Mesos operator API, such as GET_AGENTS, and returns the response. */
   ask(call: master.Call, options: CallOptions = {}): Promise<master.Response> {
     return this.#client.ask(operatorCall(call), options);
   }
 
-  /** Sends a call that changes the cluster, and resolves once it has taken effect. */
+  /** Sends a Mesos operator call such as UPDATE_QUOTA, and resolves once it has taken effect. */
   change(call: master.Call, options: CallOptions = {}): Promise<void> {
     return this.#client.post(operatorCall(call), options);
   }
 
+  /** Returns the identity that the master sees for this client's credentials. */
   whoami(options: CallOptions = {}): Promise<rimrock.Caller> {
     return this.#routes.call("GET /whoami", options);
   }
 
+  /** Returns the OpenAPI document of the HTTP API. */
   openApi(options: CallOptions = {}): Promise<ResponseOf<"GET /openapi.json">> {
     return this.#routes.call("GET /openapi.json", options);
   }
@@ -109,44 +134,55 @@ export class Operator extends UntypedCalls {
     return this.#routes.call("POST /kill-task", options, kill);
   }
 
-  /** Begins a drain that moves an agent's service instances, then stops its other tasks. */
+  /**
+   * Starts to drain an agent: moves its service instances elsewhere, then stops its other tasks.
+   */
   drainAgent(drain: rimrock.SafeDrain, options: CallOptions = {}): Promise<void> {
     return this.#routes.call("POST /drain-agent", options, drain);
   }
 
-  /** The command of a live task, without its environment. */
+  /** Returns the command of an active task, without its environment variables. */
   taskCommand(task: OfTask, options: CallOptions = {}): Promise<rimrock.TaskCommand> {
     return this.#routes.call("GET /task-command", { ...task, ...options });
   }
 
-  /** The stored tail of an ended task's output. `findOutput` also looks in the sandbox. */
+  /**
+   * Returns the end of a terminated task's stdout or stderr from the output bucket. `findOutput`
+   * also looks on the task's agent.
+   */
   taskOutput(output: OutputParameters, options: CallOptions = {}): Promise<Download> {
     return this.#routes.bytes("GET /task-output", { ...output, ...options });
   }
 
+  /** Lists the agents that are unreachable, stopped, or unable to start tasks. */
   unavailableAgents(options: CallOptions = {}): Promise<rimrock.UnavailableAgents> {
     return this.#routes.call("GET /unavailable-agents", options);
   }
 
-  /** The agent's program, as this deployment serves it. */
+  /** Downloads the agent program that this deployment serves. */
   agentFile(options: CallOptions = {}): Promise<Download> {
     return this.#routes.bytes("GET /agent/rimrock-agent.mjs", options);
   }
 
+  /** Downloads the shell script that installs the agent on a machine. */
   agentInstallScript(options: CallOptions = {}): Promise<Download> {
     return this.#routes.bytes("GET /agent/install", options);
   }
 
+  /** Sends a call of the Mesos agent API to an agent, through the master. */
   askAgent(agentId: string, call: agent.Call, options: CallOptions = {}): Promise<agent.Response> {
     return this.#client.ask(agentCall(agentId, call), options);
   }
 
-  /** Which file an agent runs, and how its upgrade stands. */
+  /** Returns which build an agent runs, and the state of its upgrade. */
   upgradeStatus(agentId: string, { signal }: CallOptions = {}): Promise<link.UpgradeStatus> {
     return this.#routes.call("GET /agent/:agent/upgrade", { agent: agentId, signal });
   }
 
-  /** Resolves when the agent has begun. Poll `upgradeStatus` then, or it goes back. */
+  /**
+   * Starts an agent's upgrade. Afterwards, poll `upgradeStatus`: the agent rolls back unless its
+   * new version receives such a call in time.
+   */
   upgradeAgent(
     agentId: string,
     message: link.Upgrade,
@@ -155,7 +191,7 @@ export class Operator extends UntypedCalls {
     return this.#routes.call("POST /agent/:agent/upgrade", { agent: agentId, signal }, message);
   }
 
-  /** The agent's answer with its body unread; the caller bounds the wait. */
+  /** Like `askAgent`, but returns the raw HTTP response. It has no timeout; use `signal`. */
   openAgentAnswer(
     agentId: string,
     call: agent.Call,
@@ -165,8 +201,9 @@ export class Operator extends UntypedCalls {
   }
 
   /**
-   * A call whose answer is a stream of ProcessIO. Resolves when the agent has accepted it; the
-   * stream ends when the container has, and breaks off with a `SchedulerError`.
+   * Sends an agent call that streams a container's output, such as ATTACH_CONTAINER_OUTPUT.
+   * Resolves when the agent accepts the call. The stream ends when the container exits, and throws
+   * a `SchedulerError` if it is interrupted.
    */
   async openAgentStream(
     agentId: string,
@@ -178,7 +215,7 @@ export class Operator extends UntypedCalls {
     return processOutput(await this.#client.open(post, signal), signal);
   }
 
-  /** Streams what a client types; resolves when the agent has taken all of it. */
+  /** Streams input to a container's stdin. Resolves when the agent has received all of it. */
   async sendAgentInput(
     agentId: string,
     input: AsyncIterable<agent.CallAttachContainerInput>,
@@ -194,7 +231,8 @@ export class Operator extends UntypedCalls {
   }
 
   /**
-   * One piece of a file on an agent; `data` is empty at the end, `size` the whole file's. Bytes.
+   * Reads up to `length` bytes at `offset` from a file on an agent. `data` is empty at the end of
+   * the file, and `size` is the size of the whole file in bytes.
    */
   async readFile(
     agentId: string,

@@ -24,7 +24,7 @@ import type { CallOptions, MasterClient } from "./master-client.ts";
 import { type NoOthers, withParameters } from "./paths.ts";
 import { type Read, RouteGroup, type Routes, withReadAt } from "./routes.ts";
 
-/** Every method rejects with a `SchedulerError` on failure. */
+/** `operator.records`: reads a cluster's lists, events, history, usage and metrics. */
 export class Records extends RouteGroup {
   readonly #client: MasterClient;
 
@@ -33,7 +33,10 @@ export class Records extends RouteGroup {
     this.#client = client;
   }
 
-  /** Reads a JSON route of the contract by its name, and adds `readAt`. */
+  /**
+   * Calls a GET route of the HTTP API. The result also has `readAt`, a cursor to pass to `events`
+   * as `after` to receive every later change.
+   */
   read<R extends ReadRoute>(
     route: R,
     parameters: ParametersOf<R> & NoOthers,
@@ -42,7 +45,7 @@ export class Records extends RouteGroup {
     return this.routes.read(route, parameters, options);
   }
 
-  /** @deprecated Nothing checks the path or the type. Use `read`. */
+  /** @deprecated Use `read`, which checks the path and the response type. */
   get<Answer extends object>(
     path: string,
     parameters: object = {},
@@ -53,7 +56,7 @@ export class Records extends RouteGroup {
     );
   }
 
-  /** One page of tasks, agents or frameworks, live and ended. */
+  /** Returns one page of tasks, agents or frameworks, both active and recently terminated. */
   search<K extends ListKind>(
     kind: K,
     parameters?: WholeSearch<K>,
@@ -72,10 +75,12 @@ export class Records extends RouteGroup {
     return searchList((route, query) => this.read(route, query, options), kind, parameters);
   }
 
+  /** Reports the resources allocated and used over a period, by default for each role. */
   usage(parameters: UsageParameters = {}, options: CallOptions = {}): Promise<Read<UsageReport>> {
     return this.read("GET /history/usage", parameters, options);
   }
 
+  /** Returns the cluster's total, allocated, offered and free resources over time. */
   resourceSeries(
     parameters: SeriesParameters = {},
     options: CallOptions = {},
@@ -83,7 +88,10 @@ export class Records extends RouteGroup {
     return this.read("GET /series/resources", parameters, options);
   }
 
-  /** Also makes the task's agent send a sample every few seconds for a while. */
+  /**
+   * Returns a task's CPU and memory use over time. For a while afterwards, its agent sends a sample
+   * every few seconds.
+   */
   taskSeries(
     parameters: TaskSeriesParameters,
     options: CallOptions = {},
@@ -91,7 +99,7 @@ export class Records extends RouteGroup {
     return this.read("GET /series/task", parameters, options);
   }
 
-  /** One page of what has happened, newest first. */
+  /** Returns one page of the history of `kind`, such as "tasks" or "audit", newest first. */
   history<K extends HistoryKind>(
     kind: K,
     parameters?: HistoryParameters<K>,
@@ -103,12 +111,15 @@ export class Records extends RouteGroup {
     return page as Promise<HistoryPage<K>>;
   }
 
-  /** The newest entries of the audit log. `history` can search it. */
+  /** Returns the newest entries of the audit log. Use `history` to search it. */
   audit(options: GetAudit & CallOptions = {}): Promise<Audit> {
     return this.routes.call("GET /audit", options);
   }
 
-  /** Follows the events, and resumes after a lost connection. A gap rejects with status 410. */
+  /**
+   * Yields cluster events as they happen, and reconnects automatically. Throws an error with status
+   * 410 if events were missed and are no longer stored.
+   */
   events(
     parameters: EventParameters = {},
     options: FollowEventsOptions = {},
@@ -117,6 +128,7 @@ export class Records extends RouteGroup {
     return followEvents(open, parameters, options);
   }
 
+  /** Returns one page of recent events, newest first. */
   searchEvents(
     parameters: EventFilter & PageParameters = {},
     options: CallOptions = {},
@@ -124,11 +136,15 @@ export class Records extends RouteGroup {
     return this.read("GET /events/search", parameters, options);
   }
 
-  /** In Prometheus' text format. `metricsTargets` names the shards of a large cluster. */
+  /**
+   * Returns metrics in the Prometheus text format. For a large cluster, request each `shard` that
+   * `metricsTargets` lists.
+   */
   async metrics(options: { readonly shard?: string } & CallOptions = {}): Promise<string> {
     return new TextDecoder().decode((await this.routes.bytes("GET /metrics", options)).data);
   }
 
+  /** Lists the scrape targets (shards) for Prometheus HTTP service discovery. */
   metricsTargets(options: CallOptions = {}): Promise<readonly MetricsTarget[]> {
     return this.routes.call("GET /metrics/targets", options);
   }

@@ -7,32 +7,36 @@
  */
 import type * as mesos from "../protocol/v1/mesos.ts";
 
-/** What a task needs, by resource name. `ports` is how many; which ones is decided by the offer. */
+/** The resources that a task needs. */
 export interface Wanted {
+  /** CPU cores; fractions are allowed. */
   readonly cpus?: number;
-  /** MB. */
+  /** Memory in MB. */
   readonly mem?: number;
-  /** MB. */
+  /** Disk space in MB. */
   readonly disk?: number;
+  /** The number of GPUs. */
   readonly gpus?: number;
+  /** The number of ports. The offer determines which ports the task gets. */
   readonly ports?: number;
 }
 
 export type WantedName = keyof Wanted;
 
-/** One resource that does not suffice. */
+/** A resource of which an offer has less than the task needs. */
 export interface Shortage {
   readonly name: WantedName;
   readonly wanted: number;
   readonly available: number;
 }
 
+/** The result of `takeResources`: the task's resources and the remainder, or the shortages. */
 export type TakeResult =
   | {
       readonly ok: true;
-      /** For `TaskInfo.resources`, with the reservations of the offer. */
+      /** The task's resources, for `TaskInfo.resources`. They keep the offer's reservations. */
       readonly taken: readonly mesos.Resource[];
-      /** What the offer has left, to take the next task out of. */
+      /** The remaining resources; pass them to `takeResources` for the next task. */
       readonly rest: readonly mesos.Resource[];
       /** The ports that were taken, in ascending order. */
       readonly ports: readonly number[];
@@ -41,7 +45,10 @@ export type TakeResult =
 
 const NAMES = ["cpus", "mem", "disk", "gpus", "ports"] as const satisfies readonly WantedName[];
 
-/** How much of a scalar is there, reserved or not; 0 when there is none. */
+/**
+ * Returns the total of a numeric resource such as "cpus", reserved or not, or 0 if there is none.
+ * Ignores revocable and shared resources, volumes and dedicated disks.
+ */
 export function scalarOf(resources: readonly mesos.Resource[], name: string): number {
   let thousandths = 0;
   for (const resource of resources) {
@@ -50,16 +57,17 @@ export function scalarOf(resources: readonly mesos.Resource[], name: string): nu
   return thousandths / 1_000;
 }
 
+/** Returns the number of CPU cores in an offer. */
 export function cpusOf(offer: mesos.Offer): number {
   return scalarOf(offer.resources ?? [], "cpus");
 }
 
-/** MB. */
+/** Returns the memory in an offer, in MB. */
 export function memOf(offer: mesos.Offer): number {
   return scalarOf(offer.resources ?? [], "mem");
 }
 
-/** How many ports are there. */
+/** Returns the number of ports in a list of resources. */
 export function portCountOf(resources: readonly mesos.Resource[]): number {
   let count = 0n;
   for (const resource of resources) {
@@ -70,8 +78,8 @@ export function portCountOf(resources: readonly mesos.Resource[]): number {
 }
 
 /**
- * Takes what a task needs, all or nothing. Uses reserved resources first, to leave unreserved ones
- * for other roles.
+ * Splits offered resources into what a task needs and the remainder, or reports what is missing.
+ * Uses reserved resources first, to leave unreserved resources for other roles.
  */
 export function takeResources(offered: readonly mesos.Resource[], wanted: Wanted): TakeResult {
   const shortages: Shortage[] = [];
@@ -98,7 +106,7 @@ export function takeResources(offered: readonly mesos.Resource[], wanted: Wanted
   return { ok: true, taken, rest, ports: ports.sort((a, b) => a - b) };
 }
 
-/** One unreserved scalar resource, for tasks whose resources come from no offer. */
+/** Builds an unreserved numeric resource, such as `scalar("cpus", 0.5)`. */
 export function scalar(name: string, value: number): mesos.Resource {
   return { name, type: "SCALAR", scalar: { value } };
 }

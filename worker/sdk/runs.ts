@@ -12,9 +12,9 @@ import type { ShortRun } from "../protocol/short-form.ts";
 import type { CallOptions } from "./master-client.ts";
 import { type KeyedOptions, RouteGroup } from "./routes.ts";
 
-/** Every method rejects with a `SchedulerError` on failure. A definition may be JSON text. */
+/** `operator.runs`: manages runs, which are commands that the cluster executes once. */
 export class Runs extends RouteGroup {
-  /** Repeats the request a few times if it gets no answer. */
+  /** Starts a run from a definition or its JSON string. Retries safely if no response arrives. */
   create(
     definition: RunDefinition | ShortRun | string,
     options: KeyedOptions = {},
@@ -22,7 +22,7 @@ export class Runs extends RouteGroup {
     return this.routes.callKeyed("POST /runs", options, definition);
   }
 
-  /** Checks a definition and says where it would run. Creates nothing. */
+  /** Validates a definition and reports where it would run, without starting it. */
   plan(
     definition: RunDefinition | ShortRun | string,
     { signal }: CallOptions = {},
@@ -30,15 +30,17 @@ export class Runs extends RouteGroup {
     return this.routes.call("POST /runs/plan", { signal }, definition);
   }
 
+  /** Returns one page of runs, newest first. */
   list(options: RunFilter & CallOptions = {}): Promise<RunPage> {
     return this.routes.call("GET /runs", options);
   }
 
+  /** Returns a run with the status of its instances. */
   get(id: string, { signal }: CallOptions = {}): Promise<Run> {
     return this.routes.call("GET /runs/:id", { id, signal });
   }
 
-  /** Cancels the instances that wait, and kills the others. */
+  /** Cancels a run's pending instances, and kills its running instances. */
   kill(id: string, { signal }: CallOptions = {}): Promise<ListedRun> {
     return this.routes.call("POST /runs/:id/kill", { id, signal });
   }

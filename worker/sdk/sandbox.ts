@@ -11,25 +11,32 @@ import { type RotatedFile, RotatedLog } from "./rotated-log.ts";
 /** An answer of so many bytes may have been cut short. */
 const FULL_BYTES = 32 * 1024;
 
+/** The options of `followFile`. */
 export interface FollowOptions {
+  /** The ID of the agent that has the file. */
   readonly agentId: string;
-  /** Where the agent shows it: see `outputPath`. */
+  /** The file's path in the agent's file API, for example from `outputPath`. */
   readonly path: string;
+  /** The byte position at which to start. Default: 0. */
   readonly offset?: number;
-  /** The rotated files that precede `offset`. Default: those that exist at the first read. */
+  /** The rotated log files that precede `offset`. Default: those that exist at the first read. */
   readonly older?: readonly RotatedFile[];
-  /** The shortest and the longest pause while nothing new is there. */
+  /** The shortest and longest delay between polls while there is no new data. */
   readonly pollMs: { readonly initial: number; readonly max: number };
-  /** How long to keep retrying after the writer has ended. */
+  /** How long to keep retrying failed reads after the task has exited. */
   readonly graceMs: number;
-  /** Resolves when the writer has ended. The rest of the file is then read once more. */
+  /** A promise that you resolve when the task exits. The rest of the file is then read. */
   readonly ended: Promise<void>;
+  /** Stops following the file. */
   readonly signal: AbortSignal;
-  /** Called when rotation removed content before it could be read. */
+  /** Called when log rotation deleted output before it could be read. */
   readonly onGap?: () => void;
 }
 
-/** Where the output of a command task lies in the agent's view of its files. */
+/**
+ * Returns the path of a task's stdout or stderr in the agent's file API. For a task without a
+ * custom executor, pass the task's ID as `executorId`.
+ */
 export function outputPath(
   frameworkId: string,
   executorId: string,
@@ -39,10 +46,11 @@ export function outputPath(
 }
 
 /**
- * Yields the file's bytes in order, across rotations, from `offset` until its writer has ended.
- * Waits for a missing file, and retries while the agent is unreachable. Throws the last
- * `SchedulerError` if a retry cannot help, or `graceMs` after the writer's end. Returns early when
- * `signal` aborts.
+ * Follows a file on an agent like `tail -F`: yields its bytes from `offset`, across log rotations,
+ * until the task has exited or `signal` aborts.
+ *
+ * Waits if the file does not exist yet, and retries while the agent is unreachable. Throws a
+ * `SchedulerError` if retrying cannot help, or if reads still fail `graceMs` after the exit.
  */
 export async function* followFile(
   operator: Operator,

@@ -41,7 +41,7 @@ import { Reconciliation } from "./reconciliation.ts";
 import { RECONCILE_BACK_OFF } from "./task-ledger.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 
-/** Defaults for unset options. */
+/** The default values of `SchedulerOptions`. */
 export const SCHEDULER_DEFAULTS = {
   acknowledge: "AUTOMATIC",
   backOff: { initialMs: 200, maxMs: 15_000 },
@@ -57,33 +57,48 @@ const INBOX_LIMIT = 1_000;
 /** The most acknowledgements in flight at once. */
 const ACKNOWLEDGEMENTS_MAX = { alone: 16, inBatches: 1_000 };
 
+/** The options of a `Scheduler`. `SCHEDULER_DEFAULTS` has the default values. */
 export interface SchedulerOptions extends AccessOptions {
-  /** Base URL of the master, or of one cluster: "https://host/c/blue". */
+  /** The master's URL. For a named cluster, include its path: "https://host/c/blue". */
   readonly master: string;
-  /** With `id` set: the framework that this scheduler takes over. */
+  /**
+   * The framework's name, user, roles and capabilities. Set `id` to take over an existing framework
+   * and its tasks, for example after the scheduler restarts.
+   */
   readonly framework: mesos.FrameworkInfo;
-  /** Agents that it wants offers of, by role; `updateFramework` changes them. */
+  /** Limits offers to matching agents, for each role. Change it with `updateFramework`. */
   readonly offerConstraints?: wire.OfferConstraints;
+  /** Sends the HTTP requests. Default: `httpTransport()`. */
   readonly transport?: Transport;
   /**
-   * AUTOMATIC: after the author's code. EXPLICIT: only `acknowledge()` does, and repetitions are
-   * delivered.
+   * AUTOMATIC (the default) acknowledges each status update after your code has handled it, and
+   * filters out duplicates. With EXPLICIT, you call `acknowledge()` yourself and may receive an
+   * update more than once.
    */
   readonly acknowledge?: "AUTOMATIC" | "EXPLICIT";
+  /** The delays between attempts to reconnect or to repeat a call. */
   readonly backOff?: BackOffOptions;
+  /** The delays between requests for the state of tasks that the master has not reported yet. */
   readonly reconcileBackOff?: BackOffOptions;
-  /** Delivers RECONCILED after each SUBSCRIBED, behind the last answer of its reconciliation. */
+  /**
+   * If true, a RECONCILED event follows each SUBSCRIBED event once the master has reported the
+   * state of every known task.
+   */
   readonly reportsReconciled?: boolean;
+  /** How long to wait for the response to a call. */
   readonly callTimeoutMs?: number;
+  /** How long to wait for the master to confirm a subscription. */
   readonly subscribeTimeoutMs?: number;
+  /** The scheduler reconnects after this many heartbeat intervals without any event. */
   readonly heartbeatsMissedMax?: number;
-  /** In [0, 1), for the jitter. */
+  /** Returns a number from 0 up to 1 for the jitter of retries. Default: `Math.random`. */
   readonly random?: () => number;
 }
 
-/** A task as `launch` takes it: the agent is the offer's. */
+/** A task for `Scheduler.launch`: a `TaskInfo` without `agent_id`, which comes from the offer. */
 export type TaskToLaunch = Omit<mesos.TaskInfo, "agent_id">;
 
+/** The event handlers for `Scheduler.run`, by event type. Each is optional. */
 export type Handlers = {
   readonly [T in SchedulerEventType]?: (event: SchedulerEvent<T>) => void | Promise<void>;
 };
@@ -93,6 +108,13 @@ interface Session {
   readonly inbox: Inbox<SchedulerEvent>;
 }
 
+/**
+ * The client for writing a framework: it receives resource offers from the master, launches tasks
+ * on them, and receives the tasks' status updates.
+ *
+ * It reconnects after a lost connection, asks the master for the state of its tasks afterwards
+ * (reconciliation), and acknowledges status updates. Methods reject with a `SchedulerError`.
+ */
 export class Scheduler {
   readonly #options: Required<Omit<SchedulerOptions, "offerConstraints" | keyof AccessOptions>> &
     AccessOptions;
@@ -109,6 +131,7 @@ export class Scheduler {
   /** A refused acknowledgement, thrown when the caller asks for the next event. */
   #acknowledgementError: SchedulerError | undefined;
 
+  /** Creates a scheduler. It connects when you call `subscribe` or `run`. */
   constructor(options: SchedulerOptions) {
     const transport = options.transport ?? httpTransport();
     this.#options = { random: Math.random, ...SCHEDULER_DEFAULTS, ...options, transport };
@@ -129,26 +152,30 @@ export class Scheduler {
     });
   }
 
-  /** Known from the first SUBSCRIBED on; keep it to take the framework over after a restart. */
+  /**
+   * The framework's ID, available after the first SUBSCRIBED event. Store it, and pass it as
+   * `framework.id` after a restart to keep the framework's tasks.
+   */
   get frameworkId(): FrameworkId | undefined {
     return this.#connection.frameworkId;
   }
 
-  /** True while a stream is up. */
+  /** True while the scheduler is connected to the master's event stream. */
   get subscribed(): boolean {
     return this.#connection.subscribed;
   }
 
-  /** Where the leading master was found. */
+  /** The URL of the master in use, after any redirect. */
   get masterUrl(): string {
     return this.#client.url;
   }
 
   /**
-   * The framework's events, from now until `signal` aborts, `teardown` is done or the loop is left.
+   * Connects to the master and yields the framework's events until `signal` aborts, `teardown`
+   * completes, or you leave the loop.
    *
-   * Throws a `SchedulerError` when subscribing again cannot help. Leaving the loop closes the
-   * stream without tearing the framework down; the update in hand is then not acknowledged.
+   * Throws a `SchedulerError` if reconnecting cannot help. Leaving the loop disconnects without
+   * removing the framework, and does not acknowledge the update that was being handled.
    */
   async *subscribe(options: CallOptions = {}): AsyncGenerator<SchedulerEvent, void> {
     if (this.#session !== undefined) {
@@ -181,12 +208,15 @@ export class Scheduler {
     }
   }
 
-  /** `subscribe` with a handler per event type; each is awaited before the next event. */
+  /** Like `subscribe`, but calls a handler for each event. Handlers run one at a time. */
   async run(handlers: Handlers, options: CallOptions = {}): Promise<void> {
     for await (const event of this.subscribe(options)) await handle(handlers, event);
   }
 
-  /** Launches tasks on one offer; what they leave of it is refused for `filters.refuse_seconds`. */
+  /**
+   * Accepts an offer and launches tasks on it. The offer's unused resources are declined, and are
+   * not offered to this framework again for `filters.refuse_seconds`.
+   */
   launch(
     offer: mesos.Offer,
     tasks: readonly TaskToLaunch[],
@@ -199,7 +229,11 @@ export class Scheduler {
     return this.accept(accept, callOptions);
   }
 
-  /** Never retried. After a `retryable` rejection, UPDATE events report the tasks' fate. */
+  /**
+   * Accepts offers with any operations, such as launching tasks or reserving resources. The call is
+   * never retried. If it fails with a `retryable` error, UPDATE events report whether the tasks
+   * were launched.
+   */
   async accept(accept: wire.CallAccept, options: CallOptions = {}): Promise<void> {
     this.#reconciliation.accepting(accept.operations ?? []);
     try {
@@ -211,38 +245,48 @@ export class Scheduler {
     }
   }
 
-  /** A lost stream is not an error here: the master has already taken the offers back. */
+  /**
+   * Declines offers. Also succeeds while disconnected, because the master has then already
+   * withdrawn the offers.
+   */
   decline(decline: wire.CallDecline, options: CallOptions = {}): Promise<void> {
     return this.#connection.whileLive({ type: "DECLINE", decline }, options);
   }
 
-  /** Drops the refusals of `roles`, or of all; offers come at once. */
+  /**
+   * Resumes offers for `roles` (default: all) immediately, undoing `suppress` and the delays from
+   * earlier declines.
+   */
   revive(revive: wire.CallRevive = {}, options: CallOptions = {}): Promise<void> {
     for (const role of revive.roles ?? this.#roles()) this.#suppressedRoles.delete(role);
     return this.#connection.repeated({ type: "REVIVE", revive }, options);
   }
 
-  /** No more offers for `roles`, or for all, until revived; holds over a re-subscription. */
+  /** Pauses offers for `roles` (default: all) until `revive`, even across reconnections. */
   suppress(suppress: wire.CallSuppress = {}, options: CallOptions = {}): Promise<void> {
     for (const role of suppress.roles ?? this.#roles()) this.#suppressedRoles.add(role);
     return this.#connection.repeated({ type: "SUPPRESS", suppress }, options);
   }
 
-  /** Resolves when the master accepts the call. An UPDATE reports the task's end. */
+  /** Kills a task. Resolves when the master accepts the call; an UPDATE event reports the exit. */
   kill(kill: wire.CallKill, options: CallOptions = {}): Promise<void> {
     return this.#connection.repeated({ type: "KILL", kill }, options);
   }
 
+  /** Shuts down a custom executor and all of its tasks. */
   shutdown(shutdown: wire.CallShutdown, options: CallOptions = {}): Promise<void> {
     return this.#connection.repeated({ type: "SHUTDOWN", shutdown }, options);
   }
 
-  /** Asks for the state of `tasks`, or of all of the framework's; the answers are UPDATE events. */
+  /** Requests the current state of `tasks` (default: all), which arrives as UPDATE events. */
   reconcile(reconcile: wire.CallReconcile = {}, options: CallOptions = {}): Promise<void> {
     return this.#connection.repeated({ type: "RECONCILE", reconcile }, options);
   }
 
-  /** As `reconcile`, for operations with an id; the answers are UPDATE_OPERATION_STATUS events. */
+  /**
+   * Requests the current state of operations that have an ID, such as reservations. The states
+   * arrive as UPDATE_OPERATION_STATUS events.
+   */
   reconcileOperations(
     reconcile_operations: wire.CallReconcileOperations = {},
     options: CallOptions = {},
@@ -251,14 +295,14 @@ export class Scheduler {
     return this.#connection.repeated(call, options);
   }
 
-  /** Best effort, as in Mesos: delivery is not confirmed. */
+  /** Sends data to a custom executor. Delivery is not guaranteed or confirmed. */
   message(message: wire.CallMessage, options: CallOptions = {}): Promise<void> {
     return this.#connection.once({ type: "MESSAGE", message }, options);
   }
 
   /**
-   * Changes the framework's description, also for later re-subscriptions. Offer constraints stay as
-   * they are where none are given; `{}` drops them.
+   * Changes the framework's settings, such as its roles, for this and later connections. Omit
+   * `offerConstraints` to keep the current constraints, or pass `{}` to remove them.
    */
   async updateFramework(
     framework: mesos.FrameworkInfo,
@@ -273,7 +317,10 @@ export class Scheduler {
     this.#offerConstraints = offerConstraints;
   }
 
-  /** Needed with EXPLICIT only. A status without uuid wants no acknowledgement and gets none. */
+  /**
+   * Confirms that a task's status update was handled, so that the next one is delivered. Needed
+   * only with `acknowledge: "EXPLICIT"`. Does nothing for a status without a `uuid`.
+   */
   async acknowledge(status: mesos.TaskStatus, options: CallOptions = {}): Promise<void> {
     const { uuid, agent_id, task_id } = status;
     if (uuid === undefined || agent_id === undefined) return;
@@ -281,7 +328,7 @@ export class Scheduler {
     await this.#connection.once({ type: "ACKNOWLEDGE", acknowledge }, options);
   }
 
-  /** As `acknowledge`, for the status of an operation. */
+  /** Like `acknowledge`, for the status update of an operation. */
   async acknowledgeOperation(
     status: mesos.OperationStatus,
     options: CallOptions = {},
@@ -298,12 +345,12 @@ export class Scheduler {
     await this.#connection.once({ type, acknowledge_operation_status }, options);
   }
 
-  /** Any other call, as the wire has it; sent once. */
+  /** Sends any call of the Mesos scheduler API once, without retries. */
   send(call: Omit<wire.Call, "framework_id">, options: CallOptions = {}): Promise<void> {
     return this.#connection.once(call, options);
   }
 
-  /** Ends the framework: its tasks are killed, it is forgotten, and `subscribe` ends. */
+  /** Removes the framework permanently and kills its tasks. `subscribe` or `run` then returns. */
   async teardown(options: CallOptions = {}): Promise<void> {
     this.#tearingDown = true;
     try {

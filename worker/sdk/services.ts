@@ -34,57 +34,61 @@ import { watchEndpoints } from "./watch-endpoints.ts";
 export type ChangeOptions = ChangeParameters & CallOptions;
 type PageOptions = PageRequest & CallOptions;
 
-/** Every method rejects with a `SchedulerError` on failure. */
+/** `operator.services`: deploys and inspects services. `id` is a path such as "/shop/web". */
 export class Services extends RouteGroup {
+  /** Returns one page of services. */
   list(options: ServiceFilter & CallOptions = {}): Promise<ServicePage> {
     return this.routes.call("GET /services", options);
   }
 
+  /** Returns a service with its status. */
   get(id: string, options: CallOptions = {}): Promise<Service> {
     return this.routes.call("GET /services/service", { ...options, id });
   }
 
+  /** Returns one page of a service's instances. */
   instances(id: string, options: PageOptions = {}): Promise<Page<"instances", ServiceInstance>> {
     return this.routes.call("GET /services/instances", { ...options, id });
   }
 
-  /** In Prometheus' text format. `records.metrics` includes them. */
+  /** Returns the service metrics in the Prometheus text format. `records.metrics` includes them. */
   async metrics(options: CallOptions = {}): Promise<string> {
     return new TextDecoder().decode(
       (await this.routes.bytes("GET /services/metrics", options)).data,
     );
   }
 
-  /** `kill` takes their ids. */
+  /** Lists orphaned tasks and volumes, which belong to no service. Pass their IDs to `kill`. */
   strays(options: CallOptions = {}): Promise<{ readonly strays: readonly Stray[] }> {
     return this.routes.call("GET /services/strays", options);
   }
 
-  /** What `operator.drainAgent` would do to services. `agent` has the ids of the agents. */
+  /** Reports how `operator.drainAgent` would affect services. `agent` is a list of agent IDs. */
   drainPlan(agent: readonly string[], options: CallOptions = {}): Promise<DrainPlan> {
     return this.routes.call("GET /services/drain-plan", { ...options, agent });
   }
 
-  /** Newest first. */
+  /** Returns one page of a service's versions, newest first. */
   versions(id: string, options: PageOptions = {}): Promise<Page<"versions", ServiceVersion>> {
     return this.routes.call("GET /services/versions", { ...options, id });
   }
 
+  /** Returns a service's definition: the given `version`, or by default the current one. */
   definition(id: string, options: { version?: string } & CallOptions = {}): Promise<RunSpec> {
     return this.routes.call("GET /services/definition", { ...options, id });
   }
 
-  /** The deployments of all services, newest first. */
+  /** Returns one page of the deployments of all services, newest first. */
   deployments(options: PageOptions = {}): Promise<Page<"deployments", Deployment>> {
     return this.routes.call("GET /services/deployments", options);
   }
 
-  /** A service's deployments, newest first. */
+  /** Returns one page of a service's deployments, newest first. */
   history(id: string, options: PageOptions = {}): Promise<Page<"deployments", Deployment>> {
     return this.routes.call("GET /services/deployments", { ...options, id });
   }
 
-  /** Creates or replaces apps, pods and groups, in one deployment. A string is their JSON. */
+  /** Creates or updates services and groups in one deployment. Also accepts a JSON string. */
   deploy(
     file: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[] | string,
     options: ChangeOptions = {},
@@ -92,39 +96,45 @@ export class Services extends RouteGroup {
     return this.routes.call("POST /services", options, file);
   }
 
-  /** Deploys what it can of a Marathon's definitions, and reports the rest. */
+  /** Deploys the supported definitions from a Marathon export, and reports the unsupported ones. */
   import(found: MarathonExport, options: ImportParameters & CallOptions = {}): Promise<Imported> {
     return this.routes.call("POST /services/import", options, found);
   }
 
+  /** Sets a service's number of instances. */
   scale(id: string, instances: number, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/scale", { ...options, id, instances });
   }
 
-  /** Scales to 0. Volumes stay, and `start` returns to today's number of instances. */
+  /** Scales a service to 0 and keeps its volumes. `start` restores the number of instances. */
   stop(id: string, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/stop", { ...options, id });
   }
 
+  /** Starts a stopped service with the number of instances that it had before. */
   start(id: string, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/start", { ...options, id });
   }
 
+  /** Replaces all of a service's instances in a new deployment. */
   restart(id: string, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/restart", { ...options, id });
   }
 
-  /** Deploys an older version: by default the last that differs in more than its count. */
+  /**
+   * Deploys an earlier version. The default is the latest version that differs from the current one
+   * in more than the number of instances.
+   */
   rollback(id: string, options: { version?: string } & ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/rollback", { ...options, id });
   }
 
-  /** Deletes a service or a whole group, with versions and persistent volumes. */
+  /** Deletes a service or a whole group, including its versions and persistent volumes. */
   delete(id: string, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/delete", { ...options, id });
   }
 
-  /** An instance is named by its id, a task's id, or its `instanceName`. */
+  /** Kills instances of a service, given by instance ID, task ID or `instanceName`. */
   kill(
     id: string,
     instances: readonly string[],
@@ -133,11 +143,12 @@ export class Services extends RouteGroup {
     return this.routes.call("POST /services/kill", { ...options, id, instance: instances });
   }
 
+  /** Returns a deployment by its ID. */
   deployment(deployment: string, options: CallOptions = {}): Promise<Deployment> {
     return this.routes.call("GET /services/deployments/:deployment", { ...options, deployment });
   }
 
-  /** Lets a deployment go on beyond its canaries. */
+  /** Promotes a canary deployment, so that it updates the remaining instances. */
   promote(deployment: string, options: CallOptions = {}): Promise<Deployment> {
     return this.routes.call("POST /services/deployments/:deployment/promote", {
       ...options,
@@ -145,7 +156,7 @@ export class Services extends RouteGroup {
     });
   }
 
-  /** Ends a deployment and takes it back or, with `keep`, leaves things as they are. */
+  /** Cancels and rolls back a deployment. With `keep`, stops it without rolling back. */
   cancel(deployment: string, options: { keep?: boolean } & CallOptions = {}): Promise<Deployment> {
     return this.routes.call("POST /services/deployments/:deployment/cancel", {
       ...options,
@@ -153,7 +164,7 @@ export class Services extends RouteGroup {
     });
   }
 
-  /** Yields the deployment now and after each change, until it ends. Reconnects by itself. */
+  /** Yields a deployment now and after each change, until it finishes. Reconnects automatically. */
   async *follow(
     deployment: string,
     options: FollowEventsOptions = {},
@@ -168,7 +179,7 @@ export class Services extends RouteGroup {
     }
   }
 
-  /** The addresses of the instances that take requests. Ids that name nothing are skipped. */
+  /** Returns the addresses of the instances that are ready for traffic. Unknown IDs are ignored. */
   async endpoints(options: EndpointFilter & CallOptions = {}): Promise<ServiceEndpoints[]> {
     const all: ServiceEndpoints[] = [];
     let cursor: string | undefined;
@@ -183,7 +194,7 @@ export class Services extends RouteGroup {
     return all;
   }
 
-  /** Yields all those endpoints now and after each change. Reconnects by itself. */
+  /** Yields the result of `endpoints` now and after each change. Reconnects automatically. */
   watchEndpoints({
     id,
     ...options

@@ -18,6 +18,13 @@ export const RECONCILE_BACK_OFF = { initialMs: 5_000, maxMs: 60_000 } as const;
 const KILL_REPEAT_MS = 30_000;
 const AT_ONCE = 0;
 
+/**
+ * Tracks a scheduler's active tasks, and works out which RECONCILE and KILL calls to send or
+ * repeat.
+ *
+ * It keeps its state in memory and sends nothing. Add your tasks at startup, report status updates
+ * and connection changes to it, and send the calls that `due` returns, now and at `nextDueMs`.
+ */
 export class TaskLedger {
   readonly #backOff: BackOffOptions;
   readonly #tasks = new Ledger();
@@ -28,24 +35,31 @@ export class TaskLedger {
   #isConnected = false;
   #asking = { attempt: 0, dueMs: AT_ONCE };
 
+  /** `backOff` sets the delays between repeated RECONCILE calls. */
   constructor(backOff: BackOffOptions = RECONCILE_BACK_OFF) {
     this.#backOff = backOff;
   }
 
-  /** True if the stream is up, and every task that was asked about has been answered. */
+  /**
+   * True if connected, and the master has reported the state of every task that was asked about.
+   */
   get isReconciled(): boolean {
     return this.#isConnected && this.#tasks.isAnswered;
   }
 
+  /** Whether the task is tracked as active. */
   has(taskId: string): boolean {
     return this.#tasks.has(taskId);
   }
 
-  /** Call this before the launch is sent: from then on, the task may exist. */
+  /**
+   * Starts tracking a task. Call it before you send the launch, because the task may then exist.
+   */
   add(taskId: string, agentId: string | undefined): void {
     this.#tasks.add(taskId, agentId);
   }
 
+  /** Stops tracking a task, and stops repeating its KILL. */
   forget(taskId: string): void {
     this.#tasks.update(taskId, { isTerminal: true });
     this.#kills.delete(taskId);
@@ -53,6 +67,7 @@ export class TaskLedger {
     this.#away.delete(taskId);
   }
 
+  /** Records a status update. A task in a terminal state is no longer tracked. */
   update({ task_id: { value: taskId }, state, agent_id }: mesos.TaskStatus): void {
     if (isTerminal(state)) {
       this.forget(taskId);
@@ -66,20 +81,20 @@ export class TaskLedger {
     } else if (this.#away.delete(taskId)) this.#killTimes.set(taskId, AT_ONCE);
   }
 
-  /** Kills the task, and again every 30 s until it has ended. A second call changes nothing. */
+  /** Schedules a KILL now and every 30 s until the task exits. Calling it again has no effect. */
   kill(taskId: string, policy?: mesos.KillPolicy): void {
     if (this.#kills.has(taskId)) return;
     this.#kills.set(taskId, policy);
     this.#killTimes.set(taskId, AT_ONCE);
   }
 
-  /** Asks about one task until the master answers. */
+  /** Schedules RECONCILE calls for one task until the master reports its state. */
   ask(taskId: string): void {
     this.#tasks.ask(taskId);
     this.#asking = { attempt: 0, dueMs: AT_ONCE };
   }
 
-  /** A new stream is up: asks about every task, and repeats every kill. */
+  /** Call after each new subscription: reconciles every task, and repeats every pending KILL. */
   subscribed(): void {
     this.resumed();
     this.#tasks.askAll();
@@ -87,21 +102,25 @@ export class TaskLedger {
     for (const taskId of this.#kills.keys()) this.#killTimes.set(taskId, AT_ONCE);
   }
 
-  /** The subscription stands and has lost nothing, so there is nothing to ask. */
+  /** Marks the ledger as connected without reconciling. Use it only if no update was missed. */
   resumed(): void {
     this.#isConnected = true;
   }
 
+  /** Call when the connection is lost. `due` returns nothing until it is restored. */
   disconnected(): void {
     this.#isConnected = false;
   }
 
+  /** The time at which to call `due` next, or undefined if nothing is scheduled. */
   nextDueMs(): number | undefined {
     if (!this.#isConnected) return undefined;
     return least([this.isReconciled ? undefined : this.#asking.dueMs, this.#killTimes.nextDueMs()]);
   }
 
-  /** The calls to send now. `random` is in [0, 1), for the jitter. */
+  /**
+   * Returns the calls to send now. `random` is a number from 0 up to 1, for the jitter of retries.
+   */
   due(nowMs: number, random: number): readonly scheduler.Call[] {
     if (!this.#isConnected) return [];
     const calls: scheduler.Call[] = [];
@@ -123,7 +142,7 @@ export class TaskLedger {
     }
   }
 
-  /** The RECONCILE calls for all tasks that await an answer, whether due or not. */
+  /** Returns RECONCILE calls for all tasks whose state is still unreported, even if not yet due. */
   questions(): readonly scheduler.Call[] {
     const calls: scheduler.Call[] = [];
     const tasks = this.#tasks.unanswered().map(({ id, agent_id }) => ({ task_id: id, agent_id }));

@@ -7,7 +7,7 @@ import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import type { Operator } from "./operator.ts";
 
-/** The part of a `TaskRecord` that says where the task ran. */
+/** The fields of a task record that identify where the task ran. */
 export interface TaskIds
   extends Pick<
     TaskRecord,
@@ -16,14 +16,18 @@ export interface TaskIds
   readonly framework: { readonly id: string };
 }
 
+/** The end of a task's output, as stored in the output bucket after the task exited. */
 export interface KeptOutput {
   readonly source: "BUCKET";
   readonly data: Uint8Array;
-  /** What the sandbox had before `data`. */
+  /** How many bytes of earlier output were not stored. */
   readonly skippedBytes: number;
 }
 
-/** Read a sandbox's file with `Operator.readFile` or `followFile`. */
+/**
+ * The result of `findOutput`: the stored output itself, or the location of the file on the agent,
+ * which you can read with `Operator.readFile` or `followFile`.
+ */
 export type FoundOutput =
   | KeptOutput
   | (AgentPlace & { readonly source: "SANDBOX"; readonly size: number });
@@ -31,7 +35,7 @@ export type FoundOutput =
 /** The master takes much longer than this to notice that a machine has died. */
 const AGENT_PATIENCE_MS = 3_000;
 
-/** The task's sandbox in its agent's file API. */
+/** Returns the agent and path of a task's sandbox (its working directory). */
 export function sandboxPlace(task: TaskIds): AgentPlace {
   const { container_id: container = "latest", parent_container_id: parent } = task;
   const runs = `/frameworks/${task.framework.id}/executors/${task.executor_id || task.id}/runs`;
@@ -39,12 +43,16 @@ export function sandboxPlace(task: TaskIds): AgentPlace {
   return { agentId: task.agent.id, path: `${runs}/${run}` };
 }
 
+/** Returns the agent and path of a task's stdout or stderr file. */
 export function outputPlace(task: TaskIds, stream: OutputStream): AgentPlace {
   const { agentId, path } = sandboxPlace(task);
   return { agentId, path: `${path}/${stream}` };
 }
 
-/** The tail in the bucket; undefined if this caller has none. Throws a `SchedulerError`. */
+/**
+ * Returns the end of a task's output from the output bucket, or undefined if none is stored or the
+ * caller may not read it. Throws a `SchedulerError` on other failures.
+ */
 export async function keptOutput(
   operator: Operator,
   { agent, framework, id: task, container_id: container }: TaskIds,
@@ -63,8 +71,8 @@ export async function keptOutput(
 }
 
 /**
- * Prefers the sandbox, and takes the kept tail if the agent fails or stays silent. Throws a
- * `SchedulerError`: the bucket's if that has failed too, or else the agent's.
+ * Finds a task's stdout or stderr: on its agent if possible, or else in the output bucket. If both
+ * fail, throws the bucket's `SchedulerError`, or the agent's if the bucket has no copy.
  */
 export async function findOutput(
   operator: Operator,

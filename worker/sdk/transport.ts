@@ -1,25 +1,25 @@
 /**
- * How requests reach a master: over HTTP, or by a call in the same process.
- *
- * A transport handles credentials and proxies, and knows nothing of calls, streams and retries. It
- * rejects only when there is no answer: any status is an answer. Redirects are the caller's: a
- * transport hands a 307 back as it is.
+ * Sends the SDK's HTTP requests. Implement it to add a proxy, or to connect to a master in tests. A
+ * transport rejects only if there is no response: it returns error statuses and redirects as is.
  */
 export interface Transport {
   /**
-   * Resolves with the response's head. Aborting `signal` rejects, and later ends the body. The
-   * signal is separate from the request because Node's Request follows a signal through a weak
-   * reference only: once the request is collected, an abort would be lost (seen with Node 20.20).
+   * Sends a request, and resolves when the response headers arrive. Aborting `signal` must reject
+   * the call, or end the body if it has begun.
+   *
+   * The signal is a separate argument because Node's Request holds its own signal weakly, so an
+   * abort is lost once the request is garbage collected (seen with Node 20.20).
    */
   send(request: Request, signal: AbortSignal): Promise<Response>;
 }
 
+/** The options of `httpTransport`. */
 export interface HttpTransportOptions {
   /** Sent with every request, even after a redirect to another origin, unlike `AccessOptions`. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** The transport over the platform's own `fetch`. */
+/** Returns the default transport, which uses the global `fetch`. */
 export function httpTransport(options: HttpTransportOptions = {}): Transport {
   const headers = Object.entries(options.headers ?? {});
   return {
@@ -30,10 +30,10 @@ export function httpTransport(options: HttpTransportOptions = {}): Transport {
   };
 }
 
-/** A function that answers requests in this process, such as a hono app's `fetch`. */
+/** A function that handles HTTP requests in this process, such as a Hono app's `fetch`. */
 export type RequestHandler = (request: Request) => Response | Promise<Response>;
 
-/** Calls `handle` directly, and enforces the signal, which such handlers rarely check. */
+/** Returns a transport that calls `handle` directly instead of using the network. */
 export function inProcessTransport(handle: RequestHandler): Transport {
   return {
     send: async (request, signal) => {

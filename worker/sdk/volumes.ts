@@ -13,20 +13,21 @@ import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
 
 /**
- * Every method rejects with a `SchedulerError` on failure. `id` is a volume's id or name, or the id
- * of a service with one volume.
+ * `operator.volumes`: manages the persistent volumes of services. `id` is a volume's ID or name, or
+ * the ID of a service that has only one volume.
  */
 export class Volumes extends RouteGroup {
+  /** Returns one page of volumes. */
   list(options: VolumeFilter & PageRequest & CallOptions = {}): Promise<Page<"volumes", Volume>> {
     return this.routes.call("GET /volumes", options);
   }
 
-  /** With `use`, it rejects unless the caller may do that now. */
+  /** Returns a volume. With `use`, rejects unless the caller can perform that action on it now. */
   get(id: string, options: { use?: VolumeUse } & CallOptions = {}): Promise<Volume> {
     return this.routes.call("GET /volumes/volume", { ...options, id });
   }
 
-  /** Asks for one instance's volumes on the agent with that id, empty and detached. */
+  /** Creates empty, detached volumes for one instance of a service on the agent with ID `agent`. */
   create(
     service: string,
     options: { agent: string; member?: number | undefined } & CallOptions,
@@ -34,7 +35,10 @@ export class Volumes extends RouteGroup {
     return this.routes.call("POST /volumes/create", { ...options, service });
   }
 
-  /** Gives detached volumes to their service, and detaches those of the stopped `instance`. */
+  /**
+   * Attaches detached volumes to their service. If the stopped `instance` is given, its current
+   * volumes are detached.
+   */
   attach(
     id: string,
     options: { instance?: string | undefined } & CallOptions = {},
@@ -42,6 +46,7 @@ export class Volumes extends RouteGroup {
     return this.routes.call("POST /volumes/attach", { ...options, id });
   }
 
+  /** Deletes unused volumes with their data. With `plan`, only reports what would be deleted. */
   delete(
     ids: readonly string[],
     options: { plan?: boolean } & CallOptions = {},
@@ -49,7 +54,10 @@ export class Volumes extends RouteGroup {
     return this.routes.call("POST /volumes/delete", { ...options, id: ids });
   }
 
-  /** A gzipped tar archive. If the agent fails halfway, it lacks gzip's trailer. No time limit. */
+  /**
+   * Downloads a volume as a gzipped tar archive; `live` allows this while it is in use. If the
+   * agent fails partway, the archive lacks the gzip trailer. There is no timeout.
+   */
   async download(
     id: string,
     { live, signal = new AbortController().signal }: { live?: boolean } & CallOptions = {},
@@ -58,7 +66,10 @@ export class Volumes extends RouteGroup {
     return body ?? new Blob([]).stream();
   }
 
-  /** Replaces the content with a tar archive, gzipped or not: all or nothing. No time limit. */
+  /**
+   * Replaces a volume's contents with a tar archive, which may be gzipped. If the upload fails, the
+   * volume is unchanged. There is no timeout.
+   */
   async upload(
     name: string,
     archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,

@@ -8,25 +8,30 @@ const FAILURES_KEPT = 20;
 /** A little longer than the master withholds an agent after two declines. */
 const OTHER_OFFERS_MS = 2_000;
 
-/** Plain JSON, so that a scheduler can store it. */
+/** A launch that failed on an agent. It is plain JSON, so a scheduler can store it. */
 export interface FailedLaunch {
   readonly agentId: string;
-  /** The task did not start, because another program had these host ports. */
+  /** Set if the task did not start because another program was using these host ports. */
   readonly busyPorts?: readonly number[] | undefined;
 }
 
+/** Recent failed launches, so that the next launch prefers other agents and ports. */
 export interface Failures {
-  /** Oldest first. */
+  /** The failed launches, oldest first, as returned by `withFailure`. */
   readonly launches: readonly FailedLaunch[];
   /**
-   * Since when the next launch has been waiting for offers. The agent that has just failed has room
-   * again, and so offers first. It is passed over for a moment if one of `agents` is better.
+   * When the next launch began to wait for offers. The agent that just failed is usually offered
+   * first, so it is skipped briefly if one of `agents` has fewer failures.
    */
   readonly sinceMs: number;
+  /** The agents that could run the task instead. */
   readonly agents: readonly Site[];
 }
 
-/** `message` is that of the task's last status. */
+/**
+ * Returns `launches` plus a failure on `agentId`, keeping the last 20. `message` is the message of
+ * the task's last status update.
+ */
 export function withFailure(
   launches: readonly FailedLaunch[] = [],
   agentId: string,

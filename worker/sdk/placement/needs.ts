@@ -2,37 +2,51 @@
 
 import type { Ability } from "../../protocol/abilities.ts";
 
+/** What one instance requires from an agent. It is plain JSON. */
 export interface Needs {
-  /** The role whose offers it uses. */
+  /** The role whose offers the instance uses. */
   readonly role: string;
-  /** The reservations that it may use: "*" for unreserved resources, or a role. Default: all. */
+  /** Whose reserved resources it may use: roles, or "*" for unreserved resources. Default: all. */
   readonly acceptedRoles?: readonly string[] | undefined;
-  /** One part for a task. A group has one for each task, and one for their executor. */
+  /**
+   * The resources: one entry for a single task; for a task group, one per task and one for the
+   * executor.
+   */
   readonly parts: readonly PartNeeds[];
+  /** Rules that limit which agents the instance may run on. */
   readonly constraints?: readonly Constraint[] | undefined;
+  /** The persistent volumes that the instance needs. */
   readonly volumes?: readonly VolumeNeeds[] | undefined;
-  /** Leaves agents with free GPUs to others, unless it needs a GPU itself. */
+  /** If true, avoids agents with free GPUs unless the instance needs a GPU. */
   readonly sparesGpus?: boolean | undefined;
-  /** What some agents lack. Offers show it if the framework has the label for agents' limits. */
+  /**
+   * Agent features that the instance requires, such as "docker". They are checked only if the
+   * framework has the label that adds agents' limits to offers.
+   */
   readonly abilities?: readonly Ability[] | undefined;
 }
 
+/** The resources of one task or executor. */
 export interface PartNeeds {
-  /** By resource name; `mem` and `disk` are in MB. */
+  /** Amounts by resource name; `mem` and `disk` are in MB. */
   readonly scalars: Readonly<Record<string, number>>;
-  /** Host ports; 0 stands for any. */
+  /** Host ports; 0 means any free port. */
   readonly ports?: readonly number[] | undefined;
 }
 
+/** A persistent volume that an instance needs. */
 export interface VolumeNeeds {
-  /** One path segment, unique among the instance's volumes. */
+  /** The volume's directory name: a single path segment, unique within the instance. */
   readonly containerPath: string;
-  /** A mount disk is taken whole. */
+  /** The kind of disk. A "mount" disk is dedicated to one volume and is used whole. */
   readonly type: "root" | "path" | "mount";
+  /** The volume's size, or the minimum size of a "mount" disk. */
   readonly sizeMb: number;
+  /** The maximum size of a "mount" disk. */
   readonly maxSizeMb?: number | undefined;
+  /** The disk profile that the disk must have. */
   readonly profile?: string | undefined;
-  /** LIKE and UNLIKE, on the disk's path. */
+  /** LIKE and UNLIKE constraints on the disk's path. */
   readonly constraints?: readonly Constraint[] | undefined;
 }
 
@@ -47,13 +61,24 @@ export const CONSTRAINT_OPERATORS = [
   "IS",
 ] as const;
 
+/**
+ * A placement rule, such as `{ field: "hostname", operator: "UNIQUE" }` for one instance per host.
+ */
 export interface Constraint {
   /** `hostname`, `@hostname`, `@region`, `@zone`, or the name of an attribute. */
   readonly field: string;
-  /** HAS is like IS, but also matches a member of a set or of ranges. */
+  /**
+   * UNIQUE allows one instance per value of the field, and MAX_PER up to `value`. GROUP_BY spreads
+   * instances evenly, and CLUSTER keeps them together. IS, LIKE and UNLIKE compare the field with
+   * `value`. HAS is like IS, but also matches a member of a set or range.
+   */
   readonly operator: (typeof CONSTRAINT_OPERATORS)[number] | "HAS";
+  /** The operator's argument: a string, a regular expression or a count. */
   readonly value?: string | undefined;
-  /** As in Chronos: expressions test the members of a set; ranges and missing fields never fit. */
+  /**
+   * If true, matches as Chronos does: a regular expression is tested against each member of a set,
+   * and ranges and missing fields never match.
+   */
   readonly byMember?: boolean | undefined;
 }
 

@@ -23,8 +23,9 @@ export interface Answer<Author> {
   readonly authors?: readonly Author[];
 }
 
-/** What an instance has reserved, as far as it is on offer. */
+/** An instance's reserved resources and volumes that are in the current offers. */
 export interface Holding {
+  /** The instance's reservation key, from `Claim.reservation`. */
   readonly key: string;
   readonly site: Site;
   readonly role: string;
@@ -36,12 +37,18 @@ interface OpenLot<Author> extends Lot {
   readonly authors: Author[];
 }
 
-/** `Author` is whatever the scheduler wants to know about each operation of an answer. */
+/**
+ * Places instances on a batch of offers, and builds the ACCEPT and DECLINE calls for the batch.
+ * Offers for the same agent and role are combined.
+ *
+ * `Author` is any value that you want to attach to each operation; `answers` returns it.
+ */
 export class OfferPool<Author = void> {
   /** By role, then by agent id. */
   readonly #lots = new Map<string, Map<string, OpenLot<Author>>>();
   readonly #circumstances: Circumstances;
 
+  /** Creates a pool for the offers of one OFFERS event. */
   constructor(offers: readonly mesos.Offer[], circumstances: Circumstances) {
     this.#circumstances = circumstances;
     // Shuffled, or the first agent would get the first instance of every service.
@@ -65,32 +72,36 @@ export class OfferPool<Author = void> {
     }
   }
 
+  /** Returns the roles that have offers in this batch. */
   roles(): readonly string[] {
     return [...this.#lots.keys()];
   }
 
-  /** With `abilities`, only the agents that have them. */
+  /**
+   * Returns the agents offered to a role. With `abilities`, only those that have these features.
+   */
   sites(role: string, abilities?: readonly Ability[]): readonly Site[] {
     return [...(this.#lots.get(role)?.values() ?? [])]
       .filter(({ limits }) => lackOf(limits, abilities) === undefined)
       .map(({ site }) => site);
   }
 
+  /** Returns a `Placer` that chooses agents from this batch for one service's instances. */
   placer(wish: Wish): Placer {
     return new Placer(this.#lots.get(wish.needs.role) ?? new Map(), wish, this.#circumstances);
   }
 
-  /** Adds the placement's preparations, and the LAUNCH or LAUNCH_GROUP that uses it. */
+  /** Adds a LAUNCH or LAUNCH_GROUP operation, after the reservations and volumes that it needs. */
   launch(placement: Placement, operation: mesos.OfferOperation, author: Author): void {
     addOperations(this.#lotOf(placement), [...placement.preparations, operation], author);
   }
 
-  /** Reserves the placement and creates its volumes, for a launch on a later offer. */
+  /** Reserves a placement's resources and creates its volumes, to launch on a later offer. */
   prepare(placement: Placement, author: Author): void {
     addOperations(this.#lotOf(placement), placement.preparations, author);
   }
 
-  /** The instances whose reservations or volumes are on offer and unused. */
+  /** Returns the instances whose reservations or volumes are in these offers and not yet used. */
   holdings(): readonly Holding[] {
     return [...this.#lots].flatMap(([role, lots]) =>
       [...lots.values()].flatMap(({ site, resources }) => {
@@ -105,7 +116,7 @@ export class OfferPool<Author = void> {
     );
   }
 
-  /** The holding's volumes, as far as no placement has taken them. */
+  /** Returns a holding's volumes that no placement has used. */
   volumesOf(holding: Holding): readonly mesos.Resource[] {
     return this.#lotOf(holding).resources.filter(({ disk }) =>
       holding.volumeIds.includes(disk?.persistence?.id ?? ""),
@@ -113,8 +124,8 @@ export class OfferPool<Author = void> {
   }
 
   /**
-   * Destroys an instance's volumes with their data, and gives up its reservations. Returns false
-   * if the answer is full; the holding is then offered again.
+   * Deletes an instance's volumes with their data, and releases its reservations. Returns false if
+   * the ACCEPT call has no room for more operations; the holding is then offered again later.
    */
   release(holding: Holding, author: Author): boolean {
     const lot = this.#lotOf(holding);
@@ -126,7 +137,10 @@ export class OfferPool<Author = void> {
     return true;
   }
 
-  /** What is left is refused for `refuseSeconds`, unless it may be of use sooner. */
+  /**
+   * Returns the ACCEPT and DECLINE calls to send. Unused resources are declined for
+   * `refuseSeconds`, or for less time if they may be needed sooner.
+   */
   answers(refuseSeconds: number): readonly Answer<Author>[] {
     const answers: Answer<Author>[] = [];
     const declined = new Map<number, mesos.OfferID[]>();

@@ -2,18 +2,22 @@
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
 
-/** Plain JSON, so that a scheduler can store where its tasks are. */
+/**
+ * An agent's identity, location and attributes, which placement constraints are checked against. It
+ * is plain JSON, so a scheduler can store where its tasks run.
+ */
 export interface Site {
   readonly agentId: string;
   readonly hostname: string;
-  /** Only offers have it. */
+  /** Set only if the site was made from an offer. */
   readonly ip?: string;
   readonly region?: string;
   readonly zone?: string;
-  /** As text: `2.5`, `[1-3,5-7]`, `{a,b}`. */
+  /** Attribute values as strings, such as `2.5`, `[1-3,5-7]` or `{a,b}`. */
   readonly attributes: Readonly<Record<string, string>>;
 }
 
+/** Returns the `Site` of an offer or an agent. */
 export function siteOf(agent: mesos.Offer | mesos.AgentInfo): Site {
   const domain = agent.domain?.fault_domain;
   const ip = "url" in agent ? agent.url?.address.ip : undefined;

@@ -2,41 +2,46 @@
 
 import { fieldOf, type Site } from "./site.ts";
 
+/** Counts a service's instances by agent, and by field such as zone or rack, for constraints. */
 export class Spread {
   readonly #agents = new Map<string, { readonly site: Site; count: number }>();
   /** A field is counted from the first question about it on. */
   readonly #fields = new Map<string, Tally>();
 
+  /** `sites` has one entry for each existing instance. */
   constructor(sites: Iterable<Site> = []) {
     for (const site of sites) this.add(site);
   }
 
+  /** Records an instance on an agent. */
   add(site: Site): void {
     if (!this.#agents.has(site.agentId)) this.#agents.set(site.agentId, { site, count: 0 });
     this.#change(site.agentId, 1);
   }
 
+  /** Removes one instance from an agent's count. */
   remove({ agentId }: Pick<Site, "agentId">): void {
     this.#change(agentId, -1);
   }
 
+  /** Returns the number of instances on an agent. */
   onAgent(agentId: string): number {
     return this.#agents.get(agentId)?.count ?? 0;
   }
 
-  /** How many instances share the site's value of `field`, or its lack of one. */
+  /** Returns how many instances have the same value of `field` as `site`, or also have none. */
   beside(site: Site, field: string): number {
     const value = fieldOf(site, field);
     const { counts, without } = this.#tally(field);
     return value === undefined ? without : (counts.get(value) ?? 0);
   }
 
-  /** The values in use, oldest first. */
+  /** Returns the number of instances for each value of `field`, in order of first use. */
   counts(field: string): ReadonlyMap<string, number> {
     return this.#tally(field).counts;
   }
 
-  /** How many values have more than `count` instances. */
+  /** Returns how many values of `field` have more than `count` instances. */
   valuesAbove(field: string, count: number): number {
     return this.#tally(field).above[count] ?? 0;
   }

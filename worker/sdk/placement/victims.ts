@@ -13,9 +13,10 @@ interface Entry<Instance> {
 }
 
 /**
- * Takes `count` instances so that the rest stays spread: each from the fullest GROUP_BY group, then
- * zone, then host. Among equals, earlier entries of `instances` go first. Instances without a site
- * go before all others.
+ * Chooses `count` instances to stop when scaling down, so that the rest stay evenly spread.
+ *
+ * Instances without an agent are chosen first. Each further one comes from the fullest GROUP_BY
+ * group, then zone, then host. Ties go to the earlier entry of `instances`.
  */
 export function chooseVictims<Instance>(
   instances: readonly Instance[],
