@@ -1,4 +1,11 @@
-/** ATTACH_CONTAINER_INPUT: a client's keystrokes, record by record (semantics.md#process-io). */
+/**
+ * ATTACH_CONTAINER_INPUT: a client's keystrokes, record by record.
+ *
+ * Mesos' rules: An input stream names its container in the first record, then carries data,
+ * terminal sizes and heartbeats. Without a terminal, empty data closes standard input. A second
+ * input stream gets 409. An output stream has a heartbeat every 30 seconds, and labels all output
+ * of a terminal as STDOUT.
+ */
 import { agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import { type Answer, DONE } from "../../worker/api/answer.ts";

@@ -1,6 +1,6 @@
 /**
  * Takes a call of the agent's operator API from its request to its answer, over HTTP or through the
- * link. The order of the checks is Mesos': semantics.md#agent-calls, semantics.md#operator-calls.
+ * link. The order of the checks is Mesos': method, content type, decoding, fields, `Accept`.
  */
 
 import { agentCalls } from "../../worker/api/agent-calls.ts";

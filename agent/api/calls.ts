@@ -1,4 +1,15 @@
-/** The handlers of the agent's operator API (semantics.md#agent-calls). */
+/**
+ * The handlers of the agent's operator API.
+ *
+ * Mesos' rules: The checks are in call-request.ts. Only ATTACH_CONTAINER_INPUT has an
+ * `application/recordio` body, described by `Message-Content-Type`. Only output and session streams
+ * may be requested as that type, with `Message-Accept`.
+ *
+ * Launching a container that exists answers 202. WAIT answers with the raw status of wait(2), KILL
+ * defaults to SIGKILL, and both answer 404 for an unknown container. Removing a running container
+ * answers 500. A launch answers 400 for a malformed URI, and 500 for one that cannot be fetched. A
+ * session's container ends with its connection.
+ */
 
 import { fileErrors } from "../../worker/api/agent-errors.ts";
 import { DONE, errorAnswer } from "../../worker/api/answer.ts";

@@ -1,4 +1,4 @@
-/** The calls by which clients launch, watch and end containers (semantics.md#agent-calls). */
+/** The calls by which clients launch, watch and end containers (api/calls.ts). */
 
 import { once } from "node:events";
 import { agentCalls } from "../../worker/api/agent-calls.ts";
@@ -203,7 +203,7 @@ async function endOfTask(
 }
 
 /**
- * Streams a container's output as ProcessIO records (semantics.md#process-io). Closes the reader
+ * Streams a container's output as ProcessIO records (api/attach-input.ts). Closes the reader
  * and calls `onEnd` when the output ends or the client has gone.
  */
 function outputAnswer(reader: OutputReader, exchange: Exchange, onEnd?: () => void): StreamAnswer {

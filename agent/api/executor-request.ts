@@ -1,7 +1,16 @@
 /**
- * The executor API, `POST /api/v1/executor`, with its checks in the order of
- * semantics.md#executor-api. A call changes nothing here: it becomes an input of the core, which
+ * The executor API, `POST /api/v1/executor`, with its checks in the order
+ * below. A call changes nothing here: it becomes an input of the core, which
  * replies on the stream.
+ *
+ * Mesos' rules: The order of checks is authentication (401), method, content, required fields,
+ * `Accept` for SUBSCRIBE, a known executor (400), matching token claims (403) and a subscription
+ * (403). HEARTBEAT skips the last three. An UPDATE needs a 16-byte `uuid` and SOURCE_EXECUTOR, and
+ * cannot be TASK_STAGING. Tokens are HS256 JWTs with the claims `fid`, `eid` and `cid`.
+ *
+ * The stream starts with SUBSCRIBED and any waiting launches. ACKNOWLEDGED means that the agent has
+ * stored an update, not that the scheduler has it. Heartbeats come every 30 minutes, with none at
+ * the start.
  */
 import { executorCalls } from "../../worker/api/agent-calls.ts";
 import { executorErrors, malformed } from "../../worker/api/agent-errors.ts";

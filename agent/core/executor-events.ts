@@ -1,4 +1,4 @@
-/** The events that the agent sends to custom executors (semantics.md#executor-api). */
+/** The events that the agent sends to custom executors (api/executor-request.ts). */
 import type { TaskId } from "../../worker/protocol/ids.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 import { defined } from "../../worker/std/assert.ts";

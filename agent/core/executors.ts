@@ -1,5 +1,5 @@
 /**
- * Executors. The built-in one of task groups (semantics.md#task-groups) is not a process: the agent
+ * Executors. The built-in one of task groups is not a process: the agent
  * runs its tasks itself. It has only a sandbox, resources and these stages:
  *
  *   RUNNING ──(no container is left, and every end is 60 s old, or acknowledged 1 s ago)──▶ EXITED
@@ -14,6 +14,10 @@
  * 4. Its stream may break and reopen at any time: the executor ends only with its process.
  * 5. If its framework is gone, it is forsaken: it stays until its container ends, and no exit is
  *    reported.
+ *
+ * Mesos' rules: The default executor runs each task in a nested container. A task that fails or is
+ * killed takes its group along; one that finishes does not. After its last container the executor
+ * waits up to a minute for acknowledgements, then exits.
  */
 import type { ExecutorId, FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";

@@ -5,8 +5,7 @@ export const UPDATE_RETRY_MIN_MS = 10_000;
 export const UPDATE_RETRY_MAX_MS = 600_000;
 
 /**
- * From SIGTERM to SIGKILL, unless the KILL or the task sets it (semantics.md#commands,
- * semantics.md#defaults).
+ * From SIGTERM to SIGKILL, unless the KILL or the task sets it (semantics.md#commands).
  */
 export const KILL_GRACE_MS = 3_000;
 
@@ -17,7 +16,7 @@ export const KILL_GRACE_MS = 3_000;
 export const EXECUTOR_SHUTDOWN_GRACE_MS = 3_000;
 
 /**
- * How long an executor without containers waits for acknowledgements (semantics.md#task-groups).
+ * How long an executor without containers waits for acknowledgements (core/executors.ts).
  */
 export const EXECUTOR_ACKNOWLEDGEMENT_WAIT_MS = 60_000;
 
@@ -30,7 +29,7 @@ export const EXECUTOR_LINGER_MS = 1_000;
  */
 export const EXECUTOR_SHUTDOWN_KEPT_MS = 2_000;
 
-/** Mesos' default timeouts for custom executors (semantics.md#defaults). */
+/** Mesos' default timeouts for custom executors. */
 export const defaultExecutorTimes: ExecutorTimes = {
   registrationMs: 60_000,
   reregistrationMs: 2_000,
@@ -62,7 +61,7 @@ export const RUNS_PER_REPORT = 1_000;
 export const REPORT_RETRY_MIN_MS = 100;
 export const REPORT_RETRY_MAX_MS = 2_000;
 
-/** How many completed runs the agent remembers, as in Mesos (semantics.md#defaults). */
+/** How many completed runs the agent remembers, as in Mesos. */
 export const COMPLETED_FRAMEWORKS_MAX = 50;
 export const COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX = 150;
 export const COMPLETED_TASKS_PER_EXECUTOR_MAX = 200;

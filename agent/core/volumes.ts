@@ -1,5 +1,5 @@
 /**
- * The persistent volumes that resources name. Source: semantics.md#operations,
+ * The persistent volumes that resources name. Source: operation/reservations.ts,
  * semantics.md#sandboxes.
  */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";

@@ -10,7 +10,7 @@ import type * as executor from "../../worker/protocol/v1/executor.ts";
 /** The buffer of one executor holds a few LAUNCH events of the maximum size. */
 const WAITING_BYTES = 16 * 1024 * 1024;
 
-/** semantics.md#executor-api: the first one comes after this time, not at once. */
+/** As in Mesos, the first one comes after this time, not at once. */
 const HEARTBEAT_MS = 30 * 60 * 1_000;
 
 /** Encodes an event as one record. */

@@ -1,6 +1,6 @@
 /**
  * The tokens that authenticate custom executors: JSON Web Tokens with Mesos' claims (`fid`, `eid`,
- * `cid`; semantics.md#executor-api), signed with a key that never leaves the work directory. The
+ * `cid`; api/executor-request.ts), signed with a key that never leaves the work directory. The
  * agent does not store tokens, and they stay valid when it restarts.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";

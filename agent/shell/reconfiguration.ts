@@ -1,6 +1,6 @@
 /**
  * Compares the agent's info with that of its last start (Mesos' reconfiguration policies,
- * semantics.md#registration). The master handles any change; a policy lets operators notice a
+ * core/agent/admission.ts). The master handles any change; a policy lets operators notice a
  * changed machine before tasks run on it.
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";

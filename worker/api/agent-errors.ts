@@ -80,7 +80,7 @@ type Container = { chain: readonly string[] };
 
 const named = ({ chain }: Container): string => `Container ${chain.join(".")}`;
 
-/** The statuses are Mesos' (semantics.md#agent-calls, semantics.md#process-io). */
+/** The statuses are Mesos' (agent/api/calls.ts, agent/api/attach-input.ts). */
 export const containerErrors = {
   ...withStatus(400, {
     PARENT_NOT_FOUND: (error: Container) =>
@@ -146,7 +146,7 @@ export const malformed = withStatus(400, {
     `'update.status.check_status' has the type ${type ?? "(none)"}, but no result of that type`,
 });
 
-/** The statuses are Mesos' (semantics.md#executor-api). */
+/** The statuses are Mesos' (agent/api/executor-request.ts). */
 export const executorErrors = {
   ...withStatus(400, {
     FRAMEWORK_UNKNOWN: (id: string) => `Framework '${id}' has no tasks or executors on this agent.`,

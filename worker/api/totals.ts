@@ -1,6 +1,6 @@
 /**
  * The totals that all principals of a cluster share, and each principal's share of them.
- * docs/reference/limits.md lists them.
+ * docs/reference/totals.md lists them.
  *
  * A principal may hold two thirds of what the others leave, so the next one always finds room.
  * Only growth is checked: whatever is stored keeps working, and can always shrink.

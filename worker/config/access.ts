@@ -11,17 +11,34 @@ import { JURISDICTIONS, LOCATIONS, rootSecretNames } from "../protocol/deploymen
 import { Secret } from "../std/secret.ts";
 
 export interface AccessVariables {
-  /** The root secret. A rotation adds RIMROCK_SECRET_2, _3, …; the newest two are valid. */
+  /**
+   * The root secret, of 32 characters or more, which `npm run deploy` creates. A rotation adds
+   * `RIMROCK_SECRET_2`, `_3`, …; the newest two are valid. Without a root secret, a deployment
+   * responds with 503 unless authentication is disabled entirely.
+   */
   readonly RIMROCK_SECRET?: string;
-  /** "yes", "no", or a list of realms that need no credentials, such as "readonly,agents". */
+  /**
+   * Disables authentication: `yes`, `no` (default), or a list of realms such as `readonly,agents`.
+   * `npm run deploy` sets it from `--open` and `--close`.
+   */
   readonly RIMROCK_OPEN?: string;
-  /** Overrides limits per principal: "calls:2000;bytes:16777216;registrations:50;streams:500". */
+  /**
+   * The rate limits of each principal and machine. Name any of the defaults to change them:
+   * `calls:2000;bytes:16777216;registrations:50;streams:500`. `streams` counts open streams; the
+   * others are per second, and allow a burst of ten seconds' worth.
+   */
   readonly RIMROCK_PRINCIPAL_LIMITS?: string;
-  /** Where webhooks may point besides public https: "http,private,loopback,10.1.0.0/16". */
+  /** Allowed webhook targets besides public HTTPS, like `http,private,loopback,10.1.0.0/16`. */
   readonly RIMROCK_HOOK_ALLOW?: string;
-  /** Where new objects are created. */
+  /**
+   * The region in which new objects are created. `npm run deploy` stores it as a secret, so that no
+   * upgrade drops it.
+   */
   readonly RIMROCK_LOCATION?: string;
-  /** Changing it hides every existing object. */
+  /**
+   * The jurisdiction of all objects, also stored as a secret. Changing it hides every existing
+   * object.
+   */
   readonly RIMROCK_JURISDICTION?: string;
 }
 

@@ -33,26 +33,43 @@ export interface ConfigError {
 
 /** The raw, unchecked variables. */
 export interface Variables extends AccessVariables, HistoryVariables, OutputVariables {
-  /** Where clients reach this deployment, as reported to frameworks. */
+  /**
+   * The host name that the master reports to frameworks, such as a proxy's. If host name, IP
+   * address and port are all unset, a deployment reports the address that the client used.
+   */
   readonly RIMROCK_HOSTNAME?: string;
+  /** The IPv4 address that the master reports to frameworks. */
   readonly RIMROCK_IP?: string;
+  /** The port that the master reports to frameworks. */
   readonly RIMROCK_PORT?: string | number;
-  /** Mesos duration text ("30secs"): offers older than this are rescinded; "none": they are not. */
+  /**
+   * The master withdraws an offer that a framework has held this long (default `10mins`; `none`:
+   * never). Pending services, jobs and runs shorten the time.
+   */
   readonly RIMROCK_OFFER_TIMEOUT?: string;
-  /** How many offers a framework has in hand at once, at most; "none": any number. */
+  /** The most offers that a framework may hold at once (default 1000; `none`: no limit). */
   readonly RIMROCK_MAX_OFFERS_PER_FRAMEWORK?: string | number;
-  /** Allocation policy of a cluster that is created now; later `PUT /policy` changes it. */
+  /**
+   * The allocation policy of a new cluster: `drf` (default), `priority` or `random`. Change it
+   * later with `rimrock policy set`.
+   */
   readonly RIMROCK_POLICY?: string;
-  /** Prices per resource-hour, like "cpus=0.04,mem=0.005/GB". */
+  /** Prices per resource-hour for usage reports, like `cpus=0.04,mem=0.005/GB`. */
   readonly RIMROCK_PRICES?: string;
-  /** Mesos duration text from 1 s to 15 min, and how many of them make an agent unreachable. */
+  /**
+   * An agent becomes unreachable after no contact for this time (default `15secs`; 1 s to 15 min)
+   * multiplied by `RIMROCK_MAX_AGENT_PING_TIMEOUTS`.
+   */
   readonly RIMROCK_AGENT_PING_TIMEOUT?: string;
+  /** How many ping timeouts make an agent unreachable (default 5). */
   readonly RIMROCK_MAX_AGENT_PING_TIMEOUTS?: string | number;
-  /** Set by `rimrock start` alone, anew each time. */
+  /** Do not set it: `rimrock start` generates this key for its local proxy at every start. */
   readonly RIMROCK_FRONT_DOOR_KEY?: string;
-  /** "REGION/ZONE" where the master counts as being; none = agents of all regions are alike. */
+  /**
+   * The master's fault domain, as `REGION/ZONE`. If unset, agents of all regions count as local.
+   */
   readonly RIMROCK_DOMAIN?: string;
-  /** The Worker's version, set by the platform. */
+  /** Do not set it: Cloudflare provides the Worker's version. */
   readonly RIMROCK_VERSION?: VersionMetadata;
 }
 

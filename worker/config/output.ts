@@ -3,12 +3,13 @@ import { formatExactBytes, parseBytes } from "../std/bytes.ts";
 import { Secret } from "../std/secret.ts";
 
 export interface OutputVariables {
-  /** The bucket's URL, with any prefix. Setting it switches the uploads on. */
+  /** The URL, with any prefix, of an S3 bucket that keeps the last output of tasks. */
   readonly RIMROCK_OUTPUT_BUCKET?: string;
-  /** `ACCESS_KEY_ID:SECRET_ACCESS_KEY`. As one secret, the pair is replaced in one step. */
+  /** A secret: the bucket's `ACCESS_KEY_ID:SECRET_ACCESS_KEY`, so the pair changes in one step. */
   readonly RIMROCK_OUTPUT_KEY?: string;
+  /** The bucket's region (default: the region in its host name, else `us-east-1`). */
   readonly RIMROCK_OUTPUT_REGION?: string;
-  /** How much to keep of each stream: "256KB". */
+  /** How much of a task's stdout, and of its stderr, the bucket keeps (default `256KB`). */
   readonly RIMROCK_OUTPUT_TAIL?: string | number;
 }
 

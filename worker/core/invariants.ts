@@ -1,5 +1,5 @@
 /**
- * The invariants that hold between steps, numbered as in docs/ARCHITECTURE.md. Tests and the
+ * The invariants that hold between steps, by number. Tests and the
  * simulator check them after every step.
  *
  * 1. Resources held on an agent fit its total, unless it was over-committed from outside and has no

@@ -3,9 +3,11 @@ import { parseDurationMs } from "../std/duration.ts";
 import { Secret } from "../std/secret.ts";
 
 export interface HistoryVariables {
-  /** A secret. Without it, history stays in the master object. */
+  /** A secret: the PostgreSQL database for history. Without it, history stays in the master. */
   readonly DATABASE_URL?: string;
+  /** The longest delay before an event is written to the database (default `15mins`). */
   readonly RIMROCK_HISTORY_FLUSH_INTERVAL?: string;
+  /** How long the database keeps history, like `90days` (default `forever`; at least a day). */
   readonly RIMROCK_HISTORY_RETENTION?: string;
 }
 

@@ -1,4 +1,12 @@
-/** Operations on dynamic reservations. */
+/**
+ * Operations on dynamic reservations.
+ *
+ * Mesos' rules: RESERVE pushes one dynamic reservation, for the offer's role and the framework's
+ * principal; UNRESERVE pops one. CREATE turns reserved disk into a persistent volume whose id is
+ * unique for its agent and role; DESTROY reverses that once no task uses the volume. Later
+ * operations of the same ACCEPT may use these results, but not those of GROW_VOLUME and
+ * SHRINK_VOLUME.
+ */
 import { equals, normalize, reservedRole } from "../resources/algebra.ts";
 import { isDynamicallyReserved, withoutLastReservation } from "../resources/conversion.ts";
 import type { Resource, Resources } from "../resources/resource.ts";
@@ -12,7 +20,7 @@ import {
 import type { OperationError } from "./operation-error.ts";
 
 /**
- * RESERVE: resources get one more reservation. Source: semantics.md#operations; Mesos
+ * RESERVE: resources get one more reservation. Source: Mesos
  * validation.cpp.
  */
 export const reserve: OperationModule = {

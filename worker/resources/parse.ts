@@ -1,6 +1,14 @@
 /**
- * Parses resource messages and applies all checks of semantics.md#resources, so later code need
+ * Parses resource messages and applies all checks below, so later code need
  * not. Ignores `allocation_info`; see `allocationRoles`.
+ *
+ * Mesos' rules: Scalars are finite, not negative, and counted in thousandths; a positive value must
+ * not round to zero, and `gpus` are whole. Ranges do not overlap and sets do not repeat items. Each
+ * reservation names a role below the previous one's, and only the first may be static. A persistent
+ * volume is reserved, non-revocable disk without a `host_path`; nothing else may be shared.
+ *
+ * One task's resources have one allocation role, distinct volume ids, and no name that is both
+ * revocable and not.
  */
 import { checkIdentifier } from "../protocol/identifiers.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";

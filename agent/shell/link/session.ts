@@ -279,7 +279,7 @@ export function malformed(error: DecodeError): Result<never, LinkError> {
 /**
  * The pause after `failures` (≥ 1) attempts; `random` is in [0, 1). The first retries are quick, to
  * ride out a restart of the control plane. Later ones are random in [0, 1 s · 2ⁿ) up to `capMs`, as
- * in Mesos (semantics.md#registration), so that a big cluster does not return all at once.
+ * in Mesos (core/agent/admission.ts), so that a big cluster does not return all at once.
  */
 export function linkRetryMs(failures: number, capMs: number, random: number): number {
   const quick = QUICK_MIN_MS + random * (QUICK_MAX_MS - QUICK_MIN_MS);

@@ -1,4 +1,4 @@
-/** The executor API over HTTP, as an executor meets it (semantics.md#executor-api). */
+/** The executor API over HTTP, as an executor meets it (api/executor-request.ts). */
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** The two brakes that stand for Mesos' allocation tick (docs/ARCHITECTURE.md, allocation). */
+/** The two brakes that stand for Mesos' allocation tick (decision 6). */
 import { expect, test } from "vitest";
 import { commands } from "../../scenarios/commands.ts";
 import { World } from "../../scenarios/world.ts";

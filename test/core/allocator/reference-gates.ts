@@ -1,6 +1,6 @@
 /**
  * What the reference allocator lets through to whom, whatever anybody has
- * (semantics.md#allocation).
+ * (allocator/rules.ts).
  */
 import { agentInfo } from "../../../worker/core/facts/agent.ts";
 import type { AgentRow, FrameworkRow } from "../../../worker/core/state/rows.ts";

@@ -1,4 +1,4 @@
-/** Whose turn it is, as the reference allocator finds it (semantics.md#sorting). */
+/** Whose turn it is, as the reference allocator finds it (policies/drf.ts). */
 import type { FrameworkRow } from "../../../worker/core/state/rows.ts";
 import type { Resource } from "../../../worker/resources/resource.ts";
 import type { Given, Snapshot } from "./reference.ts";

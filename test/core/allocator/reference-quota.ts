@@ -1,5 +1,5 @@
 /**
- * Guarantees and limits as the reference allocator counts them (semantics.md#allocation,
+ * Guarantees and limits as the reference allocator counts them (allocator/rules.ts,
  * semantics.md#quota).
  */
 

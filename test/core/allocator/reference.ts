@@ -3,7 +3,7 @@
  * nothing kept but whose turn it was. Slow on purpose, so that it is easy to see that it is right;
  * the allocator itself has to give the same offers (`same-as-reference.test.ts`).
  *
- * Follows semantics.md#allocation, semantics.md#sorting. Takes from the project the algebra of
+ * Follows allocator/rules.ts, policies/drf.ts. Takes from the project the algebra of
  * resources and the verdict on offer constraints, which have tests of their own, and nothing of the
  * allocator.
  */

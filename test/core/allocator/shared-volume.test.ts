@@ -1,4 +1,4 @@
-/** A shared volume of an agent is handed out once a cycle (semantics.md#allocation). */
+/** A shared volume of an agent is handed out once a cycle (allocator/rules.ts). */
 import { expect, test } from "vitest";
 import { World } from "../../scenarios/world.ts";
 import { inHand, offered, quota, say } from "./words.ts";

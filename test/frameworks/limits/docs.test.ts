@@ -1,7 +1,6 @@
-/** The tables of docs/reference/limits.md equal the constants. */
+/** The table of docs/reference/limits.md equals the constants. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { formatTotal, shareOf, TOTALS, type TotalName } from "../../../worker/api/totals.ts";
 import { CREDENTIALS_MAX } from "../../../worker/core/operator/rimrock/credentials.ts";
 import { HOOKS_MAX } from "../../../worker/core/operator/rimrock/hooks.ts";
 import { MEGABYTES_MAX } from "../../../worker/core/operator/rimrock/secrets.ts";
@@ -29,14 +28,6 @@ function tableOf(heading: string): string[][] {
   return lines.slice(1).map((line) => line.slice(2, -2).split(" | "));
 }
 
-test("the table of shares has each total, and no other", () => {
-  const rows = (Object.keys(TOTALS) as TotalName[]).map((name) => {
-    const { what, total } = TOTALS[name];
-    return [what, formatTotal(name, total), formatTotal(name, shareOf(name))];
-  });
-  expect(tableOf("Shares")).toEqual(rows);
-});
-
 test("the table of other limits has their values", () => {
   const rows: [begins: string, ...values: number[]][] = [
     ["tokens", CREDENTIALS_MAX],
@@ -47,7 +38,7 @@ test("the table of other limits has their values", () => {
     ["versions", VERSIONS_KEPT, DELETED_KEPT_MS / DAY_MS],
     ["history entries of all", jobs.HISTORY_TOTAL],
     ["history entries of one", jobs.HISTORY_MIN, jobs.HISTORY_MAX],
-    ["ended runs", ENDED_MAX.runs, ENDED_MAX.tasks],
+    ["finished runs", ENDED_MAX.runs, ENDED_MAX.tasks],
     ["audited", master.AUDIT_ENTRIES_MAX],
     [
       "removed frameworks",

@@ -1,8 +1,14 @@
 /**
- * Which agents may register (semantics.md#registration).
+ * Which agents may register.
  *
  * A registration becomes rows, so its size is limited. A master once validated all of its content;
  * the limits leave room for the fields that masters and agents have added since.
+ *
+ * Mesos' rules: The master shuts down an agent that was marked gone, runs on a DOWN machine, or
+ * returns under another host name or address. Rimrock accepts a new address, with the same key,
+ * once the old connection has ended. An agent retries after a random delay whose bound doubles from
+ * a second to a minute. At a restart, the reconfiguration policy `equal` refuses any change;
+ * `additive` allows more resources, more attributes and a first domain.
  */
 
 import type { CallError } from "../../api/master-errors.ts";

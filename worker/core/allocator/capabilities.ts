@@ -1,6 +1,13 @@
 /**
- * What capabilities rule out: whole agents, or some resources (semantics.md#capabilities,
- * semantics.md#allocation).
+ * What capabilities rule out: whole agents, or some resources.
+ *
+ * Mesos' rules: A framework is offered agents with GPUs only if it has GPU_RESOURCES, agents
+ * outside the master's region only with REGION_AWARE, revocable or shared resources only with
+ * REVOCABLE_RESOURCES or SHARED_RESOURCES, and resources with more than one reservation only with
+ * RESERVATION_REFINEMENT.
+ *
+ * An agent needs MULTI_ROLE to serve a MULTI_ROLE framework, and HIERARCHICAL_ROLE to serve a
+ * nested role.
  */
 import { withoutRefinements } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";

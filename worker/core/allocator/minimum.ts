@@ -1,4 +1,4 @@
-/** Whether resources are worth an offer (semantics.md#allocation, `allocatable`). */
+/** Whether resources are worth an offer (allocator/rules.ts, `allocatable`). */
 
 import { isEmpty } from "../../resources/algebra.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";

@@ -1,6 +1,6 @@
 /**
  * The quota ledger: what each top-level role with a quota consumes, and how much more a role may be
- * offered (semantics.md#allocation). Amounts are thousandths, and kinds are numbers from `Kinds`.
+ * offered (allocator/rules.ts). Amounts are thousandths, and kinds are numbers from `Kinds`.
  */
 import { reservedRole } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";

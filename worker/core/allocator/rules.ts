@@ -1,10 +1,19 @@
 /**
- * The rules of allocation: what a client may be offered of an agent, or why nothing
- * (semantics.md#allocation). Each rule decides and explains, so `why` cannot drift from the
- * allocator. Asking changes nothing.
+ * The rules of allocation: what a client may be offered of an agent, or why nothing. Each rule
+ * decides and explains, so `why` cannot drift from the allocator. Asking changes nothing.
  *
  * The engine is a shortcut through these rules for the common case. A new rule must be taught to
  * it, or the agents or clients concerned must be marked `BY_RULES` or `needsRules`.
+ *
+ * Mesos' rules: For each agent in service, the allocator walks the roles in the sorter's order, and
+ * within a role its active, unsuppressed frameworks. Each one that passes capabilities, constraints
+ * and filters takes all that it may of what is left: unreserved resources, and those reserved for
+ * its role or an ancestor. A shared volume is handed out once per cycle.
+ *
+ * A first pass serves roles below their guarantee; a second serves all. Unreserved, non-revocable
+ * scalars are cut so that the role stays within its limit and enough remains for all unmet
+ * guarantees (the *headroom*). A MOUNT disk is never split. An offer needs 0.01 cpus or 32 MB,
+ * unless the framework's `offer_filters` set another minimum for the role.
  */
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { add, isEmpty, resourcesFor } from "../../resources/algebra.ts";

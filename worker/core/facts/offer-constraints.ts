@@ -1,7 +1,12 @@
 /**
- * Offer constraints: per role, the agents that a framework wants offers from
- * (semantics.md#constraints). A set is valid or invalid as a whole. Compiled sets and their
- * verdicts are bounded caches.
+ * Offer constraints: per role, the agents that a framework wants offers from. A set is valid or
+ * invalid as a whole. Compiled sets and their verdicts are bounded caches.
+ *
+ * Mesos' rules: An agent passes a role's offer constraints if it meets every constraint of at least
+ * one group. A constraint tests the first attribute of a name, or the host name, region or zone. An
+ * attribute that is not text passes all text predicates; a missing one passes only the negated
+ * ones. Expressions are RE2, must match the whole text, and are limited to 4,096 bytes and a
+ * program size of 100.
  */
 
 import { TOTALS } from "../../api/totals.ts";

@@ -1,4 +1,16 @@
-/** Admits and dispatches scheduler calls except SUBSCRIBE (semantics.md#scheduler-calls). */
+/**
+ * Admits and dispatches scheduler calls except SUBSCRIBE.
+ *
+ * Mesos' rules: A request gets the status of the first check that it fails: method (405), missing
+ * or unknown `Content-Type` (400, 415), decoding and required fields (400), then `Accept` (406;
+ * only for SUBSCRIBE and RECONCILE_OPERATIONS). Every call but SUBSCRIBE also needs a known
+ * framework (400), that framework's principal (400), an open subscription (403) and that
+ * subscription's `Mesos-Stream-Id` (400).
+ *
+ * A call that passes gets an empty 202. Later problems arrive as events or go unreported: a REVIVE
+ * or SUPPRESS that names a role the framework does not have is ignored as a whole. Only
+ * UPDATE_FRAMEWORK answers with its outcome: 200, 400 or 403.
+ */
 
 import { isGranted } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";

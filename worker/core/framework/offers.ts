@@ -1,6 +1,15 @@
 /**
  * ACCEPT, DECLINE, REVIVE and SUPPRESS. An ACCEPT spends its offers on operations, in order; the
- * rest returns with a filter (semantics.md#accepting).
+ * rest returns with a filter.
+ *
+ * Mesos' rules: The offers of an ACCEPT must be distinct, outstanding, the caller's, and for one
+ * agent and role. Otherwise all of them are withdrawn without a filter, and the tasks are dropped
+ * with REASON_INVALID_OFFERS.
+ *
+ * Valid offers are spent whatever follows. Malformed operations are reported first; one malformed
+ * resource fails all tasks of its LAUNCH. The rest run in order on the pooled resources, and a
+ * failure does not stop the next one. The call's filter applies to what is left unchanged, but not
+ * to what an operation converted.
  */
 
 import { withAuthorLabel } from "../../api/author-label.ts";
@@ -239,7 +248,7 @@ export function suppress(turn: Turn, framework: FrameworkRow, named: readonly st
 
 /**
  * Undefined: a role is not the framework's, so the whole call is ignored
- * (semantics.md#scheduler-calls).
+ * (framework/call.ts).
  */
 function affectedRoles(
   framework: FrameworkRow,

@@ -1,4 +1,17 @@
-/** SUBSCRIBE (new, returning or failing over) and UPDATE_FRAMEWORK (semantics.md#subscribing). */
+/**
+ * SUBSCRIBE (new, returning or failing over) and UPDATE_FRAMEWORK.
+ *
+ * Mesos' rules: A well-formed SUBSCRIBE always gets 200. To refuse it, the master sends one ERROR
+ * event and closes the stream. It refuses a removed framework, an invalid id, invalid or repeated
+ * roles, `role` with MULTI_ROLE, `roles` without it, suppression or constraints for a role that is
+ * not the framework's, invalid `offer_filters`, and a `failover_timeout` that overflows 64 bits of
+ * nanoseconds. An unknown id creates a framework with that id.
+ *
+ * A second subscription replaces the first, whose offers lapse without RESCIND. Both it and
+ * UPDATE_FRAMEWORK replace the framework's info, suppressed roles and constraints. Neither may
+ * change the principal. A changed `user` or `checkpoint` is ignored by SUBSCRIBE and refused by
+ * UPDATE_FRAMEWORK.
+ */
 
 import { mayAttempt } from "../../api/authorizer.ts";
 import { isTenant } from "../../api/identity.ts";

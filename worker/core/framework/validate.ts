@@ -1,5 +1,5 @@
 /**
- * Validates SUBSCRIBE and UPDATE_FRAMEWORK (semantics.md#subscribing). An error is one sentence,
+ * Validates SUBSCRIBE and UPDATE_FRAMEWORK (framework/subscribe.ts). An error is one sentence,
  * sent as an ERROR event or as the reply to the update.
  */
 

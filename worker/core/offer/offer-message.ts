@@ -1,6 +1,10 @@
 /**
  * Builds Offer messages. The same agents are offered again and again, so their parts and resources
  * are cached together with their encoding for as long as they do not change.
+ *
+ * Mesos' rules: An offer covers one agent and one role. It lists the framework's executors on that
+ * agent and any scheduled unavailability. Only MULTI_ROLE frameworks see `allocation_info`. Only
+ * RESERVATION_REFINEMENT frameworks see `reservations`; the others see `role` and `reservation`.
  */
 
 import { limitsLacking } from "../../protocol/abilities.ts";
@@ -16,7 +20,7 @@ import { lacksIn } from "../facts/isolation.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
-/** The framework's capabilities decide the form (semantics.md#offers). */
+/** The framework's capabilities decide the form. */
 export function offerMessage(
   offer: OfferRow,
   framework: FrameworkRow,

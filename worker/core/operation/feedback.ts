@@ -1,7 +1,11 @@
 /**
- * Offer operation feedback (semantics.md#feedback). An operation with an id is reported when it
+ * Offer operation feedback. An operation with an id is reported when it
  * finishes, and again with back-off until it is acknowledged; the others finish silently. The
  * operations of an unreachable agent are hidden, but their rows wait for its return.
+ *
+ * Mesos' rules: Only an operation with an `id` gets status updates. An update with a `uuid` is
+ * repeated like a task's until it is acknowledged; one without is sent once. FINISHED, FAILED,
+ * ERROR, DROPPED and GONE_BY_OPERATOR are terminal.
  */
 
 import type { OperationUuid } from "../../protocol/ids.ts";

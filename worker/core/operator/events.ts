@@ -1,10 +1,15 @@
 /**
- * The operator event stream, derived here from each turn's Changes (semantics.md#events).
+ * The operator event stream, derived here from each turn's Changes.
  *
  * 1. The first snapshot plus the events give every agent, framework and task.
  * 2. As in Mesos, a task's update is published when its framework gets it. Terminal states and the
  *    master's own statuses are published at once.
  * 3. Without subscribers this costs nothing.
+ *
+ * Mesos' rules: The stream starts with the whole state and has a heartbeat every 15 seconds. It
+ * reports tasks that are added or change state or check result, agents that register or are
+ * removed, and frameworks that subscribe, change or are removed. It reports neither a framework
+ * that disconnects nor an agent that becomes unreachable or gone.
  */
 
 import { sightOf } from "../../api/authorizer.ts";

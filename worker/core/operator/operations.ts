@@ -1,4 +1,10 @@
-/** GET_OPERATIONS, and the calls by which operators reserve resources and make volumes. */
+/**
+ * GET_OPERATIONS, and the calls by which operators reserve resources and make volumes.
+ *
+ * Mesos' rules: The order of checks is method, `Content-Type`, decoding, required fields, `Accept`.
+ * A read leaves out what the caller may not see. A reservation or volume call rescinds offers one
+ * by one until enough is free, and answers 202, or 409 if that does not suffice.
+ */
 
 import type { CallError } from "../../api/master-errors.ts";
 import { checkForm, operations } from "../../operation/index.ts";
@@ -64,7 +70,7 @@ export function shrinkVolume(turn: Turn, { shrink_volume: call }: master.Call): 
 }
 
 /**
- * Converts free resources of an agent, rescinding offers if needed (semantics.md#operator-calls).
+ * Converts free resources of an agent, rescinding offers if needed.
  */
 function convertFree(
   turn: Turn,

@@ -1,7 +1,10 @@
 /**
- * Weights and priorities of roles. Weight 2 gets twice the share of weight 1
- * (semantics.md#weights). Under the policy `priority` a role gets only what its higher-priority
- * siblings pass up; other policies keep priorities but ignore them.
+ * Weights and priorities of roles. Weight 2 gets twice the share of weight 1. Under the policy
+ * `priority` a role gets only what its higher-priority siblings pass up; other policies keep
+ * priorities but ignore them.
+ *
+ * Mesos' rules: A weight is positive and defaults to 1. Changing the weight of a role that has
+ * frameworks rescinds all offers.
  */
 
 import type { CallError, RoleError } from "../../api/master-errors.ts";

@@ -46,7 +46,7 @@ export function malformedLaunch(operation: mesos.OfferOperation): string | undef
   return malformedTask(operation.launch?.task_infos ?? []);
 }
 
-/** One malformed resource fails all tasks of the operation (semantics.md#accepting). */
+/** One malformed resource fails all tasks of the operation (framework/offers.ts). */
 export function malformedTask(tasks: readonly mesos.TaskInfo[]): string | undefined {
   for (const { task_id, resources, executor } of tasks) {
     const own = parseResources(resources);

@@ -1,4 +1,13 @@
-/** RECONCILE, answered with updates that need no acknowledgement (semantics.md#reconciliation). */
+/**
+ * RECONCILE, answered with updates that need no acknowledgement.
+ *
+ * Mesos' rules: An empty RECONCILE covers all of the framework's tasks that are neither completed
+ * nor unreachable. A known task is reported in the state last sent to the framework, so one that
+ * ended while its agent was away stays UNREACHABLE until its end is delivered. For an unknown task
+ * the named agent decides: GONE if it is registered, UNREACHABLE or GONE_BY_OPERATOR if it is in
+ * that state, otherwise UNKNOWN. Answers carry no `uuid`. A KILL of an unknown task gets the same
+ * answer.
+ */
 
 import type { StreamId, TaskId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";

@@ -1,5 +1,5 @@
 /**
- * Validates commands, containers and health checks (semantics.md#validation). The
+ * Validates commands, containers and health checks (task/validate.ts). The
  * agent validates whatever depends on its machine or configuration.
  */
 

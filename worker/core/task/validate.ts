@@ -1,4 +1,14 @@
-/** Validates tasks and executors in Mesos' order (semantics.md#validation). */
+/**
+ * Validates tasks and executors in Mesos' order.
+ *
+ * Mesos' rules: TASK_ERROR reports the first problem in this order: task id (valid and not in use),
+ * agent id, kill policy and completion time, checks, resources, command environment, container,
+ * limits, exactly one of `command` and `executor`, the executor (identical to a running one of that
+ * id), and whether the offers have enough left.
+ *
+ * A task group launches or fails as a whole. Its executor needs a type, 0.01 cpus, 32 MB and some
+ * disk. No member may use a DOCKER container, and all must agree on `share_cgroups`.
+ */
 
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -212,7 +222,7 @@ const oneTaskErrors = {
 
 export type OneTaskError = ErrorOf<typeof oneTaskErrors>;
 
-/** Checks one task's or executor's resources against each other (semantics.md#resources). */
+/** Checks one task's or executor's resources against each other (resources/parse.ts). */
 export function checkOneTask(resources: Resources): OneTaskError | undefined {
   const ids = new Set<string>();
   const revocability = new Map<string, boolean>();

@@ -2,8 +2,12 @@
  * Hierarchical, weighted dominant resource fairness: at every level of the tree, the sibling with
  * the smallest share comes first.
  *
- * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011; the hierarchy and the ties as in
- * semantics.md#sorting.
+ * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011.
+ *
+ * Mesos' rules: DRF serves the lowest share first. A share is the largest fraction held of any one
+ * resource, offers included, divided by the weight. Ties go to the client with fewer allocations,
+ * then by name. Sibling roles compete with the sums of their subtrees, and the frameworks of an
+ * inner role compete with its children as one more child.
  */
 import type { Columns, Policy } from "../policy.ts";
 import { comparedPolicy } from "./role-tree.ts";
