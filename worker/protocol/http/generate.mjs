@@ -42,7 +42,7 @@ function successOf({ response, events, file, status }, required) {
   if (events) {
     // OpenAPI 3.1 cannot describe the items of a stream; 3.2 calls this `itemSchema`.
     const content = { "text/event-stream": { ...text, "x-data-schema": events } };
-    return { description: "Server-sent events. Those without a name have JSON data.", content };
+    return { description: "Server-sent events. Events without a name carry JSON data.", content };
   }
   return { description: status?.const === 303 ? "A redirect." : "Success, without a body." };
 }

@@ -10,7 +10,7 @@ import type * as volumes from "../services/volumes.ts";
 import type { ShortJob, ShortRun, ShortService } from "../short-form.ts";
 
 export interface Keyed {
-  /** Requests with the same key create one run. */
+  /** An idempotency key: repeated requests with the same key create only one run. */
   readonly key?: string | undefined;
 }
 
@@ -20,7 +20,7 @@ interface OfVersion {
 }
 
 interface OfService {
-  /** The service's id. It contains slashes, so it cannot be part of the path. */
+  /** The service's ID, such as `/shop/web`. */
   readonly id: string;
 }
 
@@ -29,7 +29,7 @@ type ServiceChange = OfService & services.ChangeParameters;
 export interface ServiceRoutes {
   /** List services */
   "GET /services": { query: services.ServiceFilter; response: services.ServicePage };
-  /** Create or replace apps, pods and groups in one deployment */
+  /** Create or update services and groups in one deployment */
   "POST /services": {
     query: services.ChangeParameters;
     body: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[];
@@ -54,19 +54,19 @@ export interface ServiceRoutes {
   };
   /** List orphaned tasks and volumes */
   "GET /services/strays": { response: { readonly strays: readonly services.Stray[] } };
-  /** Get the services' part of `/metrics` */
+  /** Get only the service metrics from `/metrics` */
   "GET /services/metrics": { file: "text/plain" };
-  /** Show what draining agents would do to services */
+  /** Preview how draining the given agents would affect services */
   "GET /services/drain-plan": {
     query: { readonly agent: readonly string[] };
     response: services.DrainPlan;
   };
-  /** List the addresses of services, by id or by DNS label */
+  /** List the addresses of services, by ID or by DNS label */
   "GET /services/endpoints": {
     query: EndpointFilter & { readonly name?: string; readonly cursor?: string };
     response: EndpointPage;
   };
-  /** Follow which services' addresses change */
+  /** Stream the IDs of services whose addresses change */
   "GET /services/endpoints/events": {
     query: EndpointFilter;
     events: { readonly changed: readonly string[] };
@@ -76,13 +76,13 @@ export interface ServiceRoutes {
     query: ServiceChange & { readonly instances: number };
     response: services.Changed;
   };
-  /** Stop all instances of a service, and remember their number */
+  /** Stop all instances of a service, and remember the instance count */
   "POST /services/stop": { query: ServiceChange; response: services.Changed };
-  /** Start a service with as many instances as it had */
+  /** Start a stopped service with its previous instance count */
   "POST /services/start": { query: ServiceChange; response: services.Changed };
-  /** Replace a service's instances */
+  /** Restart a service by replacing all of its instances */
   "POST /services/restart": { query: ServiceChange; response: services.Changed };
-  /** Deploy an older version of a service */
+  /** Roll a service back to an earlier version */
   "POST /services/rollback": {
     query: ServiceChange & OfVersion;
     response: services.Changed;
@@ -97,20 +97,20 @@ export interface ServiceRoutes {
     };
     response: services.Killed;
   };
-  /** Import the definitions of a Marathon */
+  /** Import service definitions exported from Marathon */
   "POST /services/import": {
     query: services.ImportParameters;
     body: services.MarathonExport;
     response: services.Imported;
   };
-  /** List the deployments of one service or of all, newest first */
+  /** List the deployments of one service or of all services, newest first */
   "GET /services/deployments": {
     query: Partial<OfService> & services.PageRequest;
     response: services.Page<"deployments", services.Deployment>;
   };
   /** Get a deployment */
   "GET /services/deployments/:deployment": { response: services.Deployment };
-  /** Follow a deployment */
+  /** Stream a deployment's progress */
   "GET /services/deployments/:deployment/events": { events: services.Deployment };
   /** Promote a canary deployment */
   "POST /services/deployments/:deployment/promote": { response: services.Deployment };
@@ -124,12 +124,12 @@ export interface ServiceRoutes {
     query: volumes.VolumeFilter & services.PageRequest;
     response: services.Page<"volumes", volumes.Volume>;
   };
-  /** Get a volume; with `use`, only if the caller may do that now */
+  /** Get a volume; with `use`, fail unless the caller can perform that action on it now */
   "GET /volumes/volume": {
     query: volumes.OfVolume & { readonly use?: volumes.VolumeUse };
     response: volumes.Volume;
   };
-  /** Create one instance's volumes on an agent, empty and detached */
+  /** Create empty, detached volumes for one service instance on an agent */
   "POST /volumes/create": {
     query: {
       readonly service: string;
@@ -138,12 +138,12 @@ export interface ServiceRoutes {
     };
     response: volumes.Volumes;
   };
-  /** Give detached volumes to their service, and detach those of a stopped instance */
+  /** Attach detached volumes to their service, replacing those of a stopped instance */
   "POST /volumes/attach": {
     query: volumes.OfVolume & { readonly instance?: string | undefined };
     response: volumes.Volumes;
   };
-  /** Destroy volumes that are not in use */
+  /** Delete unused volumes and their data */
   "POST /volumes/delete": {
     query: { readonly id: readonly string[]; readonly plan?: boolean };
     response: volumes.Volumes;
@@ -156,28 +156,28 @@ interface OfJob {
 }
 
 interface OfJobRun extends OfJob {
-  /** The `due` of a run: its scheduled time. */
+  /** The run's scheduled time, as in its `due` field. */
   readonly due?: string | undefined;
 }
 
 export interface JobRoutes {
   /** List jobs */
   "GET /jobs": { query: jobs.JobFilter; response: jobs.JobPage };
-  /** Create or replace jobs, all or none */
+  /** Create or replace jobs; if one is invalid, none is saved */
   "POST /jobs": {
     query: jobs.SaveParameters;
     body: JobDefinition | ShortJob | readonly (JobDefinition | ShortJob)[];
     response: jobs.SavedJobs;
   };
-  /** Show the next times of a schedule */
+  /** Preview a schedule's next run times */
   "POST /jobs/preview": { body: Schedule | string; response: SchedulePreview };
   /** Get a job */
   "GET /jobs/job": { query: OfJob; response: jobs.ShownJob };
   /** List a job's runs, newest first */
   "GET /jobs/history": { query: OfJob & jobs.HistoryFilter; response: jobs.HistoryPage };
-  /** Get the jobs' part of `/metrics` */
+  /** Get only the job metrics from `/metrics` */
   "GET /jobs/metrics": { file: "text/plain" };
-  /** Get the jobs that are connected to a job, with their runs of one scheduled time */
+  /** Get a job's dependency graph, with the runs for one scheduled time */
   "GET /jobs/graph": { query: OfJobRun; response: jobs.JobGraph };
   /** Get a run of a job */
   "GET /jobs/run": { query: OfJob & { readonly due: string }; response: jobs.JobRun };
@@ -188,20 +188,20 @@ export interface JobRoutes {
     response: jobs.JobRun;
     status: 201;
   };
-  /** Retry a run, by default the newest, from where its graph failed */
+  /** Rerun the failed jobs of a dependency graph, by default for the latest scheduled time */
   "POST /jobs/retry": { query: OfJobRun; response: jobs.AffectedRuns };
   /** Pause a job */
   "POST /jobs/pause": { query: OfJob; response: jobs.ListedJob };
   /** Resume a job */
   "POST /jobs/resume": { query: OfJob; response: jobs.ListedJob };
-  /** Kill a run of a job, by default all that have not ended */
+  /** Kill a run of a job, or by default all of its unfinished runs */
   "POST /jobs/kill": { query: OfJobRun; response: jobs.AffectedRuns };
   /** Kill a job's runs, and delete it with its history */
   "POST /jobs/delete": { query: OfJob; response: jobs.AffectedRuns };
 }
 
 export interface RunRoutes {
-  /** List runs, newest first */
+  /** List runs (one-off commands), newest first */
   "GET /runs": { query: runs.RunFilter; response: runs.RunPage };
   /** Start a run */
   "POST /runs": {

@@ -9,10 +9,11 @@ import { failuresOf, Rejections } from "./reasons.ts";
 import { type Site, siteOf } from "./site.ts";
 import { Spread } from "./spread.ts";
 
+/** The result of `capacityFor`. */
 export interface Capacity {
-  /** An entry for each instance that fits. */
+  /** The agent for each instance that fits. */
   readonly sites: readonly Site[];
-  /** Why the others do not. Undefined if all fit. */
+  /** A message that explains why the other instances do not fit, or undefined if all fit. */
   readonly sentence: string | undefined;
 }
 
@@ -21,7 +22,10 @@ export interface KnownAgent extends mesos.AgentInfo {
   readonly limits?: Lot["limits"];
 }
 
-/** With each agent's total as its `resources`, this says whether they can ever fit. */
+/**
+ * Simulates placing instances on agents, and reports how many fit. Pass each agent's total
+ * resources as its `resources` to find out whether the instances can ever fit.
+ */
 export function capacityFor(
   agents: readonly KnownAgent[],
   wish: {

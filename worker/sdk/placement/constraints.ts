@@ -16,15 +16,15 @@ const PROGRAM_SIZE = 2_000;
 const expressions = new Recent<string, ReturnType<typeof compileExpression>>(64);
 
 export interface Peers {
-  /** The instances that are placed, without those that are about to be replaced. */
+  /** The service's placed instances, without those that are about to be replaced. */
   readonly spread: Spread;
   /** Instances that are being replaced. Only UNIQUE and MAX_PER count them. */
   readonly replaced?: Spread | undefined;
-  /** How many there should be in the end. */
+  /** The desired number of instances. */
   readonly instances: number;
 }
 
-/** A sentence about what is wrong with the constraint, if anything is. */
+/** Validates a constraint. Returns an error message, or undefined if it is valid. */
 export function checkConstraint({ field, operator, value }: Constraint): string | undefined {
   if (field === "") return "A constraint needs a field, such as hostname or an agent attribute";
   const isCount = /^\d+$/.test(value ?? "") && Number(value) > 0;

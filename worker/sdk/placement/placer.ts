@@ -15,37 +15,44 @@ import type { Holder } from "./reservations.ts";
 import { findVolume, type Share, takeShare, usableResources } from "./share.ts";
 import { fieldOf, type Site } from "./site.ts";
 
+/** The time, randomness and framework details that placement depends on. */
 export interface Circumstances {
+  /** The current time, in milliseconds since the epoch. */
   readonly nowMs: number;
-  /** In [0, 1). */
+  /** Returns a number from 0 up to 1, such as `Math.random`. */
   readonly random: () => number;
-  /** The framework's principal, which its reservations and volumes have to name. */
+  /** The framework's principal, which is recorded in its reservations and volumes. */
   readonly principal?: string | undefined;
-  /** The master's region. Only a constraint on `@region` lets an instance leave it. */
+  /** The master's region. Instances stay in it unless they have a constraint on `@region`. */
   readonly homeRegion?: string | undefined;
 }
 
-/** Each placement is added to `spread`. */
+/**
+ * What a `Placer` should place: one service's needs and its existing instances. Each new placement
+ * is added to `spread`.
+ */
 export interface Wish extends Peers {
+  /** What each instance requires. */
   readonly needs: Needs;
+  /** Records why offers did not fit. */
   readonly rejections?: Pick<Rejections, "record"> | undefined;
   /**
-   * Agents whose offers may still come. GROUP_BY without a number keeps their share for them, so
-   * name them only for a short while: full agents never make an offer.
+   * Agents whose offers may still arrive. GROUP_BY without a number holds instances back for them.
+   * List an agent only briefly, because a full agent is never offered.
    */
   readonly awaited?: readonly Site[] | undefined;
-  /** Agents on which its launches have failed are used only if no other fits. */
+  /** Recent failed launches. Their agents are used only if no other agent fits. */
   readonly failures?: Failures | undefined;
 }
 
-/** What sets one instance apart from the others. */
+/** The requirements of one specific instance, in addition to its service's `Needs`. */
 export interface Claim {
-  /** The only agent that it may use. */
+  /** Restricts the instance to this agent. */
   readonly agentId?: string | undefined;
-  /** Needed with volumes. */
+  /** Identifies the instance's reserved resources. Required if the instance has volumes. */
   readonly reservation?:
     | {
-        /** Names the instance for good. It must not contain "#" or "/". */
+        /** A permanent name for the instance. It must not contain "#" or "/". */
         readonly key: string;
         /**
          * NEW creates what is missing; use it until a task has started on the volumes. EXISTING
@@ -58,6 +65,7 @@ export interface Claim {
     | undefined;
 }
 
+/** The agent, role and resources that were chosen for one instance. */
 export interface Placement extends Share {
   readonly site: Site;
   readonly role: string;
@@ -79,6 +87,7 @@ export interface Lot {
   readonly limits?: mesos.Offer["rimrock"];
 }
 
+/** Chooses an agent for each instance of one service. Create it with `OfferPool.placer`. */
 export class Placer {
   readonly #lots: ReadonlyMap<string, Lot>;
   readonly #wish: Wish;
@@ -105,7 +114,7 @@ export class Placer {
       .reduce((least, site) => Math.min(least, this.#failures.get(site.agentId) ?? 0), Infinity);
   }
 
-  /** Takes resources for one instance. Undefined if no agent fits. */
+  /** Places one instance and takes its resources from the offers. Undefined if no agent fits. */
   next(claim: Claim = {}): Placement | undefined {
     const { needs, spread } = this.#wish;
     const { agentId, reservation } = claim;

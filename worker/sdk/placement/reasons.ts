@@ -17,6 +17,7 @@ export const REJECTION_REASONS = [
   "DeclinedScarceResources",
 ] as const;
 
+/** Why an offer did not fit an instance. The names are those of Marathon's API. */
 export type RejectionReason = (typeof REJECTION_REASONS)[number];
 
 /** An agent's first obstacle. */
@@ -39,20 +40,25 @@ export interface Verdict {
   readonly misfit: Misfit | undefined;
 }
 
+/** How many offers one placement check examined and rejected. */
 export interface FunnelStep {
   readonly reason: RejectionReason;
+  /** How many offers failed this check. */
   readonly declined: number;
-  /** How many offers got this far. */
+  /** How many offers passed the earlier checks and reached this one. */
   readonly processed: number;
 }
 
-/** What became of the offers that one waiting service has seen. */
+/** Records why offers did not fit a pending service, to explain the wait to users. */
 export class Rejections {
   readonly #latest = new Map<string, Verdict>();
   readonly #totals = new Map<RejectionReason | undefined, number>();
+  /** When an offer last fit. */
   lastUsedMs: number | undefined;
+  /** When an offer last did not fit. */
   lastUnusedMs: number | undefined;
 
+  /** Records the result of checking one offer. */
   record(verdict: Verdict): void {
     this.#latest.set(verdict.site.agentId, verdict);
     increment(this.#totals, verdict.misfit?.reason);
@@ -60,23 +66,29 @@ export class Rejections {
     else this.lastUnusedMs = verdict.atMs;
   }
 
+  /** Discards an agent's latest result, for example after the agent is removed. */
   forgetAgent(agentId: string): void {
     this.#latest.delete(agentId);
   }
 
-  /** Each agent's latest verdict. */
+  /** Returns the latest result for each agent. */
   latest(): readonly Verdict[] {
     return [...this.#latest.values()];
   }
 
-  /** Counts each agent's latest offer, or all offers. */
+  /**
+   * Counts rejections by reason, for each agent's latest offer (LATEST) or for all offers (ALL).
+   */
   funnel(of: "LATEST" | "ALL"): readonly FunnelStep[] {
     const counts =
       of === "ALL" ? this.#totals : count(this.latest().map((it) => it.misfit?.reason));
     return funnelOf(counts);
   }
 
-  /** Undefined if no offer was rejected; then only the master knows why none comes. */
+  /**
+   * Summarizes the rejections in a message. Undefined if no offer was rejected; in that case,
+   * `operator.allocation.why` explains why no offers arrive.
+   */
   sentence(): string | undefined {
     return failuresText(failuresOf(this.latest())) || undefined;
   }
