@@ -45,7 +45,7 @@ describe("a plan", () => {
       [{ constraints: [["rack", "IS", "3"]] }, "rack:IS:3"],
       [{ requirePorts: true, portDefinitions: [{ port: 80 }] }, "unable to provide host port 80"],
       [{ container: { type: "MESOS", volumes: [mount] } }, "short of mount disk space"],
-      [{ role: "team/a", instances: 2 }, "the role 'team' allows 1"],
+      [{ role: "team/a", instances: 2 }, "quota of role 'team': needs 2, the limit is 1"],
     ] as const) {
       const { code, err } = await deploy(app("web", fields));
       expect([code, err]).toEqual([1, expect.stringMatching(`${why}.*use --anyway`)]);
@@ -88,7 +88,7 @@ test("a service that waits says why, and starts when an agent joins", async () =
   await deploy([app("limited", { role: "team" }), app("big", { cpus: 8 }), picky], "--anyway");
   expect([await why("limited"), await why("big"), await why("picky")]).toMatchInlineSnapshot(`
     [
-      "Blocked on agent agent-1: quota exceeded for the role 'team': needs 1 cpus, but 1 of its limit of 1.5 is already allocated.",
+      "Cannot start on agent agent-1: quota exceeded for the role 'team': needs 1 cpus, but 1 of its limit of 1.5 is already allocated.",
       "Insufficient CPU on agent agent-1: needs 8, only 7 is free.",
       "Agent agent-1 is excluded by the constraint rack:IS:3.",
     ]

@@ -51,7 +51,7 @@ export const list = defineList({
     const items = await allPages<"services", ListedService>("services", async (page) => {
       const found = await context.operator.services.list({ ...filter, ...page });
       if (found.strays && !found.next)
-        warn(context, "some tasks or volumes belong to no instance: rimrock service orphans");
+        warn(context, "found orphaned tasks or volumes; see: rimrock service orphans");
       return found;
     });
     return printListing(context, {
@@ -108,9 +108,10 @@ export const instances = defineList({
 export const strays = defineList({
   name: "service orphans",
   changedBy: ["service"],
-  summary: "List tasks and volumes that belong to no instance, as after a restore",
-  description: `"rimrock service kill SERVICE ID" ends such a task. "rimrock volume list" shows such
-volumes as detached, and "rimrock volume attach" gives one back to its service.`,
+  summary: "List orphaned tasks and volumes, such as after a restore",
+  description: `An orphaned task or volume does not belong to any known service instance. To kill an orphaned
+task, run "rimrock service kill SERVICE ID". Orphaned volumes appear as detached in
+"rimrock volume list"; reattach them with "rimrock volume attach".`,
   examples: ["rimrock service orphans"],
   run: async (_values, context) =>
     printListing(context, {
@@ -122,7 +123,7 @@ volumes as detached, and "rimrock volume attach" gives one back to its service.`
         AGENT: ({ agent_id }) => agent_id,
         SINCE: ({ since }) => since,
       },
-      empty: "there are no strays",
+      empty: "there are no orphaned tasks or volumes",
     }),
 });
 

@@ -67,13 +67,15 @@ function Step({ id, summary, fields, misfit, destroys_data, warnings = [] }: Pla
   const differences = fields.flatMap(({ field, before, after, restarts }) =>
     differencesOf(before, after, field).map((difference) => ({ ...difference, restarts })),
   );
-  const at = summary.indexOf(id);
+  // The summaries of older masters do not name the service.
+  const title = summary.includes(id) ? summary : `${id} ${summary}`;
+  const at = title.indexOf(id);
   return (
     <div>
       <p>
-        {summary.slice(0, at)}
+        {title.slice(0, at)}
         <strong>{id}</strong>
-        {summary.slice(at + id.length)}
+        {title.slice(at + id.length)}
       </p>
       <Differences of={differences} />
       {destroys_data && (
