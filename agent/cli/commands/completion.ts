@@ -93,8 +93,9 @@ async function candidatesAfter(
       .join("");
   const begun = textOf(line).replace(/^help /, "");
   const further = names.filter((name) => name.startsWith(begun));
-  const meant = further.length > 0 ? "" : textOf(expandAliases(line, names));
-  const command = context.commands.find(({ name }) => meant.startsWith(`${name} `));
+  const isPartial = further.length > 0 && !names.includes(textOf(line).trim());
+  const meant = isPartial ? "" : textOf(expandAliases(line, names));
+  const command = context.commands.findLast(({ name }) => meant.startsWith(`${name} `));
   const flags: Flags = { ...command?.flags, ...GLOBAL_FLAGS };
   const [name = "", flag] =
     Object.entries(flags).find(([long, { short }]) =>
@@ -104,9 +105,14 @@ async function candidatesAfter(
   if (flag?.placeholder === "FORM") return ["wide", "json", "name"];
   if (flag?.placeholder) return await namesOf(name, { line, typed }, context);
   if (typed.startsWith("-")) return Object.keys(flags).flatMap(longFlags);
-  if (command === undefined)
-    return further.flatMap((whole) => whole.slice(begun.length).split(" ", 1));
+  const nextWords = further.flatMap((whole) => whole.slice(begun.length).split(" ", 1));
+  if (command === undefined) return nextWords;
   if (command.name === "top") return kinds;
+  if (command.name === "describe" || command.name === "why") {
+    const ask = (noun: string) => namesOf(noun, { line, typed }, context).catch(() => []);
+    const found = await Promise.all(["service", "job", "run", "agent"].map(ask));
+    return [...nextWords, ...found.flat()];
+  }
   const state = OF_LIVE_ONES.includes(command.name) ? "live" : undefined;
   return await namesOf(nounOf(command), { line, typed, state }, context);
 }

@@ -9,6 +9,7 @@ import { clusterCommands } from "./cluster.ts";
 import { completion } from "./completion.ts";
 import { databaseMigrate } from "./database.ts";
 import { demo } from "./demo.ts";
+import { describe } from "./describe/describe.ts";
 import { events } from "./events.ts";
 import { exec } from "./exec.ts";
 import { filesCommands } from "./files/files.ts";
@@ -62,6 +63,7 @@ export const commands: readonly Command[] = [
   audit,
   events,
   ...historyCommands,
+  describe,
   ...whyCommands,
   whatIf,
   ...maintenanceCommands,

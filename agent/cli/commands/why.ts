@@ -1,4 +1,4 @@
-/** The `why` commands: they query `/why` and print what prevents an offer. */
+/** `why NAME`, and the subcommands that query `/why` and print what prevents an offer. */
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import {
   type CommandContext,
@@ -8,8 +8,12 @@ import {
 } from "../toolkit/command.ts";
 import { counted, paint, span } from "../toolkit/print.ts";
 import { agentText, clientText, percent, reasonLines } from "../toolkit/reasons.ts";
+import { diagnose } from "./describe/diagnose.ts";
+import { findAmong, findNamed, NAMES_HELP, namedOperands } from "./describe/find.ts";
 
 const STANDINGS_SHOWN = 10;
+/** Also mistyped ones, which the master explains. The ID of a job's task has several colons. */
+const RESOURCES = /^$|^\s*\[|[;=,]|^[^:]*:[^:]*$/;
 
 async function printWhy(question: rimrock.Why, context: CommandContext): Promise<number> {
   const answer = await context.operator.allocation.why(question);
@@ -37,7 +41,7 @@ function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): strin
     lines.push(dim(`  → ${problem.help ?? ""}`));
   }
   const more = answer.clients - Math.min(standings.length, STANDINGS_SHOWN);
-  if (standings.length > 0 && more > 0) lines.push(`and ${more} more`);
+  if (standings.length > 0 && more > 0) lines.push(`and ${more} more frameworks`);
   if (standings.length > 0) lines.push("");
   lines.push(...groupLines(answer, terminal));
   return `${lines.join("\n")}\n`;
@@ -45,14 +49,18 @@ function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): strin
 
 function groupLines(answer: rimrock.WhyAnswer, terminal: Terminal): string[] {
   const { groups = [], agents, clients, clients_examined } = answer;
-  if (agents === 0) return ["there are no agents: start one, or join one to the cluster"];
-  if (clients === 0) return ["no framework is subscribed"];
+  if (agents === 0)
+    return ['The cluster has no agents. Start "rimrock-agent" on a machine to add one.'];
+  if (clients === 0)
+    return ["No framework (scheduler) is connected, so no resources are being offered."];
   const lines = reasonLines(groups, { terminal, namesClients: clients > 1 });
   const { groups_left_out: left = 0 } = answer;
   if (left > 0) lines.push(`and at least ${left} other reasons`);
   if (clients_examined < clients) {
     const rest = clients - clients_examined;
-    lines.push(`${rest} of ${clients} were not looked at: name a framework or an agent`);
+    lines.push(
+      `${rest} of ${clients} frameworks were not checked. Narrow the query with --framework or --agent.`,
+    );
   }
   return lines;
 }
@@ -66,7 +74,7 @@ function agentLines({
   const lines = [`agent ${agentText(name)}: ${total}`, `  free: ${free}`];
   if (away === undefined) return lines;
   const when = away > 0 ? `begins in ${span(away)}` : `began ${span(-away)} ago`;
-  return [...lines, `  maintenance of its machine ${when}; that stops no offers`];
+  return [...lines, `  scheduled maintenance ${when}; the agent's resources are still offered`];
 }
 
 function standingLine(standing: rimrock.WhyStanding, answer: rimrock.WhyAnswer): string {
@@ -74,15 +82,15 @@ function standingLine(standing: rimrock.WhyStanding, answer: rimrock.WhyAnswer):
   const { last_offer_seconds: last } = standing;
   const weight = role_weight === 1 ? "" : `, weight ${role_weight}`;
   const priority = role_priority === 0 ? "" : `, priority ${role_priority}`;
-  const offers = counted(outstanding_offers, "offer");
+  const offers = counted(outstanding_offers, "pending offer");
   const up = span(answer.master_up_seconds);
   const since =
     last === undefined
-      ? `none since the master started ${up} ago (before that is not known)`
-      : `the last one ${span(last)} ago`;
+      ? `no offers since the master started ${up} ago`
+      : `last offer ${span(last)} ago`;
   return (
-    `${clientText(client)}: share ${percent(share)} (${topOf(client.role)}: ` +
-    `${percent(role_share)}${weight}${priority}); ${offers} in hand, ${since}`
+    `${clientText(client)}: share of the cluster ${percent(share)} (role ${topOf(client.role)}: ` +
+    `${percent(role_share)}${weight}${priority}); ${offers}, ${since}`
   );
 }
 
@@ -92,17 +100,18 @@ function topOf(role: string): string {
 
 const whyFramework = defineCommand({
   name: "why framework",
-  summary: "Explain which offers a framework gets, and why it gets no others",
-  description: `Shows why each agent is or is not offered, and what would have to change. Also shows
-the framework's share, its outstanding offers, and the time of its last offer.
-Agents with the same reason are one line.`,
+  summary: "Explain why a framework is or is not offered each agent's resources",
+  description: `A framework is a scheduler. It can start tasks only on the resources that are offered to it.
+This command shows why each agent's resources are or are not offered, and what to change.
+Agents with the same reason share one line. It also shows the framework's share of the cluster,
+the offers that it has not yet accepted or declined, and the time of its last offer.`,
   flags: {
-    role: { kind: "text", placeholder: "ROLE", help: "only this one of its roles" },
-    agent: { kind: "text", placeholder: "AGENT", help: "only this agent: its id, S1, or its host" },
+    role: { kind: "text", placeholder: "ROLE", help: "check only this role of the framework" },
+    agent: { kind: "text", placeholder: "AGENT", help: "check only this agent (hostname or ID)" },
     task: {
       kind: "text",
       placeholder: "RESOURCES",
-      help: "only offers that fit a task of this size",
+      help: 'check whether a task of this size, such as "cpus:2;mem:512", would fit',
     },
   },
   operands: { kind: "words", placeholder: "FRAMEWORK" },
@@ -111,60 +120,87 @@ Agents with the same reason are one line.`,
     'rimrock why framework marathon --task "cpus:4;mem:8192" --json',
   ],
   run: async ({ role, agent, task: resources }, context) => {
-    const framework = oneOperand(context, "name one framework: its id or its name");
+    const framework = oneOperand(context, "specify one framework by name or ID");
     return printWhy({ framework, role, agent, resources }, context);
   },
 });
 
 const whyRole = defineCommand({
   name: "why role",
-  summary: "Explain the offers to the frameworks of a role and its subroles",
+  summary: "Explain why a role and its subroles are or are not offered resources",
   flags: {
-    agent: { kind: "text", placeholder: "AGENT", help: "only this agent: its id, S1, or its host" },
+    agent: { kind: "text", placeholder: "AGENT", help: "check only this agent (hostname or ID)" },
   },
   operands: { kind: "words", placeholder: "ROLE" },
   examples: ["rimrock why role batch", "rimrock why role batch --agent S1"],
   run: async ({ agent }, context) => {
-    const role = oneOperand(context, "name one role");
+    const role = oneOperand(context, "specify one role");
     return printWhy({ role, agent }, context);
   },
 });
 
 const whyTask = defineCommand({
   name: "why task",
-  summary: "Explain where a task of this size could run, and why not elsewhere",
-  description: `Amounts are written as an agent's resources are. Without --framework, assumes a new
-framework with every capability. Without --role, considers only unreserved resources.`,
+  summary: "Explain a task's state, or where a task of a given size could run",
+  description: `With a task's name or ID, explains the task's state.
+
+With resources, such as "cpus:2;mem:512" (memory and disk in MB), shows which agents have room
+for a task of that size, and why the others do not. Only this form takes the flags below.
+Without --role, it counts only unreserved resources. Without --framework, it assumes a new
+framework (scheduler) that supports every feature.`,
   flags: {
     role: {
       kind: "text",
       placeholder: "ROLE",
-      help: "for this role: its quota, and what is reserved for it",
+      help: "apply this role's quota, and count the resources reserved for it",
     },
-    framework: { kind: "text", placeholder: "FRAMEWORK", help: "for this framework, as it stands" },
-    agent: { kind: "text", placeholder: "AGENT", help: "only this agent: its id, S1, or its host" },
+    framework: {
+      kind: "text",
+      placeholder: "FRAMEWORK",
+      help: "check for this existing framework",
+    },
+    agent: { kind: "text", placeholder: "AGENT", help: "check only this agent (hostname or ID)" },
   },
-  operands: { kind: "words", placeholder: "RESOURCES" },
-  examples: ['rimrock why task "cpus:2;mem:512"', 'rimrock why task "cpus:2;mem:512" --role batch'],
+  operands: { kind: "words", placeholder: "TASK|RESOURCES" },
+  examples: [
+    "rimrock why task web",
+    'rimrock why task "cpus:2;mem:512"',
+    'rimrock why task "cpus:2;mem:512" --role batch',
+  ],
   run: async ({ role, framework, agent }, context) => {
-    const resources = oneOperand(context, 'name what the task needs, such as "cpus:2;mem:512"');
-    return printWhy({ resources, role, framework, agent }, context);
+    const word = oneOperand(context, 'specify one task, or resources such as "cpus:2;mem:512"');
+    if (RESOURCES.test(word) || (role ?? framework ?? agent) !== undefined)
+      return printWhy({ resources: word, role, framework, agent }, context);
+    return diagnose(context, await findAmong(context, { verb: "why", kinds: ["task"], word }));
   },
 });
 
 const whyAgent = defineCommand({
   name: "why agent",
-  summary: "Explain which frameworks are offered an agent, and why others are not",
+  summary: "Explain why an agent's resources are or are not offered to each framework",
   flags: {
-    role: { kind: "text", placeholder: "ROLE", help: "only for this role and those below it" },
-    framework: { kind: "text", placeholder: "FRAMEWORK", help: "only for this framework" },
+    role: { kind: "text", placeholder: "ROLE", help: "check only this role and its subroles" },
+    framework: { kind: "text", placeholder: "FRAMEWORK", help: "check only this framework" },
   },
   operands: { kind: "words", placeholder: "AGENT" },
   examples: ["rimrock why agent S1", "rimrock why agent node-7.example --role batch"],
   run: async ({ role, framework }, context) => {
-    const agent = oneOperand(context, "name one agent: its id, S1, or its host");
+    const agent = oneOperand(context, "specify one agent by hostname or ID");
     return printWhy({ agent, role, framework }, context);
   },
 });
 
-export const whyCommands = [whyFramework, whyRole, whyTask, whyAgent];
+const why = defineCommand({
+  name: "why",
+  summary: "Explain why a service, job, run or task is pending or failing",
+  description: `Prints the object's state, the reason for it, and the commands to try next. For an agent, a
+framework or a role, it explains which resources are offered to which scheduler. The exit code
+is 0 whether or not the object is healthy.
+
+${NAMES_HELP}`,
+  operands: namedOperands,
+  examples: ["rimrock why web", "rimrock why job backup", "rimrock why service/shop/web --json"],
+  run: async (_values, context) => diagnose(context, await findNamed(context, "why")),
+});
+
+export const whyCommands = [why, whyFramework, whyRole, whyTask, whyAgent];

@@ -130,6 +130,8 @@ export interface CommandContext {
   readonly json: boolean;
   /** The `-o` of a list. */
   readonly output?: Output | undefined;
+  /** Set by `describe`: a list prints only the item with this name. */
+  readonly onlyNamed?: string | undefined;
   readonly operands: OperandValues;
   /** Adds the credentials and headers to requests for the master's origin. */
   readonly transport: Transport;

@@ -15,7 +15,9 @@ const UPLOAD =
 const RETRY =
   'Runs are not retried. Submit the run again, or create a job with "rimrock job add --retries N" ' +
   'and start it with "rimrock job run JOB".';
-const INSTANCES = 'To start N copies of a command, use "rimrock run --instances N".';
+const INSTANCES =
+  'To start N copies of a command, use "rimrock run --instances N". ' +
+  "Each copy finds its number, from 1, in RIMROCK_RUN_INSTANCE.";
 const PREVIOUS =
   'To see the output of the task that failed last, run "rimrock service logs SERVICE --failed" ' +
   'or "rimrock job logs JOB --failed".';

@@ -37,7 +37,6 @@ export const NOUN_MEANINGS: Readonly<Record<string, string>> = {
   runs: 'A detached run is a one-off command that was started with "rimrock run --detach".',
   secret: "A secret is an encrypted value that tasks receive as an environment variable or a file.",
   volume: "A persistent volume is a directory on one agent that keeps a service's data.",
-  why: "Explains why resources are or are not offered.",
   task: "A task is one running command or container of a service, job, run or other framework.",
   files: "Each task has a sandbox: its working directory on the agent, with its logs and files.",
   history: "The history records finished tasks and past changes to the cluster.",

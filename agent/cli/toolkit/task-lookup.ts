@@ -40,7 +40,7 @@ export async function findTask(context: CommandContext, word: string): Promise<m
 }
 
 /** Mesos' list hides a tenant's own services and jobs, whose framework is not the tenant's. */
-async function candidatesFor(
+export async function candidatesFor(
   operator: Operator,
   word: string,
 ): Promise<{ readonly all: readonly mesos.Task[]; readonly alias: string }> {

@@ -128,7 +128,7 @@ task, run "rimrock service kill SERVICE ID". Orphaned volumes appear as detached
 });
 
 export function allInstances(
-  { operator }: CommandContext,
+  { operator }: Pick<CommandContext, "operator">,
   id: string,
 ): Promise<readonly ServiceInstance[]> {
   return allPages("instances", (page) => operator.services.instances(id, page));

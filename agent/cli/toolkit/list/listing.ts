@@ -21,7 +21,12 @@ export interface Listing<T> {
 }
 
 export function printListing<T>(context: CommandContext, listing: Listing<T>): number {
-  const { terminal, json } = context;
+  const { terminal, json, onlyNamed } = context;
+  if (onlyNamed !== undefined) {
+    const items = listing.items.filter((item) => fieldsOf(item).name === onlyNamed);
+    if (json) return printJson(context, items[0] ?? null);
+    return printListing({ ...context, onlyNamed: undefined }, { ...listing, items });
+  }
   if (json) return printJson(context, listing.items);
   // Write to stderr, so that a script reads an empty list.
   if (listing.items.length === 0) terminal.err(`${listing.empty}\n`);

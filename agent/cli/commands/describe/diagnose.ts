@@ -1,0 +1,235 @@
+/** The output of `rimrock why NAME`: whether an object is healthy, why not, and what to do next. */
+
+import type { Service } from "../../../../worker/protocol/services/answers.ts";
+import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { type CommandContext, fail } from "../../toolkit/command.ts";
+import {
+  applicable,
+  counted,
+  firstRows,
+  type Next,
+  type Page,
+  printable,
+  printPage,
+} from "../../toolkit/print.ts";
+import { findTask } from "../../toolkit/task-lookup.ts";
+import { nextSteps } from "../service/show.ts";
+import { type Found, runOn } from "./find.ts";
+import { instancesNamed, type Kind, servicesOf } from "./kinds.ts";
+
+interface Diagnosis {
+  /** If it differs from the ID that was found. */
+  readonly name?: string;
+  readonly state: string;
+  readonly healthy: boolean;
+  readonly reason: string | undefined;
+  readonly facts?: Page["facts"];
+  readonly rows?: Page["tables"][number];
+  readonly next: readonly Next[];
+}
+
+type Diagnoser = (context: CommandContext, id: string) => Promise<Diagnosis>;
+
+export async function diagnose(context: CommandContext, found: Found): Promise<number> {
+  const { kind, id } = found;
+  if (kind === "agent" || kind === "framework" || kind === "role") {
+    const note = found.state === "ACTIVE" ? ": healthy, and accepts new tasks" : "";
+    const title = `${kind} ${found.names?.[1]?.[0] ?? id} is ${found.state}${note}`;
+    if (found.state && !context.json) context.terminal.out(`${printable(title)}\n\n`);
+    return await runOn(context, `why ${kind}`, { words: [id] });
+  }
+  if (kind === "secret" || kind === "hook")
+    fail(`"rimrock why" does not apply to a ${kind}. Run: rimrock describe ${kind} ${id}`);
+  const diagnosis = await DIAGNOSERS[kind](context, id);
+  const { name = id, state, healthy, reason, facts, rows, next } = diagnosis;
+  const commands = next.map(([command, purpose]) => ({ command: `rimrock ${command}`, purpose }));
+  const details = Object.values(facts ?? {}).filter(Boolean);
+  return printPage(
+    {
+      title: `${kind} ${name} is ${state}${healthy ? ": no problems found" : ""}`,
+      facts: { [healthy ? "status" : "reason"]: reason, ...facts },
+      tables: rows ? [{ ...rows, rows: firstRows(rows.rows) }] : [],
+      next,
+      json: {
+        ...{ kind, name, state, healthy, reason },
+        details: [...details, ...(rows?.rows ?? []).map((row) => row.filter(Boolean).join(": "))],
+        next: commands,
+      },
+    },
+    context,
+  );
+}
+
+const DIAGNOSERS: {
+  readonly [K in Exclude<Kind, "agent" | "framework" | "role" | "secret" | "hook">]: Diagnoser;
+} = {
+  service: async ({ operator }, id) => ofService(await operator.services.get(id)),
+  group: async ({ operator }, id) => {
+    const services = (await servicesOf(operator, id)).filter((it) => it.id.startsWith(`${id}/`));
+    const troubled = services.filter(({ state }) => state !== "running" && state !== "suspended");
+    return {
+      state: troubled.length === 0 ? "running" : "degraded",
+      healthy: troubled.length === 0,
+      reason: `Services with problems: ${troubled.length} of ${services.length}.`,
+      rows: { title: "services", rows: troubled.map((it) => [it.id, it.state, it.why ?? ""]) },
+      next: applicable([
+        [troubled[0], `why service ${troubled[0]?.id}`, "explain this service"],
+        [true, `service list --group ${id}`, "list the group's services"],
+      ]),
+    };
+  },
+  instance: async ({ operator }, id) => {
+    const [found] = await instancesNamed(operator, id);
+    const { service, instance } = found ?? fail(`instance ${id} no longer exists`);
+    const { state, why, hostname, tasks } = instance;
+    return {
+      state: state === "waiting" ? "pending" : state,
+      healthy: state === "running",
+      reason: why ?? (hostname && `The instance is ${state} on ${hostname}.`),
+      rows: { title: "tasks", rows: tasks.map((task) => [task.id, task.state]) },
+      next: applicable([
+        [tasks[0], `service logs ${service} ${instanceName(instance)}`, "show its output"],
+        [state !== "running", `why service ${service}`, "explain its service"],
+      ]),
+    };
+  },
+  deployment: async ({ operator }, id) => {
+    const { state, why, author, started, ended, services } = await operator.services.deployment(id);
+    return {
+      state: state === "running" ? "in progress" : state,
+      healthy: state === "succeeded",
+      reason: why,
+      facts: { started: author ? `${started} by ${author}` : started, finished: ended },
+      rows: { title: "services", rows: services.map((it) => [it.id, it.action]) },
+      next: applicable([
+        [!ended, `service wait ${id}`, "follow the deployment"],
+        [services[0], `why service ${services[0]?.id}`, "explain this service"],
+      ]),
+    };
+  },
+  job: async ({ operator }, id) => {
+    const { state, why, paused, last_run: last, next_due, counts } = await operator.jobs.get(id);
+    const isFailing = counts.failed_in_a_row > 0;
+    const idle = next_due ? `The next run is scheduled for ${next_due}.` : "No run is scheduled.";
+    const usual = state === "running" ? `${counted(counts.running, "run")} in progress.` : idle;
+    return {
+      state: state === "waiting" ? "pending" : state,
+      healthy: !isFailing && !paused && state !== "waiting",
+      reason: why ?? (paused ? "Scheduled runs are skipped until the job is resumed." : usual),
+      facts: {
+        "last run":
+          last && [`${last.due} ${last.state}.`, last.why === why ? "" : last.why].join(" "),
+      },
+      next: applicable([
+        [paused, `job resume ${id}`, "resume the job"],
+        [last?.started, `job logs ${id}`, "show the output of the last run"],
+        [last?.state === "failed", `job retry ${id}`, "retry the failed run"],
+        [state === "waiting", ...CAPACITY],
+        [true, `job show ${id}`, "show the schedule and the run history"],
+      ]),
+    };
+  },
+  run: async ({ operator }, id) => {
+    const { state, why, message, tasks, counts, instances } = await operator.runs.get(id);
+    const task = tasks.find((it) => it.state === "TASK_FAILED") ?? tasks[0];
+    const done = `Instances running: ${counts.RUNNING} of ${instances}.`;
+    return {
+      state: state === "WAITING" ? "pending" : state.toLowerCase().replace("_", " "),
+      healthy: state === "FINISHED" || (state === "RUNNING" && !why && !message),
+      reason: why ?? message ?? (state === "FINISHED" ? "All its tasks succeeded." : done),
+      next: applicable([
+        [task, `logs ${task?.id}`, "show the output"],
+        [why, ...CAPACITY],
+        [why, `runs kill ${id}`, "cancel the run"],
+        [true, `runs show ${id}`, "list its tasks"],
+      ]),
+    };
+  },
+  task: async (context, id) => {
+    const { task_id, state, statuses = [], agent_id } = await findTask(context, id);
+    const { message, reason, healthy } = statuses.at(-1) ?? {};
+    const isUnhealthy = state === "TASK_RUNNING" && healthy === false;
+    const isGood = state === "TASK_FINISHED" || (state === "TASK_RUNNING" && !isUnhealthy);
+    return {
+      name: task_id.value,
+      state: isUnhealthy ? "unhealthy" : state.slice(5).toLowerCase().replaceAll("_", " "),
+      healthy: isGood,
+      reason: isUnhealthy ? "The task is failing its health check." : TASK_STATES[state] || message,
+      facts: { message: isUnhealthy || TASK_STATES[state] ? message : undefined, code: reason },
+      next: applicable([
+        [true, `logs ${id}`, "show its output"],
+        [!isGood, `task show ${id}`, "show its status history"],
+        [!isGood, `agent show ${agent_id.value}`, "check its machine"],
+      ]),
+    };
+  },
+  volume: async ({ operator }, id) => {
+    const { state, why, service } = await operator.volumes.get(id);
+    return {
+      state,
+      healthy: state === "in-use" && why === undefined,
+      reason: why ?? VOLUME_STATES[state].replace("SERVICE", service),
+      next: applicable([
+        [state === "detached", `volume attach ${id}`, `attach it to ${service}`],
+        [state === "idle" || state === "creating", `why service ${service}`, "explain its service"],
+        [true, `volume show ${id}`, "show its size and agent"],
+      ]),
+    };
+  },
+};
+
+const CAPACITY: Next = ["agent list", "show each agent's total and allocated resources"];
+
+/** The states whose status has no message that explains them. */
+const TASK_STATES: { readonly [S in mesos.TaskState]?: string } = {
+  TASK_STAGING: "The agent is preparing the task: pulling its image or downloading its files.",
+  TASK_STARTING: "The agent is starting the task.",
+  TASK_RUNNING: "The task is running.",
+  TASK_KILLING: "The task was asked to stop, and has not exited yet.",
+  TASK_UNREACHABLE: "The task's agent is unreachable, so the task may or may not be running.",
+};
+
+const VOLUME_STATES = {
+  "in-use": "An instance of SERVICE has the volume mounted.",
+  idle: "The instance of SERVICE that owns the volume is stopped or pending.",
+  kept: "SERVICE was removed. It gets the volume back when it is deployed again.",
+  detached: "The volume belongs to no instance of SERVICE.",
+  creating: "The volume has not been created on its agent yet.",
+} as const;
+
+function ofService(service: Service): Diagnosis {
+  const { id, state, why, counts, warnings = [], obstacles } = service;
+  const { last_failure: failure, last_deployment: deployment } = service;
+  const ready = `Instances ready: ${counts.ready} of ${counts.wanted}.`;
+  const hasFailed = deployment?.state === "failed" || deployment?.rolls_back !== undefined;
+  const outcome = deployment?.rolls_back ? "An update was rolled back." : deployment?.why;
+  return {
+    state: state === "waiting" ? "pending" : state,
+    healthy: state === "running" && warnings.length === 0,
+    reason: why ?? (state === "suspended" ? "The service is scaled to 0 instances." : ready),
+    facts: {
+      instances: why && ready,
+      warning: warnings.join(" "),
+      "last deployment": hasFailed ? outcome : undefined,
+      "last failure":
+        failure && `${failure.at} on ${failure.hostname}: ${failure.message || failure.state}`,
+    },
+    rows: {
+      title: "placement failures",
+      rows: obstacles.map((it) => [
+        counted(it.agents, "agent"),
+        it.reason,
+        it.hostnames.join(", "),
+      ]),
+    },
+    next: [
+      ...applicable([
+        [state === "waiting", ...CAPACITY],
+        [state === "waiting", "apply -f FILE", "deploy it with fewer resources or constraints"],
+        [hasFailed, `service show ${id}`, "list its deployments and versions"],
+      ]),
+      ...nextSteps(service),
+    ],
+  };
+}
