@@ -174,7 +174,6 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
 /** A user who wants to stop something must not be sent to a command that deletes it. */
 const STOP_COMMANDS: Readonly<Record<string, string>> = {
   job: "job kill",
-  service: "service stop",
   volume: "service stop",
 };
 

@@ -105,7 +105,6 @@ test.each([
   const json = JSON.parse((await shell.rimrock(`why ${name} --json`)).out);
   expect(json.healthy).toBe(healthy);
   expect([json.reason, ...json.details].join("\n")).toContain(reason);
-  if (process.env.SHOW) console.log(out);
 });
 
 test("why explains offers for an agent, a role and a size", async () => {
@@ -145,16 +144,26 @@ test.each([
   });
 });
 
-test("a caller who may not list some kinds finds the others; one without a login is told so", async () => {
+test("a caller who may not list some kinds finds the others, unless not logged in", async () => {
   const { cluster, rimrock } = shell;
   const token = await cluster.token({ kind: "framework", principal: "ci", roles: ["team"] });
   const tenant = { environment: { RIMROCK_TOKEN: token } };
-  expect(await rimrock("why web", tenant)).toMatchObject({ code: 0, err: "" });
+  await shell.run("deploy -", { ...tenant, input: app("mine", { cpus: 0.1, role: "team" }) });
+  expect(await rimrock("why mine", tenant)).toMatchObject({ code: 0, err: "" });
   expect((await rimrock("describe nothing", tenant)).err).toContain(
     "do not have permission to list",
   );
   const stranger = await rimrock("describe web", { environment: { RIMROCK_TOKEN: "" } });
   expect([stranger.code, stranger.err]).toEqual([1, expect.stringContaining("rimrock login")]);
+});
+
+test("why reports that a running service's last update was rolled back", async () => {
+  const { deploy, cluster, rimrock } = shell;
+  await deploy(app("app", { cpus: 0.1, role: "team", cmd: "crash", rimrock: { proofSeconds: 5 } }));
+  await cluster.advance(11 * 60_000);
+  expect((await rimrock("why app")).out).toMatch(
+    /is running.*The last update was rolled back\. \S/s,
+  );
 });
 
 test("names are completed", async () => {

@@ -16,7 +16,7 @@ test("a framework: its standing, and a reason for every agent", async () => {
   const asked = cliOf(...twoOnThree);
   expect(await asked.cli.run("why", "framework", "f1")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "f1 (f1) in web: share 48.5 % (web: 48.5 %); 1 offer in hand, the last one 0 s ago
+    "f1 (f1) in web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
 
     1 agent  REFUSED      The framework declined these resources; not offered again for 60 min, unless more becomes free.
              a1 (a1)
@@ -24,7 +24,7 @@ test("a framework: its standing, and a reason for every agent", async () => {
     1 agent  OFFERED      Already offered to the framework just now.
              a2 (a2)
              → The framework can now accept or decline the offer.
-    1 agent  EQUAL_SHARE  Offered to 'f2' (f2) in 'batch' just now. Both had the same share of the cluster (48.48 %), so they take turns.
+    1 agent  EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share of the cluster (48.48 %), so they take turns.
              a3 (a3)
              → Wait until that offer is declined or times out; the resources then go to the next framework.
     "
@@ -35,13 +35,13 @@ test("a task: what is too small is reported with the most that there is", async 
   const asked = cliOf(...twoOnThree);
   expect(await asked.cli.run("why", "task", "cpus:4;mem:512")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "1 agent  OFFERED_TO_OTHER  Offered to 'f2' (f2) in 'batch' just now.
+    "1 agent  OFFERED_TO_OTHER  Offered to framework 'f2' (f2, role 'batch') just now.
              a1 (a1)
              → Wait until that offer is declined or times out.
-    1 agent  OFFERED_TO_OTHER  Offered to 'f1' (f1) in 'web' just now.
+    1 agent  OFFERED_TO_OTHER  Offered to framework 'f1' (f1, role 'web') just now.
              a2 (a2)
              → Wait until that offer is declined or times out.
-    1 agent  TOO_SMALL         Too small, even when nobody uses it: mem:512 is wanted, and at most 64 there.
+    1 agent  TOO_SMALL         The agent is too small even when idle: needs 512 MB mem, has at most 64 MB.
              a3 (a3)
              → Request fewer resources, or add larger agents.
     "
@@ -52,12 +52,12 @@ test("a role: its frameworks, and those of its subroles", async () => {
   const asked = cliOf("framework f1 --roles=web", "framework f2 --roles=web/blue", "suppress f2");
   expect(await asked.cli.run("why", "role", "web")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "f1 (f1) in web: share 0 % (web: 0 %); 0 offers in hand, none since the master started 0 s ago (before that is not known)
-    f2 (f2) in web/blue: share 0 % (web: 0 %); 0 offers in hand, none since the master started 0 s ago (before that is not known)
+    "f1 (f1) in web: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
+    f2 (f2) in web/blue: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
       SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'web/blue'.
       → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'web/blue'.
 
-    there are no agents: start one, or join one to the cluster
+    The cluster has no agents. Start "rimrock-agent" on a machine to add one.
     "
   `);
 });
@@ -69,12 +69,12 @@ test("an agent by its host name: who is offered it, and who not", async () => {
     "agent a3 (a3): cpus:4; mem:64
       free: nothing
 
-    f1 (f1) in web: share 48.5 % (web: 48.5 %); 1 offer in hand, the last one 0 s ago
-    f2 (f2) in batch: share 66.7 % (batch: 66.7 %); 2 offers in hand, the last one 0 s ago
+    f1 (f1) in web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
+    f2 (f2) in batch: share of the cluster 66.7 % (role batch: 66.7 %); 2 pending offers, last offer 0 s ago
       SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'batch'.
       → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'batch'.
 
-    1 agent   EQUAL_SHARE  Offered to 'f2' (f2) in 'batch' just now. Both had the same share of the cluster (48.48 %), so they take turns.
+    1 agent   EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share of the cluster (48.48 %), so they take turns.
               a3 (a3)
               for f1 (f1) in web
               → Wait until that offer is declined or times out; the resources then go to the next framework.
@@ -106,14 +106,11 @@ test("an unknown name is answered with the nearest one, and fails", async () => 
 });
 
 test.each([
-  ["why framework", "rimrock: specify one framework, by name or ID; see: rimrock framework list\n"],
-  [
-    "why framework a b",
-    "rimrock: specify one framework, by name or ID; see: rimrock framework list\n",
-  ],
-  ["why role", "rimrock: name one role\n"],
-  ["why agent", "rimrock: name one agent: its id, S1, or its host\n"],
-  ["why task", 'rimrock: name what the task needs, such as "cpus:2;mem:512"\n'],
+  ["why framework", "rimrock: specify one framework by name or ID\n"],
+  ["why framework a b", "rimrock: specify one framework by name or ID\n"],
+  ["why role", "rimrock: specify one role\n"],
+  ["why agent", "rimrock: specify one agent by hostname or ID\n"],
+  ["why task", 'rimrock: specify one task, or resources such as "cpus:2;mem:512"\n'],
 ])("%s is wrong usage", async (line, problem) => {
   const cli = new FakeCli();
   expect(await cli.run(...line.split(" "))).toBe(2);

@@ -47,7 +47,7 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
   const details = Object.values(facts ?? {}).filter(Boolean);
   return printPage(
     {
-      title: `${kind} ${name} is ${state}${healthy ? ": no problems found" : ""}`,
+      title: `${kind} ${name} ${verbFor(state)} ${state}${healthy ? ": no problems found" : ""}`,
       facts: { [healthy ? "status" : "reason"]: reason, ...facts },
       tables: rows ? [{ ...rows, rows: firstRows(rows.rows) }] : [],
       next,
@@ -61,10 +61,23 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
   );
 }
 
+function verbFor(state: string): string {
+  if (/^(failed|finished|succeeded|timed out)$/.test(state)) return "has";
+  return /^(killed|cancelled|superseded|dropped)$/.test(state) ? "was" : "is";
+}
+
 const DIAGNOSERS: {
   readonly [K in Exclude<Kind, "agent" | "framework" | "role" | "secret" | "hook">]: Diagnoser;
 } = {
-  service: async ({ operator }, id) => ofService(await operator.services.get(id)),
+  service: async ({ operator: { services } }, id) => {
+    const service = await services.get(id);
+    const { last_deployment: last } = service;
+    if (last?.rolls_back === undefined)
+      return ofService(service, last?.state === "failed" ? last.why : undefined);
+    const { deployments } = await services.history(id, { limit: 2 });
+    const { why = "" } = deployments.find((it) => it.id === last.rolls_back) ?? {};
+    return ofService(service, `The last update was rolled back. ${why}`.trim());
+  },
   group: async ({ operator }, id) => {
     const services = (await servicesOf(operator, id)).filter((it) => it.id.startsWith(`${id}/`));
     const troubled = services.filter(({ state }) => state !== "running" && state !== "suspended");
@@ -118,8 +131,7 @@ const DIAGNOSERS: {
       healthy: !isFailing && !paused && state !== "waiting",
       reason: why ?? (paused ? "Scheduled runs are skipped until the job is resumed." : usual),
       facts: {
-        "last run":
-          last && [`${last.due} ${last.state}.`, last.why === why ? "" : last.why].join(" "),
+        "last run": last && `${last.state}, scheduled for ${last.due}`,
       },
       next: applicable([
         [paused, `job resume ${id}`, "resume the job"],
@@ -198,20 +210,19 @@ const VOLUME_STATES = {
   creating: "The volume has not been created on its agent yet.",
 } as const;
 
-function ofService(service: Service): Diagnosis {
+/** `setback`: why its last deployment did not succeed. */
+function ofService(service: Service, setback: string | undefined): Diagnosis {
   const { id, state, why, counts, warnings = [], obstacles } = service;
-  const { last_failure: failure, last_deployment: deployment } = service;
+  const { last_failure: failure } = service;
   const ready = `Instances ready: ${counts.ready} of ${counts.wanted}.`;
-  const hasFailed = deployment?.state === "failed" || deployment?.rolls_back !== undefined;
-  const outcome = deployment?.rolls_back ? "An update was rolled back." : deployment?.why;
   return {
     state: state === "waiting" ? "pending" : state,
     healthy: state === "running" && warnings.length === 0,
     reason: why ?? (state === "suspended" ? "The service is scaled to 0 instances." : ready),
     facts: {
-      instances: why && ready,
+      ready: why && `${counts.ready} of ${counts.wanted} instances`,
       warning: warnings.join(" "),
-      "last deployment": hasFailed ? outcome : undefined,
+      "last deployment": setback,
       "last failure":
         failure && `${failure.at} on ${failure.hostname}: ${failure.message || failure.state}`,
     },
@@ -227,7 +238,7 @@ function ofService(service: Service): Diagnosis {
       ...applicable([
         [state === "waiting", ...CAPACITY],
         [state === "waiting", "apply -f FILE", "deploy it with fewer resources or constraints"],
-        [hasFailed, `service show ${id}`, "list its deployments and versions"],
+        [setback, `service show ${id}`, "list its deployments and versions"],
       ]),
       ...nextSteps(service),
     ],

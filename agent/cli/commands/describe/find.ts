@@ -25,8 +25,8 @@ export interface Found extends Candidate {
 const ALL_KINDS = Object.keys(KINDS).filter(isKind);
 /** These name their tasks after themselves, so their tasks are not further matches. */
 const WORKLOADS: readonly Kind[] = ["service", "instance", "job", "run"];
-/** A shorter word would be the beginning of some ID by chance. */
-const PREFIX_MIN = 8;
+/** Any other word would be the beginning of some ID only by chance. */
+const ID_PREFIX = /[\da-f]{6}/;
 
 export const namedOperands = { kind: "words", placeholder: "[KIND] NAME" } as const;
 
@@ -110,7 +110,7 @@ async function findByPrefix(
   const namesOf = ({ id, names = [] }: Found) => [id, ...names.flat()];
   const begun = all.filter(
     (it) =>
-      word.length >= PREFIX_MIN &&
+      ID_PREFIX.test(word) &&
       ["run", "task", "agent", "framework"].includes(it.kind) &&
       [it.id, ...(it.names?.[0] ?? [])].some((id) => id.startsWith(word)),
   );

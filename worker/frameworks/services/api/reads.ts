@@ -219,7 +219,9 @@ export function versionNamed(visit: ServicesVisit, service: ServiceRow, name: st
     (version === undefined ? undefined : seenVersion(visit, service, version)) ??
     refuse(
       404,
-      `Service '${service.id}' has no version '${cutText(name, 100)}'. The oldest stored version is ${numbers[0]?.[1]} and the newest is ${numbers.at(-1)?.[1]}. List them with: rimrock service versions ${service.id}`,
+      `Service '${service.id}' has no version '${cutText(name, 100)}'. ` +
+        `The oldest stored version is ${numbers[0]?.[1]} and the newest is ${numbers.at(-1)?.[1]}. ` +
+        `List them with: rimrock service versions ${service.id}`,
     )
   );
 }
