@@ -48,7 +48,7 @@ test.for([
   ["set strict --allow /", "absolute path"],
   ["set strict --allow /srv/../etc", "absolute path"],
   ["set strict --allow /srv --allow /srv/a:ro", "already covered by '/srv'"],
-  ["allow /srv", "choose first"],
+  ["allow /srv", "set one first"],
 ])("isolation %s is refused", async ([line, message]) => {
   const user = await User.admin();
   expect(await user.refusal(`isolation ${line}`)).toContain(message);

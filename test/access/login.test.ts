@@ -18,7 +18,7 @@ test("a login is stored for its owner only, and logout forgets it", async () => 
   await user.json("logout");
   expect(readFileSync(user.contextsFile, "utf8")).not.toContain(user.site.admin);
   expect(await user.refusal(`whoami --master ${SITE}`)).toMatch(/401.*rimrock login/);
-  expect((await user.run(`version --master ${SITE}`)).out).toContain("needs valid credentials");
+  expect((await user.run(`version --master ${SITE}`)).out).toContain("authentication required");
 });
 
 test("the prompt shows nothing, takes corrections, and restores the terminal", async () => {
@@ -39,13 +39,13 @@ test.each([
   [SITE, "hunter2", /not valid/],
   [SITE, "", /needs credentials/],
   [SITE, "hunter2\nhunter2", /spaces or other invalid characters/],
-  [`${SITE} hunter2`, "", /address only/],
-  ["https://me:hunter2@master.example", "", /address only/],
+  [`${SITE} hunter2`, "", /only the cluster's URL/],
+  ["https://me:hunter2@master.example", "", /only the cluster's URL/],
   [`${SITE} --token hunter2`, "", /can read command lines/],
   [`${SITE} --header Key:hunter2`, "", /can read a command line/],
-  [`${SITE} --token-file eyJhunter2.a.b`, "", /not the token/],
-  [`${SITE} --cluster ../x`, "", /not a cluster's name/],
-  ["http://master.example", "hunter2", /plain http/],
+  [`${SITE} --token-file eyJhunter2.a.b`, "", /but got a token/],
+  [`${SITE} --cluster ../x`, "", /not a valid cluster name/],
+  ["http://master.example", "hunter2", /unencrypted HTTP/],
 ])("login %s with the input %j stores nothing and quotes no secret", async (rest, input, why) => {
   const user = new User(await TestDeployment.start());
   const said = await user.refusal(`login ${rest}`, { input });
@@ -121,7 +121,7 @@ test.each(['{"contexts": [{"token": "hunter2', "null", '{"contexts": [{"url": 1}
     writeFileSync(user.contextsFile, text);
     for (const line of ["whoami", `login ${SITE}`]) {
       expect(await user.refusal(line, { input: user.site.admin })).toContain(
-        `${user.contextsFile} is damaged`,
+        `${user.contextsFile} is not a valid contexts file`,
       );
     }
     expect(readFileSync(user.contextsFile, "utf8")).toBe(text);

@@ -21,7 +21,9 @@ test("a value from a file, a pipe or the prompt is stored exactly, and never sho
     "byte order mark",
   );
   expect(await stored(user, "a/b")).toEqual(bytes);
-  expect((await user.run("secret set db", { input: "swordfish\n" })).err).toContain("line break");
+  expect((await user.run("secret set db", { input: "swordfish\n" })).err).toContain(
+    "ends with a newline",
+  );
   expect(String(await stored(user, "db"))).toBe("swordfish\n");
   const keyboard = Object.assign(new FakeKeyboard(), { isTerminal: true });
   expect(await user.run("secret set db --role web", { input: "swordfish\r", keyboard })).toEqual({
@@ -57,7 +59,7 @@ test("mistakes are explained without quoting what may be a value", async () => {
     "secret remove db": "no secret with this name",
     "run --secret db-password true": "only letters",
     "run --secret A=swordfish! true": "K=SECRET",
-    "run --image-secret login true": "needs an --image",
+    "run --image-secret login true": "requires --image",
   };
   for (const [line, expected] of Object.entries(mistakes)) {
     const message = await user.refusal(line);

@@ -110,7 +110,7 @@ test.each([
   ["token create --kind viewer --principal v --uses 2", "only on join tokens"],
   ["token create --kind join --lifetime forever", "must expire"],
   ["token revoke admin", "root secret"],
-  ['token import {"credentials":[]}', "into a file"],
+  ['token import {"credentials":[]}', "as a file"],
   ["cluster create default", "exists already"],
   ["cluster hosts red", "no cluster"],
   ["issuer remove x", "no issuer"],
@@ -150,11 +150,11 @@ test("a large file is sent whole, in calls that the edge accepts", async () => {
 });
 
 test.each([
-  ["", "holds no credentials"],
+  ["", "contains no credentials"],
   ["a b\nhunter2", "line 2"],
   ["a:hunter2 b", "entry 1"],
   ['{"credentials":\n[{"secret": hunter2', "line 2"],
-  ['{"credentials":["hunter2"]}', "not like"],
+  ['{"credentials":["hunter2"]}', "expected JSON like"],
   ['{"credentials":[{"principal":"hunter2"}]}', "no secret"],
   ["a hunter2\xe4", "UTF-8"],
 ])("the file %j is refused without quoting it", async (text, why) => {

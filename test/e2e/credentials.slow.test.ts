@@ -1,4 +1,4 @@
-/** A Mesos operator's files close a local cluster that was open, and it stays closed. */
+/** A Mesos operator's files close a local cluster that was open, and it authentication is required, because an earlier. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
@@ -82,7 +82,7 @@ test("credentials and access lists hold from the first request on, and at later 
     }
   }
   await stop(later);
-  expect(textOf(later)).toContain("stays closed");
+  expect(textOf(later)).toContain("authentication is required, because an earlier");
 });
 
 test("bad access lists stop the start, in one line", async () => {

@@ -19,7 +19,7 @@ test("an EventSource, `rimrock events` and --watch miss nothing when the control
   const printed = () => codes(follower.out.map((line) => JSON.parse(line)));
   const patience = { timeout: 60_000 };
 
-  await expect.poll(() => follower.err, patience).toEqual(["no such events yet"]);
+  await expect.poll(() => follower.err, patience).toEqual(["no events match"]);
   expect(await command("run", "--", "sh", "-c", "exit 3").ended).toBe(3);
   await expect.poll(printed, patience).toEqual([3]);
   await expect.poll(() => watcher.out.join(), patience).toContain("status 3");

@@ -143,7 +143,7 @@ describe("exec", () => {
     expect(await said("web", "ls")).toEqual([2, expect.stringContaining("put -- before")]);
     expect(await said("-it", "web", "--", "sh")).toEqual([
       1,
-      expect.stringContaining("needs a terminal"),
+      expect.stringContaining("requires a terminal"),
     ]);
     expect(await said("--user", "nosuchuser", "web", "--", "ls")).toEqual([
       1,
@@ -229,7 +229,7 @@ describe("files", () => {
     await run(["exec", "web", "--", "sh", "-c", "echo theirs > file"]);
     expect((await run(["files", "get", "web", "file", file])).code).toBe(0);
     const before = statSync(file).mtimeMs;
-    expect((await run(["files", "get", "web", "file", file])).err).toContain("here already");
+    expect((await run(["files", "get", "web", "file", file])).err).toContain("already up to date");
     writeFileSync(file, "mine");
     const kept = await run(["files", "get", "web", "file", file]);
     expect([kept.code, readFileSync(file, "utf8")]).toEqual([1, "mine"]);

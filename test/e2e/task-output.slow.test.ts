@@ -197,7 +197,7 @@ describe.skipIf(minio.missing)(minio.title("a bucket"), () => {
     const shown = await run("logs", "--all", "--tail", "1", "long");
     expect(shown.out).toEqual(["1000"]);
     expect(shown.err).toContain("oops");
-    expect(textOf(shown)).toMatch(/kept tail.*first 2872 bytes/);
+    expect(textOf(shown)).toMatch(/copy in the storage bucket.*first 2872 bytes/);
     leave.abort();
     await following;
   });

@@ -277,7 +277,8 @@ function survivorsText(valid: readonly rimrock.Token[]): string {
     return `  ${holderText(token)}: ${kind} ${form}, created ${timeOf(created)}${doubt}`;
   });
   const ids = shellLine(valid.map(({ id }) => id));
-  return `These credentials were created with a revoked one, and are still valid:\n${lines.join("\n")}\nTo revoke them too: rimrock token revoke --recursive ${ids}\n`;
+  const head = "These credentials were created with a revoked one, and are still valid:";
+  return `${head}\n${lines.join("\n")}\nTo revoke them too: rimrock token revoke --recursive ${ids}\n`;
 }
 
 /** Accepts no prefix, because a revocation cannot be undone. A leaked token stands for its id. */

@@ -120,7 +120,7 @@ test("a cut or altered file is refused by command and server, and changes nothin
     ["", "it is empty"],
     ["{}", "is not a Rimrock backup"],
     [text.slice(0, -200), "truncated or was modified (line 2)"],
-    [`${header}\n${records}\n`, "its end is missing"],
+    [`${header}\n${records}\n`, "its end marker is missing"],
     [`${header}\n${end}\n`, "altered (line 2)"],
     [text.replace("drf", "dra"), "altered (line 2)"],
     [text + text, "after its end"],
@@ -178,7 +178,7 @@ test("an export that breaks off leaves the older file, and no other", async () =
   vi.spyOn(scene.site.plane().cluster.master, "readExport").mockResolvedValue(
     new Response('{"table":"ag'),
   );
-  expect(await scene.refusal(`cluster export ${scene.backup}`)).toContain("broke off");
+  expect(await scene.refusal(`cluster export ${scene.backup}`)).toContain("the export failed");
   expect(readFileSync(scene.backup, "utf8")).toBe(older);
   expect(readdirSync(scene.home)).toEqual([".config", "backup"]);
 });

@@ -92,9 +92,9 @@ test("a time that is unclear or out of reach is refused, and nothing restarts", 
   const { scene, plane } = await begin();
   const { state } = plane;
   const refusals = {
-    "2026-12-24T18:00": "with its zone",
-    "2026-02-30T18:00Z": "with its zone",
-    "15": "with its zone",
+    "2026-12-24T18:00": "with a time zone",
+    "2026-02-30T18:00Z": "with a time zone",
+    "15": "with a time zone",
     "31d": "at most 30 days ago",
     "2999-01-01T00:00+01:00": "and now",
     "2h": "no history of that time",

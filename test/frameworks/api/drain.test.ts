@@ -70,7 +70,9 @@ test("instances that cannot move leave the endpoints and stop after the others",
     app("/single", { ...SINGLE, rimrock }),
   ]);
   const { err } = await agent("drain agent-1");
-  expect(err).toMatch(/\/db: .* pinned to this agent by its volume.*\n.*\/single: .* may not run two/);
+  expect(err).toMatch(
+    /\/db: .* pinned to this agent by its volume.*\n.*\/single: .* may not run two/,
+  );
   await cluster.advance(30_000);
   expect([await states("/db"), await states("/single")]).toEqual([["running"], ["running"]]);
   for (const task of cluster.tasks()) task.setHealthy(true);
@@ -145,12 +147,12 @@ test("--plan says what happens to each service and task, and changes nothing", a
       "/web 2 move Replacements start on other agents before these instances stop.",
       "",
       "TASK FRAMEWORK ACTION",
-      expect.stringMatching(/^batch.* stop after the moves$/),
+      expect.stringMatching(/^batch.* stop after services have moved$/),
       "",
     ],
   ]);
   const now = await agent("drain agent-1 --plan --now");
-  expect(now.out.match(/kill at once/g)).toHaveLength(6);
+  expect(now.out.match(/kill immediately/g)).toHaveLength(6);
   expect((await agent("drain S99 --plan")).code).toBe(1);
   expect((await record()).state).toBe("ACTIVE");
 });
@@ -158,7 +160,7 @@ test("--plan says what happens to each service and task, and changes nothing", a
 test("--wait ends when the agent is drained, or after --timeout", async () => {
   const { cluster, agent, start, id } = await setUp([app("/web", CHECKED)]);
   const late = await agent("drain agent-1 --deadline 7d --timeout 1ms");
-  expect([late.code, late.err]).toEqual([124, expect.stringContaining("the drain goes on")]);
+  expect([late.code, late.err]).toEqual([124, expect.stringContaining("the drain continues")]);
   const waiting = start("agent drain agent-1 --deadline 7d --wait");
   await waiting.says("agent-1: moving services, 1 task left");
   for (const task of cluster.tasks()) task.setHealthy(true);

@@ -45,12 +45,12 @@ test("services, instances, members, containers and jobs name their tasks", async
     }
   }
   expect((await rimrock("task show /shop/db/2")).err).toContain('there is no task "/shop/db/2"');
-  expect((await rimrock("task show /shop/pod")).err).toContain("may be one of 2 tasks");
+  expect((await rimrock("task show /shop/pod")).err).toContain("matches 2 tasks");
 });
 
 test("task kill takes one member, and refuses to guess among a service's instances", async () => {
   const { cluster, db, rimrock } = await openCluster();
-  expect((await rimrock("task kill /shop/db")).err).toContain("may be one of 2 tasks");
+  expect((await rimrock("task kill /shop/db")).err).toContain("matches 2 tasks");
   expect((await rimrock("task kill /shop/db/1")).code).toBe(0);
   const live = cluster.tasks().map(({ id }) => id);
   expect(db.map(({ tasks }) => live.includes(tasks[0].id))).toEqual([true, false]);

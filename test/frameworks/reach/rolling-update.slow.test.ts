@@ -105,7 +105,7 @@ test.skipIf(proxies.missing)(proxies.title(drainTitle), async () => {
   onTestFinished(() => load.stop());
 
   const drain = rimrock(["agent", "drain", "S0", "--wait"], { env });
-  await expect.poll(() => textOf(drain), patiently).toContain("S0 is drained");
+  await expect.poll(() => textOf(drain), patiently).toContain("(S0) is drained");
   await load.stop();
   expect([...load.answers.keys()]).toEqual(["200 web"]);
   expect((await services.instances("/web")).instances).toMatchObject(

@@ -66,7 +66,7 @@ test("a run is found by the beginning of its id, if only one begins so", async (
   const { id } = await api.create({ command: "report" });
   await api.create({ command: "repair" });
   expect((await rimrock("runs", "show", id.slice(0, -3))).out).toContain(id);
-  expect((await rimrock("runs", "kill", "rep")).err).toContain("may be one of 2 runs");
+  expect((await rimrock("runs", "kill", "rep")).err).toContain("matches 2 runs");
   expect((await rimrock("runs", "show", "reprot")).err).toContain('did you mean "report"?');
 });
 

@@ -41,7 +41,7 @@ test("lists take filters and forms, and shorten ids only on a terminal", async (
   expect(await out("agent list -o wide", terminal())).toContain(yard.agentId);
   expect(await yard.refusal("task list -o name --agent=")).toContain("--agent is empty");
   expect(await yard.refusal("task list -o yaml")).toContain("wide, json, name");
-  expect(await yard.refusal("task list -o {{.nam}}")).toContain("there is no field .nam");
+  expect(await yard.refusal("task list -o {{.nam}}")).toContain("unknown field .nam");
 });
 
 test("a short id names the same framework everywhere, though built-in ones also end in 0000", async () => {
@@ -132,7 +132,7 @@ test("top asks before it kills, and kills the row that it asked about", async ()
         expect(parseCommandLine(words, commands, {}).ok, words.join(" ")).toBe(true);
     }
   }
-  expect(await yard.refusal("top")).toContain("needs a terminal");
+  expect(await yard.refusal("top")).toContain("requires a terminal");
 });
 
 test("why names as many agents as it is asked to", async () => {

@@ -68,7 +68,7 @@ describe("task kill", () => {
     expect(cli.out.split("\n")).toEqual([
       "web-1 is being killed",
       "web-2 is being killed before it starts",
-      "db will be killed when agent c1-S1 reconnects; until then it may keep running",
+      "db will be killed when agent S1 reconnects; until then it may keep running",
       "old has already exited (TASK_FINISHED)",
       "",
     ]);
@@ -81,7 +81,7 @@ describe("task kill", () => {
     const facts = { service: "ACTIVE", version: "1", registered: 1, tasks: 1 };
     away = [{ ...agent, ...facts }];
     expect(await cli.run("task", "kill", "web-1")).toBe(0);
-    expect(cli.out).toContain("is killed when its agent c1-S1 (m1) comes back");
+    expect(cli.out).toContain("will be killed when agent m1 (S1) reconnects");
   });
 
   test("passes on how long it may take to end", async () => {
@@ -129,12 +129,12 @@ describe("framework teardown", () => {
     expect(await cli.run("framework", "teardown", word)).toBe(0);
     const teardown = { framework_id: { value: "c1-0001" } };
     expect(changes).toEqual([["/api/v1", { type: "TEARDOWN", teardown }]]);
-    expect(cli.out).toBe("c1-0001 (web) is torn down\n");
+    expect(cli.out).toBe("removed framework web (0001)\n");
   });
 
   test.each([
     ["wbe", 'rimrock: there is no framework "wbe": did you mean "web"?\n'],
-    ["gone", "rimrock: the framework c1-0003 (gone) is completed already\n"],
+    ["gone", "rimrock: framework gone (0003) has already been removed\n"],
     [
       "c1-",
       'rimrock: "c1-" matches 2 frameworks; specify one of: c1-0001 (web), c1-0002 (batch)\n',
@@ -160,7 +160,9 @@ describe("a user at a terminal", () => {
   ])("is asked before a teardown, and answers %j", async (typed, code, done) => {
     cli.keyboard.type(typed);
     expect(await cli.run("framework", "teardown", "web")).toBe(code);
-    expect(cli.err).toContain("Tear down the framework web (c1-0001) and kill its 3 tasks? [y/N] ");
+    expect(cli.err).toContain(
+      "Permanently remove framework web (0001) and kill its 3 tasks? [y/N] ",
+    );
     expect(changes).toHaveLength(done);
   });
 

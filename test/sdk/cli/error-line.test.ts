@@ -6,12 +6,12 @@ import { processOutput } from "../../../worker/sdk/process-stream.ts";
 
 test("an unreachable agent is not reported as an unreachable master", () => {
   expect(answered(503, "Agent c-S1 is not connected. Try again.", "/agent/c-S1/api/v1")).toBe(
-    "rimrock: Agent c-S1 is not connected. Try again. (HTTP 503 from http://h/agent/c-S1/api/v1)",
+    "rimrock: Agent c-S1 is not connected. Try again.",
   );
   const noMaster = new SchedulerError("UNAVAILABLE", "no response from http://h/agent/c-S1/api/v1");
   expect(errorLine(noMaster)).toContain("start a local one with: rimrock start");
   const restarting = "The control plane is restarting. Send it again.";
-  expect(answered(503, restarting)).toBe(`rimrock: ${restarting} (HTTP 503 from http://h/api/v1)`);
+  expect(answered(503, restarting)).toBe(`rimrock: ${restarting}`);
 });
 
 test("output that breaks off, in a record or with its connection, is reported as such", async () => {
@@ -49,6 +49,20 @@ test.each([
   ],
 ])("a refusal (%i) is reported in the words of the command line", (status, sentence, expected) => {
   expect(answered(status, sentence)).toBe(`rimrock: ${expected}`);
+});
+
+test.each([
+  [409, "/shop/web is being deployed; see: rimrock service show /shop/web"],
+  [409, "the run has finished"],
+  [422, "Field 'cpus' is invalid. Check it with: rimrock apply --dry-run"],
+])("the master's message (%i) is shown without the URL, however it ends", (status, message) => {
+  expect(answered(status, message)).toBe(`rimrock: ${message}`);
+});
+
+test("a failed authentication names the cluster", () => {
+  expect(answered(401, "The token has expired.")).toBe(
+    "rimrock: cannot authenticate to http://h: The token has expired.",
+  );
 });
 
 test("a 404 without a master's message may come from any server", () => {

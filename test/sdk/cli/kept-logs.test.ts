@@ -34,7 +34,7 @@ test("a task from history shows its sandbox if that is left, or else its kept ta
   expect([await cli.run("logs", "web"), cli.out, cli.err]).toEqual([0, "all\n", "oops\n"]);
   cli.files.failWith = 503;
   expect([await cli.run("logs", "-f", "--tail", "1", "web"), cli.out]).toEqual([0, "all\ntwo\n"]);
-  expect(cli.err).toMatch(/kept tail.*first 7 bytes/);
+  expect(cli.err).toMatch(/copy in the storage bucket.*first 7 bytes/);
 });
 
 const SANDBOX = "/frameworks/F/executors/t/runs/c";
@@ -75,17 +75,17 @@ test.each([
 test("logs warns where it has no times, and rejects a time that it cannot read", async () => {
   const cli = cliWith({ ...inHistory, "/task-output": kept });
   expect([await cli.run("logs", "web", "--stdout", "-t"), cli.out]).toEqual([0, "one\ntwo\n"]);
-  expect(cli.err).toContain("a kept tail has no times");
+  expect(cli.err).toContain("the copy in the storage bucket has no timestamps");
   cli.files.write(`${SANDBOX}/stdout`, "old\n");
   cli.files.touch(`${SANDBOX}/stdout`, Date.parse(at(3)));
   expect(await cli.run("logs", "web", "--stdout", "-t")).toBe(0);
-  expect(cli.err).toContain("no times are recorded for the stdout");
+  expect(cli.err).toContain("no timestamps were recorded for the stdout");
   expect(await cli.run("logs", "web", "--since", "yesterday")).not.toBe(0);
-  expect(cli.err).toContain("--since needs an age like 90m");
+  expect(cli.err).toContain("--since must be an age like 90m");
 });
 
 test.each([
-  [404, "is not there (any more)"],
+  [404, "was not found"],
   [502, "the bucket's trouble"],
 ])("without a sandbox, a %i for the tail ends with '%s'", async (status, sentence) => {
   const cli = cliWith({

@@ -72,8 +72,8 @@ test("agent list is a table whose columns stand under their heads", async () => 
   const cli = asked({ GET_AGENTS: AGENTS });
   expect(await cli.run("agent", "list")).toBe(0);
   expect(cli.out.split("\n")).toEqual([
-    "ID  HOSTNAME  STATE   CPUS (USED)  MEM MB (USED)  ATTRIBUTES",
-    "S1  a1.test   ACTIVE  4 (0.3)      0 (0)          rack=r1",
+    "ID  HOSTNAME  STATE   CPUS (ALLOCATED)  MEM MB (ALLOCATED)  ATTRIBUTES",
+    "S1  a1.test   ACTIVE  4 (0.3)           0 (0)               rack=r1",
     "",
   ]);
 });
@@ -138,8 +138,8 @@ test("framework list tells connected, waiting and completed frameworks apart", a
 describe("an empty list says so, and is an empty array in JSON", () => {
   test.each([
     ["agent list", "no agent has joined http://master.test:5050"],
-    ["task list", "no tasks are alive"],
-    ["framework list", "no framework is subscribed"],
+    ["task list", "there are no active tasks"],
+    ["framework list", "no frameworks are registered"],
   ])("%s", async (command, sentence) => {
     const answers = {
       GET_AGENTS: { type: "GET_AGENTS", get_agents: {} },

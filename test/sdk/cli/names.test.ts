@@ -138,12 +138,12 @@ describe("agent list", () => {
         ? new Response(JSON.stringify({ agents: [away], left_out: 7 }))
         : take(request);
     expect(await cli.run("agent", "list")).toBe(0);
-    expect(cli.err).toContain("7 more agents are away");
+    expect(cli.err).toContain("7 more agents are not listed");
   });
 
   test.each([
     [501, ""],
-    [503, "agents that are away are not known now"],
+    [503, "unreachable agents are missing from this list"],
   ])("has the others when the master cannot answer (%i)", async (status, expected) => {
     const take = cli.master.other;
     cli.master.other = (request) =>

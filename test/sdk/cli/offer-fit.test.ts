@@ -26,7 +26,8 @@ test("an offer that is too small says what it lacks, and may grow", () => {
     ok: false,
     error: {
       isPermanent: false,
-      sentence: "a1.test (A1) offers only 4 of 5 cpus and 1024 of 2048 mem (MB)",
+      sentence:
+        "agent a1.test (A1) has insufficient cpus (needs 5, 4 available) and mem (needs 2048 MB, 1024 MB available)",
     },
   });
 });
@@ -44,12 +45,12 @@ describe("attributes", () => {
   });
 
   test.each<[Record<string, string>, string]>([
-    [{ rack: "r2" }, "a1.test (A1) has rack=r1, not r2"],
-    [{ generation: "4" }, "a1.test (A1) has generation=3, not 4"],
-    [{ generation: "" }, "a1.test (A1) has generation=3, not "],
-    [{ vlans: "21" }, "a1.test (A1) has vlans=10-20, not 21"],
-    [{ zone: "z" }, "a1.test (A1) has no attribute zone"],
-    [{ rack: "r1", zone: "z" }, "a1.test (A1) has no attribute zone"],
+    [{ rack: "r2" }, "agent a1.test (A1) has rack=r1, not r2"],
+    [{ generation: "4" }, "agent a1.test (A1) has generation=3, not 4"],
+    [{ generation: "" }, "agent a1.test (A1) has generation=3, not "],
+    [{ vlans: "21" }, "agent a1.test (A1) has vlans=10-20, not 21"],
+    [{ zone: "z" }, "agent a1.test (A1) has no attribute zone"],
+    [{ rack: "r1", zone: "z" }, "agent a1.test (A1) has no attribute zone"],
   ])("%o do not, and never will", (needs, sentence) => {
     expect(fitTasks(offer, demand(small, needs), 1)).toEqual({
       ok: false,

@@ -44,7 +44,7 @@ test.each<readonly [string, master.Call, string]>([
   [
     "agent drain S1 --now",
     { type: "DRAIN_AGENT", drain_agent: { agent_id, mark_gone: false } },
-    "c1-S1 is being drained\n",
+    "agent m1 (S1) is being drained\n",
   ],
   [
     "agent drain S1 --now --max-grace 1500ms --mark-gone",
@@ -56,19 +56,23 @@ test.each<readonly [string, master.Call, string]>([
         mark_gone: true,
       },
     },
-    "c1-S1 is being drained\n",
+    "agent m1 (S1) is being drained\n",
   ],
   [
     "agent deactivate S1",
     { type: "DEACTIVATE_AGENT", deactivate_agent: { agent_id } },
-    "c1-S1 is deactivated\n",
+    "agent m1 (S1) is deactivated: it gets no new tasks, and its running tasks continue\n",
   ],
   [
     "agent reactivate S1",
     { type: "REACTIVATE_AGENT", reactivate_agent: { agent_id } },
-    "c1-S1 is active again\n",
+    "agent m1 (S1) is active and accepts new tasks\n",
   ],
-  ["agent gone S1", { type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id } }, "c1-S1 is gone\n"],
+  [
+    "agent gone S1",
+    { type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id } },
+    "agent m1 (S1) is marked as gone and cannot rejoin the cluster\n",
+  ],
   [
     "quota set eng --guarantee cpus=2 --limit cpus=8 --limit mem=64.5 --force",
     {
@@ -89,7 +93,7 @@ test.each<readonly [string, master.Call, string]>([
   [
     "quota remove eng",
     { type: "REMOVE_QUOTA", remove_quota: { role: "eng" } },
-    "eng no longer has a quota\n",
+    "role eng no longer has a quota\n",
   ],
   [
     "weight set eng=2 batch=0.5",
@@ -102,7 +106,7 @@ test.each<readonly [string, master.Call, string]>([
         ],
       },
     },
-    "eng has weight 2\nbatch has weight 0.5\n",
+    "role eng now has weight 2\nrole batch now has weight 0.5\n",
   ],
   [
     "maintenance start m1/10.0.0.1",
@@ -110,7 +114,7 @@ test.each<readonly [string, master.Call, string]>([
       type: "START_MAINTENANCE",
       start_maintenance: { machines: [{ hostname: "m1", ip: "10.0.0.1" }] },
     },
-    "down: m1/10.0.0.1\n",
+    "down for maintenance: m1/10.0.0.1\n",
   ],
   [
     "maintenance stop m1/10.0.0.1",
@@ -118,7 +122,7 @@ test.each<readonly [string, master.Call, string]>([
       type: "STOP_MAINTENANCE",
       stop_maintenance: { machines: [{ hostname: "m1", ip: "10.0.0.1" }] },
     },
-    "up: m1/10.0.0.1\n",
+    "maintenance finished: m1/10.0.0.1\n",
   ],
 ])("%s", async (line, call, said) => {
   const { cli, changes } = operated(oneAgent);
@@ -186,7 +190,9 @@ test("what the master refuses is reported in its words, and what was done before
       ? new Response("There is no agent 'c1-S2'", { status: 400 })
       : take(request);
   expect(await cli.run("agent", "deactivate", "c1-S1", "c1-S2")).toBe(1);
-  expect(cli.out).toBe("c1-S1 is deactivated\n");
+  expect(cli.out).toBe(
+    "agent c1-S1 is deactivated: it gets no new tasks, and its running tasks continue\n",
+  );
   expect(cli.err).toContain("There is no agent 'c1-S2'");
 });
 
@@ -258,9 +264,9 @@ describe("maintenance", () => {
     });
     expect(await cli.run("maintenance", "status")).toBe(0);
     expect(cli.out.split("\n")).toEqual([
-      "MACHINE      STATE     FROM                      FOR   ACCEPTED  DECLINED",
-      "m1/10.0.0.1  DRAINING  1970-01-01T00:16:40.000Z  ever  F1",
-      "m2/10.0.0.1  DOWN      1970-01-01T00:16:40.000Z  ever",
+      "MACHINE      STATE     START                     DURATION    ACCEPTED  DECLINED",
+      "m1/10.0.0.1  DRAINING  1970-01-01T00:16:40.000Z  indefinite  F1",
+      "m2/10.0.0.1  DOWN      1970-01-01T00:16:40.000Z  indefinite",
       "",
     ]);
   });

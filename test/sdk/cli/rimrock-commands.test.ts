@@ -28,7 +28,7 @@ const underDrf = { "/policy": { policy: "drf", policies: ["drf", "priority"] } }
 test("policy show names the policy and the others", async () => {
   const { cli } = served(underDrf);
   expect(await cli.run("policy", "show")).toBe(0);
-  expect(cli.out).toBe("drf\nothers: priority\n");
+  expect(cli.out).toBe("drf\nother available policies: priority\n");
 });
 
 test("policy show --json", async () => {
@@ -41,13 +41,13 @@ test("policy set sends one call and says so", async () => {
   const { cli, puts } = served();
   expect(await cli.run("policy", "set", "priority")).toBe(0);
   expect(puts).toEqual([["/policy", { policy: "priority" }]]);
-  expect(cli.out).toBe("the policy is priority\n");
+  expect(cli.out).toBe("the allocation policy is now priority\n");
 });
 
 test.each([[[]], [["drf", "priority"]]])("policy set %j is wrong usage", async (words) => {
   const { cli, puts } = served();
   expect(await cli.run("policy", "set", ...words)).toBe(2);
-  expect([cli.err, puts]).toEqual([expect.stringContaining("name one policy"), []]);
+  expect([cli.err, puts]).toEqual([expect.stringContaining("specify one policy"), []]);
 });
 
 test("what the master says against a policy is reported in one line", async () => {
@@ -65,7 +65,7 @@ test("role priority sets several at once", async () => {
     { role: "batch", priority: -5 },
   ];
   expect(puts).toEqual([["/priorities", { priorities }]]);
-  expect(cli.out).toBe("prod has priority 10\nbatch has priority -5\n");
+  expect(cli.out).toBe("role prod now has priority 10\nrole batch now has priority -5\n");
   expect(cli.err).toBe("");
 });
 
@@ -108,7 +108,7 @@ test("audit lists a line for each change, the newest first", async () => {
     "2026-11-21T01:55:07.250Z | ada | SET_PRIORITIES | role prod: priority | - | 10",
     " | role batch: priority | 3 | -5",
     " | and 4 more",
-    "2026-11-21T01:53:20.000Z | - | SET_POLICY | nothing",
+    "2026-11-21T01:53:20.000Z | - | SET_POLICY | no change",
     "",
   ]);
 });

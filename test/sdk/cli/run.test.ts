@@ -146,7 +146,7 @@ test("offers that do not fit are declined, and after 2 s it is said why nothing 
   ]);
   await new Promise((resolve) => setTimeout(resolve, 2_200));
   expect(cli.err).toBe(
-    "rimrock: waiting for an offer: a1.test (A1) offers only 4 of 8 cpus; a1.test (A2) has no attribute rack\n",
+    "rimrock: the task is pending: agent a1.test (A1) has insufficient cpus (needs 8, 4 available); agent a1.test (A2) has no attribute rack\n",
   );
   cli.interrupt();
   expect(await done).toBe(130);
@@ -253,7 +253,7 @@ test("a master that is lost in the middle is reported once, and the run goes on"
   live(cli, "true-5e1f00", 0, "hi\n");
   expect(await done.exitCode).toBe(0);
   expect(cli.out).toBe("hi\n");
-  expect(cli.err.match(/lost the master/g)).toHaveLength(1);
+  expect(cli.err.match(/lost the connection to the master/g)).toHaveLength(1);
   expect(cli.err).toContain("reconnected to http://master.test:5050");
 });
 
@@ -389,7 +389,7 @@ describe("what a task brings along", () => {
       message: "Failed to launch container: Failed to fetch 'data:,': it is a relative path",
     });
     expect(await done.exitCode).toBe(125);
-    expect(cli.err).toContain("its agent is too old to take a --file; upgrade it");
+    expect(cli.err).toContain("its agent is too old to support --file");
   });
 
   test("a master accepts a task with the largest files allowed", async () => {
@@ -431,18 +431,21 @@ describe("what a task brings along", () => {
   });
 
   test.each([
-    [["--file", path("larger")], "the files have 3.0MB, and a task carries at most 1MB"],
-    [["--file", path("large"), "--file", path("worker")], "a task carries at most 1MB"],
+    [["--file", path("larger")], "uploads total 3.0MB, but the limit is 1MB per task"],
+    [["--file", path("large"), "--file", path("worker")], "the limit is 1MB per task"],
     [["--file", path("none")], "cannot be read (ENOENT)"],
-    [["--file", folder], "is a folder: pack it"],
-    [["--file", `${path("worker")}:/etc/x`], "write a relative NAME"],
-    [["--file", `${path("worker")}:../x`], "names no file in the task's folder"],
-    [["--file", `${path("worker")}:stdout`], "is the task's own output"],
-    [["--file", path("worker"), "--file", path("worker")], 'two of --file become "worker"'],
-    [["--volume", "data:/data"], "make it absolute"],
-    [["--volume", "/data"], "write HOST:CONTAINER or HOST:CONTAINER:ro"],
-    [["--volume", "/a:/b:rx"], "write HOST:CONTAINER or HOST:CONTAINER:ro"],
-    [["--image", ""], "names no image"],
+    [["--file", folder], "is a directory: upload a tar archive"],
+    [["--file", `${path("worker")}:/etc/x`], "NAME must be a relative path"],
+    [["--file", `${path("worker")}:../x`], "must be a file path inside the task's sandbox"],
+    [["--file", `${path("worker")}:stdout`], "is reserved for the task's logs"],
+    [
+      ["--file", path("worker"), "--file", path("worker")],
+      'two --file flags use the name "worker"',
+    ],
+    [["--volume", "data:/data"], "must be an absolute path"],
+    [["--volume", "/data"], "use HOST:CONTAINER or HOST:CONTAINER:ro"],
+    [["--volume", "/a:/b:rx"], "use HOST:CONTAINER or HOST:CONTAINER:ro"],
+    [["--image", ""], "--image must not be empty"],
   ])("%j is refused before anything starts", async (flags, message) => {
     const cli = new FakeCli();
     expect(await cli.run("run", ...flags, "--", "x")).toBe(2);
@@ -464,9 +467,9 @@ test("without a master it ends at once with what to do", async () => {
 test.each([
   [["--env", "A", "--", "x"], '--env "A" is invalid: use --env NAME=VALUE'],
   [["--env", "=1", "--", "x"], '--env "=1" is invalid: use --env NAME=VALUE'],
-  [["--agent-attribute", "rack", "--", "x"], '--agent-attribute "rack" is not a pair'],
-  [["--name", "a/b", "--", "x"], `--name "a/b" cannot be a task's name`],
-  [["--name", "..", "--", "x"], `--name ".." cannot be a task's name`],
+  [["--agent-attribute", "rack", "--", "x"], '--agent-attribute "rack" is invalid'],
+  [["--name", "a/b", "--", "x"], `--name "a/b" is not a valid task name`],
+  [["--name", "..", "--", "x"], `--name ".." is not a valid task name`],
 ])("run %o is wrong usage", async (argv, message) => {
   const cli = new FakeCli();
   expect(await cli.run("run", ...argv)).toBe(2);

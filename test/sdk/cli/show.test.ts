@@ -79,7 +79,7 @@ test("task show has the command of a task that lives, and how to see its output"
   expect([await cli.run("task", "show", "web-1"), cli.err]).toEqual([0, ""]);
   expect(lines()).toEqual(
     expect.arrayContaining([
-      "0001/web-1, called web",
+      "task web-1",
       "  state  TASK_RUNNING for 10 min",
       "  command  serve 'a b'",
       "  resources  cpus 0.5",
@@ -99,7 +99,7 @@ test("agent show has its machine, its tasks that live, and what may be done to i
   expect([await cli.run("agent", "show", "m1"), cli.err]).toEqual([0, ""]);
   expect(lines()).toEqual(
     expect.arrayContaining([
-      "S1 on m1",
+      "agent m1 (S1)",
       "  state  ACTIVE",
       "  machine  m1/10.0.0.1",
       "  0001/web-1  web  TASK_RUNNING",
@@ -112,9 +112,9 @@ test("framework show has its tasks, and counts those that are over", async () =>
   expect([await cli.run("framework", "show", "0001"), cli.err]).toEqual([0, ""]);
   expect(lines()).toEqual(
     expect.arrayContaining([
-      "0001, called marathon",
+      "framework marathon (0001)",
       "tasks (1 completed, not shown)",
-      "  0001/web-1  web  TASK_RUNNING  c1-S1",
+      "  0001/web-1  web  TASK_RUNNING  S1",
       "  rimrock why framework 0001  see which agents it can use, and why not the others",
     ]),
   );

@@ -43,7 +43,7 @@ describe("a word means", () => {
       '"we" matches 2 tasks; specify one of: F1/web-1 (TASK_RUNNING), F1/web-2 (TASK_RUNNING)',
     );
     const many = Array.from({ length: 15 }, (_, at) => task(`job-${at}`));
-    expect(picked(many, "job")).toMatch(/one of 15 tasks: .*, and 5 more$/);
+    expect(picked(many, "job")).toMatch(/matches 15 tasks; specify one of: .*, and 5 more$/);
   });
 
   test("the one of several that lives", () => {

@@ -69,7 +69,9 @@ test("a quota: what each role has now, and would have", async () => {
 test("what changes nothing says so", async () => {
   const { cli } = cliOf("agent a1 cpus=4 mem=1024");
   expect(await cli.run("what-if", "--drained", "a1")).toBe(0);
-  expect(cli.out).toBe("0 offers would be made, 0 taken back\nnothing else would change\n");
+  expect(cli.out).toBe(
+    "0 resource offers would be sent to frameworks, 0 withdrawn\nnothing else would change\n",
+  );
 });
 
 test("--json is the endpoint's answer", async () => {
@@ -135,14 +137,14 @@ function tasks(count: number, role?: string, framework?: string): unknown {
 
 test.each([
   ["what-if", "specify a change to simulate, such as --quota, --agents or --tasks"],
-  ["what-if --quota eng", "--quota is given as ROLE=RESOURCES"],
-  ["what-if --limit eng=cpus", "--limit is given as ROLE=RESOURCES"],
+  ["what-if --quota eng", "--quota must be ROLE=RESOURCES"],
+  ["what-if --limit eng=cpus", "--limit must be ROLE=RESOURCES"],
   ["what-if --limit eng=cpu:1", "did you mean cpus?"],
-  ["what-if --weight eng", "--weight is given as ROLE=NUMBER"],
-  ["what-if --agents 0@S1", "--agents is given as N@AGENT"],
-  ["what-if --tasks 20@batch", "--tasks is given as NxRESOURCES@ROLE"],
-  ["what-if --tasks 0xcpus:1@batch", "--tasks is given as NxRESOURCES@ROLE"],
-  ["what-if --gone S1 --framework f1", "--framework says whose --tasks are tried"],
+  ["what-if --weight eng", "--weight must be ROLE=NUMBER"],
+  ["what-if --agents 0@S1", "--agents must be N@AGENT"],
+  ["what-if --tasks 20@batch", "--tasks must be NxRESOURCES@ROLE"],
+  ["what-if --tasks 0xcpus:1@batch", "--tasks must be NxRESOURCES@ROLE"],
+  ["what-if --gone S1 --framework f1", "--framework requires --tasks"],
 ])("%s is wrong usage", async (line, problem) => {
   const cli = new FakeCli();
   expect(await cli.run(...line.split(" "))).toBe(2);

@@ -151,8 +151,7 @@ async function announce(
   { terminal, json, environment }: CommandContext,
 ): Promise<void> {
   const operator = administratorAt(url, data);
-  if (!json)
-    terminal.out(`Rimrock is running at ${url} (data directory: ${data})\nWeb UI: ${url}/ui/\n`);
+  if (!json) terminal.out(`Rimrock runs at ${url}, with its data in ${data}\nWeb UI: ${url}/ui/\n`);
   const joined = await waitForAgents(agents, () =>
     activeAgents(operator).catch((error: unknown) => {
       // The control plane is restarting; ask again.
