@@ -29,7 +29,7 @@ test("permissions.md has every action, with the kinds of caller that may take it
     "reference/permissions.md",
     `# Permissions
 
-Each row is an action, and each column a kind of caller. [Access lists](access-lists.md) explains the kinds and their further restrictions.
+Each row is an action, and each column a kind of caller; "anonymous" applies only where authentication is disabled. [Access lists](access-lists.md) explains the kinds and their further restrictions.
 
 ${table(["Action", ...kinds, "Restricted by the access list"], rows)}`,
   );

@@ -61,10 +61,10 @@ ${table(["Variable", "Meaning"], variables)}`,
 function variablesIn(path: string): [name: string, comment: string][] {
   const source = readFileSync(new URL(`../../worker/${path}`, import.meta.url), "utf8");
   const body = defined(
-    /interface \w*Variables\b[\s\S]*?\n\}/.exec(source),
+    /interface \w*Variables\b[\s\S]*?\n\}/.exec(source)?.[0],
     `${path} has variables`,
   );
-  return [...body[0].matchAll(/(?:\/\*\*([\s\S]*?)\*\/\s*)?readonly (\w+)/g)].map(
+  return [...body.matchAll(/(?:\/\*\*([\s\S]*?)\*\/\s*)?readonly (\w+)/g)].map(
     ([, comment = "", name]) => [`\`${name}\``, comment.replace(/\n\s*\*/g, "").trim()],
   );
 }
