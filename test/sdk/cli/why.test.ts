@@ -16,16 +16,16 @@ test("a framework: its standing, and a reason for every agent", async () => {
   const asked = cliOf(...twoOnThree);
   expect(await asked.cli.run("why", "framework", "f1")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "f1 (f1) in web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
+    "f1 (f1) in role web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
 
     1 agent  REFUSED      The framework declined these resources; not offered again for 60 min, unless more becomes free.
-             a1 (a1)
+             a1 (S0)
              → The framework can send REVIVE to get offers again now. Its Filters.refuse_seconds sets the delay.
     1 agent  OFFERED      Already offered to the framework just now.
-             a2 (a2)
+             a2 (S1)
              → The framework can now accept or decline the offer.
     1 agent  EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share of the cluster (48.48 %), so they take turns.
-             a3 (a3)
+             a3 (S2)
              → Wait until that offer is declined or times out; the resources then go to the next framework.
     "
   `);
@@ -36,13 +36,13 @@ test("a task: what is too small is reported with the most that there is", async 
   expect(await asked.cli.run("why", "task", "cpus:4;mem:512")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
     "1 agent  OFFERED_TO_OTHER  Offered to framework 'f2' (f2, role 'batch') just now.
-             a1 (a1)
+             a1 (S0)
              → Wait until that offer is declined or times out.
     1 agent  OFFERED_TO_OTHER  Offered to framework 'f1' (f1, role 'web') just now.
-             a2 (a2)
+             a2 (S1)
              → Wait until that offer is declined or times out.
     1 agent  TOO_SMALL         The agent is too small even when idle: needs 512 MB mem, has at most 64 MB.
-             a3 (a3)
+             a3 (S2)
              → Request fewer resources, or add larger agents.
     "
   `);
@@ -52,8 +52,8 @@ test("a role: its frameworks, and those of its subroles", async () => {
   const asked = cliOf("framework f1 --roles=web", "framework f2 --roles=web/blue", "suppress f2");
   expect(await asked.cli.run("why", "role", "web")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "f1 (f1) in web: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
-    f2 (f2) in web/blue: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
+    "f1 (f1) in role web: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
+    f2 (f2) in role web/blue: share of the cluster 0 % (role web: 0 %); 0 pending offers, no offers since the master started 0 s ago
       SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'web/blue'.
       → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'web/blue'.
 
@@ -66,21 +66,21 @@ test("an agent by its host name: who is offered it, and who not", async () => {
   const asked = cliOf(...twoOnThree, "suppress f2");
   expect(await asked.cli.run("why", "agent", "a3")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "agent a3 (a3): cpus:4; mem:64
+    "agent a3 (S2): cpus:4; mem:64
       free: nothing
 
-    f1 (f1) in web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
-    f2 (f2) in batch: share of the cluster 66.7 % (role batch: 66.7 %); 2 pending offers, last offer 0 s ago
+    f1 (f1) in role web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
+    f2 (f2) in role batch: share of the cluster 66.7 % (role batch: 66.7 %); 2 pending offers, last offer 0 s ago
       SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'batch'.
       → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'batch'.
 
-    1 agent   EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share of the cluster (48.48 %), so they take turns.
-              a3 (a3)
-              for f1 (f1) in web
-              → Wait until that offer is declined or times out; the resources then go to the next framework.
-    1 client  SUPPRESSED   The framework has paused (suppressed) resource offers for the role 'batch'.
-              for f2 (f2) in batch
-              → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'batch'.
+    1 agent      EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share of the cluster (48.48 %), so they take turns.
+                 a3 (S2)
+                 for f1 (f1) in role web
+                 → Wait until that offer is declined or times out; the resources then go to the next framework.
+    1 framework  SUPPRESSED   The framework has paused (suppressed) resource offers for the role 'batch'.
+                 for f2 (f2) in role batch
+                 → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'batch'.
     "
   `);
 });
