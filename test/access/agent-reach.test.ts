@@ -169,7 +169,7 @@ test.each([
   const [machine, other] = [await Machine.joined(deployment), await Machine.joined(deployment)];
   await Promise.all(Array.from({ length: 40 }, () => machine.report()));
   expect(await machine.send("report", { ...machine.sender, report_number: 1 })).toMatchObject({
-    error: { code: "FAILED", why: expect.stringContaining(`Too many ${what}`), waitMs: 1_000 },
+    error: { code: "FAILED", why: expect.stringContaining(`too many ${what}`), waitMs: 1_000 },
   });
   expect(await other.report()).toBe("ok");
   await deployment.clock.runUntil(deployment.clock.nowMs + 1_000);

@@ -149,7 +149,7 @@ test("a tenant's framework cannot launch what strict isolation forbids", async (
     [inMesos(mountedAt("a", "./a/b")), "a volume mounted inside another volume"],
     [inDocker({ privileged: true }), "privileged"],
     [inDocker({ volume_driver: "local" }, volumes("name")), "named or external"],
-    [inDocker({}, volumes("/srv/data/part")), "a part of the writable"],
+    [inDocker({}, volumes("/srv/data/part")), "a subdirectory of the writable"],
     [parameter("volume", "/run:/run"), "'/run'"],
     [parameter("volume", "/srv/data:/v:rshared"), "only ro or rw"],
     ...[

@@ -72,8 +72,8 @@ test.each([
   [{ ...job, exp: 1 }, "expired"],
   [{ ...job, exp: undefined }, "exp"],
   [{ ...job, iss: "https://unknown.example" }, "not valid"],
-  [{ ...job, repository: "not-acme/shop" }, "no rule"],
-  [{ ...job, ref: "refs/heads/main2" }, "no rule"],
+  [{ ...job, repository: "not-acme/shop" }, "none of this cluster's login rules"],
+  [{ ...job, ref: "refs/heads/main2" }, "none of this cluster's login rules"],
   [{ groups: "ops" }, "claim 'email'"],
   [{ groups: "ops", email: "a@example.com", email_verified: false }, "not verified"],
 ])("a token with %j is refused", async (claims, why) => {

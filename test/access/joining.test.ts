@@ -86,14 +86,16 @@ test("name and fixed attributes hold at the join and at every registration", asy
   expect(await new Machine(deployment, token, { hostname: "db" }).register()).toContain(
     "'rack1-*'",
   );
-  expect(await new Machine(deployment, token, wrongRack).register()).toContain("Leave 'rack' out");
+  expect(await new Machine(deployment, token, wrongRack).register()).toContain(
+    "Remove 'rack' from",
+  );
   const machine = new Machine(deployment, token, { attributes: [text("os", "linux")] });
   expect(await machine.register()).toBe("ok");
   expect(machine.row && agentAttributes(machine.row)).toEqual([
     text("os", "linux"),
     text("rack", "r1"),
   ]);
-  expect(await Object.assign(machine, wrongRack).register()).toContain("Leave 'rack' out");
+  expect(await Object.assign(machine, wrongRack).register()).toContain("Remove 'rack' from");
   Object.assign(machine, { attributes: [], hostname: "rack1-08", agentId: undefined });
   expect(await machine.register()).toContain("are for 'rack1-07'");
 });

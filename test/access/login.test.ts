@@ -37,7 +37,7 @@ test("the prompt shows nothing, takes corrections, and restores the terminal", a
 
 test.each([
   [SITE, "hunter2", /not valid/],
-  [SITE, "", /needs credentials/],
+  [SITE, "", /Authentication required/],
   [SITE, "hunter2\nhunter2", /spaces or other invalid characters/],
   [`${SITE} hunter2`, "", /only the cluster's URL/],
   ["https://me:hunter2@master.example", "", /only the cluster's URL/],

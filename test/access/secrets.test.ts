@@ -96,7 +96,7 @@ test("a framework needs a grant wherever the reference is, and learns no names",
   };
   await put("db", { allow: { roles: ["*", "web/%"], principals: ["sho"] } });
   for (const outcome of await everywhere())
-    expect(outcome).toMatch(/^TASK_ERROR: .*'shop' may not use it in role 'web'/);
+    expect(outcome).toMatch(/^TASK_ERROR: .*'shop' has no permission to use it in role 'web'/);
   expect((await site.json("/audit")).entries[0].refusal).toBe("NOT_AUTHORIZED USE_SECRET db");
   const missing = await launch({ command: commandWith(reference("none")) });
   expect(missing.replace("none", "db")).toBe(await launch({ command }));

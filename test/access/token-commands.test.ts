@@ -111,7 +111,7 @@ test.each([
   ["token create --kind join --lifetime forever", "must expire"],
   ["token revoke admin", "root secret"],
   ['token import {"credentials":[]}', "as a file"],
-  ["cluster create default", "exists already"],
+  ["cluster create default", "already exists"],
   ["cluster hosts red", "no cluster"],
   ["issuer remove x", "no issuer"],
   ["issuer set x --issuer https://i.example --audience a", "--rules FILE"],

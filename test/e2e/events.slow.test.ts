@@ -37,7 +37,7 @@ test("an EventSource, `rimrock events` and --watch miss nothing when the control
   follower.child.kill("SIGINT");
   expect(await follower.ended).toBe(0);
   expect((await succeed(command("events"))).out.join("\n")).toMatch(
-    /task\.failed +Task .* failed on .*status 4/,
+    /task\.failed +Task .* on .* failed: .*status 4/,
   );
   const late = command("events", "-f", "--after", "1@other");
   expect([await late.ended, late.err.join()]).toEqual([

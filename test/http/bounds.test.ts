@@ -230,6 +230,6 @@ test.each(lengthsOfBroken)(
     const init = { method: "POST", headers, body: zeros(50, "BROKEN"), duplex: "half" } as const;
     const [status, sentence] = await outcome(edge().request("/api/v1", init));
     expect(status).toBe(400);
-    expect(sentence).toContain("broke off");
+    expect(sentence).toContain("was cut off");
   },
 );

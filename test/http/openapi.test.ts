@@ -60,7 +60,7 @@ test("the server knows the query parameters of the document, and no others", asy
     if (names.length === 0) continue;
     const [method, path] = route.split(" ");
     const { text } = await cluster.request(method, `${path}?zzzzzzzzzzzz=1`);
-    const known = /There are: (.*)\.$/.exec(text)?.[1].split(", ");
+    const known = /Valid parameters: (.*)\.$/.exec(text)?.[1].split(", ");
     if (known) expect(known.sort(), route).toEqual(names.sort());
     else lenient.push(route);
   }

@@ -37,19 +37,19 @@ const samples: {
   ],
   QUOTA_GUARANTEE_ABOVE_LIMIT: [
     { code: "QUOTA_GUARANTEE_ABOVE_LIMIT", role, kind: "cpus", guarantee: 2_500, limit: 2_000 },
-    [role, "2.5 of cpus", "2."],
+    [role, "cpus guarantee", "(2.5)", "limit (2)"],
   ],
   QUOTA_LIMIT_BELOW_CONSUMPTION: [
     { code: "QUOTA_LIMIT_BELOW_CONSUMPTION", role, kind: "cpus", limit: 1_000, consumed: 4_000 },
-    [role, "4 of cpus", "limit of 1", "force"],
+    [role, "4 cpus", "limit of 1", "force"],
   ],
   QUOTA_EXCEEDS_CAPACITY: [
     { code: "QUOTA_EXCEEDS_CAPACITY", kind: "cpus", guaranteed: 9_000, capacity: 8_000 },
-    ["9 of cpus", "has 8", "force"],
+    ["9 cpus", "has only 8", "force"],
   ],
   QUOTA_REQUEST_EXCEEDS_CAPACITY: [
     { code: "QUOTA_REQUEST_EXCEEDS_CAPACITY", kind: "cpus", guaranteed: 9_000, capacity: 8_000 },
-    ["9 of cpus", "has 8", "force"],
+    ["9 cpus", "has only 8", "force"],
   ],
   QUOTA_REQUEST_INVALID: [
     { code: "QUOTA_REQUEST_INVALID", role, problem: "is empty" },
@@ -57,10 +57,10 @@ const samples: {
   ],
   QUOTA_ALREADY_SET: [{ code: "QUOTA_ALREADY_SET", role }, [role, "UPDATE_QUOTA"]],
   QUOTA_NOT_SET: [{ code: "QUOTA_NOT_SET", role }, [role, "GET_QUOTA"]],
-  WINDOW_WITHOUT_MACHINES: [{ code: "WINDOW_WITHOUT_MACHINES", window: 3 }, ["Window 3"]],
-  WINDOW_DURATION_NEGATIVE: [{ code: "WINDOW_DURATION_NEGATIVE", window: 3 }, ["Window 3"]],
-  MACHINES_MISSING: [{ code: "MACHINES_MISSING" }, ["host name"]],
-  MACHINE_UNNAMED: [{ code: "MACHINE_UNNAMED" }, ["host name"]],
+  WINDOW_WITHOUT_MACHINES: [{ code: "WINDOW_WITHOUT_MACHINES", window: 3 }, ["window 3"]],
+  WINDOW_DURATION_NEGATIVE: [{ code: "WINDOW_DURATION_NEGATIVE", window: 3 }, ["window 3"]],
+  MACHINES_MISSING: [{ code: "MACHINES_MISSING" }, ["hostname"]],
+  MACHINE_UNNAMED: [{ code: "MACHINE_UNNAMED" }, ["hostname"]],
   MACHINE_IP_INVALID: [{ code: "MACHINE_IP_INVALID", ip: "1.2.3" }, ["'1.2.3'"]],
   MACHINE_NAMED_TWICE: [{ code: "MACHINE_NAMED_TWICE", machine }, ["m1.test / 10.9.8.7"]],
   MACHINE_DOWN_DROPPED: [

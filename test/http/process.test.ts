@@ -157,7 +157,7 @@ test.each([
 ])("%s is a 400: there is nothing to profile", async (path) => {
   const [status, sentence] = await outcome(edge().request(path));
   expect(status).toBe(400);
-  expect(sentence).toContain("no profiler");
+  expect(sentence).toContain("Profiling is not available");
 });
 
 test("/system/stats.json is a document", async () => {

@@ -39,7 +39,7 @@ test.each([
     "/why?x=1",
     "GET",
     400,
-    "Unknown query parameter 'x'. There are: framework, role, agent, resources, named.",
+    "Unknown query parameter 'x'. Valid parameters: framework, role, agent, resources, named.",
   ],
   [
     "/why?named=all",

@@ -70,10 +70,10 @@ test.each([
 });
 
 test.each([
-  ["empty", "", 400, "not JSON"],
-  ["cut off", '{"type": "SUBSCRIBE", ', 400, "not JSON"],
+  ["empty", "", 400, "not valid JSON"],
+  ["cut off", '{"type": "SUBSCRIBE", ', 400, "not valid JSON"],
   ["no object", "[]", 400, "object"],
-  ["with garbage after it", '{"type":"REVIVE"} xyz', 400, "not JSON"],
+  ["with garbage after it", '{"type":"REVIVE"} xyz', 400, "not valid JSON"],
   ["too deep", `${'{"x":'.repeat(200)}1${"}".repeat(200)}`, 413, "100"],
   ["of a wrong type inside", { ...revive, framework_id: 5 }, 400, "framework_id"],
   ["without a required field", { ...revive, framework_id: {} }, 400, "framework_id.value"],
@@ -127,7 +127,7 @@ test.each([
       framework_id,
       acknowledge: { agent_id: { value: "a" }, task_id: { value: "t" }, uuid: "AAAA" },
     },
-    "16 bytes",
+    "16-byte UUID",
   ],
   [
     "an operation's acknowledgement without its agent",

@@ -19,7 +19,9 @@ test("a hook gets its new events in order, and the standard's library verifies t
   const { out } = await scene.run("hook add - --name a --on weight,quota --role web", { input });
   await scene.change("web", "webby", "web/ü");
   expect(await scene.sent("a")).toEqual(["web", "web/ü"]);
-  expect((await scene.run("hook test a")).out).toBe("delivered: the receiver returned HTTP 200\n");
+  expect((await scene.run("hook test a")).out).toBe(
+    "delivered: the receiver responded with HTTP 200\n",
+  );
   const verifier = new Webhook(out.trim());
   for (const { url, headers, body } of scene.received) {
     expect([url, headers.authorization]).toEqual([
@@ -120,7 +122,7 @@ test("three days of failures disable a hook; list, audit, event and metric say s
   expect((await scene.run("hook list")).out).toContain(after);
   expect(scene.tables.audit.rows().at(-1)).toMatchObject({ changes: [{ after }] });
   await scene.sent("watch");
-  expect(scene.messages("watch")).toMatchObject([{ text: `Hook a was disabled: ${after}` }]);
+  expect(scene.messages("watch")).toMatchObject([{ text: `Webhook a was disabled: ${after}` }]);
   expect(await scene.site.json("/metrics/snapshot")).toMatchObject({
     "rimrock/hooks/disabled": 1,
     "rimrock/hooks/failures": 73,
@@ -140,7 +142,7 @@ test.each([400, 413, 422])("an event that gets %i three times is dropped", async
   expect(await scene.sent("a")).toEqual([...Array(5).fill("x"), "hook.gap", "hook.gap", "y"]);
   expect(scene.messages("a").at(-2).text).toMatch(/dropped event \d+ \(weight.changed\)/);
   expect((await scene.run("hook list")).out).toMatch(
-    new RegExp(`active; dropped 1 event, last weight.changed at .*answered ${status}`),
+    new RegExp(`active; dropped 1 event, last weight.changed at .*returned HTTP ${status}`),
   );
 });
 
@@ -255,7 +257,7 @@ test("mistakes are refused without quoting the URL", async () => {
   const scene = await HookScene.start();
   await scene.add("a");
   for (const [terms, sentence] of [
-    [{ name: "a" }, "409 The hook 'a' exists"],
+    [{ name: "a" }, "409 The webhook 'a' already exists"],
     [{ name: "../b" }, "400 A webhook name"],
     [{ types: [] }, "List the event types"],
     [{ types: ["task.faild"] }, "Did you mean task.failed?"],
@@ -310,7 +312,7 @@ test("a hook keeps its secret through a rotation and a move, and arrives disable
   const env = { RIMROCK_PASSPHRASE: "a long passphrase" };
   await scene.json(`cluster export --secrets ${scene.backup}`, { env });
   await other.json(`cluster import ${scene.backup}`, { env });
-  expect((await other.hook("a")).disabled?.reason).toBe("it was imported");
+  expect((await other.hook("a")).disabled?.reason).toBe("it was imported from a backup");
   await other.json("hook enable a");
   expect(await other.sent("a")).toEqual(["hook.gap"]);
   for (const { body, headers } of other.received) new Webhook(secret).verify(body, headers);

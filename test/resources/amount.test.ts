@@ -20,7 +20,7 @@ test.each([
   ["cpus", "1GB", "write a number"],
   ["mem", "lots", "like 512MB"],
   ["licences", "1GB", "write a number"],
-  ["mem", "Infinity", "write MB"],
+  ["mem", "Infinity", "write a number of MB"],
 ])("%s may not be given as %s", (kind, text, why) => {
   expect(parseAmount(kind, text)).toMatchObject({ ok: false, error: expect.stringContaining(why) });
 });

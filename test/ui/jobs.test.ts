@@ -57,13 +57,13 @@ test("the overview names a failed job until it succeeds or a person pauses it", 
   cluster.onLaunch = (task) => task.end("TASK_FAILED", "no database");
   const all = await concernsAfter("run", names);
   expect(all[0]).toMatchObject({
-    what: "The job a has failed",
+    what: "Job a has failed",
     why: expect.stringContaining("no database"),
   });
   expect(all.slice(10)).toMatchObject([{ what: "2 more jobs need attention" }]);
   await concernsAfter("pause", names.slice(1));
   expect(await concernsAfter("run", ["a"])).toMatchObject([
-    { what: "The job a has failed 2 times in a row" },
+    { what: "Job a has failed 2 times in a row" },
   ]);
   await concernsAfter("resume", ["a"]);
   cluster.onLaunch = (task) => task.end("TASK_FINISHED");

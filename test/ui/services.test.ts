@@ -54,7 +54,7 @@ test("the overview asks for services only in a cluster that has some, and names 
   onTestFinished(() => later.mockRestore());
   const { concerns } = await surveyOf(cluster);
   expect(concerns[0]).toMatchObject({
-    what: "/app0 is in a crash loop",
+    what: "Service /app0 is in a crash loop",
     why: expect.stringContaining("no database"),
   });
   expect(concerns.slice(10).map(({ severity, what }) => `${severity}: ${what}`)).toEqual([

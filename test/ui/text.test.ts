@@ -110,8 +110,8 @@ test("one failure is no concern; two of a name, or one unhealthy task, are", () 
   });
   const tasks = [task("web-2"), task("once"), task("web-1"), task("db", "TASK_RUNNING")];
   expect(taskConcerns(tasks).map(({ what }) => what)).toEqual([
-    "web of f failed 2 times",
-    "db of f has 1 unhealthy task",
+    "Task web of framework f failed 2 times",
+    "Task db of framework f has 1 unhealthy instance",
   ]);
   expect(outboxConcerns({ "rimrock/history/failing": 1 })).toMatchObject([
     { about: { kind: "history" } },

@@ -79,7 +79,7 @@ function hintFor(error: SchedulerError): string {
     /\/(kill-task|policy|priorities|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b/.test(
       missing,
     );
-  if (missing.includes("/drain-agent"))
+  if (/\/drain-agent\b/.test(missing))
     return "this master cannot move services off an agent before draining it; use --now to kill the agent's tasks immediately";
   if (isOurs)
     return "Apache Mesos does not support this request, and an older Rimrock may not either";

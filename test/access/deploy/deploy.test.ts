@@ -37,7 +37,7 @@ describe("a first deployment", () => {
     ["--name ../x", "lower-case"],
     ["--domain example.com/path", "a host name of your own"],
     ["--domain *.example.com", "a host name of your own"],
-    ["--open agent", "some of readonly"],
+    ["--open agent", "list of readonly"],
     ["--open --close", "not both"],
     ["--force", "needs --retire-secret"],
     ["--retire-secret --rotate-secret", "deploys nothing"],

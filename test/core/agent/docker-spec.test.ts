@@ -253,7 +253,7 @@ describe("parameters", () => {
   test("a parameter that the agent controls is refused with advice", () => {
     assert.match(
       clause("name", "x"),
-      /'name' is refused: the agent sets the name, and uses it to find the container/,
+      /'name' is not allowed: the agent sets the name, and uses it to find the container/,
     );
     assert.match(clause("memory", "1g"), /is set from the task's resources/);
     assert.match(clause("restart", "always"), /the task's framework decides/);

@@ -54,7 +54,7 @@ test("a service outlives a rotation in either order, but not its author's last t
   await c.token({ kind: "viewer", principal: "ci" });
   await c.advance(61_000);
   await c.restartMaster();
-  expect(await relaunch()).toContain("'ci', no longer has access to the cluster");
+  expect(await relaunch()).toContain("'ci', who no longer has access to the cluster");
 });
 
 test.each([

@@ -206,7 +206,7 @@ test("a bad parameter is refused with what to give instead", async () => {
     [`tasks/search?text=${"x".repeat(201)}`]: "at most 200",
     [`tasks/search?sort=name&cursor=${next}`]: "the same 'sort'",
     [`agents/search?cursor=${next}`]: "this list",
-    "agents/search?label=a": "no parameter 'label'",
+    "agents/search?label=a": "Unknown query parameter 'label'",
   };
   for (const [path, hint] of Object.entries(refusals))
     await expect(yard.site.json(`/${path}`), path).rejects.toThrow(new RegExp(`^400 .*${hint}`));

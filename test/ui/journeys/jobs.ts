@@ -56,7 +56,7 @@ export const journeys: Journeys = {
       await page.setViewportSize(DESKTOP);
       await page
         .getByRole("listitem")
-        .filter({ hasText: "The job load has failed" })
+        .filter({ hasText: "Job load has failed" })
         .getByRole("link")
         .click();
       await logged("disk full");

@@ -22,7 +22,7 @@ export const journeys: Journeys = {
     });
     const concern = page
       .getByRole("listitem")
-      .filter({ hasText: "load of nightly failed 2 times" });
+      .filter({ hasText: "Task load of framework nightly failed 2 times" });
     await concern.waitFor();
     await inspect("overview");
     expect(await page.locator(".uplot + .uplot").count()).toBe(0);

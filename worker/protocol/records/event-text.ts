@@ -19,7 +19,7 @@ const PHRASES: Readonly<Record<string, string>> = {
   gone: "is gone",
   gone_by_operator: "was marked gone",
   unknown: "is in an unknown state",
-  completed: "was moved to the completed tasks",
+  completed: "has terminated and was archived",
   reregistered: "registered again",
   returned: "is available again",
   updated: "changed",
@@ -76,7 +76,7 @@ export function describeEvent(event: EventBody): string {
   }
   if ("operation" in event) {
     const { type, agent, message } = event.operation;
-    return explained(`Operation ${type} on ${nameOf(agent)} ${phrase}`, message);
+    return explained(`Resource operation ${type} on ${nameOf(agent)} ${phrase}`, message);
   }
   if (!("after" in event)) return `The ${subject} ${phrase}`;
   const owner = "role" in event ? ` of role ${event.role}` : "";
@@ -86,7 +86,7 @@ export function describeEvent(event: EventBody): string {
 function describeTask(task: TaskRecord, phrase: string): string {
   const { agent, status } = task;
   const health = status?.healthy === undefined ? undefined : `${status.healthy ? "" : "un"}healthy`;
-  return explained(`${taskName(task)} ${phrase} on ${nameOf(agent)}`, status?.message || health);
+  return explained(`${taskName(task)} on ${nameOf(agent)} ${phrase}`, status?.message || health);
 }
 
 /** Names a built-in framework's task by its service or job. */
