@@ -52,7 +52,7 @@ export const journeys: Journeys = {
     await dialog.locator("ins").getByText("second").waitFor();
     await inspect("service-edit");
     await confirm("Deploy");
-    await heading("waits for its canaries");
+    await heading("is waiting for its canaries");
     await inspect("service");
     await button("Promote…").click();
     await confirm("Promote");
@@ -68,7 +68,7 @@ export const journeys: Journeys = {
       .toMatchObject({ state: "running", definition: { cmd: expect.stringContaining("first") } });
     await button("Restart…").click();
     await confirm("Restart");
-    await heading("waits for its canaries");
+    await heading("is waiting for its canaries");
     await button("Cancel…").click();
     await confirm("Cancel and roll back");
     await page.getByText("was rolled back").waitFor();
