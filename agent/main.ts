@@ -129,7 +129,9 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const state = newState(agentFacts(setup, { port, isolators }, clock), rows);
   orRefuse(claimWorkDirectory(metaDirectory, thisMachine(state.facts.ip)));
   orRefuse(reconfigure(metaDirectory, state.facts.agentInfo, config.reconfigurationPolicy));
-  log(`agent ${rows.agent[0]?.id ?? "(new)"} at ${work.path}, ${describeAgent(config, port)}`);
+  log(
+    `agent ${rows.agent[0]?.id ?? "(new)"} starting in ${work.path}, ${describeAgent(config, port)}`,
+  );
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
   const transport = await connect(setup, state);
@@ -223,7 +225,7 @@ async function connect(setup: Setup, state: AgentState): Promise<Transport> {
   if (config.dns !== undefined) {
     const { serveDns } = await import("./dns/dns.ts");
     orRefuse(await serveDns(config.dns, poster, log));
-    log(`DNS for .mesos at ${config.dns.ip}:${config.dns.port}`);
+    log(`serving DNS for .mesos names at ${config.dns.ip}:${config.dns.port}`);
   }
   return new SocketTransport({
     mode: config.link,

@@ -73,7 +73,7 @@ export async function findGpus(config: Config, log: Log): Promise<Result<Setup["
     resources.some(({ name }) => name === "gpus");
   // A machine may have the program, and neither a GPU nor its driver.
   if (found.ok || isWanted) return found;
-  log(`${found.error}; until then this agent has no GPUs to give`);
+  log(`${found.error}; this agent is starting without GPUs`);
   return ok([]);
 }
 
@@ -161,13 +161,15 @@ export function makePoster(
 
 /** A clause, if this agent cannot confine tenants. */
 function whyNotStrict({ config }: Setup, isolators: readonly Isolator[]): string | undefined {
-  if (process.geteuid?.() !== 0) return "it does not run as root";
-  if (config.executors.isTokenOptional) return "its API serves local callers without a token";
-  if (!accountToBecome(UNPRIVILEGED_USER).ok) return `there is no user '${UNPRIVILEGED_USER}'`;
+  if (process.geteuid?.() !== 0) return "the agent does not run as root";
+  if (config.executors.isTokenOptional)
+    return "the agent API accepts local requests without a token";
+  if (!accountToBecome(UNPRIVILEGED_USER).ok)
+    return `the user '${UNPRIVILEGED_USER}' does not exist`;
   if (!config.containerizers.includes("mesos")) return undefined;
-  if (config.containerizer !== "cgroups") return "it needs --containerizer cgroups";
+  if (config.containerizer !== "cgroups") return "the agent needs --containerizer cgroups";
   const missing = STRICT_ISOLATORS.find((name) => !isolators.includes(name));
-  return missing && `it needs ${missing} in --isolation`;
+  return missing && `the agent needs ${missing} in --isolation`;
 }
 
 export function agentFacts(
@@ -177,7 +179,10 @@ export function agentFacts(
 ): AgentFacts {
   const { config, gpus, log } = setup;
   const unable = whyNotStrict(setup, isolators);
-  if (unable !== undefined) log(`a strict cluster runs no tenants' tasks on this agent: ${unable}`);
+  if (unable !== undefined)
+    log(
+      `if the cluster uses strict isolation, tenants' tasks will not run on this agent: ${unable}`,
+    );
   const machine = readMachine(config.workDirectory, gpus.length);
   const resources = withDiscovered(config.resources, machine, config.defaultRole);
   return {

@@ -79,10 +79,10 @@ export function readToken(workDirectory: string): Result<Token, string> {
     chmodSync(path, 0o600);
     if (/^[\x21-\x7e]{16,}$/.test(text)) return ok({ text, path });
     return err(
-      `${path} does not hold a token of 16 characters or more; remove it, and a new one is made`,
+      `${path} does not contain a token of at least 16 characters; delete the file, and the agent will generate a new token`,
     );
   } catch (cause) {
-    return err(`cannot use the file of the API's token, ${path}: ${errnoOf(cause)}`);
+    return err(`cannot use the agent API token file ${path}: ${errnoOf(cause)}`);
   }
 }
 

@@ -91,8 +91,7 @@ async function attach(
     first,
   );
   if (!allowed.ok) return allowed;
-  if (type !== "CONTAINER_ID")
-    return wrong("the first record has to be one of the type CONTAINER_ID");
+  if (type !== "CONTAINER_ID") return wrong("the first record must have type CONTAINER_ID");
   if (container_id === undefined) return missing("attach_container_input.container_id");
   const chain = readChain(container_id);
   return chain.ok ? checked(view.inputs.take(chain.value)) : chain;
@@ -100,11 +99,11 @@ async function attach(
 
 async function forward(input: ContainerInput, record: InputRecord): Promise<Checked<unknown>> {
   if (record.type !== "PROCESS_IO") {
-    return wrong("every record but the first has to be one of the type PROCESS_IO");
+    return wrong("every record after the first must have type PROCESS_IO");
   }
   const { type, data = {}, control = {} } = record.process_io ?? {};
   if (type === "DATA") {
-    if (data.type !== "STDIN") return wrong("'process_io.data.type' has to be STDIN");
+    if (data.type !== "STDIN") return wrong("'process_io.data.type' must be STDIN");
     // Empty data is the end of the input.
     return data.data?.length ? checked(await input.write(data.data)) : ok(input.end());
   }

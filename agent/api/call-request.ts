@@ -62,7 +62,7 @@ export async function answerLinkedCall(
   const fields = { principal, ...traceFields({ requestId: relayed.request_id, traceparent }) };
   // Clients poll with reads, which would flood the log.
   const isTracedChange = traceparent && agentCalls[call.type ?? "UNKNOWN"].kind === "CHANGE";
-  if (isTracedChange || view.verbosity.level > 0) log(`${call.type} through the link`, fields);
+  if (isTracedChange || view.verbosity.level > 0) log(`${call.type} relayed by the master`, fields);
   const caller = relayedCaller(principal, restricted?.rights);
   if (caller === undefined) return agentErrors.NOT_SERVED("these access lists");
   const header = (name: string) =>
@@ -73,7 +73,8 @@ export async function answerLinkedCall(
     return await answerDecoded(view, call, request);
   } catch (cause) {
     // A caller that leaves halfway is not a failure.
-    if (!signal.aborted) log(`the API failed at ${call.type} through the link: ${cause}`, fields);
+    if (!signal.aborted)
+      log(`the agent API failed to handle ${call.type} relayed by the master: ${cause}`, fields);
     return agentErrors.FAILED();
   }
 }

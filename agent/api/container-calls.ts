@@ -121,7 +121,7 @@ export function readChain(id: mesos.ContainerID): Checked<ContainerChain> {
   const chain = chainOf(id);
   if (chain.ok) return chain;
   const { value, why } = chain.error;
-  return err(agentErrors.CALL_INVALID(`the container id '${value}' ${why}`));
+  return err(agentErrors.CALL_INVALID(`the container ID '${value}' ${why}`));
 }
 
 export function checked<T>(result: Result<T, ContainerCallError>): Checked<T> {

@@ -121,7 +121,10 @@ export async function statisticsDocument(view: AgentView): Promise<JsonText> {
 export async function containersDocument(view: AgentView, query: Query) {
   const { container_id, framework_id, executor_id } = query;
   if (executor_id && !framework_id) {
-    return requestErrors.PARAMETER_MISSING("framework_id", "an executor_id is one of a framework");
+    return requestErrors.PARAMETER_MISSING(
+      "framework_id",
+      "it is required together with executor_id",
+    );
   }
   const isAsked = ({ id, executor }: ShownContainer): boolean =>
     (!container_id || id.value === container_id) &&

@@ -46,7 +46,7 @@ export async function read(view: AgentView, query: Query): Promise<Uint8Array | 
   for (const name of ["offset", "length"]) {
     const text = query[name];
     if (text === undefined || /^(-1|\d{1,18})$/.test(text)) continue;
-    const wanted = "a whole number from -1";
+    const wanted = "an integer of -1 or greater";
     return asLine(requestErrors.PARAMETER_INVALID(name, { text, wanted }));
   }
   const [offset, length] = [BigInt(query.offset ?? -1), BigInt(query.length ?? -1)];

@@ -27,15 +27,17 @@ export async function takePort(
     }
     const isTaken = listener.error === "EADDRINUSE" && !isPortGiven;
     if (!isTaken) {
-      return err(`the API cannot listen at ${host}:${candidate}: ${listener.error}; see --port`);
+      return err(
+        `the agent API cannot listen on ${host}:${candidate}: ${listener.error}; choose another port with --port`,
+      );
     }
   }
-  return err(`the API finds no free port at ${host}; see --port`);
+  return err(`the agent API found no free port on ${host}; set one with --port`);
 }
 
 function describeMove(from: number, to: number, isPortGiven: boolean): string {
-  const why = isPortGiven ? "as --port says" : `as ${from} is taken`;
-  return `the API moves from port ${from} to ${to}, ${why}; custom executors that still run cannot find it, and their tasks are lost`;
+  const why = isPortGiven ? "as set by --port" : `because ${from} is in use`;
+  return `the agent API moved from port ${from} to ${to}, ${why}; custom executors that are still running cannot reconnect, so their tasks will be lost`;
 }
 
 function lastPort(path: string): readonly number[] {

@@ -87,7 +87,7 @@ function document(render: (view: AgentView, query: Query) => Rendered | Promise<
 }
 
 function withPath(route: Route): Route {
-  const missing = requestErrors.PARAMETER_MISSING("path", "name the file or the directory");
+  const missing = requestErrors.PARAMETER_MISSING("path", "specify a file or directory");
   return (view, request) => (request.query.path ? route(view, request) : missing);
 }
 

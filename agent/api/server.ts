@@ -87,7 +87,7 @@ async function respond(view: AgentView, options: ServeOptions, response: ServerR
   } catch (cause) {
     // A client that has gone is not a failure.
     if (response.destroyed || (request.destroyed && !request.complete)) return;
-    options.log(`the API failed at ${requestLine}: ${cause}`, fields);
+    options.log(`the agent API failed to handle ${requestLine}: ${cause}`, fields);
     if (response.headersSent) response.destroy();
     else await send(agentErrors.FAILED(), response).catch(() => response.destroy());
   }

@@ -78,7 +78,7 @@ export class VolumeTransfers {
     const { ino } = statSync(path);
     const verify = (): void => {
       if (this.#refusal(volume, asked) || statSync(path).ino !== ino)
-        throw new Error("the volume was mounted, replaced or deleted meanwhile");
+        throw new Error("the volume was mounted, replaced or deleted during the transfer");
     };
     return {
       status: 200,
@@ -88,7 +88,8 @@ export class VolumeTransfers {
           yield* packFolder(path, { mayChange: asked.is_live === true, signal, verify });
         } catch (cause) {
           // The caller sees an archive without its end.
-          if (!signal.aborted) log(`the download of ${volume.persistenceId} failed: ${cause}`);
+          if (!signal.aborted)
+            log(`the download of volume ${volume.persistenceId} failed: ${cause}`);
         }
       },
     };
@@ -150,7 +151,9 @@ export class VolumeTransfers {
       ? replaceVolume(this.#facts.workDirectory, volume, join(scratch, "data"))
       : err(synced.error);
     if (!replaced.ok) return volumeErrors.VOLUME_FAILED(replaced.error);
-    this.#facts.log(`an upload of ${received} bytes has replaced ${volume.persistenceId}`);
+    this.#facts.log(
+      `replaced the contents of volume ${volume.persistenceId} with an upload of ${received} bytes`,
+    );
     return json({ received, ...unpacked.value });
   }
 

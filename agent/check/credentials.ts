@@ -24,15 +24,19 @@ export const credentialsCheck: Check = {
     });
     if (!outcome.ok) return findingOf(outcome.error);
     const login = outcome.value;
-    if (login.type === "TOKEN") return { state: "OK", detail: `joined, with ${login.keyId}` };
+    if (login.type === "TOKEN")
+      return { state: "OK", detail: `already joined, with machine key ${login.keyId}` };
     if (login.type === "WOULD_JOIN")
-      return { state: "OK", detail: `the join token admits ${config.hostname}` };
+      return { state: "OK", detail: `the join token is valid for ${config.hostname}` };
     // Nothing is at this path, but only an open control plane says so.
     const probed = await poster.post("/agent-link/v1", "{}", { timeoutMs: TIMEOUT_MS });
     if (isUnauthenticated(probed))
       return { state: "FAILED", detail: login.why, advice: JOIN_ADVICE };
     if (probed.ok || (probed.error.code === "STATUS" && probed.error.status === 404)) {
-      return { state: "OK", detail: `the control plane needs none; ${login.why}` };
+      return {
+        state: "OK",
+        detail: `not required, because agent authentication is disabled; ${login.why}`,
+      };
     }
     return findingOf(probed.error);
   },

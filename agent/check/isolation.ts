@@ -21,8 +21,8 @@ const HARMLESS: readonly string[] = ["gpu/nvidia", "cgroups/devices"];
 
 /** How to enable isolation, by the reason that it is off. */
 const ADVICE: { readonly [R in ContainerizerReason]: string } = {
-  NAMED: "leave --containerizer process out, and run the agent as root",
-  ISOLATION: "leave --isolation out, and run the agent as root",
+  NAMED: "remove --containerizer process, and run the agent as root",
+  ISOLATION: "remove --isolation, and run the agent as root",
   ROOT: "start the agent with --containerizer cgroups",
   NOT_ROOT: "run the agent as root",
 };
@@ -33,7 +33,7 @@ export const isolationCheck: Check = {
     if (config.containerizer !== "cgroups") {
       return {
         state: "LACKING",
-        detail: `the ${config.containerizer} containerizer isolates nothing`,
+        detail: `the ${config.containerizer} containerizer does not isolate tasks`,
         advice: ADVICE[config.containerizerReason],
       };
     }
@@ -41,14 +41,15 @@ export const isolationCheck: Check = {
     const names = { runtimeDirectory: tmpdir(), cgroupRoot: "rimrock-check" };
     const options = { ...names, isolation, allowedCapabilities, seccomp, users, disk };
     const report = reportIsolation(options);
-    if (report === undefined) return { state: "LACKING", detail: "there are no cgroups" };
+    if (report === undefined) return { state: "LACKING", detail: "cgroups are not available" };
     const works = report.works.join(", ");
     const lacks = report.lacking.map(({ isolator, why }) => `${isolator} (${why})`).join("; ");
     if (report.lacking.every(({ isolator }) => HARMLESS.includes(isolator))) {
-      return { state: "OK", detail: lacks === "" ? works : `${works}; not ${lacks}` };
+      return { state: "OK", detail: lacks === "" ? works : `${works}; not available: ${lacks}` };
     }
-    const advice = "install util-linux, run the agent as root, or leave it out of --isolation";
-    return { state: "LACKING", detail: `${works}; without ${lacks}`, advice };
+    const advice =
+      "install util-linux, run the agent as root, or remove these isolators from --isolation";
+    return { state: "LACKING", detail: `${works}; not available: ${lacks}`, advice };
   },
 };
 
@@ -69,7 +70,8 @@ export const cgroupsCheck: Check = {
     if (v1.length > 0) return { state: "OK", detail: `v1: ${v1.join(", ")}` };
     return {
       state: "LACKING",
-      detail: "none with controllers is mounted: no limit of a task can be held",
+      detail:
+        "no cgroup hierarchy with controllers is mounted, so task resource limits cannot be enforced",
       advice: "mount cgroup2 at /sys/fs/cgroup, or delegate its controllers to this machine",
     };
   },
@@ -97,9 +99,9 @@ export const namespacesCheck: Check = {
     const works = tried.filter((one) => one.works).map(({ name }) => name);
     const lacks = tried.filter((one) => !one.works).map(({ name }) => name);
     if (lacks.length === 0) return { state: "OK", detail: works.join(", ") };
-    const detail = `no ${lacks.join(", ")}${works.length === 0 ? "" : ` (but ${works.join(", ")})`}`;
+    const detail = `not available: ${lacks.join(", ")}${works.length === 0 ? "" : ` (available: ${works.join(", ")})`}`;
     const setting = lacks.includes("user") ? whyNoUserNamespaces() : undefined;
-    const allow = setting ?? "allow them in the kernel's settings";
+    const allow = setting ?? "enable these namespaces in the kernel settings";
     const advice = process.geteuid?.() === 0 ? allow : "run the agent as root";
     return { state: "LACKING", detail, advice };
   },
@@ -110,7 +112,7 @@ export const gpusCheck: Check = {
   run: async (): Promise<Finding> => {
     const question = { program: "nvidia-smi", deviceDirectory: "/dev", chosen: undefined };
     const found = await discoverGpus(question);
-    if (!found.ok) return { state: "LACKING", detail: `no task gets one: ${found.error}` };
+    if (!found.ok) return { state: "LACKING", detail: `tasks cannot use GPUs: ${found.error}` };
     const { code, stdout } = await captureProgram("nvidia-smi", ["--list-gpus"], PROBE);
     const gpus = code === 0 ? stdout.split("\n").filter((line) => line.startsWith("GPU ")) : [];
     if (gpus.length > 0) return { state: "OK", detail: gpus.join("; ") };
@@ -125,10 +127,13 @@ export const seccompCheck: Check = {
     const lacking = whyNoFilters();
     if (lacking !== undefined) {
       const state = seccomp?.defaultProfile === undefined ? "LACKING" : "FAILED";
-      return { state, detail: `tasks that name a profile are refused: ${lacking}` };
+      return { state, detail: `tasks that request a seccomp profile are rejected: ${lacking}` };
     }
     if (seccomp === undefined) {
-      return { state: "OK", detail: "works; no profiles are set up (--seccomp-config-dir)" };
+      return {
+        state: "OK",
+        detail: "supported; no profiles are configured (--seccomp-config-dir)",
+      };
     }
     return profilesFinding(seccomp, (name) =>
       readFilter(seccomp.configDirectory, name, allowedCapabilities),
@@ -144,7 +149,7 @@ function profilesFinding(
   try {
     names = readdirSync(configDirectory).filter((name) => name.endsWith(".json"));
   } catch (cause) {
-    const advice = "make it, or choose another with --seccomp-config-dir";
+    const advice = "create the directory, or choose another with --seccomp-config-dir";
     return { state: "FAILED", detail: `${configDirectory}: ${errnoOf(cause)}`, advice };
   }
   const all = [...new Set([...names, ...(defaultProfile === undefined ? [] : [defaultProfile])])];
@@ -153,7 +158,7 @@ function profilesFinding(
     if (!filter.ok) return [filter.error];
     const { unknownNames } = filter.value;
     if (unknownNames.length === 0) return [];
-    return [`${name} allows what no Linux has: ${unknownNames.join(", ")}`];
+    return [`${name} allows unknown system calls: ${unknownNames.join(", ")}`];
   });
   const detail = [`${configDirectory}: ${all.join(", ") || "no *.json"}`, ...remarks].join("; ");
   if (defaultProfile !== undefined && !read(defaultProfile).ok) return { state: "FAILED", detail };
@@ -190,10 +195,10 @@ export const imagesCheck: Check = {
   run: async ({ config }): Promise<Finding> => {
     const { isEnabled, source, storeDirectory } = config.images;
     if (config.containerizer !== "cgroups" || !isEnabled) {
-      const detail = "tasks of type MESOS have the machine's files only";
+      const detail = "tasks can use container images only through a Docker daemon";
       const advice = isEnabled
         ? "run the agent as root, with the cgroups containerizer"
-        : "leave --image-providers out";
+        : "remove --image-providers";
       return { state: "LACKING", detail, advice };
     }
     const wanted = storeDirectory ?? join(config.workDirectory, "images");
@@ -202,7 +207,7 @@ export const imagesCheck: Check = {
       const why = await whyNoImages(directory);
       if (why !== undefined) return { state: "LACKING", detail: why };
       const from = source.kind === "FOLDER" ? source.path : (source.url?.href ?? DEFAULT_REGISTRY);
-      return { state: "OK", detail: `kept in ${wanted}; names without a registry from ${from}` };
+      return { state: "OK", detail: `stored in ${wanted}; default registry: ${from}` };
     } finally {
       rmSync(directory, { recursive: true, force: true });
     }

@@ -14,7 +14,7 @@ const GIGABYTE = 1024 ** 3;
 export const optionsCheck: Check = {
   title: "options",
   run: ({ mistakes }) => {
-    if (mistakes.length === 0) return { state: "OK", detail: "in order" };
+    if (mistakes.length === 0) return { state: "OK", detail: "valid" };
     return { state: "FAILED", detail: mistakes.join("; ") };
   },
 };
@@ -43,20 +43,20 @@ export const workDirectoryCheck: Check = {
       // Try it: a file system may refuse even root.
       rmdirSync(mkdtempSync(join(folder, ".rimrock-check-")));
     } catch (cause) {
-      const detail = `${path}: nothing can be made in ${folder} (${errnoOf(cause)})`;
-      return { state: "FAILED", detail, advice: "choose another with --work-dir" };
+      const detail = `${path}: cannot create files in ${folder} (${errnoOf(cause)})`;
+      return { state: "FAILED", detail, advice: "choose another directory with --work-dir" };
     }
     const { bavail, bsize } = statfsSync(folder);
     const free = `${((bavail * bsize) / GIGABYTE).toFixed(1)} GB free`;
     if (bavail * bsize >= GIGABYTE) return { state: "OK", detail: `${path}, ${free}` };
-    const advice = "make room, or choose another with --work-dir";
+    const advice = "free up disk space, or choose another directory with --work-dir";
     return { state: "LACKING", detail: `${path}: only ${free}`, advice };
   },
 };
 
 const INTERRUPTS_IGNORED: Finding = {
   state: "LACKING",
-  detail: "tasks begin with SIGINT and SIGQUIT ignored: env is older than coreutils 8.31",
+  detail: "tasks start with SIGINT and SIGQUIT ignored: env is older than coreutils 8.31",
   advice: "install bash, or a newer coreutils",
 };
 
@@ -72,7 +72,7 @@ export const programsCheck: Check = {
     const packages = [...new Set(missing.map((program) => program.package))].join(" and ");
     return {
       state: missing.some(({ isNeeded }) => isNeeded) ? "FAILED" : "LACKING",
-      detail: missing.map(({ name, use }) => `no ${name} (${use})`).join("; "),
+      detail: missing.map(({ name, use }) => `${name} not found (needed for ${use})`).join("; "),
       advice: `install ${packages}`,
     };
   },
@@ -83,14 +83,24 @@ const helperPrograms = [
   { name: "sh", use: "every task", package: "dash", isNeeded: true },
   { name: "setsid", use: "every task", package: "util-linux", isNeeded: true },
   { name: "env", use: "every task", package: "coreutils", isNeeded: true },
-  { name: "setpriv", use: "tasks of other users", package: "util-linux", isNeeded: false },
+  { name: "setpriv", use: "running tasks as other users", package: "util-linux", isNeeded: false },
   { name: "unshare", use: "namespaces", package: "util-linux", isNeeded: false },
-  { name: "nsenter", use: "commands inside a container", package: "util-linux", isNeeded: false },
+  {
+    name: "nsenter",
+    use: "running commands inside a container",
+    package: "util-linux",
+    isNeeded: false,
+  },
   { name: "prlimit", use: "rlimits", package: "util-linux", isNeeded: false },
   { name: "script", use: "terminals", package: "bsdutils", isNeeded: false },
-  { name: "stty", use: "the size of terminals", package: "coreutils", isNeeded: false },
-  { name: "mkfifo", use: "input of containers", package: "coreutils", isNeeded: false },
-  { name: "tar", use: "fetched archives", package: "tar", isNeeded: false },
+  { name: "stty", use: "resizing terminals", package: "coreutils", isNeeded: false },
+  {
+    name: "mkfifo",
+    use: "attaching to a container's stdin",
+    package: "coreutils",
+    isNeeded: false,
+  },
+  { name: "tar", use: "extracting downloaded archives", package: "tar", isNeeded: false },
 ];
 
 const TIMEOUT_MS = 10_000;
@@ -120,8 +130,8 @@ export const linkCheck: Check = {
       if (location)
         return { state: "FAILED", detail: `${where}: ${describeRedirect(location, url)}` };
       if (!answer.ok) {
-        const advice = "is this the URL of a Rimrock control plane?";
-        return { state: "FAILED", detail: `${where} answers ${answer.status}`, advice };
+        const advice = "check that --master is the URL of a Rimrock control plane";
+        return { state: "FAILED", detail: `${where} responded with HTTP ${answer.status}`, advice };
       }
       return { state: "OK", detail: `${where}, ${tookMs} ms${skewOf(answer)}` };
     } catch (cause) {
@@ -135,7 +145,7 @@ function skewOf(answer: Response): string {
   const skewMs = Date.now() - theirs;
   if (Number.isNaN(theirs) || Math.abs(skewMs) < CLOCK_SKEW_MS) return "";
   const side = skewMs > 0 ? "ahead of" : "behind";
-  return `; this machine's clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${side} its own`;
+  return `; this machine's clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${side} the control plane's`;
 }
 
 function codeOf(cause: unknown): string {
@@ -147,7 +157,7 @@ function codeOf(cause: unknown): string {
 
 function whyOf(cause: unknown): string {
   if (codeOf(cause) === "TimeoutError" || codeOf(cause) === "23") {
-    return `no answer within ${TIMEOUT_MS / 1_000} s`;
+    return `no response within ${TIMEOUT_MS / 1_000} s`;
   }
   const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
   return inner instanceof Error ? inner.message || codeOf(inner) : String(inner);
@@ -156,12 +166,12 @@ function whyOf(cause: unknown): string {
 function adviceFor(cause: unknown): string {
   const code = codeOf(cause);
   if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ISSUER/.test(code)) {
-    return "give the certificate of your own authority with --ca FILE";
+    return "if it uses a private CA, pass the CA certificate with --ca FILE";
   }
   if (code === "ENOTFOUND" || code === "EAI_AGAIN") {
-    return "check the name; behind a proxy set HTTPS_PROXY";
+    return "check the hostname; if you use a proxy, set HTTPS_PROXY";
   }
-  return "check that it is up and that a firewall lets this machine out; behind a proxy set HTTPS_PROXY";
+  return "check that the control plane is running and no firewall blocks outbound connections; if you use a proxy, set HTTPS_PROXY";
 }
 
 /** A check leaves nothing behind. If a feature is missing, it names the effect and the fix. */

@@ -41,7 +41,7 @@ export const checks: readonly Check[] = [
 
 const MARKS: { readonly [S in Finding["state"]]: string } = {
   OK: "ok     ",
-  LACKING: "lacking",
+  LACKING: "warning",
   FAILED: "FAILED ",
 };
 
@@ -71,6 +71,6 @@ async function guarded(run: Check["run"], context: CheckContext): Promise<Findin
     return await run(context);
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    return { state: "LACKING", detail: `it cannot be found out: ${why}` };
+    return { state: "LACKING", detail: `the check could not run: ${why}` };
   }
 }

@@ -35,7 +35,7 @@ export type ContainerizerName = "mesos" | "docker";
 /** Advice for when a containerizer fails its check. `process` works wherever any does. */
 const ADVICE: { readonly [K in ContainerizerKind]: string } = {
   process: "",
-  cgroups: "; or start the agent with --containerizer process, which isolates nothing",
+  cgroups: "; or start the agent with --containerizer process, which runs tasks without isolation",
   docker: "",
 };
 
@@ -59,7 +59,7 @@ export async function composeContainerizers(
     const checked = await containerizers[kind].check(options);
     if (!checked.ok) {
       const { why } = checked.error;
-      return err(`the ${kind} containerizer cannot work here: ${why}${ADVICE[kind]}`);
+      return err(`the ${kind} containerizer does not work on this machine: ${why}${ADVICE[kind]}`);
     }
     made[name] = containerizers[kind].create(options);
   }
@@ -85,7 +85,7 @@ function withImages(
     return ok(new ImagedContainerizer(mesos, images));
   } catch (cause) {
     const where = `--docker-store-dir ${images.storeDirectory}`;
-    return err(`images cannot be kept in ${where}: ${errnoOf(cause)}; choose another folder`);
+    return err(`cannot store images in ${where}: ${errnoOf(cause)}; choose another directory`);
   }
 }
 
@@ -188,5 +188,5 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
 
 function whyNeeded(name: ContainerizerName, count: number): string {
   const refused = describeLaunchError({ code: "CONTAINERIZER_NOT_ENABLED", name });
-  return `${count} tasks of this work directory may be running in its containers, but: ${refused}`;
+  return `${count} tasks from this work directory may still be running under the ${name} containerizer, which is now disabled: ${refused}`;
 }

@@ -446,13 +446,13 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
       return `Failed to ${error.operation}${written} ${error.path}: ${error.errno}`;
     }
     case "CONTAINER_EXISTS":
-      return `Container ${error.containerId} exists already`;
+      return `Container ${error.containerId} already exists`;
     case "CONTAINER_NOT_RUNNING":
       return `Container ${error.containerId} is not running`;
     case "NO_TERMINAL":
       return `Container ${error.containerId} has no terminal; launch it with tty_info`;
     case "SIGNAL_UNKNOWN":
-      return `No signal '${error.signal}'; name it like SIGTERM`;
+      return `Unknown signal '${error.signal}'; use a name like SIGTERM`;
     case "COMMAND_INVALID":
       return `The command cannot be run: ${error.why}`;
     case "IMAGE_FAILED":
@@ -460,13 +460,13 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
     case "VOLUME_REFUSED":
       return `The volume at '${error.containerPath}' cannot be mounted: ${error.why}`;
     case "NOT_SUPPORTED":
-      return `This agent cannot give the container ${error.what}: ${error.why}`;
+      return `This agent cannot provide the container with ${error.what}: ${error.why}`;
     case "FORBIDDEN":
       return `Strict isolation does not allow ${error.why}`;
     case "SANDBOX_UNUSABLE":
       return `Failed to write to the sandbox ${error.path}: ${error.errno}`;
     case "USER_UNKNOWN":
-      return `No user '${error.user}' in ${error.path} or a directory service; create it first`;
+      return `User '${error.user}' was not found in ${error.path} or a directory service; create the user on the agent's machine`;
     case "USER_SWITCH_FORBIDDEN":
       return `Only an agent that runs as root can run a task as '${error.user}'`;
     case "SPAWN_FAILED":

@@ -17,7 +17,7 @@ export class GpuPool implements GpuOwners {
     if (count === 0) return ok([]);
     const free = this.#gpus.filter(({ minor }) => !this.#owners.has(minor));
     if (free.length < count) {
-      const why = `${free.length} of ${this.#gpus.length} are free`;
+      const why = `only ${free.length} of ${this.#gpus.length} GPUs are free`;
       return err({ code: "NOT_SUPPORTED", what: `${count} GPUs`, why });
     }
     const taken = free.slice(0, count);

@@ -2,25 +2,25 @@
 import { err, ok, type Result } from "../../worker/std/result.ts";
 
 export const isolators = {
-  "cgroups/cpu": "processor time: shares, and a hard cap where limits ask for one",
-  "cgroups/mem": "memory: a hard limit, and the kernel's word on who went beyond it",
-  "cgroups/pids": "the number of processes and threads",
-  "cgroups/blkio": "statistics of disk traffic",
-  "cgroups/devices": "which devices may be opened (cgroup v1: in v2 it takes a compiled program)",
+  "cgroups/cpu": "CPU shares, and a hard cap if the task has a CPU limit",
+  "cgroups/mem": "a hard memory limit, and detection of out-of-memory kills",
+  "cgroups/pids": "a limit on the number of processes and threads",
+  "cgroups/blkio": "disk I/O statistics",
+  "cgroups/devices": "device access control (cgroup v1 only)",
   "filesystem/linux":
-    "mounts of its own: volumes, private /tmp and /dev, the agent's folder hidden, /sys read-only",
-  "namespaces/pid": "it sees and signals its own processes only",
-  "namespaces/ipc": "shared memory, semaphores and message queues of its own",
-  "namespaces/uts": "a host name of its own",
-  "namespaces/user": "users of its own: even its root is nobody on the machine",
-  "linux/capabilities": "which of root's rights its processes can have",
-  "linux/nnp": "no program gives its processes more rights than they have (no_new_privs)",
-  "linux/seccomp": "which system calls its processes may make, by profiles of the operator's",
-  "posix/rlimits": "limits of its processes, as rlimit_info says",
-  "volume/host_path": "folders and files of the machine as volumes",
-  "volume/sandbox_path": "folders of its own or its executor's sandbox as volumes",
-  "disk/du": "disk space used, and a bound on it",
-  "gpu/nvidia": "NVIDIA GPUs, each for one container",
+    "a mount namespace: volumes, private /tmp and /dev, the agent's work directory hidden, /sys read-only",
+  "namespaces/pid": "a PID namespace: the task sees and signals only its own processes",
+  "namespaces/ipc": "private shared memory, semaphores and message queues",
+  "namespaces/uts": "a custom hostname",
+  "namespaces/user": "a user namespace: root in the container is unprivileged on the host",
+  "linux/capabilities": "restricts Linux capabilities",
+  "linux/nnp": "prevents privilege escalation (no_new_privs)",
+  "linux/seccomp": "restricts system calls with seccomp profiles",
+  "posix/rlimits": "process limits from rlimit_info",
+  "volume/host_path": "host directories and files as volumes",
+  "volume/sandbox_path": "directories of the task's or its executor's sandbox as volumes",
+  "disk/du": "disk usage measurement and limits",
+  "gpu/nvidia": "NVIDIA GPUs, each dedicated to one container",
 } as const;
 
 export type Isolator = keyof typeof isolators;
@@ -60,13 +60,13 @@ export function parseIsolation(text: string): Result<ReadonlySet<Isolator>, stri
     const several = Object.hasOwn(SYNONYMS, name) ? SYNONYMS[name] : undefined;
     if (known === undefined && several === undefined) {
       const names = [...isolatorNames, ...Object.keys(SYNONYMS)].join(", ");
-      return err(`names '${name}', which this agent does not have; choose from ${names}`);
+      return err(`has the unknown isolator '${name}'; choose from ${names}`);
     }
     for (const isolator of several ?? (known === undefined ? [] : [known])) chosen.add(isolator);
   }
   for (const name of NEEDS_MOUNTS) {
     if (chosen.has(name) && !chosen.has("filesystem/linux")) {
-      return err(`has ${name} without filesystem/linux, which makes the mounts; add that`);
+      return err(`has ${name} without filesystem/linux, which it requires; add filesystem/linux`);
     }
   }
   return ok(chosen);

@@ -29,7 +29,7 @@ export function findOwnFiles(paths: readonly string[] = []): readonly OwnFile[] 
 /** A clause, if a volume's real source is one of them or inside one. */
 export function ownFileProblem(own: readonly OwnFile[], source: string): string | undefined {
   const file = own.find(({ path }) => isWithin(source, path));
-  return file && `${file.path} belongs to the agent; keep what tasks need in another directory`;
+  return file && `${file.path} is private to the agent; put files for tasks in another directory`;
 }
 
 /** The files below a volume's real source, each with the path that it has below the target. */

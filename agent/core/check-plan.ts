@@ -104,13 +104,13 @@ export function isHealthy(
 ): Result<void, string> {
   switch (result.kind) {
     case "EXIT_CODE":
-      return result.code === 0 ? ok(undefined) : err(`the command exited with ${result.code}`);
+      return result.code === 0 ? ok(undefined) : err(`the command exited with code ${result.code}`);
     case "STATUS_CODE":
       return isGoodStatus(result.code, check?.http?.statuses)
         ? ok(undefined)
-        : err(`the answer has the status ${result.code}`);
+        : err(`the response had HTTP status ${result.code}`);
     case "CONNECTION":
-      return result.succeeded ? ok(undefined) : err(result.why ?? "no connection");
+      return result.succeeded ? ok(undefined) : err(result.why ?? "connection failed");
     case "NONE":
       return err(result.why);
     default:

@@ -136,7 +136,8 @@ function reconcileTasks(state: AgentState, context: StepContext, command: link.C
     if (runOf(state, subject) !== undefined) continue;
     reportMissing(state, context, subject, {
       reason: "REASON_RECONCILIATION",
-      message: "The agent does not have this task; it was lost on its way or with the agent's disk",
+      message:
+        "The agent does not have this task; the launch never arrived, or the agent's stored state was lost",
     });
   }
 }

@@ -332,7 +332,7 @@ function cancelLaunch(
     return;
   }
   if (stage === "FETCHING") context.effects.push({ type: "CANCEL_FETCH", containerId });
-  launchFailed(state, context, containerId, "it was told to end before that");
+  launchFailed(state, context, containerId, "the container was killed before it started");
 }
 
 /** `destroying`: the row in that stage. */

@@ -72,14 +72,14 @@ export function dockerPart(task: DockerSource): Result<DockerPart, string> {
   if (!network.ok) return network;
   const { hostname } = container;
   if (hostname !== undefined && network.value.mode === "host") {
-    return err("a container on the network HOST has the machine's `hostname`; leave it out");
+    return err("a container on network HOST uses the host's hostname; remove `hostname`");
   }
   const portMappings = portMappingsOf(task, network.value);
   if (!portMappings.ok) return portMappings;
   const volumes = volumesOf(container);
   if (!volumes.ok) return volumes;
   const gpus = amountOf(task.resources, "gpus");
-  if (!Number.isInteger(gpus)) return err("a Docker container gets whole `gpus`");
+  if (!Number.isInteger(gpus)) return err("`gpus` must be an integer for a Docker container");
   const read = readParameters(docker.parameters ?? []);
   if (!read.ok) return read;
   const isAddressed = Object.keys(read.value.overrides.endpoint).length > 0;
@@ -115,16 +115,16 @@ export function credentialsOf({ config }: mesos.ImageDocker): string | undefined
 export function credentialsObstacle(image: mesos.ImageDocker): string | undefined {
   const { config } = image;
   if (!config || config.reference || credentialsOf(image) !== undefined) return undefined;
-  return "the image's `docker.config` is neither text of type VALUE nor a reference";
+  return "the image's `docker.config` must be a string of type VALUE or a secret reference";
 }
 
 /** Refuses the features that only containers of type MESOS support. */
 function unsupported(container: mesos.ContainerInfo): string | undefined {
-  const none = "a Docker container has no";
+  const none = "a Docker container does not support";
   // DockerInfo has no field for registry credentials, so `mesos` may carry those of the same image.
   const login = container.mesos?.image?.docker;
   if (container.mesos && !(login?.config && login.name === container.docker?.image)) {
-    return `${none} \`mesos\`; leave it out, or name the same image there with its \`config\``;
+    return `${none} \`mesos\`; remove it, or specify the same image there together with its \`config\``;
   }
   if (container.linux_info !== undefined) {
     return `${none} \`linux_info\`; use Docker parameters like 'cap-drop'`;
@@ -133,14 +133,15 @@ function unsupported(container: mesos.ContainerInfo): string | undefined {
     return `${none} \`rlimit_info\`; use the Docker parameter 'ulimit'`;
   }
   if (container.tty_info !== undefined) {
-    return "a Docker task has no terminal; leave `tty_info` out";
+    return "a Docker task cannot have a terminal; remove `tty_info`";
   }
   return undefined;
 }
 
 function networkOf(container: mesos.ContainerInfo): Result<DockerNetwork, string> {
   const infos = container.network_infos ?? [];
-  if (infos.length > 1) return err("a Docker container is on one network; name one");
+  if (infos.length > 1)
+    return err("a Docker container can join only one network; list one in `network_infos`");
   const mode = container.docker?.network ?? "HOST";
   switch (mode) {
     case "HOST":
@@ -157,7 +158,7 @@ function networkOf(container: mesos.ContainerInfo): Result<DockerNetwork, string
       return err("the network USER needs the Docker network's `name` in `network_infos`");
     }
     default:
-      return err(`there is no Docker network ${String(mode)}`);
+      return err(`unknown Docker network mode ${String(mode)}`);
   }
 }
 
@@ -186,7 +187,7 @@ function portMappingsOf(
     }
     const named = (protocol ?? "tcp").toLowerCase();
     if (!["tcp", "udp", "sctp"].includes(named)) {
-      return err(`the protocol '${protocol}' of a port is none of tcp, udp and sctp`);
+      return err(`the protocol '${protocol}' of a port must be tcp, udp or sctp`);
     }
     read.push({ hostPort, containerPort, protocol: named });
   }
@@ -202,7 +203,7 @@ function volumesOf(container: mesos.ContainerInfo): Result<readonly DockerVolume
     if (!source.ok) return source;
     const bad = [path, pathOf(source.value)].find((each) => each !== undefined && !isPath(each));
     if (bad !== undefined) {
-      return err(`the path '${bad}' of a volume is empty, or has a ':', a NUL or a '..' in it`);
+      return err(`the volume path '${bad}' must not be empty or contain ':', NUL or '..'`);
     }
     const containerPath = path.startsWith("/") ? path : `${DOCKER_SANDBOX}/${path}`;
     volumes.push({ source: source.value, containerPath, readOnly: volume.mode === "RO" });
@@ -215,7 +216,7 @@ function sourceOf(
   volumeDriver: string | undefined,
 ): Result<DockerVolume["source"], string> {
   if (image !== undefined)
-    return err("this agent mounts no volumes from images; leave `image` out");
+    return err("image volumes are not supported; remove `image` from the volume");
   if (hostPath !== undefined) {
     // With a driver it is the volume's name.
     if (volumeDriver !== undefined && volumeDriver !== "") {
@@ -227,7 +228,7 @@ function sourceOf(
   if (source?.type === "HOST_PATH" && source.host_path !== undefined) {
     if (source.host_path.path.startsWith("/"))
       return ok({ type: "HOST", path: source.host_path.path });
-    return err("a volume's `source.host_path` has to be absolute");
+    return err("a volume's `source.host_path` must be absolute");
   }
   if (source?.type === "SANDBOX_PATH" && source.sandbox_path !== undefined) {
     if (source.sandbox_path.type !== "PARENT") {
@@ -237,7 +238,7 @@ function sourceOf(
   }
   const named = source?.type === "DOCKER_VOLUME" ? source.docker_volume : undefined;
   if (named === undefined) {
-    return err("a Docker container's volumes are of a `host_path` or a `docker_volume`");
+    return err("a Docker container's volume must have a `host_path` or a `docker_volume`");
   }
   const options = Object.fromEntries(
     (named.driver_options?.parameter ?? []).map(({ key, value }) => [key, value]),

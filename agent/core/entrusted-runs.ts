@@ -56,7 +56,8 @@ export function resumeEntrusted(
     const { kill } = run.stage;
     if (run.status === undefined && !taskIds.includes(run.taskId)) {
       const reason = "REASON_AGENT_RESTARTED";
-      const message = "The task was on its way to its executor when their connection broke";
+      const message =
+        "The agent's connection to the task's executor was lost before the task was delivered";
       finish(state, context, run, droppedStatus(state, run, { reason, message }));
     } else if (kill !== undefined) {
       sendToExecutor(state, context, containerId, killEvent(run.taskId, kill));

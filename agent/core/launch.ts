@@ -135,7 +135,7 @@ function obstacleOf(
   if (process === undefined) return launchObstacle(framework, task, { isNested: true });
   // Volumes are put into a sandbox before its program starts.
   if (process.state !== "NEW" && volumesOf(task.resources).length > 0) {
-    return "its executor runs already and cannot get a persistent volume; give it one of its own";
+    return "a persistent volume cannot be added to an executor that is already running; launch the task with a new executor";
   }
   return idObstacle(framework, task);
 }
@@ -148,23 +148,23 @@ function whyDropped(
   executor: ExecutorRow | undefined,
 ): StatusReason | undefined {
   if (state.drain.has("drain")) {
-    const message = "This agent is being drained and takes no new tasks";
+    const message = "This agent is being drained and does not accept new tasks";
     return { reason: "REASON_AGENT_DRAINING", message };
   }
   if (state.exitWhenEmpty !== undefined) {
-    const message = "This agent is being shut down and takes no new tasks";
+    const message = "This agent is being shut down and does not accept new tasks";
     return { reason: "REASON_AGENT_DISCONNECTED", message };
   }
   if (liveRunOf(state, frameworkId, taskId) !== undefined) {
-    const message = `Task '${taskId}' is still running on this agent; use another id`;
+    const message = `Task '${taskId}' is still running on this agent; use another task ID`;
     return { reason: "REASON_TASK_INVALID", message };
   }
   if (executor !== undefined && isEnding(executor)) {
-    const message = `Executor '${executor.executorId}' is ending; launch the task again when it is gone`;
+    const message = `Executor '${executor.executorId}' is shutting down; launch the task again after it has exited`;
     return { reason: "REASON_EXECUTOR_TERMINATED", message };
   }
   if (executor === undefined && hasExecutor(state, frameworkId, taskId)) {
-    const message = `The task's id is that of executor '${taskId}' on this agent; use another id`;
+    const message = `The task ID '${taskId}' is already used by an executor on this agent; use another task ID`;
     return { reason: "REASON_TASK_INVALID", message };
   }
   const volume = missingVolume(state, task.resources);
@@ -214,7 +214,7 @@ export function launchObstacle(
 ): string | undefined {
   const { command, container } = task;
   if (command?.value === undefined && !hasImage(container)) {
-    return "the task's `command` has no `value`; say what to run";
+    return "the task's `command` has no `value`; set it to the command to run";
   }
   return idObstacle(framework, task) ?? secretObstacle(task) ?? containerObstacle(task, place);
 }
@@ -223,12 +223,12 @@ export function launchObstacle(
 function executorObstacle(executor: mesos.ExecutorInfo): string | undefined {
   const { executor_id, type, command, container } = executor;
   const id = executor_id.value;
-  if (!isFolderName(id)) return `the id '${id}' cannot be the name of a sandbox folder`;
+  if (!isFolderName(id)) return `the ID '${id}' is not valid as a sandbox directory name`;
   if (type !== "DEFAULT" && command?.value === undefined && !hasImage(container)) {
-    return "the executor's `command` has no `value`; say what to run";
+    return "the executor's `command` has no `value`; set it to the command to run";
   }
   if (type === "DEFAULT" && container?.volumes?.some(isSecretVolume)) {
-    return "the default executor has no files of its own; give the SECRET volume to a task";
+    return "the default executor cannot have a SECRET volume; add the volume to one of its tasks";
   }
   return secretObstacle(executor) ?? containerObstacle(executor, { isNested: false });
 }
@@ -239,7 +239,7 @@ function idObstacle(
 ): string | undefined {
   const badId = [framework.id?.value ?? "", task_id.value].find((id) => !isFolderName(id));
   if (badId === undefined) return undefined;
-  return `the id '${badId}' cannot be the name of a sandbox folder`;
+  return `the ID '${badId}' is not valid as a sandbox directory name`;
 }
 
 /** The shell checks a reference once it has fetched the value. */
@@ -247,7 +247,8 @@ function secretObstacle(holder: SecretHolder): string | undefined {
   const found = secretVariables(holder).find(
     (variable) => variable.secret?.reference === undefined && secretText(variable) === undefined,
   );
-  if (found !== undefined) return `the secret of '${found.name}' is neither text nor a reference`;
+  if (found !== undefined)
+    return `the secret for variable '${found.name}' must be a string or a secret reference`;
   return holder.container && secretVolumeObstacle(holder.container);
 }
 
@@ -256,14 +257,14 @@ function containerObstacle(source: DockerSource, place: ContainerPlace): string 
   if (container === undefined) return undefined;
   if (container.type === "DOCKER") {
     if (place.isNested)
-      return "a task of a group cannot have a container of type DOCKER; use MESOS";
+      return "a task in a task group (pod) cannot have a container of type DOCKER; use MESOS";
     const part = dockerPart(source);
     return part.ok ? undefined : part.error;
   }
   const image = container.mesos?.image && imageObstacle(container.mesos.image);
   if (image !== undefined) return image;
   if ((container.network_infos ?? []).some((network) => network.name !== undefined)) {
-    return "this agent joins no container networks yet; leave it out of the task's `container`";
+    return "named networks are not supported for containers of type MESOS; remove the network's `name` from `network_infos`";
   }
   const terminal = container.tty_info && terminalSize(container.tty_info);
   if (terminal !== undefined && !terminal.ok) return terminal.error;

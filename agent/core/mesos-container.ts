@@ -65,7 +65,7 @@ export function mesosContainerObstacle(
 ): string | undefined {
   const { hostname, volumes = [], linux_info, rlimit_info } = container;
   if (hostname !== undefined && !HOSTNAME.test(hostname)) {
-    return `the container's \`hostname\` '${hostname}' is none; use letters, digits, '-' and '.'`;
+    return `the container's \`hostname\` '${hostname}' is not valid; use letters, digits, '-' and '.'`;
   }
   for (const volume of volumes) {
     const why = volumeObstacle(volume, isNested);
@@ -95,18 +95,20 @@ function volumeObstacle(volume: mesos.Volume, isNested: boolean): string | undef
   if (source === undefined) {
     return host_path === undefined ? "has neither a `source` nor a `host_path`" : undefined;
   }
-  if (host_path !== undefined) return "has a `host_path` and a `source`; leave one out";
+  if (host_path !== undefined) return "has a `host_path` and a `source`; remove one of them";
   switch (source.type) {
     case "HOST_PATH":
       if (source.host_path === undefined) return "has no `source.host_path`";
       if (source.host_path.mount_propagation?.mode === "BIDIRECTIONAL") {
-        return "asks for BIDIRECTIONAL mount propagation; nothing leaves a container here";
+        return "requests BIDIRECTIONAL mount propagation, which this agent does not support";
       }
       return undefined;
     case "SANDBOX_PATH":
       if (source.sandbox_path === undefined) return "has no `source.sandbox_path`";
       if (source.sandbox_path.type !== "PARENT") return undefined;
-      return isNested ? undefined : "is of the PARENT's sandbox, and only a group's tasks have one";
+      return isNested
+        ? undefined
+        : "uses the PARENT sandbox, which only tasks in a task group (pod) have";
     default:
       return `has a source of type ${source.type ?? "UNKNOWN"}; use HOST_PATH or SANDBOX_PATH`;
   }
@@ -116,22 +118,22 @@ function linuxObstacle(info: mesos.LinuxInfo | undefined, isNested: boolean): st
   if (info === undefined) return undefined;
   const { capability_info, bounding_capabilities, effective_capabilities, seccomp } = info;
   if (capability_info !== undefined && effective_capabilities !== undefined) {
-    return "`capability_info` is the old name of `effective_capabilities`; leave one out";
+    return "`capability_info` is the old name of `effective_capabilities`; remove one of them";
   }
   const sets = [capability_info, bounding_capabilities, effective_capabilities];
   if (sets.some((set) => set?.capabilities?.includes("UNKNOWN"))) {
-    return "a capability in `linux_info` is UNKNOWN to this agent; name those of capabilities(7)";
+    return "a capability in `linux_info` is UNKNOWN to this agent; use the names in capabilities(7)";
   }
   if (seccomp?.profile_name !== undefined && seccomp.unconfined === true) {
-    return "`seccomp` has a `profile_name` and is `unconfined`; leave one out";
+    return "`seccomp` has a `profile_name` and is `unconfined`; remove one of them";
   }
-  if (seccomp?.profile_name === "") return "`seccomp.profile_name` is empty; name a profile";
+  if (seccomp?.profile_name === "") return "`seccomp.profile_name` is empty; specify a profile";
   if (info.share_cgroups === false && !isNested) {
-    return "only a group's tasks choose `share_cgroups`; leave it out";
+    return "`share_cgroups` applies only to tasks in a task group (pod); remove it";
   }
   if (info.ipc_mode === "UNKNOWN") return "`ipc_mode` is UNKNOWN; use PRIVATE or SHARE_PARENT";
   if (info.shm_size !== undefined && info.ipc_mode !== "PRIVATE") {
-    return "`shm_size` is for a container with the `ipc_mode` PRIVATE; set that too";
+    return "`shm_size` requires `ipc_mode` PRIVATE; set both";
   }
   return undefined;
 }
@@ -175,11 +177,11 @@ function processLimit({ type, soft, hard }: mesos.RLimitInfoRLimit): ProcessLimi
 function rlimitObstacle(info: mesos.RLimitInfo | undefined): string | undefined {
   const seen = new Set<string>();
   for (const { type = "UNKNOWN", soft, hard } of info?.rlimits ?? []) {
-    if (type === "UNKNOWN") return "a limit in `rlimit_info` has no `type` that this agent knows";
-    if (seen.has(type)) return `\`rlimit_info\` has ${type} twice; leave one out`;
+    if (type === "UNKNOWN") return "a limit in `rlimit_info` has a missing or unknown `type`";
+    if (seen.has(type)) return `\`rlimit_info\` has ${type} twice; remove one of them`;
     seen.add(type);
     if ((soft === undefined) !== (hard === undefined)) {
-      return `${type} in \`rlimit_info\` has one of \`soft\` and \`hard\`; set both, or none for no limit`;
+      return `${type} in \`rlimit_info\` has only one of \`soft\` and \`hard\`; set both, or neither for no limit`;
     }
     if (soft !== undefined && hard !== undefined && soft > hard) {
       return `${type} in \`rlimit_info\` has a \`soft\` limit above the \`hard\` one`;

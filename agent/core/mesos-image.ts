@@ -25,11 +25,11 @@ const DEFAULT_DIRECTORY = "rimrock.default-workdir";
 /** The sentence says what the task has to change; undefined: nothing. */
 export function imageObstacle({ type, docker }: mesos.Image): string | undefined {
   if (type !== "DOCKER") {
-    return "this agent has no images of type APPC; use one of type DOCKER, which OCI's are too";
+    return "images of type APPC are not supported; use type DOCKER, which also covers OCI images";
   }
   if (docker === undefined) return "an image of type DOCKER needs `docker`";
   if (!imageName(docker.name).ok) {
-    return `'${docker.name}' is no image name; write one like registry.example.com/team/image:tag`;
+    return `'${docker.name}' is not a valid image name; use the form registry.example.com/team/image:tag`;
   }
   return credentialsObstacle(docker);
 }

@@ -34,7 +34,7 @@ import { droppedStatus } from "./status.ts";
 
 export const NO_TRACE: ContainerTermination = {
   kind: "LOST",
-  message: "the containerizer has no trace of it",
+  message: "the agent's container runtime has no record of the container",
   isUntraced: true,
 };
 

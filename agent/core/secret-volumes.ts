@@ -16,7 +16,7 @@ export function secretVolumeObstacle({ volumes = [] }: mesos.ContainerInfo): str
   for (const { container_path: path } of volumes.filter(isSecretVolume)) {
     const names = path.split("/").filter((name) => name !== "" && name !== ".");
     if (names.length === 0 || names.includes("..") || path.includes("\0")) {
-      return `the secret at '${path}' needs the path of a file, without '..'`;
+      return `the secret at '${path}' needs a file path that does not contain '..'`;
     }
     const normal = (path.startsWith("/") ? "/" : "") + names.join("/");
     if (taken.has(normal))

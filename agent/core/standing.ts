@@ -7,7 +7,7 @@
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type { AgentState, StepContext } from "./state.ts";
 
-const ENDING = "it was asked to end, and waits for its tasks";
+const ENDING = "the agent is shutting down, and is waiting for its tasks to exit";
 
 /** At the end of each step. */
 export function settleStanding(state: AgentState, context: StepContext): void {

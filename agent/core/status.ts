@@ -41,8 +41,8 @@ export function hasCapability(
 }
 
 const PARENT_ENDED =
-  "The agent ended together with the process that started it, and its tasks with it. " +
-  "Launch the task again; an agent started by hand keeps its tasks.";
+  "The task was killed because the agent's parent process (such as `rimrock start`) exited. " +
+  "Launch the task again; tasks survive restarts only on an agent that is started separately.";
 const AGENT_SHUTDOWN = "This agent was shut down, so its tasks were killed.";
 
 /** Only partition-aware frameworks understand DROPPED and GONE; the others get LOST. */

@@ -42,7 +42,7 @@ export async function migrate(url: Secret, migrations: Migrations): Promise<read
     return due.map(([name]) => name);
   } catch (error) {
     throw new Error(
-      `cannot migrate the database of DATABASE_URL: ${reasonOf(error)}. It is safe to run this again.`,
+      `cannot migrate the database at DATABASE_URL: ${reasonOf(error)}. It is safe to run this again.`,
     );
   } finally {
     await client.end();

@@ -45,23 +45,25 @@ export function checkAddresses(
     );
   }
   if (subdomain && options.subdomain && subdomain !== options.subdomain) {
-    fail(`All Workers of the account use ${subdomain}.workers.dev. Leave out --subdomain.`);
+    fail(`All Workers of the account use ${subdomain}.workers.dev. Remove --subdomain.`);
   }
   if (deployed?.hasWorkersDev && !configuration.hasWorkersDev) {
     fail(
-      "wrangler.toml would switch off the workers.dev address, which agents may use.\n" +
-        "Set workers_dev = true, or first switch the address off in Cloudflare's dashboard.",
+      "wrangler.toml would disable the workers.dev address, which agents may use.\n" +
+        "Set workers_dev = true, or first disable the address in Cloudflare's dashboard.",
     );
   }
   if (deployed?.hasWorkersDev === false && configuration.hasWorkersDev && mayBeOpen) {
     fail(
-      "wrangler.toml would switch on a workers.dev address, which bypasses what guards this open deployment.\n" +
-        "Set workers_dev = false, or first switch the address on in Cloudflare's dashboard.",
+      "wrangler.toml would enable a workers.dev address. Authentication is disabled, and that address would bypass any access policy on your domain.\n" +
+        "Set workers_dev = false, or first enable the address in Cloudflare's dashboard.",
     );
   }
   const forced = configuration.domains.find((host) => !ownDomains(survey).includes(host));
   if (forced !== undefined) {
-    fail(`Wrangler would take ${forced} by force. Remove it from wrangler.toml and use --domain.`);
+    fail(
+      `Wrangler would take over the domain ${forced} even if it is in use. Remove it from wrangler.toml and use --domain.`,
+    );
   }
   const taken = survey.domains.find(({ hostname }) => newDomains(survey).includes(hostname));
   if (taken !== undefined) failTaken(taken.hostname, `the Worker '${taken.service}'`);
@@ -108,6 +110,6 @@ function originsOf(survey: Survey): readonly { readonly hostname: string }[] {
 
 function failTaken(host: string, user: string): never {
   fail(
-    `${host} is in use by ${user}, and stays so. Choose another --domain, or free it in Cloudflare's dashboard.`,
+    `${host} is in use by ${user}, and was not changed. Choose another --domain, or release the domain in Cloudflare's dashboard.`,
   );
 }

@@ -24,9 +24,9 @@ export function saveToken(ports: Ports, urls: readonly string[], token: Secret):
         ca,
         token: token.reveal(),
       });
-      ports.say(`The token is saved as the context ${saved.name} in ${saved.path}`);
+      ports.say(`Saved the token as the CLI context ${saved.name} in ${saved.path}`);
     } catch (error) {
-      ports.warn(`The token is NOT saved: ${messageOf(error)}\nCopy it from above.`);
+      ports.warn(`The token was NOT saved: ${messageOf(error)}\nCopy it from above.`);
     }
   }
 }

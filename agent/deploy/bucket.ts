@@ -31,7 +31,9 @@ export function bucketBindings(
     ...(key && { [KEY]: key }),
   };
   const bucket = readBucket(all, (variable, message) => fail(`${variable} ${message}`));
-  if (key && bucket === undefined) fail(`${KEY} is set, so set RIMROCK_OUTPUT_BUCKET too.`);
-  if (bucket?.url.startsWith("http:")) fail("RIMROCK_OUTPUT_BUCKET needs https in a deployment.");
+  if (key && bucket === undefined)
+    fail(`${KEY} is set, but RIMROCK_OUTPUT_BUCKET is not. Set both.`);
+  if (bucket?.url.startsWith("http:"))
+    fail("RIMROCK_OUTPUT_BUCKET must be an https URL in a deployment.");
   return { variables, secrets: key ? { [KEY]: new Secret(key) } : {} };
 }

@@ -50,7 +50,7 @@ function withoutLogin(wanted: Wanted, { warn }: Ports): Survey {
   const { options } = wanted;
   const problem = `You are not logged in to Cloudflare. ${HOW_TO_LOG_IN}`;
   if (!options["dry-run"] || options["rotate-secret"] || options["retire-secret"]) fail(problem);
-  warn(`${problem}\nThese are the steps for an empty account.`);
+  warn(`${problem}\nShowing the steps for an account without an existing deployment.`);
   return {
     ...wanted,
     subdomain: options.subdomain ? undefined : "YOUR-SUBDOMAIN",

@@ -13,7 +13,7 @@ export function historySecrets(
   if (!options.history) return undefined;
   const { url } =
     readHistory({ DATABASE_URL }, (variable, message) => fail(`${variable} ${message}`)) ??
-    fail("--history needs the variable DATABASE_URL.");
+    fail("--history needs the environment variable DATABASE_URL.");
   if (new URL(url.reveal()).hostname === BRIDGE_HOST) fail(`DATABASE_URL ${NOT_NEON}`);
   return { DATABASE_URL: url };
 }

@@ -33,11 +33,13 @@ export async function isolationSteps(
         if (!SchedulerError.is(error)) throw error;
         if (attempt === ATTEMPTS) {
           const next = `npx rimrock isolation set ${mode}`;
-          return ports.warn(`Isolation is NOT set: ${messageOf(error)}\nRun this later: ${next}`);
+          return ports.warn(
+            `The tenant isolation mode was NOT set: ${messageOf(error)}\nRun this later: ${next}`,
+          );
         }
         await ports.sleep(PAUSE_MS);
       }
     }
   };
-  return [{ what: `set isolation to ${mode}`, run }];
+  return [{ what: `set tenant isolation to ${mode}`, run }];
 }

@@ -6,11 +6,14 @@ export function nextCommands(
 ): readonly { readonly command: string; readonly note: string }[] {
   const script = url + pathOf("GET /agent/install", {});
   return [
-    { command: "npx rimrock token create --kind join", note: "here, to get JOIN_TOKEN" },
+    {
+      command: "npx rimrock token create --kind join",
+      note: "on this computer, to get JOIN_TOKEN",
+    },
     {
       command: `curl -fsSL ${script} | sudo sh -s -- --join JOIN_TOKEN`,
-      note: "on the machine",
+      note: "on the new machine",
     },
-    { command: "npx rimrock run -- echo hello", note: "here" },
+    { command: "npx rimrock run -- echo hello", note: "on this computer" },
   ];
 }

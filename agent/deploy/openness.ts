@@ -19,10 +19,12 @@ export function decideOpenness(survey: Survey): Openness {
     fail("Remove RIMROCK_OPEN from wrangler.toml: the next upgrade would undo this flag.");
   }
   const text = asked ?? configured ?? stored?.text;
-  const remedy = `To close it: ${deployCommand(survey, "--close")}`;
+  const remedy = `To require authentication: ${deployCommand(survey, "--close")}`;
   if (text === undefined) {
     if (stored)
-      return { warning: `RIMROCK_OPEN cannot be read, so the deployment may be OPEN.\n${remedy}` };
+      return {
+        warning: `RIMROCK_OPEN cannot be read, so authentication may be DISABLED.\n${remedy}`,
+      };
     const isBeforeCredentials =
       deployed && (deployed.rootSecrets.length === 0 || !deployed.bindings.has("DIRECTORY"));
     return isBeforeCredentials ? fail(choiceText(survey)) : {};
@@ -39,16 +41,16 @@ export function decideOpenness(survey: Survey): Openness {
     : `needs no credentials for: ${openRealms.join(", ")}`;
   return {
     ...bindings,
-    warning: `The deployment is OPEN: anyone who reaches it ${extent}.\n${remedy}`,
+    warning: `Authentication is DISABLED: anyone who can reach the deployment ${extent}.\n${remedy}`,
   };
 }
 
 function choiceText(survey: Survey): string {
-  return `'${survey.name}' has no credentials yet. The upgrade keeps its state, but once it is closed:
-  * Agents are refused until they are upgraded and join with a token. Their tasks keep running,
-    but frameworks are told that those are unreachable or lost, and may replace them.
-  * Frameworks are refused until they send a token or a password.
+  return `'${survey.name}' does not use authentication yet. The upgrade keeps its state, but once authentication is required:
+  * Agents are denied access until they are upgraded and join with a token. Their tasks keep running,
+    but are reported as unreachable or lost, so frameworks may replace them.
+  * Frameworks are denied access until they send a token or a password.
 Nothing was changed. Choose:
-  ${deployCommand(survey, "--open")}     stay open, hand out credentials, then use --close
-  ${deployCommand(survey, "--close")}    close now`;
+  ${deployCommand(survey, "--open")}     keep authentication disabled, distribute credentials, then use --close
+  ${deployCommand(survey, "--close")}    require authentication now`;
 }

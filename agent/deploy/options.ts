@@ -13,22 +13,27 @@ import { spellingsOf, splitArguments } from "../options/arguments.ts";
 import type { Ports } from "./ports.ts";
 
 const FLAGS = {
-  location: { kind: "text", placeholder: "REGION", choices: LOCATIONS, help: "run near" },
+  location: {
+    kind: "text",
+    placeholder: "REGION",
+    choices: LOCATIONS,
+    help: "run the control plane in or near this region",
+  },
   jurisdiction: {
     kind: "text",
     placeholder: "AREA",
     choices: JURISDICTIONS,
-    help: "run and store only within",
+    help: "run the control plane and store its data only in this jurisdiction",
   },
   name: {
     kind: "text",
     placeholder: "NAME",
-    help: "the Worker's name (default: that in wrangler.toml)",
+    help: "the Worker's name (default: the name in wrangler.toml)",
   },
   domain: {
     kind: "texts",
     placeholder: "HOST",
-    help: "add a host name in one of the account's zones",
+    help: "serve at this hostname, which must be in one of the account's DNS zones",
   },
   subdomain: {
     kind: "text",
@@ -38,22 +43,25 @@ const FLAGS = {
   open: {
     kind: "text",
     placeholder: "[REALMS]",
-    help: "need no credentials at all, or in some of readonly,readwrite,frameworks,agents",
+    help: "disable authentication, entirely or for some of: readonly,readwrite,frameworks,agents",
   },
-  close: { kind: "switch", help: "require credentials everywhere" },
+  close: { kind: "switch", help: "require authentication for all requests" },
   history: {
     kind: "switch",
-    help: "keep history in the Neon database of the variable DATABASE_URL",
+    help: "store history in the Neon PostgreSQL database at $DATABASE_URL",
   },
   "rotate-secret": {
     kind: "switch",
-    help: "also add a new root secret, and print a new administrator's token",
+    help: "deploy with a new root secret (the key for tokens and secrets), and print a new admin token",
   },
   "retire-secret": {
     kind: "switch",
-    help: "only remove the older root secret, once nothing needs it",
+    help: "remove the previous root secret if nothing depends on it; does not deploy",
   },
-  force: { kind: "switch", help: "with --retire-secret: remove it even if something needs it" },
+  force: {
+    kind: "switch",
+    help: "with --retire-secret: remove it even if tokens or secrets depend on it",
+  },
   "dry-run": { kind: "switch", help: "show every step and build the Worker, but change nothing" },
   help: { kind: "switch", short: "h", help: "show this help" },
 } as const satisfies Flags;
@@ -64,7 +72,7 @@ export const HELP = `Deploy the control plane to your Cloudflare account, or upg
 
 Usage: npm run deploy -- [flags]
 
-The first run needs a location or a jurisdiction, and asks if no flag gives one. Neither can be
+The first run needs a location or a jurisdiction, and prompts if no flag sets one. Neither can be
 changed later. Later runs keep the state, secrets, variables and addresses.
 See docs/guides/deploying.md.
 
@@ -102,20 +110,20 @@ function refuseSwallowedFlags(environment: Ports["environment"]): void {
     // People set `force` for npm itself, and losing ours does no harm.
     if (!value || value === "false" || flag === "force") continue;
     failUsage(
-      `npm kept --${flag} for itself. Put -- before the flags: npm run deploy -- --${flag}`,
+      `npm consumed --${flag} instead of passing it on. Put -- before the flags: npm run deploy -- --${flag}`,
     );
   }
 }
 
 function refuseContradictions(flags: readonly string[]): void {
   if (flags.includes("open") && flags.includes("close"))
-    failUsage("give --open or --close, not both");
+    failUsage("use --open or --close, not both");
   if (flags.includes("retire-secret")) {
     const other = flags.find(
       (flag) => !["retire-secret", "force", "name", "dry-run", "help"].includes(flag),
     );
     if (other !== undefined)
-      failUsage(`--retire-secret deploys nothing, so it takes no --${other}`);
+      failUsage(`--retire-secret does not deploy, so it cannot be combined with --${other}`);
   } else if (flags.includes("force")) failUsage("--force needs --retire-secret");
 }
 

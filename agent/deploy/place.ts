@@ -29,7 +29,7 @@ const NAMES: Readonly<Record<string, string>> = {
   me: "the Middle East",
   eu: "the European Union",
   us: "the United States",
-  fedramp: "FedRAMP data centres",
+  fedramp: "FedRAMP data centers",
 };
 
 export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindings> {
@@ -65,8 +65,8 @@ function refuseMove(place: Place, { bindings }: Deployed): void {
     const fixed = bindings.get(variable)?.text ?? bindings.get(RECORD)?.text;
     if (asked === undefined || fixed?.split(",").includes(asked)) continue;
     fail(
-      `The deployment's place is fixed${fixed ? ` (${fixed})` : ""}: objects never move, and another ` +
-        `jurisdiction would hide them all.\nLeave out --${flag}, or deploy anew with another --name.`,
+      `The deployment's location cannot be changed${fixed ? ` (${fixed})` : ""}: Durable Objects cannot move, and another ` +
+        `jurisdiction would make the existing data inaccessible.\nRemove --${flag}, or create a new deployment with another --name.`,
     );
   }
 }
@@ -74,7 +74,7 @@ function refuseMove(place: Place, { bindings }: Deployed): void {
 async function askForPlace({ ask, warn }: Ports): Promise<Place> {
   if (ask === undefined) {
     failUsage(
-      "A first deployment needs a place, which cannot be changed later. Give one of:\n" +
+      "The first deployment needs a location or jurisdiction, which cannot be changed later. Use one of:\n" +
         `  --location ${LOCATIONS.join("|")}\n  --jurisdiction ${JURISDICTIONS.join("|")}`,
     );
   }
@@ -83,13 +83,13 @@ async function askForPlace({ ask, warn }: Ports): Promise<Place> {
     ...JURISDICTIONS.map((code) => [`  ${code}`, `never outside ${NAMES[code]}`]),
   ]);
   warn(
-    "Where should the control plane run? Choose near your machines; it cannot be changed later.",
+    "Where should the control plane run? Choose a location near your machines; it cannot be changed later.",
   );
   warn(menu.join("\n"));
   for (;;) {
-    const answer = (await ask("Place: "))?.trim().toLowerCase() ?? fail("Nothing was deployed.");
+    const answer = (await ask("Location: "))?.trim().toLowerCase() ?? fail("Nothing was deployed.");
     if (LOCATIONS.includes(answer)) return { location: answer };
     if (JURISDICTIONS.includes(answer)) return { jurisdiction: answer };
-    warn("Type one of the words in the first column.");
+    warn("Enter one of the codes in the first column.");
   }
 }

@@ -69,7 +69,7 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
   }
   if (root && options["rotate-secret"]) {
     steps.push({
-      what: "reseal the secrets of tasks in every cluster",
+      what: "re-encrypt the stored secrets of every cluster",
       run: () => resealAfterRotation(survey, ports, root.adminToken),
     });
   }
@@ -103,7 +103,9 @@ function checkVariables({ deployed, configuration }: Survey, changed: object | u
 function advice(survey: Survey, ports: Ports): readonly string[] {
   if (survey.options["rotate-secret"]) {
     const retire = deployCommand(survey, "--retire-secret");
-    return [`\nOlder tokens, the administrator's too, stay valid until you run: ${retire}`];
+    return [
+      `\nExisting tokens, including the old admin token, stay valid until you run: ${retire}`,
+    ];
   }
   const urls = urlsOf(survey);
   const [url = ""] = urls;
@@ -117,8 +119,8 @@ function advice(survey: Survey, ports: Ports): readonly string[] {
   ].filter((variable) => ports.environment[variable]);
   return [
     survey.deployed
-      ? "\nUpgraded. Busy objects change over within five minutes; tasks keep running."
-      : "\nDeployed. A new address may need a few minutes before it answers.",
+      ? "\nUpgraded. Busy clusters switch to the new version within five minutes; tasks keep running."
+      : "\nDeployed. A new address may need a few minutes before it responds.",
     "To add a Linux machine with Node 20.19 or newer, and run a task on it:\n",
     ...(overriding.length > 0 ? [`  unset ${overriding.join(" ")}`] : []),
     ...(context?.isCurrent ? [] : [`  npx rimrock ${login}`]),

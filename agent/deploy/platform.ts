@@ -4,7 +4,7 @@ import { type Login, type Ports, revealAll } from "./ports.ts";
 
 const TIMEOUT_MS = 60_000;
 export const HOW_TO_LOG_IN =
-  'Run `npx wrangler login`, or set CLOUDFLARE_API_TOKEN to a token made from the template "Edit Cloudflare Workers".';
+  'Run `npx wrangler login`, or set CLOUDFLARE_API_TOKEN to a token created from the template "Edit Cloudflare Workers".';
 
 /** The API has answered with an error. */
 export class Refusal extends Error {
@@ -54,7 +54,7 @@ async function onlyAccount(call: Account["call"]): Promise<string> {
   const memberships = await call<Membership[]>("GET", "/memberships").catch((error) => {
     if (!(error instanceof Refusal)) throw error;
     return fail(
-      `${error.message}\nA token that may not list accounts needs CLOUDFLARE_ACCOUNT_ID.`,
+      `${error.message}\nIf the token has no permission to list accounts, set CLOUDFLARE_ACCOUNT_ID.`,
     );
   });
   const [first, second] = memberships;
@@ -92,7 +92,7 @@ function apiCaller({ environment, openTransport }: Ports, login: Login): Account
     if (answer.success || response.status === 204) return answer.result;
     const errors = answer.errors ?? [];
     const lines = [
-      `Cloudflare answered ${method} ${path} with status ${response.status}.`,
+      `Cloudflare responded to ${method} ${path} with status ${response.status}.`,
       ...errors.map(({ code, message }) => `  ${message} [code: ${code}]`),
       ...([401, 403].includes(response.status) || path === "/memberships" ? [HOW_TO_LOG_IN] : []),
     ];

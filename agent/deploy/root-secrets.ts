@@ -32,14 +32,17 @@ export interface NewRoot extends Bindings {
 export async function newRoot(survey: Survey): Promise<NewRoot | undefined> {
   const { options, configuration, deployed } = survey;
   const [configured] = rootSecretNames(Object.keys(configuration.variables));
-  if (configured) fail(`Remove ${configured} from wrangler.toml: a root secret is not a variable.`);
+  if (configured)
+    fail(
+      `Remove ${configured} from wrangler.toml: a root secret must not be stored as a plain variable.`,
+    );
   const [newest, older] = deployed?.rootSecrets ?? [];
   if (!options["rotate-secret"] && newest) return undefined;
   if (options["rotate-secret"] && !newest)
     fail(`'${survey.name}' has no root secret to rotate. Check --name, or deploy first.`);
   if (older) {
     fail(
-      `A third root secret would push out ${older}, which may still be needed.\nFirst run: ${deployCommand(survey, "--retire-secret")}`,
+      `Only two root secrets can exist, and the previous one (${older}) may still be needed.\nFirst run: ${deployCommand(survey, "--retire-secret")}`,
     );
   }
   const name = newest ? `RIMROCK_SECRET_${generationOf(newest) + 1}` : "RIMROCK_SECRET";
@@ -69,7 +72,8 @@ export async function resealAfterRotation(
         SchedulerError.is(error) && (error.retryable || error.code === "UNAUTHENTICATED");
       if (!mayPass || attempt === RESEAL_ATTEMPTS) {
         fail(
-          `Resealing failed: ${messageOf(error)}\nBoth root secrets are valid, so nothing is lost. --retire-secret reseals the rest.`,
+          `Re-encrypting the stored secrets failed: ${messageOf(error)}\n` +
+            "Both root secrets are valid, so nothing is lost. --retire-secret re-encrypts the remaining secrets.",
         );
       }
       await ports.sleep(RESEAL_PAUSE_MS);
@@ -84,15 +88,17 @@ export function retirementSteps(survey: Survey, ports: Ports): readonly Step[] {
     fail(`'${name}' has no older root secret. --rotate-secret adds a newer one.`);
   const check = async (): Promise<void> => {
     const needs = await remainingNeeds(survey, ports).catch((error) => [
-      `Unknown: the check, which needs the administrator's login, failed: ${messageOf(error)}`,
+      `Unknown: the check failed (it requires logging in as admin): ${messageOf(error)}`,
     ]);
     if (needs.length === 0) return;
     ports.warn(
-      [`These stop working without ${older.join(", ")}:`, ...needs.map(printable)].join("\n  "),
+      [`These will stop working without ${older.join(", ")}:`, ...needs.map(printable)].join(
+        "\n  ",
+      ),
     );
     if (!options.force)
       fail(
-        "Nothing was removed. Settle the above (replace and revoke old tokens), or add --force.",
+        "Nothing was removed. Fix the items above (replace and revoke old tokens), or add --force.",
       );
   };
   // Oldest first: removing the second of three would make the third valid again.
@@ -104,7 +110,7 @@ export function retirementSteps(survey: Survey, ports: Ports): readonly Step[] {
   );
   return [
     {
-      what: "reseal the secrets of tasks, and look for tokens from before the rotation",
+      what: "re-encrypt the stored secrets, and look for tokens issued before the rotation",
       run: check,
     },
     ...removals,
@@ -127,7 +133,7 @@ async function remainingNeeds(survey: Survey, ports: Ports): Promise<readonly st
   const issuedSeconds = peekClaims(new Secret(token ?? ""))?.iat;
   if (issuedSeconds !== undefined && issuedSeconds < Math.floor(rotatedSeconds)) {
     needs.push(
-      "The administrator's token that you use. Log in with the one that the rotation printed.",
+      "The admin token that you are using. Log in with the token that the rotation printed.",
     );
   }
   for (const [cluster, operator] of clusters) {
@@ -158,7 +164,7 @@ async function reseal({ say, warn }: Ports, clusters: Clusters): Promise<string[
     say(`${cluster}: ${counted(resealed, "secret")} resealed`);
     lost.push(
       ...unopened.map(
-        (name) => `The secret ${name} in the cluster ${cluster} cannot be opened. Set it again.`,
+        (name) => `The secret ${name} in the cluster ${cluster} cannot be decrypted. Set it again.`,
       ),
     );
   }

@@ -25,7 +25,7 @@ export function uploadStep(planned: Planned, ports: Ports): Step {
       : `create the Worker '${upload.name}'`,
     ...Object.keys(upload.secrets).map((name) => `set the secret ${name}`),
     ...Object.entries(upload.variables).map(([name, text]) => `set ${name}=${text}`),
-    ...(root ? ["print a new administrator's token, and save it for the rimrock command"] : []),
+    ...(root ? ["print a new admin token, and save it for the rimrock command"] : []),
   ];
   return {
     what: lines.join("\n  and "),
@@ -44,16 +44,17 @@ async function send(
   const has = async ({ name }: NewRoot): Promise<boolean> =>
     (await readBindings(account, upload.name))?.has(name) === true;
   // The question may have waited for hours.
-  if (root && (await has(root))) fail(`Another run has just set ${root.name}. Run this again.`);
+  if (root && (await has(root)))
+    fail(`A concurrent deploy has just set ${root.name}. Run this again.`);
   const sent = await ports.wrangler.deploy(upload, account.id);
   if (root) {
     // Wrangler can fail after the upload, and nobody can sign this token again.
     const hasArrived = sent.ok || (await has(root).catch(() => "UNKNOWN"));
     if (hasArrived)
-      ports.say(`\nThe administrator's token, shown only once:\n\n${root.adminToken.reveal()}\n`);
+      ports.say(`\nThe admin token, shown only once:\n\n${root.adminToken.reveal()}\n`);
     if (hasArrived === "UNKNOWN") {
       ports.warn(
-        "Keep it for `npx rimrock login`. It is valid if the upload arrived, which is unknown.",
+        "Keep this token for `npx rimrock login`. It is valid only if the upload succeeded, which could not be confirmed.",
       );
     } else if (hasArrived) {
       // A new domain may yet turn out to lead to somebody else.
@@ -67,7 +68,7 @@ async function send(
   if (!sent.error.includes(FREE_PLAN))
     fail("Wrangler did not finish: see above. It is safe to run this again.");
   fail(
-    "The account is on the free plan, which would stop a cluster after some 14 hours each day.\n" +
+    "The account is on the free plan, which would stop a cluster after about 14 hours each day.\n" +
       `Choose Workers Paid ($5 a month) at https://dash.cloudflare.com/${account.id}/workers/plans and run this again.`,
   );
 }

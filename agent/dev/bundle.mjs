@@ -140,7 +140,7 @@ function makeCacheFolder() {
   } catch (error) {
     throw new Error(
       `cannot write ${relative(process.cwd(), CACHE)} (${error.code}): ` +
-        "run as the owner of the checkout, or make that folder writable",
+        "run as the owner of the checkout, or make that directory writable",
     );
   }
 }

@@ -132,7 +132,7 @@ class LocalCluster implements Cluster {
   async start(): Promise<void> {
     const { host = LOCAL_HOST, port, dataDir, prepare } = this.#options;
     if (REFUSED_PORTS.has(port)) {
-      const why = "belongs to another protocol: browsers and fetch refuse to call it";
+      const why = "is reserved for another protocol, so browsers and fetch() block it";
       throw new Error(`port ${port} ${why}; choose another with --port`);
     }
     this.#port = port;
@@ -239,7 +239,7 @@ class LocalCluster implements Cluster {
           child.on("message", (message) => onMessage(message as FromFrontDoor));
           child.once("exit", (code, signal) => {
             const why = signal ?? `exit code ${code}`;
-            reject(new Error(`the front door did not start (${why}): see ${logFile}`));
+            reject(new Error(`the local proxy did not start (${why}): see ${logFile}`));
           });
           this.#sendToFrontDoor({ kind: "LISTEN", host, port: this.#port });
           this.#publishUpstream();
@@ -314,7 +314,7 @@ async function checkPortIsFree(host: string, port: number): Promise<void> {
 function listenError(host: string, port: number, errno: string): Error {
   return new Error(
     errno === "EADDRINUSE"
-      ? `port ${port} of ${host} is taken: choose another with --port (0: any free one)`
+      ? `port ${port} of ${host} is already in use: choose another with --port (0 picks a free port)`
       : `cannot listen on ${host}:${port} (${errno}): choose another address with --host or --port`,
   );
 }

@@ -121,7 +121,7 @@ class MiniflareControlPlane implements ControlPlane {
       } else {
         await this.#miniflare.setOptions(settings);
       }
-      if (this.#identity === undefined) throw new Error("workerd ended while it started");
+      if (this.#identity === undefined) throw new Error("workerd exited during startup");
       this.#port = Number((await this.#miniflare.unsafeGetDirectURL(WORKER_NAME)).port);
       this.#options.onStart(this.#port, this.#identity);
     } finally {

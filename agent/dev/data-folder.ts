@@ -59,7 +59,7 @@ const LOG_BYTES = 10 * 1024 * 1024;
 export async function openDataFolder(given: string): Promise<DataFolder> {
   const path = resolve(given);
   const processFile = join(path, "processes.json");
-  if (given === "") throw new Error("--data names no folder: write one, or leave --data out");
+  if (given === "") throw new Error("--data is empty: specify a directory, or omit --data");
   createFolders(given);
   const lock = await takeLock(given, processFile);
   const writeProcesses = (children: ProcessList["children"]): void => {
@@ -121,8 +121,12 @@ async function takeLock(folder: string, processFile: string): Promise<Server> {
       if (errnoOf(error) !== "EADDRINUSE") return reject(unusable(folder, error));
       const pid = readProcesses(processFile)?.supervisor.pid;
       const owner = pid === undefined ? "another process" : `process ${pid}`;
-      const hint = "stop it, or choose another folder with --data";
-      reject(new Error(`a cluster already runs on ${folder} (${owner}): ${hint}`));
+      const hint = "stop it, or choose another directory with --data";
+      reject(
+        new Error(
+          `a cluster is already running with the data directory ${folder} (${owner}): ${hint}`,
+        ),
+      );
     });
     lock.listen(`\0rimrock-${dev}-${ino}`, () => resolve(lock.unref()));
   });
@@ -145,6 +149,6 @@ function readProcesses(processFile: string): ProcessList | undefined {
 }
 
 function unusable(folder: string, cause: unknown): Error {
-  const hint = "choose another folder with --data";
+  const hint = "choose another directory with --data";
   return new Error(`cannot write to ${folder} (${errnoOf(cause)}): ${hint}`);
 }

@@ -11,7 +11,7 @@ export async function bridgeHistory(
   if (!url) return undefined;
   // The name is common, and a shell may have it set for another program.
   if (!url.includes("postgres")) {
-    report("DATABASE_URL does not name a PostgreSQL, so history stays in the master.");
+    report("DATABASE_URL is not a PostgreSQL URL, so history is stored in the master instead.");
     return undefined;
   }
   delete environment.DATABASE_URL;

@@ -34,22 +34,25 @@ export function createRestartPolicy(): (death: Death) => Restart {
   let earlyExits = 0;
   return (death) => {
     if (death.code === REMOVED_BY_MASTER) {
-      return { delayMs: undefined, line: `${how(death)}: it is not started again` };
+      return {
+        delayMs: undefined,
+        line: `${how(death)}: not restarting it, because it was removed from the cluster`,
+      };
     }
     earlyExits = death.livedMs < LIVED_LONG_MS ? earlyExits + 1 : 1;
     // SIGKILL comes from outside, so it does not indicate a crash loop.
     const delayMs =
       DELAYS_MS[earlyExits - 1] ?? (death.signal === "SIGKILL" ? LAST_DELAY_MS : undefined);
-    if (delayMs !== undefined) return { delayMs, line: `${how(death)}: starting it again` };
+    if (delayMs !== undefined) return { delayMs, line: `${how(death)}: restarting it` };
     const firstTime = earlyExits === DELAYS_MS.length + 1;
-    const line = `${how(death)} again: trying every ${CRASH_LOOP_DELAY_MS / 1_000} s`;
+    const line = `${how(death)} again: retrying every ${CRASH_LOOP_DELAY_MS / 1_000} s`;
     return { delayMs: CRASH_LOOP_DELAY_MS, line: firstTime ? line : undefined };
   };
 }
 
 function how({ name, code, signal, logFile }: Death): string {
-  if (signal !== null) return `${name} ended (${signal})`;
-  return `${name} ended (exit code ${code}: ${lastLine(logFile)} | all of it in ${logFile})`;
+  if (signal !== null) return `${name} exited (${signal})`;
+  return `${name} exited (exit code ${code}: ${lastLine(logFile)} | full log: ${logFile})`;
 }
 
 function lastLine(path: string): string {

@@ -33,7 +33,9 @@ export function takeRootSecrets(
   if (!existsSync(path)) writeWholeFile(path, `${newRootSecret().reveal()}\n`);
   const secret = readFileSync(path, "utf8").trim();
   if (/^[\x20-\x7e]{32,}$/.test(secret)) return { RIMROCK_SECRET: secret };
-  throw new Error(`${path} is damaged: restore it, or remove it and lose all tokens and secrets`);
+  throw new Error(
+    `${path} is corrupt: restore it from a backup, or delete it, which invalidates all tokens and stored secrets`,
+  );
 }
 
 export function adminTokenPath(dataDir: string): string {

@@ -11,6 +11,6 @@ export async function findDocker(
 ): Promise<boolean> {
   if (!existsSync(options.socketPath)) return false;
   const checked = await checkDocker(options);
-  if (!checked.ok) log(`Docker is not used: ${checked.error.why}`);
+  if (!checked.ok) log(`Docker support is disabled: ${checked.error.why}`);
   return checked.ok;
 }

@@ -31,7 +31,7 @@ export async function discoverGpus(
   const missing = chosen?.find((minor) => !minors.includes(minor));
   if (missing !== undefined) {
     const has = minors.length === 0 ? "none" : minors.join(", ");
-    return err(`there is no GPU ${missing} on this machine (nvidia-smi knows ${has})`);
+    return err(`GPU ${missing} was not found on this machine (nvidia-smi lists ${has})`);
   }
   const fileOf = (name: string): GpuDevice["files"][number] => ({
     name,
@@ -74,8 +74,10 @@ function ask(program: string): Promise<Result<string, string>> {
       if (failure === null) return resolve(ok(stdout));
       // EACCES: a directory in PATH is not searchable.
       if (failure.code === "ENOENT" || failure.code === "EACCES") return resolve(ok(""));
-      const why = failure.killed ? `no answer in ${TIMEOUT_MS / 1_000} s` : stderr || stdout;
-      return resolve(err(`nvidia-smi fails (${why.trim().split("\n")[0]}); look after the driver`));
+      const why = failure.killed ? `no response in ${TIMEOUT_MS / 1_000} s` : stderr || stdout;
+      return resolve(
+        err(`nvidia-smi failed (${why.trim().split("\n")[0]}); check the NVIDIA driver`),
+      );
     });
   });
 }

@@ -50,7 +50,7 @@ export class Directory {
     const kept = service ?? this.#misses.get(label);
     if (kept !== undefined && nowMs - kept.readMs < FRESH_MS) return kept.found;
     if (!service && !this.#reads.has(label) && !this.#admitsNewName(nowMs))
-      return kept?.found ?? err("too many unknown names");
+      return kept?.found ?? err("too many lookups of unknown names");
     const read = this.#reads.get(label) ?? this.#read(label, kept);
     this.#reads.set(label, read);
     if (!kept?.found.ok) return await read;
@@ -70,9 +70,11 @@ export class Directory {
     const { read, monotonicMs, log } = this.#options;
     const answer = await read(label);
     this.#reads.delete(label);
-    if (answer.ok && this.#isAway) log("DNS reads endpoints again");
+    if (answer.ok && this.#isAway) log("the DNS server can fetch service endpoints again");
     if (!answer.ok && !this.#isAway)
-      log(`DNS cannot read endpoints (${answer.error}), and keeps its last answers`);
+      log(
+        `the DNS server cannot fetch service endpoints (${answer.error}); serving cached records`,
+      );
     this.#isAway = !answer.ok;
     const found = answer.ok ? answer : (kept?.found ?? answer);
     this.#services.delete(label);

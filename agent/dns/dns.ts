@@ -26,7 +26,7 @@ async function readEndpoints(poster: Poster, label: string): Promise<Found> {
     const page: ResponseOf<"GET /services/endpoints"> = JSON.parse(answer.value);
     return ok(page.services[0]);
   } catch {
-    return err("the answer is not the control plane's");
+    return err("the response did not come from a Rimrock control plane");
   }
 }
 

@@ -17,7 +17,7 @@ const WAITING_MAX = 4_096;
 
 const ADVICE: Readonly<Record<string, string>> = {
   EACCES: "a port below 1024 needs root",
-  EADDRINUSE: "another program listens there",
+  EADDRINUSE: "the address is already in use",
   EADDRNOTAVAIL: "this machine does not have that address",
 };
 

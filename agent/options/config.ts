@@ -44,7 +44,7 @@ export function readCommandLine(sources: OptionSources): Result<CommandLine, rea
   if (given.has("help")) return ok({ type: "HELP" });
   if (given.has("version")) return ok({ type: "VERSION" });
   if (given.command !== undefined && given.command !== "check") {
-    return err([`there is no command '${given.command}'; see --help`]);
+    return err([`unknown command '${given.command}'; see --help`]);
   }
   if (given.has("shutdown")) {
     return ok({ type: "SHUT_DOWN", workDirectory: workDirectoryOf(given, sources.env) });
@@ -157,7 +157,7 @@ function ownFilesOf(given: GivenOptions): readonly string[] {
 
 function readMaster(given: GivenOptions): URL | undefined {
   if (given.text("master")) return given.value("master");
-  given.mistakes.push("no master: give --master http://HOST:PORT or set RIMROCK_MASTER");
+  given.mistakes.push("no master URL: pass --master http://HOST:PORT or set RIMROCK_MASTER");
   return undefined;
 }
 
@@ -170,8 +170,9 @@ function readExtraHeaders(given: GivenOptions, sources: OptionSources): ExtraHea
 function readListen(given: GivenOptions): string | undefined {
   const address = given.value("listen");
   if (!given.has("insecure-local") || address.startsWith("127.")) return address;
-  const problem = "lets other machines in and --insecure-local requires no token";
-  return given.refuse("listen", `${address} ${problem}; leave one out`);
+  const problem =
+    "accepts connections from other machines, and --insecure-local disables authentication";
+  return given.refuse("listen", `${address} ${problem}; remove one of the two options`);
 }
 
 function readResources(given: GivenOptions, defaultRole: string): Resources | undefined {

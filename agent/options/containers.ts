@@ -38,8 +38,8 @@ export function readContainerizer(
   const [asked] = isolation ?? [];
   if (kind === "process" && asked !== undefined) {
     return err(
-      `${given.label("isolation")} asks for ${asked}, and ${label} process isolates nothing; ` +
-        "leave one of them out",
+      `${given.label("isolation")} asks for ${asked}, and ${label} process provides no isolation; ` +
+        "remove one of the two options",
     );
   }
   return ok({ kind, reason: "NAMED" });
@@ -67,8 +67,8 @@ export function unboundedOption(
   const asked = NEEDS_BOUNDS.find((name) => given.has(name));
   if (asked === undefined || kind !== "process" || names.includes("docker")) return undefined;
   return (
-    `${given.label(asked)} needs containers whose limits hold: start the agent as root with ` +
-    "--containerizer cgroups, or leave it out"
+    `${given.label(asked)} requires a containerizer that enforces resource limits: start the agent as root with ` +
+    "--containerizer cgroups, or remove the option"
   );
 }
 
@@ -86,9 +86,9 @@ function choiceWithoutName(
 export function describeChoice({ kind, reason }: ContainerizerChoice): string {
   return {
     NAMED: kind,
-    ISOLATION: `${kind}, as --isolation asks`,
-    ROOT: `${kind}, as the agent runs as root`,
-    NOT_ROOT: `${kind} (no isolation), as the agent does not run as root`,
+    ISOLATION: `${kind}, required by --isolation`,
+    ROOT: `${kind}, because the agent runs as root`,
+    NOT_ROOT: `${kind} (no isolation), because the agent does not run as root`,
   }[reason];
 }
 
@@ -125,10 +125,14 @@ function readIsolation(given: GivenOptions): ReadonlySet<Isolator> | undefined {
   const isolators = given.value("isolation");
   const refuse = (problem: string) => given.refuse("isolation", problem);
   if (isolators?.has("disk/du") === false && given.has("enforce-container-disk-quota")) {
-    return refuse("has no disk/du, which --enforce-container-disk-quota needs; add it");
+    return refuse(
+      "does not include disk/du, which --enforce-container-disk-quota needs; add disk/du",
+    );
   }
   if (isolators?.has("linux/seccomp") && given.text("seccomp-config-dir") === undefined) {
-    return refuse("has linux/seccomp, which needs --seccomp-config-dir; say where profiles are");
+    return refuse(
+      "has linux/seccomp, which needs --seccomp-config-dir; set it to the directory of seccomp profiles",
+    );
   }
   return isolators;
 }
@@ -140,7 +144,7 @@ function readUsers(given: GivenOptions): UserRange | undefined {
   if (isWanted === hasIds) return given.value(ids);
   return isWanted
     ? given.refuse("isolation", `has namespaces/user, which needs --${ids} FROM:COUNT`)
-    : given.refuse(ids, "is for namespaces/user, which is not in --isolation; add it");
+    : given.refuse(ids, "requires namespaces/user in --isolation; add that isolator");
 }
 
 function readSeccomp(given: GivenOptions): SeccompOptions | undefined {
@@ -148,7 +152,8 @@ function readSeccomp(given: GivenOptions): SeccompOptions | undefined {
   const name = given.text("seccomp-profile-name");
   if (name === undefined) return configDirectory === undefined ? undefined : { configDirectory };
   const needs = (what: string) => given.refuse("seccomp-profile-name", `'${name}' needs ${what}`);
-  if (configDirectory === undefined) return needs("--seccomp-config-dir, the folder that it is in");
+  if (configDirectory === undefined)
+    return needs("--seccomp-config-dir, the directory that contains the profile");
   const isolation = given.text("isolation");
   if (isolation !== undefined && !commaList(isolation).includes("linux/seccomp")) {
     return needs("linux/seccomp in --isolation; add it");

@@ -95,7 +95,7 @@ export function readOptions(sources: OptionSources): Result<GivenOptions, readon
   const written = [...new Map([...file.value, ...environment, ...given])];
   const errors = written
     .filter(([name, { value }]) => isSwitch(name) && value !== "true" && value !== "false")
-    .map(([, { value, label }]) => `${label} '${value}' is a switch; write true or false`);
+    .map(([, { value, label }]) => `${label} must be true or false, not '${value}'`);
   const all = new Map<string, Setting>();
   const files = path ? [path.replace(/^file:\/\//, "")] : [];
   for (const [name, { value, label }] of written) {
@@ -129,7 +129,7 @@ function readLine(args: readonly string[]): Result<{ command?: string; given: Gi
   const split = splitArguments(plain, specs, /^-./s);
   if (!split.ok) return err(describeArgumentError(split.error));
   const [command, stray] = [...split.value.words, ...(split.value.argv ?? [])];
-  if (stray !== undefined) return err(`'${stray}' is one word too many`);
+  if (stray !== undefined) return err(`unexpected argument '${stray}'`);
   const given = new Map<string, Setting>();
   for (const [name, values] of split.value.given) {
     const value = specs[name]?.isRepeated ? values.join("\n") : (values.at(-1) ?? "");
@@ -142,13 +142,13 @@ function readLine(args: readonly string[]): Result<{ command?: string; given: Gi
 function describeArgumentError(error: ArgumentError): string {
   if (error.code === "UNKNOWN") {
     const hint = error.near === undefined ? "" : `; did you mean --${error.near}?`;
-    return `there is no option '${error.typed}'${hint}`;
+    return `unknown option '${error.typed}'${hint}`;
   }
   const option = `--${error.name}`;
   return {
-    NO_VALUE: `${option} needs a value after it`,
-    VALUE_IS_OPTION: `what follows ${option} begins with a dash; write ${option}=VALUE`,
-    SWITCH_WITH_VALUE: `${option} is a switch: it takes no value but true and false`,
+    NO_VALUE: `${option} requires a value`,
+    VALUE_IS_OPTION: `the value of ${option} starts with a dash; write ${option}=VALUE`,
+    SWITCH_WITH_VALUE: `${option} is a boolean flag: its value must be true or false`,
   }[error.code];
 }
 
@@ -202,14 +202,14 @@ function readConfigFile(path: string, { readFile }: OptionSources): Read {
     const dashed = written.replaceAll("_", "-");
     const name = Object.hasOwn(agentOptions, dashed) ? dashed : written;
     if (!Object.hasOwn(agentOptions, name) || COMMAND_LINE_ONLY.has(name) || name === "config") {
-      errors.push(`${path}: there is no option '${name}'; see --help`);
+      errors.push(`${path}: unknown option '${name}'; see --help`);
     } else if (value === null) {
       // null means unset.
     } else if (typeof value === "object") {
       // Resources and others have a JSON form of their own.
       given.set(name, { value: JSON.stringify(value), label: `${name} in ${path}` });
     } else if (typeof value === "boolean" && !isSwitch(name)) {
-      errors.push(`${name} in ${path} is ${value}, where a text is meant; write it in quotes`);
+      errors.push(`${name} in ${path} is ${value}, but must be a string; put it in quotes`);
     } else {
       given.set(name, { value: String(value).trim(), label: `${name} in ${path}` });
     }
@@ -223,5 +223,5 @@ function parseObject(text: string): Result<Readonly<Record<string, unknown>>, st
   const parsed = parseJsonFile(text);
   if (!parsed.ok) return parsed;
   if (isObject(parsed.value)) return ok(parsed.value);
-  return err('it is not an object; write one like {"master": "https://HOST"}');
+  return err('expected a JSON object like {"master": "https://HOST"}');
 }

@@ -22,7 +22,7 @@ export function parseJsonFile(text: string): Result<unknown, string> {
 export function jsonMistake(text: string, error: DecodeError): string {
   if (error.code !== "JSON_MALFORMED") return describeDecodeError(error);
   const line = text.slice(0, error.offset).split("\n").length;
-  return `it is not JSON: in line ${line} there should be ${error.expected}`;
+  return `invalid JSON on line ${line}: expected ${error.expected}`;
 }
 
 /** The error is a clause. Undecodable bytes become U+FFFD: see `unreadableLine`. */
@@ -30,7 +30,7 @@ export function readTextFile(path: string): Result<string, string> {
   try {
     return ok(decodeText(readFileSync(path)));
   } catch (cause) {
-    return err(`it cannot be read (${errnoOf(cause)})`);
+    return err(`the file cannot be read (${errnoOf(cause)})`);
   }
 }
 
@@ -49,5 +49,5 @@ export function unreadableLine(text: string): string | undefined {
   const lines = text.split("\n");
   const at = lines.findIndex((line) => line.includes("\ufffd"));
   if (at < 0) return undefined;
-  return `line ${at + 1}, '${lines[at]?.trim()}', is not in UTF-8; save the file in that encoding`;
+  return `line ${at + 1}, '${lines[at]?.trim()}', is not valid UTF-8; save the file as UTF-8`;
 }

@@ -41,7 +41,7 @@ export function masterUrl(text: string): Parsed<URL> {
   const url = httpUrl(text);
   if (!url) return err(`'${text}' is not a URL; write http://HOST:PORT or https://HOST`);
   const hasMore = url.search || url.hash || url.username || url.password;
-  return hasMore ? err(`'${text}' has more than a host and a path; leave the rest out`) : ok(url);
+  return hasMore ? err(`'${text}' must not contain a query, fragment or credentials`) : ok(url);
 }
 
 export function hostname(text: string): Parsed<string> {
@@ -76,7 +76,7 @@ export function fileCount(text: string): Parsed<number> {
 
 export function share(text: string): Parsed<number> {
   if (/^\d+(\.\d+)?$/.test(text) && Number(text) <= 1) return ok(Number(text));
-  return err(`'${text}' is not a share; write a number from 0 to 1, like 0.1`);
+  return err(`'${text}' is not a fraction; write a number from 0 to 1, like 0.1`);
 }
 
 export function durationMs(maxMs = Number.POSITIVE_INFINITY): (text: string) => Parsed<number> {
@@ -84,7 +84,7 @@ export function durationMs(maxMs = Number.POSITIVE_INFINITY): (text: string) => 
     const parsed = parseDurationMs(text, { bareUnit: "secs" });
     if (parsed.ok && parsed.value > 0 && parsed.value <= maxMs) return parsed;
     const limit = Number.isFinite(maxMs) ? ` and at most ${formatDuration(maxMs)}` : "";
-    return err(`'${text}' is not a time above 0${limit}; write ${DURATION_FORM}`);
+    return err(`'${text}' is not a duration above 0${limit}; write ${DURATION_FORM}`);
   };
 }
 
@@ -94,7 +94,7 @@ export function bytes(text: string): Parsed<number> {
 }
 
 export function attributes(text: string): Parsed<readonly mesos.Attribute[]> {
-  if (/^\s*[[{"]/.test(text)) return err("is JSON; write text like rack:r1;level:10");
+  if (/^\s*[[{"]/.test(text)) return err("must not be JSON; use the form rack:r1;level:10");
   const parsed = parseAttributesText(text);
   return parsed.ok ? parsed : err(`: ${describeTextError(parsed.error)}`);
 }
@@ -133,7 +133,7 @@ export function certificates(file: string, readFile: ReadFile): Parsed<string> {
   const read = readFile(file);
   if (!read.ok) return err(`${file}: ${read.error}`);
   if (read.value.includes("-----BEGIN CERTIFICATE-----")) return read;
-  return err(`${file} holds no certificate in PEM form`);
+  return err(`${file} contains no PEM certificate`);
 }
 
 /** Undefined if malformed. The parser's message is dropped because it may quote a password. */
@@ -150,7 +150,7 @@ export function joinToken(text: string): Parsed<Secret> {
   const [token = "", payload = ""] = /^[\w-]+\.([\w-]+)\.[\w-]+$/.exec(text.trim()) ?? [];
   const claims = secretJson(Buffer.from(payload, "base64url").toString());
   if (isObject(claims) && claims.kind === "join") return ok(new Secret(token));
-  return err("is not a join token; make one with `rimrock token create --kind join`");
+  return err("is not a join token; create one with `rimrock token create --kind join`");
 }
 
 /** Returns inline JSON as it is, or the absolute path of the file that holds it. */
@@ -159,7 +159,7 @@ export function dockerConfig(text: string, readFile: ReadFile): Parsed<string> {
   const content = isInline ? ok(text) : readFile(resolve(text));
   if (!content.ok) return err(`${text}: ${content.error}`);
   if (secretJson(content.value) !== undefined) return isInline ? content : path(text);
-  return err(`${isInline ? "" : `${text} `}is not JSON; see what docker login writes`);
+  return err(`${isInline ? "" : `${text} `}is not JSON; use the format of ~/.docker/config.json`);
 }
 
 /** Takes a JSON object, inline or in a file. Errors never quote a value. */
@@ -175,7 +175,7 @@ export function environment(text: string, readFile: ReadFile): Parsed<Record<str
   if (repeated !== undefined) return err(`: ${repeated}`);
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(parsed)) {
-    if (!/^[^=\0]+$/.test(name)) return err(`has the name '${name}', which no variable can have`);
+    if (!/^[^=\0]+$/.test(name)) return err(`has the invalid variable name '${name}'`);
     if (typeof value !== "string" || value.includes("\0")) {
       return err(`has a value that is not a string for ${name}; put it in quotes`);
     }
@@ -188,14 +188,14 @@ export function containerizerNames(text: string): Parsed<readonly ContainerizerN
   const names = commaList(text);
   const known = names.filter((name) => name === "mesos" || name === "docker");
   if (new Set(known).size === names.length) return ok(known);
-  return err(`'${text}' is none of mesos, docker and mesos,docker`);
+  return err(`'${text}' must be mesos, docker or mesos,docker`);
 }
 
 export function gpuDevices(text: string): Parsed<readonly number[]> {
   const words = commaList(text);
   const valid = new Set(words.filter((word) => /^\d{1,4}$/.test(word)));
   if (valid.size === words.length) return ok(words.map(Number));
-  return err(`'${text}' is not a list of GPUs; write minor numbers, each once, like 0,1`);
+  return err(`'${text}' is not a list of GPUs; use distinct device minor numbers, like 0,1`);
 }
 
 /** Returns whether images are enabled. */
@@ -204,29 +204,31 @@ export function imageProviders(text: string): Parsed<boolean> {
   if (names.length === 1 && names[0] === "NONE") return ok(false);
   const other = names.find((name) => name !== "DOCKER");
   if (other === undefined) return ok(true);
-  return err(`names '${other}'; this agent has images of DOCKER, or NONE`);
+  return err(`has the unsupported image type '${other}'; use DOCKER or NONE`);
 }
 
 export function imageBackend(text: string): Parsed<true> {
   if (text === "overlay") return ok(true);
-  return err(`'${text}' is not supported; this agent combines layers with overlay`);
+  return err(`'${text}' is not supported; the only backend is overlay`);
 }
 
 export function imageSource(text: string): Parsed<ImageSource> {
   if (text.startsWith("/")) return ok({ kind: "FOLDER", path: resolve(text) });
   const url = httpUrl(text);
   if (url === undefined) {
-    const folder = "the absolute path of a folder with archives of images";
+    const folder = "the absolute path of a directory of image archives";
     return err(`'${text}' is neither a URL like https://registry.example.com nor ${folder}`);
   }
   if (url.pathname === "/" && !url.search && !url.username) return ok({ kind: "REGISTRY", url });
-  return err(`'${text}' has more than a host; leave the rest out`);
+  return err(`'${text}' must not contain a path, query or credentials`);
 }
 
 export function imageStore(text: string): Parsed<string> {
   // The path ends up in mount options, which mount(8) splits at these characters.
   if (!/[,:\\\s"]/.test(resolve(text))) return path(text);
-  return err(`'${resolve(text)}' has a comma, colon, quote, backslash or blank; choose another`);
+  return err(
+    `'${resolve(text)}' contains a comma, colon, quote, backslash or space; choose another directory`,
+  );
 }
 
 const HEADROOM = 0.1;
@@ -245,15 +247,15 @@ export function imageGcConfig(text: string): Parsed<ImageGcConfig> {
   const { image_disk_headroom: headroom = HEADROOM, image_disk_watch_interval: interval } = members;
   const { excluded_images: excluded = [], ...more } = members;
   const other = Object.keys(more).find((name) => !name.startsWith("image_disk_"));
-  if (other !== undefined) return err(`has an unknown member '${other}'; see ${example}`);
+  if (other !== undefined) return err(`has an unknown field '${other}'; see ${example}`);
   if (typeof headroom !== "number" || headroom < 0 || headroom > 1) {
-    return err(": 'image_disk_headroom' is not a share of the disk, from 0 to 1");
+    return err(": 'image_disk_headroom' must be a fraction from 0 to 1");
   }
   const nanoseconds = isObject(interval) ? Number(interval.nanoseconds) : Number.NaN;
   const everyMs = interval === undefined ? EVERY_MS : nanoseconds / NANOSECONDS_PER_MS;
   if (!(everyMs >= 1)) {
     const like = '{"nanoseconds": 60000000000}';
-    return err(`: 'image_disk_watch_interval' is not a time; write one like ${like}`);
+    return err(`: 'image_disk_watch_interval' must be a duration like ${like}`);
   }
   const names = Array.isArray(excluded) ? excluded.filter((name) => typeof name === "string") : [];
   if (!Array.isArray(excluded) || names.length < excluded.length) {

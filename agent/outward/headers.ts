@@ -30,13 +30,13 @@ export function readHeaders(sources: HeaderSources): Result<ExtraHeaders, string
     if (!option.startsWith("@")) {
       return err(
         "--header takes @FILE, because other users can read a command line; " +
-          `put lines like 'Name: value' into a file or into ${HEADERS_VARIABLE}`,
+          `put lines like 'Name: value' in a file or in ${HEADERS_VARIABLE}`,
       );
     }
     const text = sources.readFile(option.slice(1));
     const parsed = text.ok ? parseHeaders(text.value) : text;
     if (!parsed.ok) return err(`--header ${option}: ${parsed.error}`);
-    if (parsed.value.size === 0) return err(`--header ${option}: it holds no header`);
+    if (parsed.value.size === 0) return err(`--header ${option}: the file contains no headers`);
     headers.push(...parsed.value);
   }
   return ok(new Map(headers));
@@ -44,16 +44,17 @@ export function readHeaders(sources: HeaderSources): Result<ExtraHeaders, string
 
 /** Parses lines of `Name: value`, and skips blank lines and comments. The error is a clause. */
 export function parseHeaders(text: string): Result<ExtraHeaders, string> {
-  if (text.length > TEXT_LENGTH_MAX) return err(`it has more than ${TEXT_LENGTH_MAX} characters`);
+  if (text.length > TEXT_LENGTH_MAX)
+    return err(`the headers are longer than ${TEXT_LENGTH_MAX} characters`);
   const headers = new Map<string, Secret>();
   for (const [at, written] of text.split(/\r\n?|\n/).entries()) {
     const line = written.trim();
     if (line === "" || line.startsWith("#")) continue;
     const wrong = (problem: string) => err(`line ${at + 1} ${problem}`);
     const [, name, value] = /^([\w!#$%&'*+.^`|~-]+):\s*(.+)$/s.exec(line) ?? [];
-    if (name === undefined || value === undefined) return wrong("is not like 'Name: value'");
+    if (name === undefined || value === undefined) return wrong("is not in the form 'Name: value'");
     if (/[^\t -~]/.test(value)) return wrong("has a character that is not printable ASCII");
-    if (OWN_HEADERS.test(name.toLowerCase())) return wrong(`sets ${name}, which Rimrock needs`);
+    if (OWN_HEADERS.test(name.toLowerCase())) return wrong(`sets ${name}, which Rimrock reserves`);
     headers.set(name.toLowerCase(), new Secret(value));
   }
   return ok(headers);
@@ -68,10 +69,10 @@ export function revealHeaders(headers: ExtraHeaders): Record<string, string> {
 export function describeRedirect(location: string, from: URL): string {
   const target = URL.canParse(location, from.href) ? new URL(location, from) : from;
   if (target.hostname === from.hostname && target.protocol !== from.protocol) {
-    return `it redirects to ${target.origin}; use that address`;
+    return `the server redirects to ${target.origin}; use that address`;
   }
   return (
-    `it redirects to ${target.origin}, probably a login page; if an access policy stands in ` +
-    `front of it, give a service token's headers with --header @FILE or ${HEADERS_VARIABLE}`
+    `the server redirects to ${target.origin}, probably a login page; if an access proxy is in ` +
+    `front of the control plane, pass a service token's headers with --header @FILE or ${HEADERS_VARIABLE}`
   );
 }

@@ -58,7 +58,7 @@ export class Outward {
     const options = { ...this.#options, ...(this.#trust && { secureContext: this.#trust }) };
     if (proxy === undefined) return secure ? new HttpsAgent(options) : new HttpAgent(this.#options);
     if (url === undefined) {
-      const why = `the proxy '${proxyShown(proxy)}' is not one like http://HOST:PORT`;
+      const why = `the proxy '${proxyShown(proxy)}' is not a URL like http://HOST:PORT`;
       return failingAgent(secure ? new HttpsAgent() : new HttpAgent(), why);
     }
     // An HTTPS proxy's own certificate is verified too.
@@ -175,9 +175,13 @@ export class TunnelAgent extends HttpsAgent {
         return;
       }
       socket.destroy();
-      fail(new Error(`the proxy answers ${answer.statusCode} ${answer.statusMessage}`.trimEnd()));
+      fail(
+        new Error(
+          `the proxy responded with ${answer.statusCode} ${answer.statusMessage}`.trimEnd(),
+        ),
+      );
     });
-    asked.once("timeout", () => asked.destroy(new Error("the proxy does not answer")));
+    asked.once("timeout", () => asked.destroy(new Error("the proxy is not responding")));
     asked.on("error", fail);
     asked.end();
     return undefined;

@@ -8,7 +8,7 @@ export function openTransport(caFile?: string): Transport {
   if (caFile === undefined) return outwardTransport();
   const certificates = readFileSync(caFile, "utf8");
   if (certificates.includes("-----BEGIN CERTIFICATE-----")) return outwardTransport(certificates);
-  throw new Error(`${caFile} holds no certificate in PEM form`);
+  throw new Error(`${caFile} contains no PEM certificate`);
 }
 
 /** `certificates`: PEM, trusted besides the public ones. */

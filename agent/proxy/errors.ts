@@ -17,16 +17,16 @@ const REFUSALS = {
   PAGE_FOREIGN: {
     status: 403,
     sentence:
-      "Pages of other sites may not ask this cluster; ask it by its address, or as localhost.",
+      "Requests from other websites are not allowed; open this cluster by its IP address or as localhost.",
   },
   BODY_MALFORMED: {
     status: 400,
     sentence:
-      "The body of this request is not framed as HTTP/1.1 says; check its length or chunks.",
+      "The body of this request is not valid HTTP/1.1; check its Content-Length or chunked encoding.",
   },
   BODY_TOO_SLOW: {
     status: 408,
-    sentence: "The body of this request did not arrive in time; send it again, whole.",
+    sentence: "The body of this request did not arrive in time; send the whole request again.",
   },
   BODY_TOO_LARGE: {
     status: 413,
@@ -34,18 +34,18 @@ const REFUSALS = {
   },
   EXPECTATION_UNKNOWN: {
     status: 417,
-    sentence: "The Expect header asks for something other than 100-continue; leave it out.",
+    sentence: "The Expect header supports only 100-continue; remove the header.",
   },
   /** Nothing of the request was sent. */
   CONTROL_PLANE_AWAY: {
     status: 503,
-    sentence: "The control plane is restarting and did not see this request; send it again.",
+    sentence: "The control plane is restarting and did not receive this request; send it again.",
   },
   /** The request, or a part of it, was sent, and no answer came. */
   CONTROL_PLANE_LOST: {
     status: 502,
     sentence:
-      "The control plane ended before it answered; the call may have taken effect. Look before you send it again.",
+      "The control plane exited before it responded; the request may have taken effect. Check before you retry.",
   },
 } as const;
 
@@ -94,7 +94,7 @@ export function refuseUpgrade(socket: Duplex, refusal: Refusal): void {
 
 /** CONNECT asks for a tunnel, and Node hands over the bare connection for that. */
 export function refuseTunnel(socket: Duplex): void {
-  const sentence = "This is not a proxy: CONNECT is not served.\n";
+  const sentence = "This server is not a forward proxy: CONNECT is not supported.\n";
   socket.end(closingAnswer(405, sentence, "Allow: GET, HEAD, POST\r\n"));
 }
 
@@ -127,9 +127,10 @@ function closingAnswer(status: number, sentence: string, headers = ""): string {
 
 function headRefusal({ code, message }: NodeJS.ErrnoException): string {
   if (code === "HPE_HEADER_OVERFLOW") {
-    return closingAnswer(431, "The request's path and headers are too long together.\n");
+    return closingAnswer(431, "The request's path and headers exceed the size limit.\n");
   }
-  if (code === TOO_SLOW) return closingAnswer(408, "The request's head did not arrive in time.\n");
+  if (code === TOO_SLOW)
+    return closingAnswer(408, "The request's headers did not arrive in time.\n");
   return closingAnswer(400, `This is not a well-formed HTTP/1.1 request (${code ?? message}).\n`);
 }
 

@@ -116,7 +116,7 @@ export class AgentRunner {
       perform: (effect) => void this.#perform(effect),
       serveCall: ({ callId, call }) =>
         serveLinkedCall(callPort(this.host.session, callId), call, options.answerCall).catch(
-          (cause) => options.log(`a call of the API through the link failed: ${cause}`),
+          (cause) => options.log(`an agent API call relayed by the master failed: ${cause}`),
         ),
       stop: () => this.#stop(),
       exit: options.exit,
@@ -138,8 +138,8 @@ export class AgentRunner {
     const { orphans } = recovery;
     this.#options.containers.recovered();
     const alive = containers.filter(({ state }) => state === "RUNNING");
-    if (known.length > 0) log(`recovered ${alive.length} running of ${known.length} tasks`);
-    if (orphans.length > 0) log(`removed ${orphans.length} containers that no task belongs to`);
+    if (known.length > 0) log(`recovered ${known.length} tasks, ${alive.length} still running`);
+    if (orphans.length > 0) log(`removed ${orphans.length} orphaned containers`);
     this.#recoverSecrets(alive.map(({ containerId }) => containerId));
     this.#sampler.start(state.run.values(), readIfReadable(this.#options.usageFile));
     this.host.submit({ type: "RECOVERED", containers });
@@ -168,7 +168,9 @@ export class AgentRunner {
     this.#restorations.delete(launch.containerId);
     if (fetched === undefined) return;
     if (!fetched.ok)
-      log(`the checks of ${launch.task.task_id.value} lack a secret: ${fetched.error}`);
+      log(
+        `cannot load a secret for the health checks of task ${launch.task.task_id.value}: ${fetched.error}`,
+      );
     specs.launch(this.#secrets.resolved(launch));
   }
 
@@ -292,7 +294,9 @@ export class AgentRunner {
     const updated = await containerizer.update(containerId, limits);
     // A container that has ended needs no limits.
     if (updated.ok || updated.error.code === "CONTAINER_NOT_RUNNING") return;
-    log(`the limits of container ${containerId} stay: ${describeLaunchError(updated.error)}`);
+    log(
+      `cannot update the resource limits of container ${containerId}: ${describeLaunchError(updated.error)}`,
+    );
   }
 
   #removeVolume(volume: VolumeName): Result<void, string> {

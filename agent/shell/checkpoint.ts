@@ -226,12 +226,12 @@ export function describeCheckpointError(error: CheckpointError): string {
       return `cannot ${error.operation} ${error.path}: ${error.errno}`;
     case "DAMAGED":
       return (
-        `${error.path} is damaged at line ${error.line}; ` +
+        `${error.path} is corrupt at line ${error.line}; ` +
         "restore it, or give the agent an empty --work-dir (its tasks are then reported lost)"
       );
     case "OTHER_FORMAT":
       return (
-        `${error.path} has format ${error.format}, this agent reads ${FORMAT}; ` +
+        `${error.path} has format ${error.format}, but this agent reads format ${FORMAT}; ` +
         "run the version that wrote it, or give the agent an empty --work-dir"
       );
   }

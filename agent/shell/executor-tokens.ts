@@ -62,9 +62,11 @@ export function readExecutorKey(metaDirectory: string): Result<Buffer, string> {
     const key = readOrMake(path);
     chmodSync(path, 0o600);
     if (key.length === KEY_BYTES) return ok(key);
-    return err(`${path} is no key of ${KEY_BYTES} bytes; remove it, and a new one is made`);
+    return err(
+      `${path} is not a ${KEY_BYTES}-byte key; delete the file, and the agent will generate a new key`,
+    );
   } catch (cause) {
-    return err(`cannot use the key of the executors' tokens, ${path}: ${errnoOf(cause)}`);
+    return err(`cannot use the signing key for executor tokens, ${path}: ${errnoOf(cause)}`);
   }
 }
 
@@ -96,8 +98,9 @@ export function executorEnvironment(
 ): Result<Readonly<Record<string, string>>, string> {
   if (custom === undefined) return ok({});
   if (hasOwnNetwork(task.container) && endpoint.startsWith("127.")) {
-    const what = `the executor's container has a network of its own, from which the agent's API at`;
-    const way = "start the agent with --listen and an address that it reaches, or use network HOST";
+    const what = `the executor's container has its own network, from which the agent's API at`;
+    const way =
+      "start the agent with --listen set to an address that the container can reach, or use network HOST";
     return err(`${what} ${endpoint} cannot be reached; ${way}`);
   }
   const frameworkId = framework.id?.value ?? "";

@@ -136,6 +136,6 @@ function guarded(path: string, work: () => void): Result<void, string> {
     work();
     return ok(undefined);
   } catch (cause) {
-    return err(`cannot keep the history in ${path}: ${errnoOf(cause)}`);
+    return err(`cannot store the task history in ${path}: ${errnoOf(cause)}`);
   }
 }

@@ -129,7 +129,7 @@ export class AgentHost {
     const committed = this.#ports.commit(batch);
     if (committed.ok) {
       if (this.#isDiskFull) {
-        this.#runtime.log("there is room on the disk again: the agent goes on");
+        this.#runtime.log("disk space is available again: the agent is resuming");
         this.#setDiskFull(false);
         this.#runtime.soon(() => this.#drain());
       }
@@ -137,7 +137,9 @@ export class AgentHost {
     } else if (committed.error.isDiskFull) {
       this.#waitForDisk(batch, committed.error);
     } else {
-      this.#runtime.log(`${committed.error.message}; the agent ends, its tasks keep running`);
+      this.#runtime.log(
+        `${committed.error.message}; the agent is exiting, and its tasks keep running`,
+      );
       this.leave({ type: "CHECKPOINT_FAILED" });
     }
   }
@@ -145,7 +147,9 @@ export class AgentHost {
   #waitForDisk(batch: Batch, { message }: CommitError): void {
     const { retries } = batch;
     if (retries === 0) {
-      this.#runtime.log(`${message}; the agent waits for room on the disk, its tasks keep running`);
+      this.#runtime.log(
+        `${message}; the agent is paused until disk space is available, and its tasks keep running`,
+      );
       this.#setDiskFull(true);
     } else if (retries % SIGN_OF_LIFE_RETRIES === 0) {
       // Nothing else is sent meanwhile, and the relay considers a silent agent dead.
@@ -156,7 +160,7 @@ export class AgentHost {
 
   #setDiskFull(isFull: boolean): void {
     this.#isDiskFull = isFull;
-    const why = "there is no room on its disk for what it has to write down";
+    const why = "the agent cannot save its state because its disk is full";
     const standing = holdBack(this.#state, isFull ? why : undefined);
     if (standing !== undefined) this.session.sendStanding(standing);
   }

@@ -35,7 +35,7 @@ export function taskLines(changes: readonly Change[]): Parameters<Log>[] {
     // Check results concern only the framework, and may change every time.
     if (reason === "REASON_TASK_CHECK_STATUS_UPDATED") continue;
     const isHealth = reason === "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED";
-    const what = isHealth ? (healthy === true ? "healthy" : "not healthy") : state;
+    const what = isHealth ? (healthy === true ? "healthy" : "unhealthy") : state;
     const why = message === undefined ? "" : `: ${message}`;
     lines.push([
       `task ${taskId} of ${frameworkId} is ${what}${why}`,

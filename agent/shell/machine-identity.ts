@@ -34,7 +34,7 @@ export function claimWorkDirectory(
   if (oldDigest !== undefined && oldDigest !== digest && oldIp !== ip) {
     return err(
       `this work directory was last used on another machine (${oldIp}). If this machine replaces ` +
-        `that one for good, remove ${path}; for an additional agent, choose a new --work-dir`,
+        `that machine permanently, delete ${path}; for an additional agent, choose a new --work-dir`,
     );
   }
   const written = writePrivate(path, `${digest} ${ip}\n`);

@@ -29,8 +29,8 @@ export function reconfigure(
   const objection = before.value && reconfigurationObjection(before.value, info, policy);
   if (objection !== undefined) {
     return err(
-      `${objection}, and --reconfiguration-policy ${policy} does not allow it; start the agent as it ` +
-        "was, or give --reconfiguration-policy any",
+      `${objection}, and --reconfiguration-policy ${policy} does not allow it; restore the previous ` +
+        "settings, or pass --reconfiguration-policy any",
     );
   }
   try {
@@ -51,20 +51,20 @@ export function reconfigurationObjection(
   if (policy === "any") return undefined;
   const isEqual = policy === "equal";
   if (before.hostname !== now.hostname) {
-    return `the agent was ${before.hostname} and would be ${now.hostname}`;
+    return `the agent's hostname changed from ${before.hostname} to ${now.hostname}`;
   }
   const [had, has] = [resourcesOf(before), resourcesOf(now)];
   if (!contains(has, had) || (isEqual && !contains(had, has))) {
-    return `its resources were ${formatResources(had)} and would be ${formatResources(has)}`;
+    return `the agent's resources changed from ${formatResources(had)} to ${formatResources(has)}`;
   }
   const [oldTexts, newTexts] = [attributeTexts(before), attributeTexts(now)];
   const lost = oldTexts.filter((text) => !newTexts.includes(text));
   const come = newTexts.filter((text) => !oldTexts.includes(text));
-  if (lost.length > 0) return `its attribute ${lost[0]} would be gone`;
-  if (isEqual && come.length > 0) return `its attribute ${come[0]} would be new`;
+  if (lost.length > 0) return `the agent's attribute ${lost[0]} was removed`;
+  if (isEqual && come.length > 0) return `the agent's attribute ${come[0]} was added`;
   const [oldDomain, newDomain] = [domainText(before), domainText(now)];
   if (oldDomain === newDomain || (!isEqual && oldDomain === undefined)) return undefined;
-  return `its domain was ${oldDomain ?? "none"} and would be ${newDomain ?? "none"}`;
+  return `the agent's fault domain changed from ${oldDomain ?? "none"} to ${newDomain ?? "none"}`;
 }
 
 /** A torn or outdated file must not keep the agent from starting. */

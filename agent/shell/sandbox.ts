@@ -178,7 +178,7 @@ function guarded(path: string, make: () => Result<string, string>): Result<strin
   try {
     return make();
   } catch (cause) {
-    return err(`cannot make the sandbox ${path}: ${errnoOf(cause)}`);
+    return err(`cannot create the sandbox ${path}: ${errnoOf(cause)}`);
   }
 }
 

@@ -44,10 +44,14 @@ export function handleSignals(
   }
   process.once("SIGUSR1", () => {
     sendToGuard(DISMISSED);
-    log("the agent ends its tasks, and itself when the master has heard of all of them");
+    log(
+      "shutting down: stopping all tasks, then exiting once the master has received their final status",
+    );
     host.submit({ type: "SHUTDOWN", reason: "ASKED" });
     setTimeout(() => {
-      log("not all of it was heard of in time; the next agent on this work directory tells it");
+      log(
+        "timed out reporting final task statuses; the next agent with this work directory will report them",
+      );
       host.leave({ type: "ASKED" });
     }, REPORTED_DEADLINE_MS);
   });
@@ -63,14 +67,14 @@ export function exit(reason: LeaveReason, log: Log): never {
   switch (reason.type) {
     case "SIGNAL":
       log(
-        "the agent ends; its tasks keep running, the next agent on this work directory finds them",
+        "the agent is exiting; its tasks keep running, and the next agent with this work directory will recover them",
       );
       return process.exit(0);
     case "ASKED":
-      log("the agent and its tasks have ended, as they were asked to");
+      log("shutdown complete: the agent and its tasks have stopped");
       return process.exit(0);
     case "PARENT_ENDED":
-      log("the agent and its tasks end with the process that started it");
+      log("the parent process exited, so the agent and its tasks are stopping");
       return process.exit(0);
     case "MASTER_SHUTDOWN": {
       const why = reason.message === "" ? "" : ` (${reason.message})`;
@@ -79,7 +83,7 @@ export function exit(reason: LeaveReason, log: Log): never {
       return process.exit(REMOVED_BY_MASTER);
     }
     case "UPGRADE":
-      log("the agent restarts for its upgrade; its tasks keep running");
+      log("the agent is restarting to upgrade; its tasks keep running");
       return process.exit(RESTART_WANTED);
     case "CHECKPOINT_FAILED":
       return process.exit(1);
@@ -93,7 +97,7 @@ export async function shutDownRunning(
   path: string,
   say: (line: string) => void,
 ): Promise<Result<void, string>> {
-  const nobody = `no agent runs on the work directory ${path}; name it with --work-dir`;
+  const nobody = `no agent is running with the work directory ${path}; specify the agent's directory with --work-dir`;
   if (!existsSync(join(path, "meta"))) return err(nobody);
   const taken = await takeWorkDirectory(path);
   if (taken.ok) {
@@ -103,20 +107,22 @@ export async function shutDownRunning(
   if (taken.error.code !== "IN_USE") return err(describeWorkDirectoryError(taken.error));
   const pid = Number(taken.error.pid);
   if (!isAgent(pid, join(path, "meta", "pid"))) {
-    return err(`the process of the agent on ${path} cannot be found; end it by hand`);
+    return err(`cannot find the process of the agent that uses ${path}; stop it manually`);
   }
   try {
     process.kill(pid, "SIGUSR1");
   } catch (cause) {
-    return err(`the agent on ${path} (process ${pid}) cannot be told to end: ${errnoOf(cause)}`);
+    return err(`cannot signal the agent that uses ${path} (process ${pid}): ${errnoOf(cause)}`);
   }
-  say(`process ${pid} ends its tasks`);
+  say(`the agent (process ${pid}) is stopping its tasks`);
   let lastProgressMs = performance.now();
   while (isAgent(pid, join(path, "meta", "pid"))) {
     await sleep(POLL_MS);
     if (performance.now() - lastProgressMs < PROGRESS_MS) continue;
     lastProgressMs = performance.now();
-    say(`process ${pid} still waits for its tasks, or for the master to hear of their ends`);
+    say(
+      `the agent (process ${pid}) is still waiting for its tasks to exit, or for the master to receive their final status`,
+    );
   }
   return ok(undefined);
 }

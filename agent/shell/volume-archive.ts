@@ -92,7 +92,9 @@ export async function unpackArchive(
   } catch (cause) {
     if (cause instanceof LayerError) return err(cause.message);
     const code = errnoOf(cause);
-    return err(code.startsWith("Z_") ? "it breaks off or is damaged" : `unpacking failed: ${code}`);
+    return err(
+      code.startsWith("Z_") ? "the archive is truncated or corrupt" : `unpacking failed: ${code}`,
+    );
   } finally {
     await reader.close();
   }
@@ -130,7 +132,7 @@ class Tree {
     const { type, size } = member;
     const name = insideName(member.name);
     if (!"0123456".includes(type) || (type !== "0" && size > 0) || (name === "" && type !== "5"))
-      throw new LayerError(`'${shown(member.name)}' is of the unsupported type '${type}'`);
+      throw new LayerError(`'${shown(member.name)}' has the unsupported type '${type}'`);
     if (type === "3" || type === "4") {
       this.#dropped.devices++;
       return;
@@ -141,7 +143,8 @@ class Tree {
       return;
     }
     this.#count(size);
-    if (this.#folders.has(name)) throw new LayerError(`'${shown(name)}' is a folder and a file`);
+    if (this.#folders.has(name))
+      throw new LayerError(`'${shown(name)}' is in the archive as both a directory and a file`);
     const path = this.#pathOf(name);
     // A later member replaces an earlier one, as in tar.
     await fs.unlink(path).catch(() => {});
@@ -167,7 +170,7 @@ class Tree {
       setIds > 0 &&
         `Cleared the set-user-id or set-group-id bit of ${formatCount(setIds, "file")}.`,
       owners > 0 &&
-        `The agent is not root, so it now owns ${formatCount(owners, "file")} of others.`,
+        `The agent is not root, so it now owns ${formatCount(owners, "file")} that had other owners.`,
     ];
     return { entries: this.#entries, warnings: warnings.filter((it) => it !== false) };
   }
@@ -177,10 +180,14 @@ class Tree {
     await this.#makeFolders(parentOf(name));
     this.#count(0);
     if (this.#folders.size > FOLDERS_MAX)
-      throw new LayerError(`it has more than ${formatCount(FOLDERS_MAX, "folder")}`);
+      throw new LayerError(
+        `the archive has more than ${formatCount(FOLDERS_MAX, "directory", "directories")}`,
+      );
     await fs.mkdir(this.#pathOf(name), 0o700).catch((cause: unknown) => {
       if (errnoOf(cause) !== "EEXIST") throw cause;
-      throw new LayerError(`it has a member below '${shown(name)}', which is not a folder`);
+      throw new LayerError(
+        `the archive has an entry under '${shown(name)}', which is not a directory`,
+      );
     });
     this.#folders.set(name, undefined);
   }
@@ -189,7 +196,9 @@ class Tree {
   async #hardLink({ name, link }: Header, path: Buffer): Promise<void> {
     const target = insideName(link);
     if (!this.#folders.has(parentOf(target)))
-      throw new LayerError(`the hard link '${shown(name)}' leads to no file of the archive`);
+      throw new LayerError(
+        `the hard link '${shown(name)}' does not point to a file in the archive`,
+      );
     await fs.link(this.#pathOf(target), path);
   }
 
@@ -218,7 +227,7 @@ class Tree {
     this.#bytes += BLOCK_BYTES + size;
     if (this.#bytes <= sizeMb * 1_048_576) return;
     throw new LayerError(
-      `its files are larger than the volume's ${formatAmount("disk", sizeMb)}; ` +
+      `the archive's files are larger than the volume's ${formatAmount("disk", sizeMb)}; ` +
         "deploy the service with a larger volume first",
     );
   }
@@ -233,7 +242,7 @@ function insideName(path: string): string {
   if (path.length > 4_096) throw new LayerError(`the name '${shown(path)}…' is too long`);
   const parts = path.split("/").filter((part) => part !== "" && part !== ".");
   if (parts.includes("..") || path.includes("\0"))
-    throw new LayerError(`'${shown(path)}' would leave the volume`);
+    throw new LayerError(`'${shown(path)}' points outside the volume`);
   return parts.join("/");
 }
 

@@ -37,7 +37,7 @@ export function makeVolume(workDirectory: string, volume: VolumeName): Result<st
     makeDirectory(path.value, 0o755);
     return path;
   } catch (cause) {
-    return err(`cannot make the volume ${path.value}: ${errnoOf(cause)}`);
+    return err(`cannot create the volume ${path.value}: ${errnoOf(cause)}`);
   }
 }
 
@@ -66,7 +66,7 @@ export function makeScratchFolder(workDirectory: string): Result<string, string>
     makeDirectory(path, 0o700);
     return ok(path);
   } catch (cause) {
-    return err(`cannot make ${path}: ${errnoOf(cause)}`);
+    return err(`cannot create ${path}: ${errnoOf(cause)}`);
   }
 }
 
@@ -138,8 +138,8 @@ export function linkVolumes(
     const isElsewhere = containerPath.startsWith("/");
     const names = isElsewhere ? [] : folderNames(containerPath);
     if (names === undefined) {
-      const why = "a relative path has to stay inside the task's sandbox";
-      return err(`the volume '${persistenceId}' cannot be at '${containerPath}': ${why}`);
+      const why = "a relative path must stay inside the task's sandbox";
+      return err(`the volume '${persistenceId}' cannot be mounted at '${containerPath}': ${why}`);
     }
     const made = makeVolume(workDirectory, volume);
     if (!made.ok) return made;
@@ -154,7 +154,7 @@ export function linkVolumes(
       makeFolders(sandbox, names.slice(0, -1), account);
       if (!isLinkTo(link, made.value)) symlinkSync(made.value, link);
     } catch (cause) {
-      return err(`cannot put the volume '${persistenceId}' at ${link}: ${errnoOf(cause)}`);
+      return err(`cannot link the volume '${persistenceId}' at ${link}: ${errnoOf(cause)}`);
     }
   }
   return ok(undefined);
@@ -201,6 +201,6 @@ function volumePath(
 ): Result<string, string> {
   const folder = role.replaceAll("/", " ");
   const bad = [folder, persistenceId].find((name) => !isFolderName(name));
-  if (bad !== undefined) return err(`'${bad}' cannot name a volume's folder`);
+  if (bad !== undefined) return err(`'${bad}' is not valid as a volume directory name`);
   return ok(join(workDirectory, "volumes", area, folder, persistenceId));
 }

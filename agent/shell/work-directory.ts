@@ -77,7 +77,7 @@ export async function takeWorkDirectory(
   }
 }
 
-const CHOOSE_ANOTHER = "choose another with --work-dir";
+const CHOOSE_ANOTHER = "choose another directory with --work-dir";
 
 export function describeWorkDirectoryError(error: WorkDirectoryError): string {
   switch (error.code) {
@@ -86,12 +86,12 @@ export function describeWorkDirectoryError(error: WorkDirectoryError): string {
     case "IN_USE": {
       const who =
         error.pid === undefined ? "another agent" : `another agent (process ${error.pid})`;
-      return `${who} uses the work directory ${error.path}; stop it, or ${CHOOSE_ANOTHER}`;
+      return `${who} is using the work directory ${error.path}; stop it, or ${CHOOSE_ANOTHER}`;
     }
     case "NAME_TAKEN":
       return (
-        `process ${error.holder}, which is no agent, keeps agents out of ${error.path} by holding ` +
-        "the name of its lock; find out whose it is, and end it"
+        `process ${error.holder}, which is not an agent, holds the lock for the work directory ${error.path}; ` +
+        "identify that process and stop it"
       );
   }
 }

@@ -170,7 +170,7 @@ async function checkCommand(
   const termination = await containerizer.wait(containerId);
   signal.removeEventListener("abort", end);
   await containerizer.remove(containerId);
-  if (signal.aborted) return { kind: "NONE", why: "the command did not end in time" };
+  if (signal.aborted) return { kind: "NONE", why: "the command timed out" };
   return termination.kind === "EXITED"
     ? { kind: "EXIT_CODE", code: termination.code }
     : { kind: "NONE", why: describeTermination(termination) };

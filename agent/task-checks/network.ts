@@ -39,8 +39,8 @@ export async function checkNetwork(
   const { code, error, stdout } = await captureProgram("nsenter", argv, { input, signal });
   // Written by `makeOneCheck`.
   if (code === 0) return JSON.parse(stdout);
-  const why = `cannot enter the task's network: ${error?.message ?? `nsenter ended with ${code}`}`;
-  return { kind: "NONE", why: signal.aborted ? "no answer in time" : why };
+  const why = `cannot enter the task's network: ${error?.message ?? `nsenter exited with code ${code}`}`;
+  return { kind: "NONE", why: signal.aborted ? "timed out waiting for a response" : why };
 }
 
 /** The child's entry point: reads a check from stdin and prints its result. */
@@ -116,7 +116,7 @@ export async function checkHttp(check: HttpCheck, signal: AbortSignal): Promise<
 
 /** Describes a failed or aborted connection. */
 function describeFailure(cause: NodeJS.ErrnoException, signal: AbortSignal): string {
-  if (signal.aborted) return "no answer in time";
+  if (signal.aborted) return "timed out waiting for a response";
   return cause.code === "ECONNREFUSED" ? REFUSED : (cause.code ?? cause.message);
 }
 
@@ -234,7 +234,7 @@ class Head {
     const last = this.#take(this.#line.replace(/\r$/, ""));
     if (last !== undefined) return last;
     if (this.#status !== undefined) return { status: this.#status, location: this.#location };
-    return { cause: new Error("closed without an answer") };
+    return { cause: new Error("connection closed without a response") };
   }
 
   #take(line: string): Answer | undefined {
@@ -242,7 +242,7 @@ class Head {
       // Some servers send an empty line first.
       if (line === "") return undefined;
       const status = /^HTTP(?:\/[\d.]+)?[ \t]+(\d{3})(?!\d)/i.exec(line)?.[1];
-      if (status === undefined) return { cause: new Error("an answer that is not HTTP") };
+      if (status === undefined) return { cause: new Error("the response is not HTTP") };
       this.#status = Number(status);
       // Read all headers of interim responses (100, 103) and redirects.
       const isBefore = this.#status < 200 && this.#status !== 101;

@@ -21,14 +21,15 @@ export function upgradeContext(config: Config, env: NodeJS.ProcessEnv): UpgradeC
 }
 
 function obstacleOf(config: Config, file: string): string | undefined {
-  if (config.forbidsUpgrades) return "its machine's owner forbids upgrades (--no-upgrades)";
-  if (config.dieWithParent) return "it belongs to the program that started it; restart that one";
+  if (config.forbidsUpgrades) return "remote upgrades are disabled on this agent (--no-upgrades)";
+  if (config.dieWithParent)
+    return "the agent is managed by its parent process, such as `rimrock start`; upgrade and restart that process";
   if (ignoreErrors(() => realpathSync(process.argv[1] ?? "")) !== file) {
-    return "it runs from a checkout or an npm package; update that, and restart the agent";
+    return "the agent runs from a source checkout or an npm package; update that, and restart the agent";
   }
   if (!config.isSupervised) {
-    return "no service manager would restart it; run the installer, or see the agent's --supervised";
+    return "no service manager would restart the agent; use the installer, or run the agent under a service manager with --supervised";
   }
   const folder = dirname(file);
-  return canAccess(folder, constants.W_OK) ? undefined : `it cannot write to ${folder}`;
+  return canAccess(folder, constants.W_OK) ? undefined : `the agent cannot write to ${folder}`;
 }

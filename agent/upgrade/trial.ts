@@ -41,7 +41,7 @@ type Verdict =
 const STOP_MS = 5_000;
 const POLL_MS = 20;
 const STOP_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
-const INTERRUPTED = "the agent or its machine was stopped during the trial";
+const INTERRUPTED = "the agent or its machine was stopped while the new version was being tested";
 
 /** Returns this process's exit code, or undefined if it should run as the agent. */
 export async function resumeUpgrade(context: UpgradeContext): Promise<number | undefined> {
@@ -59,7 +59,7 @@ export async function resumeUpgrade(context: UpgradeContext): Promise<number | u
     failed(`the new agent cannot be installed: ${errnoOf(cause)}`),
   );
   if (verdict.type === "PASSED") {
-    log(`the agent ${shortDigest(record.sha256)} has passed its trial, and is installed`);
+    log(`agent version ${shortDigest(record.sha256)} passed its test run, and is now installed`);
     return RESTART_WANTED;
   }
   installation.giveUp(verdict.type === "FAILED" ? verdict.why : INTERRUPTED);
@@ -79,7 +79,7 @@ async function tryCandidate(context: UpgradeContext, plan: TrialPlan): Promise<V
   const record = { state: "ON_TRIAL", guard: identityOf(process.pid) } as const;
   // Written first, so that a candidate that crashes the machine gets no second try.
   installation.write(record);
-  log(`the agent ${shortDigest(plan.sha256)} starts on trial`);
+  log(`starting a test run of agent version ${shortDigest(plan.sha256)}`);
   const argv = [...invocation.nodeArgs, candidateFile, ...invocation.args];
   const child = spawn(process.execPath, argv, {
     env: { ...invocation.env, [TRIAL_VARIABLE]: "yes" },
@@ -108,8 +108,8 @@ function watch(child: ChildProcess, { timeoutMs, trialMs }: TrialPlan): Promise<
   const silence = setTimeout(() => {
     const what =
       registeredMs === undefined
-        ? "did not register and get a call within"
-        : "hung or was cut off for";
+        ? "did not register and receive a request from the master within"
+        : "was unresponsive or disconnected for";
     end(failed(`the new agent ${what} ${formatDuration(timeoutMs)}`));
   }, timeoutMs);
   const stop = (): void => end({ type: "STOPPED", exitCode: 0 });
@@ -132,7 +132,7 @@ function watch(child: ChildProcess, { timeoutMs, trialMs }: TrialPlan): Promise<
       for (const name of STOP_SIGNALS) process.off(name, stop);
       process.off("SIGUSR1", endTasks);
       if (isDismissed) return resolve({ type: "STOPPED", exitCode: code ?? 1 });
-      resolve(verdict ?? failed(`the new agent ended with ${signal ?? `status ${code}`}`));
+      resolve(verdict ?? failed(`the new agent exited with ${signal ?? `status ${code}`}`));
     });
   });
 }

@@ -65,7 +65,7 @@ export class Upgrader {
     this.#target = upgrade.sha256;
     this.#failure = undefined;
     installation.clear();
-    log(`an upgrade to the agent ${shortDigest(upgrade.sha256)} begins`);
+    log(`upgrading to agent version ${shortDigest(upgrade.sha256)}`);
     const staged = await this.#stage(upgrade).catch((cause) =>
       err(`the new agent cannot be stored as ${installation.candidateFile}: ${errnoOf(cause)}`),
     );
@@ -78,7 +78,7 @@ export class Upgrader {
   #failed(why: string): void {
     this.#target = undefined;
     this.#failure = why;
-    this.#options.log(`the last upgrade failed, and this agent stays: ${why}`);
+    this.#options.log(`the last upgrade failed, so the agent keeps its current version: ${why}`);
   }
 
   async #stage({ sha256, timeout_ms, trial_ms }: link.Upgrade): Promise<Result<void, string>> {
@@ -89,7 +89,9 @@ export class Upgrader {
     const found = digestOf(file.value);
     if (found !== sha256) {
       const digests = `${shortDigest(found)}, not ${shortDigest(sha256)}`;
-      return err(`the download has the digest ${digests}; a deploy or a proxy has changed it`);
+      return err(
+        `the download has the digest ${digests}; the control plane was redeployed, or a proxy modified the file`,
+      );
     }
     installation.stage(file.value);
     const checked = await checkCandidate(this.#options);
@@ -117,7 +119,7 @@ async function checkCandidate(context: UpgradeContext): Promise<Result<void, str
   if (exit.code === 0) return ok(undefined);
   const [finding] =
     /^.*FAILED.*|^\w*Error\b.*|^rimrock-agent: .*/m.exec(exit.stdout + exit.stderr) ?? [];
-  const how = exit.error?.message ?? `it ended with ${exit.signal ?? `status ${exit.code}`}`;
+  const how = exit.error?.message ?? `it exited with ${exit.signal ?? `status ${exit.code}`}`;
   const why = cutText(finding?.replace(/\s+/g, " ") ?? how, QUOTED_LENGTH_MAX);
   return err(`the new agent failed its check: ${why}`);
 }

@@ -39,10 +39,10 @@ test.each([
   ["--join", tokenOf("admin"), "", "is not a join token"],
   ["--join", "hush", "", "is not a join token"],
   ["--header", "A: hush", "", "takes @FILE"],
-  ["--header", "@f", "# hush\n", "holds no header"],
-  ["--header", "@f", "A: b\nhush", "line 2 is not like"],
+  ["--header", "@f", "# hush\n", "contains no headers"],
+  ["--header", "@f", "A: b\nhush", "line 2 is not in the form"],
   ["--header", "@f", "A: hush\u00e9", "not printable ASCII"],
-  ["--header", "@f", "Authorization: hush", "which Rimrock needs"],
+  ["--header", "@f", "Authorization: hush", "which Rimrock reserves"],
 ])("%s %s (%j) is refused without being quoted", (option, value, file, sentence) => {
   const outcome = read([option, value], {}, file);
   expect(outcome).toContain(sentence);
@@ -58,7 +58,7 @@ test("a header in a file overrides the one in the variable", () => {
   expect(headers.ok && revealHeaders(headers.value)).toEqual({ a: "1", b: "3:4" });
 });
 
-test("a key file that cannot be written, or is damaged, is reported by its path", () => {
+test("a key file that cannot be written, or is corrupt, is reported by its path", () => {
   const work = mkdtempSync(join(tmpdir(), "rimrock-key-"));
   onTestFinished(() => rmSync(work, { recursive: true }));
   const path = join(work, "meta/machine-key");
@@ -66,7 +66,7 @@ test("a key file that cannot be written, or is damaged, is reported by its path"
   expect(keyFile(work).write(newMachineKey())).toEqual(err(`cannot write ${path}: ENOENT`));
   mkdirSync(join(work, "meta"));
   writeFileSync(path, '{"pem":"');
-  expect(keyFile(work).read()).toEqual(err(expect.stringContaining(`${path} is damaged`)));
+  expect(keyFile(work).read()).toEqual(err(expect.stringContaining(`${path} is corrupt`)));
 });
 
 test("an agent with a join token goes on without credentials at an older control plane", async () => {

@@ -67,7 +67,7 @@ test("the folder's root secret is private and lasts; a damaged one is not replac
   expect(takeRootSecrets(user.home, {})).toEqual(takeRootSecrets(user.home, {}));
   expect(statSync(join(user.home, "root-secret")).mode & 0o777).toBe(0o600);
   user.file("", "root-secret");
-  expect(() => takeRootSecrets(user.home, {})).toThrow("damaged");
+  expect(() => takeRootSecrets(user.home, {})).toThrow("corrupt");
 });
 
 test("the environment's newest root secret signs, and no credential stays there", async () => {

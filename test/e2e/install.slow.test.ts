@@ -104,7 +104,7 @@ test("a FAILED check or an unknown argument installs nothing", async () => {
   expect(textOf(wrong)).toMatch(/nothing was installed; fix the FAILED checks, turn off/);
   const unknown = install(url, `--root ${root} --nmae x`);
   expect(await unknown.ended).toBe(1);
-  expect(textOf(unknown)).toContain("there is no option '--nmae'; see --help");
+  expect(textOf(unknown)).toContain("unknown option '--nmae'; see --help");
   const forced = install(url, `--root ${root} --resources 'cpus:-1' --force ${given}`);
   expect(await forced.ended, textOf(forced)).toBe(0);
   expect(existsSync(join(root, "etc/rimrock/agent.json"))).toBe(true);

@@ -83,6 +83,6 @@ test("agent and command work behind a proxy, with a private certificate authorit
   );
   expect(await run.ended, textOf(run)).toBe(4);
   expect(run.out).toContain("through");
-  expect(textOf(agent)).not.toContain("no WebSocket");
+  expect(textOf(agent)).not.toContain("cannot open a WebSocket");
   expect(new Set(proxy.asked)).toEqual(new Set([`CONNECT ${HOST}:${port}`]));
 });

@@ -22,7 +22,7 @@ describe("restarts", () => {
     for (let count = 0; count < 20; count++) {
       const { delayMs, line } = policy(death(100, "SIGKILL"));
       expect(delayMs).toBeLessThanOrEqual(500);
-      expect(line).toBe("agent-1 ended (SIGKILL): starting it again");
+      expect(line).toBe("agent-1 exited (SIGKILL): restarting it");
     }
   });
 
@@ -31,7 +31,7 @@ describe("restarts", () => {
     for (let count = 0; count < 5; count++) policy(death(100));
     expect(policy(death(100))).toEqual({
       delayMs: 5_000,
-      line: "agent-1 ended (SIGSEGV) again: trying every 5 s",
+      line: "agent-1 exited (SIGSEGV) again: retrying every 5 s",
     });
     expect(policy(death(100))).toEqual({ delayMs: 5_000, line: undefined });
   });
@@ -45,7 +45,9 @@ describe("restarts", () => {
   test("an agent that the master removed is not started again, and the line says so", () => {
     const { delayMs, line } = createRestartPolicy()({ ...death(50), code: 20, signal: null });
     expect(delayMs).toBeUndefined();
-    expect(line).toMatch(/^agent-1 ended \(exit code 20: .*it is not started again$/);
+    expect(line).toMatch(
+      /^agent-1 exited \(exit code 20: .*not restarting it, because it was removed from the cluster$/,
+    );
   });
 
   test("the line quotes the last output of a process that exited by itself", () => {

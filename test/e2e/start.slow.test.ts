@@ -50,7 +50,7 @@ describe("startup errors", () => {
   test("a port that no client would call is refused at once", async () => {
     const refused = rimrock(["start", "--data", newFolder(), "--port", "5060"]);
     expect(await refused.ended).toBe(1);
-    expect(refused.err).toEqual([expect.stringMatching(/port 5060 .*fetch refuse.*--port/)]);
+    expect(refused.err).toEqual([expect.stringMatching(/port 5060 .*fetch\(\) block.*--port/)]);
   });
 
   test("an impossible folder gets one line that says what to do", async () => {
@@ -65,7 +65,7 @@ describe("startup errors", () => {
   });
 
   test.each([
-    ["", /--data names no folder/],
+    ["", /--data is empty/],
     ["/proc/nothing", /cannot write to \/proc\/nothing .*--data/],
   ])("--data '%s' is refused at once", async (data, words) => {
     const refused = rimrock(["start", "--data", data, "--port", "0"]);
@@ -157,7 +157,7 @@ describe("process exits", () => {
         what: () => `${cluster.url} answers after ${name} was killed`,
       });
       expect(answer.status).toBe(200);
-      expect(cluster.err.slice(before)).toEqual([`${name} ended (SIGKILL): starting it again`]);
+      expect(cluster.err.slice(before)).toEqual([`${name} exited (SIGKILL): restarting it`]);
     }
   });
 

@@ -53,7 +53,7 @@ test("an agent returns from a release that crashes, takes a good one, and keeps 
   const failed = command("agent", "upgrade", "n1", "--trial", "1h");
   expect(await failed.ended).toBe(1);
   expect(textOf(failed)).toContain(
-    "failed: the new agent ended with status 3; the previous version is still running",
+    "failed: the new agent exited with status 3; the previous version is still running",
   );
   expect(readFileSync(file, "utf8") === old).toBe(true);
 
@@ -64,11 +64,11 @@ test("an agent returns from a release that crashes, takes a good one, and keeps 
   expect(statSync(file).mode & 0o777).toBe(0o644);
   expect(readdirSync(join(root, "opt/rimrock"))).toEqual(["rimrock-agent.mjs"]);
 
-  expect(textOf(agent)).not.toContain("using long polls");
+  expect(textOf(agent)).not.toContain("using long polling");
   policy.carriesSockets = false;
   served.suffix = "// A release whose trial goes by polls.\n";
   await succeed(command("agent", "upgrade", "--all", "--trial", "0s"));
-  await says(agent, /using long polls/);
+  await says(agent, /using long polling/);
   expect(readFileSync(file, "utf8") === old + served.suffix).toBe(true);
 
   writeFileSync(join(root, "end"), "");

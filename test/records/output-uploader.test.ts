@@ -127,7 +127,7 @@ test("tasks share requests, and one that fails holds up no other", async () => {
   await machine.uploader.flush();
   expect(machine.lines).toEqual([
     expect.stringContaining("refused"),
-    expect.stringContaining("not kept"),
+    expect.stringContaining("will not be uploaded"),
   ]);
   expect([readdirSync(machine.notes), vi.getTimerCount()]).toEqual([[], 0]);
 });

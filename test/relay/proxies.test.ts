@@ -13,7 +13,7 @@ test.each(["SWALLOWS_101", "DROPS_FRAMES"] as const)(
       await pass(1_000);
       expect(commands).toHaveLength(count);
     }
-    expect([errors, machine.logged]).toEqual([[], [expect.stringContaining("using long polls")]]);
+    expect([errors, machine.logged]).toEqual([[], [expect.stringContaining("using long polling")]]);
   },
 );
 
@@ -33,7 +33,7 @@ test.each([{ cutsSocketsMs: 3_000 }, { cutsSocketsMs: 60_000 }, { stallsSocketsM
   async (proxy) => {
     const { machine, pass, relay, errors } = await linked("auto", { proxy });
     await pass(10 * MINUTE_MS);
-    expect(machine.logged).toEqual([expect.stringContaining("using long polls")]);
+    expect(machine.logged).toEqual([expect.stringContaining("using long polling")]);
     expect(errors.length).toBeLessThan(8);
     expect(machine.row?.connection.state).toBe("CONNECTED");
     machine.proxy = {};

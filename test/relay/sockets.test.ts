@@ -165,7 +165,7 @@ test("an agent notices a dead connection in time, and an outage causes no fallba
 
 test.each([
   ["DROPS_UPGRADES", "a proxy drops the Upgrade header"],
-  ["DROPS_FRAMES", "no frame passes"],
+  ["DROPS_FRAMES", "no data received"],
 ] as const)(
   "behind a proxy that %s, auto polls, says so once, and tries again",
   async (network, why) => {

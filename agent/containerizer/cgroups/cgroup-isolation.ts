@@ -173,8 +173,8 @@ export class CgroupIsolation implements Isolation {
     const created = createInnerCgroup(this.#hierarchy, this.#name(spec));
     if (!created.ok) return created;
     if (spec.seccomp !== undefined) {
-      const why = "it has the one of the container that it is in; leave `seccomp` out";
-      return err({ code: "NOT_SUPPORTED", what: "a seccomp profile of its own", why });
+      const why = "a nested container inherits its parent's profile; remove `seccomp`";
+      return err({ code: "NOT_SUPPORTED", what: "a separate seccomp profile", why });
     }
     const { runtimeDirectory } = this.#space;
     const path = filterPath(runtimeDirectory, containerId);
@@ -236,7 +236,7 @@ export class CgroupIsolation implements Isolation {
     if (!memory.ok || memory.value.killedProcesses === 0) return undefined;
     const { wasAtLimit, limitBytes, peakBytes } = memory.value;
     if (!wasAtLimit) return undefined;
-    const used = `limit ${megabytes(limitBytes)}, most used ${megabytes(peakBytes)}`;
+    const used = `limit ${megabytes(limitBytes)}, peak usage ${megabytes(peakBytes)}`;
     return { reason: "MEMORY", message: `Memory limit exceeded: ${used}` };
   }
 

@@ -33,7 +33,7 @@ const ROOT_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]*(?:\/[A-Za-z0-9_][A-Za-z0-9_.@-]
 /** Creates and removes a cgroup with every limit set, the only reliable test. */
 export async function checkCgroups(cgroupRoot: string, mountinfo?: string): Promise<Check> {
   if (!ROOT_NAME.test(cgroupRoot)) {
-    return err({ why: `'${cgroupRoot}' is no name for a cgroup; use one like rimrock` });
+    return err({ why: `'${cgroupRoot}' is not a valid cgroup name; use a name like rimrock` });
   }
   const hierarchy = detectHierarchy(mountinfo);
   if (!hierarchy.ok) return hierarchy;
@@ -51,7 +51,7 @@ function whyRefused(error: FileError): string {
   if (error.errno === "EROFS") return `The cgroup file system is mounted read-only (${error.path})`;
   const denied = error.errno === "EACCES" || error.errno === "EPERM";
   if (denied && process.geteuid?.() !== 0) {
-    return `Only root may make cgroups here (${error.path}: ${error.errno}); run the agent as root`;
+    return `Only root can create cgroups on this machine (${error.path}: ${error.errno}); run the agent as root`;
   }
   return describeLaunchError(error);
 }
@@ -71,7 +71,7 @@ function checkDefaultProfile({ seccomp }: ContainerizerOptions): Check {
   const { configDirectory, defaultProfile: name } = seccomp;
   const lacking = whyNoFilters();
   if (lacking !== undefined) {
-    return err({ why: `--seccomp-profile-name asks for a filter, but ${lacking}` });
+    return err({ why: `--seccomp-profile-name requires seccomp support, but ${lacking}` });
   }
   const filter = readFilter(configDirectory, name, DEFAULT_CAPABILITIES);
   return filter.ok
@@ -79,11 +79,12 @@ function checkDefaultProfile({ seccomp }: ContainerizerOptions): Check {
     : err({ why: `--seccomp-profile-name ${name}: ${filter.error}` });
 }
 
-const LEAVE_OUT = "see `rimrock-agent check`, and leave out of --isolation what cannot work here";
+const LEAVE_OUT =
+  "run `rimrock-agent check`, and remove the unsupported isolators from --isolation";
 
 export const cgroupsContainerizer: ContainerizerModule = {
   summary:
-    "processes in cgroups (v1 or v2) and namespaces of their own: isolated, limits hold; needs root",
+    "isolates tasks with cgroups (v1 or v2) and namespaces, and enforces resource limits (requires root)",
   check: async (options) => {
     const cgroups = await checkCgroups(options.cgroupRoot);
     if (!cgroups.ok) return cgroups;
@@ -91,7 +92,7 @@ export const cgroupsContainerizer: ContainerizerModule = {
     if (!supervisor.ok) return supervisor;
     const lacking = lackingOf(options);
     if (lacking !== undefined) {
-      return err({ why: `--isolation names ${lacking.isolator}, but ${lacking.why}` });
+      return err({ why: `--isolation includes ${lacking.isolator}, but ${lacking.why}` });
     }
     const seccomp = checkDefaultProfile(options);
     if (!seccomp.ok) return seccomp;
@@ -129,7 +130,7 @@ async function tryContainer(hierarchy: Hierarchy, options: ContainerizerOptions)
     if (!end.ok) return end;
     await containerizer.remove(id);
     if (end.value.kind === "EXITED" && end.value.code === 7) return ok(undefined);
-    return err({ why: `A container cannot be set up (${describeTermination(end.value)})` });
+    return err({ why: `Failed to start a test container (${describeTermination(end.value)})` });
   } finally {
     for (const path of [directory, `${runtimeDirectory}.devices`]) {
       rmSync(path, { recursive: true, force: true });

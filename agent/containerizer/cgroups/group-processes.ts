@@ -76,8 +76,8 @@ export class GroupProcesses {
     const pid = Number(stdout);
     const process = pid > 0 ? readProcess(pid) : undefined;
     if (process === undefined) {
-      const why = `its first process did not start (${error?.message ?? stderr.trim()})`;
-      return err({ code: "NOT_SUPPORTED", what: "the process ids of its group", why });
+      const why = `the namespace's init process did not start (${error?.message ?? stderr.trim()})`;
+      return err({ code: "NOT_SUPPORTED", what: "the task group's shared PID namespace", why });
     }
     const holder = { bootId: bootId(), pid, startTicks: process.startTicks };
     const written = writePrivate(path, JSON.stringify(holder));

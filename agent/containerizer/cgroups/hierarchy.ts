@@ -89,8 +89,10 @@ export function detectHierarchy(
     return err({ why: "No cgroup file system is mounted; mount cgroup2 at /sys/fs/cgroup" });
   }
   const needed = v2Controllers.filter(isNeeded).join(", ");
-  const unifiedLack = `Neither a cgroup v2 tree with the controllers ${needed} is mounted`;
-  return err({ why: `${unifiedLack}, nor the v1 controllers ${missing.join(", ")}` });
+  const unifiedLack = `No cgroup v2 hierarchy with the controllers ${needed} is mounted`;
+  return err({
+    why: `${unifiedLack}, and these v1 controllers are missing: ${missing.join(", ")}`,
+  });
 }
 
 function otherTrees(

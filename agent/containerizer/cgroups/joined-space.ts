@@ -36,7 +36,7 @@ export function joinedNamespaces(
     return ok({ kind: "JOINED", enter: [nsenter, ...options], descriptors });
   for (const descriptor of descriptors) closeSync(descriptor);
   const why = "the program nsenter is missing; install util-linux";
-  return err({ code: "NOT_SUPPORTED", what: "the namespaces of another one", why });
+  return err({ code: "NOT_SUPPORTED", what: "access to another container's namespaces", why });
 }
 
 export interface OpenNamespaces {

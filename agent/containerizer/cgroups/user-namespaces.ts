@@ -21,7 +21,7 @@ export function assignUsers(
   const id = Math.max(account?.userId ?? 0, account?.groupId ?? 0);
   const path = join(runtimeDirectory, `${spec.containerId}.users`);
   if (id < count) return writePrivate(path, `${from}:${count}`);
-  const why = `its id ${id} is beyond the ${count} ids that containers have (--user-namespace-ids)`;
+  const why = `ID ${id} is outside the ${count} IDs that are mapped into containers (--user-namespace-ids)`;
   return err({ code: "NOT_SUPPORTED", what: `the user '${spec.user ?? ""}'`, why });
 }
 
@@ -39,14 +39,14 @@ const ID_MAX = 2 ** 32 - 2;
 export function parseUserRange(text: string): Result<UserRange, string> {
   const [, from, count] = /^(\d{1,10}):(\d{1,10})$/.exec(text.trim()) ?? [];
   if (from === undefined || count === undefined) {
-    return err(`'${text}' is no range of ids; write FROM:COUNT, like 100000:65536`);
+    return err(`'${text}' is not a valid ID range; use FROM:COUNT, like 100000:65536`);
   }
   const users = { from: Number(from), count: Number(count) };
   if (users.from < FROM_MIN) {
-    return err(`'${text}' begins among the machine's own accounts; begin at ${FROM_MIN} or above`);
+    return err(`'${text}' overlaps the IDs of the host's accounts; start at ${FROM_MIN} or above`);
   }
   if (users.count < 1 || users.from + users.count - 1 > ID_MAX) {
-    return err(`'${text}' does not fit into the ids that there are, 0 to ${ID_MAX}`);
+    return err(`'${text}' is outside the valid ID range, 0 to ${ID_MAX}`);
   }
   return ok(users);
 }

@@ -142,7 +142,7 @@ function readOwn(sandbox: string, names: readonly string[]): Result<Json | undef
     }
     const { size, ...found } = fstatSync(at);
     if (!fstatSync(at).isFile() || size > FILE_BYTES_MAX) {
-      const why = `it is no file of at most ${FILE_BYTES_MAX} bytes (mode ${found.mode.toString(8)})`;
+      const why = `it must be a regular file of at most ${FILE_BYTES_MAX} bytes (mode ${found.mode.toString(8)})`;
       return err({ code: "CREDENTIALS_UNUSABLE", from, why });
     }
     return parse(readFileSync(at, "utf8"), from);
@@ -157,7 +157,9 @@ function readOwn(sandbox: string, names: readonly string[]): Result<Json | undef
 
 function parse(content: string, from: string): Result<Json, DockerError> {
   const file = parseJson(content);
-  return file ? ok(file) : err({ code: "CREDENTIALS_UNUSABLE", from, why: "it is not JSON" });
+  return file
+    ? ok(file)
+    : err({ code: "CREDENTIALS_UNUSABLE", from, why: "the content is not valid JSON" });
 }
 
 function helperFor(file: Json, registry: string): string | undefined {
@@ -177,7 +179,11 @@ async function askHelper(
   from: string,
 ): Promise<Result<RegistryLogin | undefined, DockerError>> {
   if (!/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(helper)) {
-    return err({ code: "CREDENTIALS_UNUSABLE", from, why: `'${helper}' names no program` });
+    return err({
+      code: "CREDENTIALS_UNUSABLE",
+      from,
+      why: `'${helper}' is not a valid credential helper name`,
+    });
   }
   const program = `docker-credential-${helper}`;
   const server = registry === "docker.io" ? HUB : registry;
@@ -207,6 +213,8 @@ async function askHelper(
 
 function whyOf(failed: Error, stdout: string): string {
   if ("code" in failed && failed.code === "ENOENT")
-    return "there is no such program on the agent's PATH";
-  return stdout.trim().slice(0, 300) || failed.message.split("\n")[0] || "it failed";
+    return "the credential helper was not found on the agent's PATH";
+  return (
+    stdout.trim().slice(0, 300) || failed.message.split("\n")[0] || "the credential helper failed"
+  );
 }

@@ -58,7 +58,7 @@ import { startDockerWatchdog } from "./watchdog.ts";
 
 const KILL_RETRY_MIN_MS = 20;
 const KILL_RETRY_MAX_MS = 2_000;
-const REMOVED = "Somebody else removed the container from Docker";
+const REMOVED = "The container was removed from Docker outside of Rimrock";
 
 export class DockerContainerizer implements Containerizer {
   readonly #options: DockerOptions;
@@ -362,7 +362,9 @@ export class DockerContainerizer implements Containerizer {
     const marker = this.#records.limitMarker(containerId);
     const started = await startDockerWatchdog({ marker, socketPath, dockerId, killAfterMs });
     if (!started.ok)
-      this.#log(`container ${containerId} has no watchdog: ${describeLaunchError(started.error)}`);
+      this.#log(
+        `cannot start the watchdog that kills container ${containerId} if the agent stays down: ${describeLaunchError(started.error)}`,
+      );
   }
 
   /** If this fails the container still runs, but its disk usage is unknown. */
@@ -370,7 +372,7 @@ export class DockerContainerizer implements Containerizer {
     const added = this.#disk?.add(spec);
     if (added?.ok !== false) return;
     const { errno } = added.error;
-    this.#log(`the disk space of the container ${spec.containerId} is not watched: ${errno}`);
+    this.#log(`cannot monitor the disk usage of container ${spec.containerId}: ${errno}`);
   }
 
   /** The sandbox plus the container's writable layer. Mesos limits neither. */
@@ -417,8 +419,8 @@ export class DockerContainerizer implements Containerizer {
       onOutage: (why) =>
         this.#log(
           why === undefined
-            ? `the Docker daemon at ${socketPath} is back`
-            : `the Docker daemon at ${socketPath} is away (${why}); its tasks are looked at when it is back`,
+            ? `the Docker daemon at ${socketPath} is reachable again`
+            : `the Docker daemon at ${socketPath} is unreachable (${why}); Docker tasks will be checked when it is reachable again`,
         ),
     });
   }

@@ -65,7 +65,9 @@ export function launchRefusal(
   const [what] = docker.privileges;
   if (what !== undefined && !allowPrivileged) return { code: "PRIVILEGE_FORBIDDEN", what };
   const hasStreams = spec.streams !== undefined || spec.terminal !== undefined;
-  const why = hasStreams ? "a Docker container has no streams of its own" : invalid(spec);
+  const why = hasStreams
+    ? "a Docker container cannot be launched with attached streams or a terminal"
+    : invalid(spec);
   if (why !== undefined) return { code: "COMMAND_INVALID", why };
   const account = accountToBecome(spec.user);
   if (!account.ok) return account.error;
@@ -112,7 +114,7 @@ export async function makeAndStart(
   const found = await calls.inspect(dockerId);
   if (!found.ok) return found;
   if (found.value === undefined) {
-    const message = "somebody removed it as soon as it was there";
+    const message = "the container was removed outside of Rimrock right after it was created";
     return err({ code: "DOCKER_REFUSED", operation: "start the container", status: 404, message });
   }
   // A failed write is harmless: recovery then finds STARTING and asks Docker.
@@ -257,22 +259,22 @@ export async function recoverContainer(
     ({ containerId, state: "ENDED", termination }) as const;
   const record = records.read(containerId);
   if (record === undefined) {
-    const message = `There is no record of it in ${records.directory}`;
+    const message = `The agent has no record of the container in ${records.directory}`;
     return ended({ kind: "LOST", message, isUntraced: true });
   }
   const { stage, sandboxDirectory } = record;
   if (stage.state === "ENDED") return ended(stage.termination);
   if (stage.state === "CREATING") {
-    const message = "The agent ended before it started the container";
+    const message = "The agent exited before it started the container";
     return ended({ kind: "NOT_STARTED", message });
   }
   if (stage.state === "INSIDE") {
     await execs.endStray(containerId);
-    return ended(lost("The agent that followed this command ended, and the command with it"));
+    return ended(lost("The command was stopped because the agent that was attached to it exited"));
   }
   const found = await settled(calls, stage.dockerId);
   if (found === undefined) {
-    return ended(lost("Somebody removed the container from Docker while no agent ran"));
+    return ended(lost("The container was removed from Docker while the agent was not running"));
   }
   if (found.status === "CREATED") return ended(terminationOf(found, { destroyed: false }));
   const container = adopt(containerId, sandboxDirectory, found);

@@ -34,7 +34,7 @@ export async function checkDocker(
 const optionsOf = ({ docker }: ContainerizerOptions): DockerOptions => docker ?? DOCKER_DEFAULTS;
 
 export const dockerContainerizer: ContainerizerModule = {
-  summary: "containers of a Docker daemon on this machine",
+  summary: "runs containers with the Docker daemon on this machine",
   check: (options) => checkDocker(optionsOf(options), options.log),
   create: (options) => new DockerContainerizer(options, optionsOf(options)),
 };
@@ -109,7 +109,7 @@ const escapes: readonly Escape[] = [
 export function knownEscape(versions: EngineVersion): string | undefined {
   const found = escapesOf(versions).find(({ isFixable }) => isFixable);
   if (found === undefined) return undefined;
-  return `${found.what} lets containers escape (${found.id}); upgrade it to ${found.fixed}`;
+  return `${found.what} has a container escape vulnerability (${found.id}); upgrade it to ${found.fixed}`;
 }
 
 /** Describes an escape that the distribution has no fix for, if there is one. */
@@ -117,8 +117,8 @@ export function openEscape(versions: EngineVersion): string | undefined {
   const found = escapesOf(versions).find(({ isFixable }) => !isFixable);
   if (found === undefined) return undefined;
   return (
-    `${found.what} lets containers escape (${found.id}), and its distribution has no fix: ` +
-    `run images that you trust, or install ${found.fixed} from elsewhere`
+    `${found.what} has a container escape vulnerability (${found.id}), and its distribution has no fix: ` +
+    `run only images that you trust, or install ${found.fixed} from another source`
   );
 }
 

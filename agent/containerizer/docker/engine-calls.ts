@@ -36,7 +36,7 @@ export class EngineCalls {
     for (const warning of listOf(answer.Warnings).flatMap((each) => text(each) ?? [])) {
       if (this.#warnings.has(warning)) continue;
       if (this.#warnings.size < WARNINGS_MAX) this.#warnings.add(warning);
-      this.#log(`Docker warns: ${warning}`);
+      this.#log(`Docker warning: ${warning}`);
     }
   }
 
@@ -59,7 +59,7 @@ export class EngineCalls {
 
   /** Streams a path in the container as tar, without following a symlink. */
   archive(dockerId: string, path: string): Promise<Result<IncomingMessage, DockerError>> {
-    const operation = "read a file of the container";
+    const operation = "read a file from the container";
     const at = `/containers/${dockerId}/archive${query({ path })}`;
     return this.#engine.stream({ method: "GET", path: at, operation, idleMs: ARCHIVE_IDLE_MS });
   }
@@ -72,7 +72,11 @@ export class EngineCalls {
   /** Undefined: Docker has no such container. */
   async inspect(dockerId: string): Promise<Result<Inspected | undefined, DockerError>> {
     const path = `/containers/${dockerId}/json`;
-    const found = await this.#engine.json({ method: "GET", path, operation: "look it up" });
+    const found = await this.#engine.json({
+      method: "GET",
+      path,
+      operation: "inspect the container",
+    });
     if (found.ok) return ok(inspected(found.value));
     return isStatus(found, 404) ? ok(undefined) : found;
   }
@@ -97,13 +101,21 @@ export class EngineCalls {
   /** The size of its writable layer, if Docker reports it. */
   async ownBytes(dockerId: string): Promise<Result<number | undefined, DockerError>> {
     const path = `/containers/${dockerId}/json${query({ size: "1" })}`;
-    const found = await this.#engine.json({ method: "GET", path, operation: "measure its files" });
+    const found = await this.#engine.json({
+      method: "GET",
+      path,
+      operation: "report the container's disk usage",
+    });
     return found.ok ? ok(number(found.value.SizeRw)) : found;
   }
 
   stats(dockerId: string): Promise<Result<Json, DockerError>> {
     const path = `/containers/${dockerId}/stats${query({ stream: "0", "one-shot": "1" })}`;
-    return this.#engine.json({ method: "GET", path, operation: "measure the container" });
+    return this.#engine.json({
+      method: "GET",
+      path,
+      operation: "report the container's resource usage",
+    });
   }
 
   /** Also removes its anonymous volumes; `force` kills it first. Succeeds if already removed. */
@@ -220,7 +232,7 @@ export class EventWatch {
     return engine.stream({
       method: "GET",
       path: `/events${query({ filters, since })}`,
-      operation: "tell of its events",
+      operation: "stream events",
       signal: this.#stop.signal,
     });
   }

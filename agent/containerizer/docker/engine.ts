@@ -53,7 +53,7 @@ export class Engine {
   /** Asks which API the daemon speaks; every later request is made in that version. */
   async negotiate(): Promise<Result<EngineVersion, DockerError>> {
     this.#prefix = undefined;
-    const operation = "tell its version";
+    const operation = "report its version";
     const asked = await this.#json({ method: "GET", path: "/version", operation, idleMs: 10_000 });
     if (!asked.ok) return asked;
     const podman = podmanOf(asked.value);
@@ -62,7 +62,8 @@ export class Engine {
     const oldest = versionOf(asked.value.MinAPIVersion) ?? API_OLDEST;
     if (isBefore(newest, API_OLDEST) || isBefore(API_NEWEST, oldest)) {
       const range = `${oldest.join(".")} to ${newest.join(".")}`;
-      const why = `The Docker daemon at ${this.socketPath} speaks API ${range}, this agent ${API_OLDEST.join(".")} to ${API_NEWEST.join(".")}`;
+      const required = `${API_OLDEST.join(".")} to ${API_NEWEST.join(".")}`;
+      const why = `The Docker daemon at ${this.socketPath} supports API versions ${range}, but this agent requires ${required}`;
       return err({ code: "DOCKER_VERSION", why });
     }
     const used = isBefore(newest, API_NEWEST) ? newest : API_NEWEST;
@@ -140,7 +141,7 @@ export class Engine {
         ...(signal !== undefined && { signal }),
       });
       if (idleMs !== undefined) {
-        sent.setTimeout(idleMs, () => sent.destroy(new Error(`no answer for ${idleMs} ms`)));
+        sent.setTimeout(idleMs, () => sent.destroy(new Error(`no response for ${idleMs} ms`)));
       }
       sent.on("error", (cause) => resolve(err(this.#unreachable(cause))));
       sent.on("response", (answer) => {
@@ -153,9 +154,9 @@ export class Engine {
   /** Podman implements most of the API, but not limit updates or OOM reports. */
   #notDocker(podman: string): string {
     return (
-      `The daemon at ${this.socketPath} is Podman ${podman}, which does not do all that this ` +
-      "agent needs of Docker; name Docker's socket with --docker-socket, or run images without " +
-      "a daemon, in containers of type MESOS"
+      `The daemon at ${this.socketPath} is Podman ${podman}, which lacks Docker features that this ` +
+      "agent needs; set --docker-socket to a Docker daemon's socket, or run images without " +
+      "a daemon by using container type MESOS"
     );
   }
 

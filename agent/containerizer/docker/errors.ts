@@ -25,37 +25,37 @@ export type DockerError =
 export function describeDockerError(error: DockerError): string {
   switch (error.code) {
     case "DOCKER_UNREACHABLE":
-      return `The Docker daemon at ${error.socketPath} does not answer (${error.errno}); ${whatToDo(error.errno)}`;
+      return `The Docker daemon at ${error.socketPath} is not responding (${error.errno}); ${whatToDo(error.errno)}`;
     case "DOCKER_REFUSED":
       return `Docker failed to ${error.operation}: ${withAdvice(error.message || `HTTP status ${error.status}`)}`;
     case "DOCKER_VERSION":
       return error.why;
     case "CONTAINERIZER_NOT_ENABLED":
       return (
-        `This agent runs no ${error.name === "docker" ? "Docker" : "other than Docker"} containers; ` +
-        "start it with --containerizers=mesos,docker, or give the task a container of type " +
+        `This agent ${error.name === "docker" ? "does not run" : "runs only"} Docker containers; ` +
+        "start the agent with --containerizers=mesos,docker, or set the task's container type to " +
         `${error.name === "docker" ? "MESOS" : "DOCKER"}`
       );
     case "DOCKER_SPEC_MISSING":
       return "The Docker containerizer runs containers of type DOCKER only";
     case "IMAGE_NAME_MALFORMED":
-      return `'${error.image}' is no image name; write one like registry.example.com/team/image:tag`;
+      return `'${error.image}' is not a valid image name; use the form registry.example.com/team/image:tag`;
     case "IMAGE_PULL_FAILED":
       return `Failed to pull the image '${error.image}': ${withAdvice(error.message)}`;
     case "IMAGE_PULL_STALLED":
       return (
-        `Failed to pull the image '${error.image}': nothing arrived for ${error.seconds} s; ` +
-        "see whether its registry can be reached from this machine"
+        `Failed to pull the image '${error.image}': no data received for ${error.seconds} s; ` +
+        "check that the registry is reachable from the agent's machine"
       );
     case "CREDENTIALS_UNUSABLE":
       return `The registry credentials in ${error.from} cannot be used: ${error.why}`;
     case "PRIVILEGE_FORBIDDEN":
       return (
-        `${error.what} takes isolation away, and this agent's operator has not allowed that; ` +
-        "leave it out, or start the agent with --docker-allow-privileged"
+        `${error.what} weakens container isolation, which this agent does not allow; ` +
+        "remove it from the task, or start the agent with --docker-allow-privileged"
       );
     case "LAUNCH_CANCELLED":
-      return "The launch was cancelled";
+      return "The launch was canceled";
     default:
       return unreachable(error);
   }
@@ -63,43 +63,49 @@ export function describeDockerError(error: DockerError): string {
 
 function whatToDo(errno: string): string {
   if (errno === "EACCES" || errno === "EPERM") {
-    return "run the agent as root or put its user into the group of the socket";
+    return "run the agent as root, or add the agent's user to the group that owns the socket";
   }
-  return "start it, or name its socket with --docker-socket";
+  return "start Docker, or set its socket path with --docker-socket";
 }
 
 /** Advice for messages from the Engine or a registry. The first match wins. */
 const advice: readonly (readonly [RegExp, string])[] = [
-  [/no space left on device/i, "free some space where Docker keeps its data"],
+  [/no space left on device/i, "free up disk space in Docker's data directory"],
   [
     /port is already allocated|address already in use/i,
-    "a container or program outside of this cluster has the port; stop it, or leave the port out of the agent's resources",
+    "a container or process outside this cluster is using the port; stop it, or exclude the port from the agent's --resources",
   ],
   [
     /container name .* is already in use/i,
-    "somebody else made a container of that name; remove it",
+    "a container with that name was created outside of Rimrock; remove it",
   ],
   [
     /executable file not found|exec: .*no such file|exec: .*permission denied|is a directory/i,
-    "the image has no such program; see its command and entrypoint",
+    "the program was not found in the image or is not executable; check the command and entrypoint",
   ],
-  [/no command specified/i, "give the task a command: the image has none"],
+  [/no command specified/i, "the image has no default command; set a command for the task"],
   [
     /no basic auth credentials|unauthorized|access denied|authentication required|denied:/i,
-    "see the name, and give the agent the registry's credentials with --docker-config",
+    "check the image name, and give the agent registry credentials with --docker-config",
   ],
   [
     /manifest.*(?:unknown|not found)|name unknown|not found: does not exist/i,
-    "see the image's name and tag",
+    "check the image name and tag",
   ],
-  [/toomanyrequests|rate limit/i, "the registry limits pulls; log in to it with --docker-config"],
-  [/x509|certificate/i, "give Docker the registry's certificate, in /etc/docker/certs.d"],
+  [
+    /toomanyrequests|rate limit/i,
+    "the registry's rate limit was reached; give the agent registry credentials with --docker-config",
+  ],
+  [/x509|certificate/i, "add the registry's CA certificate to /etc/docker/certs.d"],
   [
     /no such host|connection refused|i\/o timeout|deadline exceeded|connection reset|no route to host/i,
-    "see whether the registry can be reached from this machine",
+    "check that the registry is reachable from the agent's machine",
   ],
-  [/no such network|network .* not found/i, "make the network with `docker network create`"],
-  [/unable to find (?:user|group)/i, "the image has no such account; give a number"],
+  [/no such network|network .* not found/i, "create the network with `docker network create`"],
+  [
+    /unable to find (?:user|group)/i,
+    "the user or group does not exist in the image; use a numeric ID",
+  ],
   [/could not select device driver/i, "install the NVIDIA container toolkit on this machine"],
 ];
 

@@ -131,9 +131,9 @@ export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<r
     }
     rest = rest.subarray(at);
     if (frames.length > 0) yield frames;
-    if (isStray) throw new Error("Docker's stream has no frames");
+    if (isStray) throw new Error("Docker's output stream is not in the multiplexed format");
   }
-  if (rest.length > 0) throw new Error("Docker's stream ended within a frame");
+  if (rest.length > 0) throw new Error("Docker's output stream was truncated");
 }
 
 export interface Entry extends Frame {

@@ -48,10 +48,10 @@ const OUTER_END_TRIES = 8;
 
 /** Refuses settings that the Engine cannot apply to a single exec. */
 function refusalOf({ capabilities, processLimits }: ContainerSpec): LaunchError | undefined {
-  const why = "a command in a Docker container has those of that container";
+  const why = "a command in a Docker container inherits them from the container";
   if (capabilities !== undefined) return { code: "NOT_SUPPORTED", what: "capabilities", why };
   if (processLimits === undefined) return undefined;
-  return { code: "NOT_SUPPORTED", what: "limits of its processes", why };
+  return { code: "NOT_SUPPORTED", what: "rlimits", why };
 }
 
 export class Execs {
@@ -215,7 +215,10 @@ export class Execs {
   async #ended(id: ContainerId, execId: string): Promise<ContainerTermination | undefined> {
     const found = await this.#json("GET", `/exec/${execId}/json`);
     if (!found.ok && found.error.code === "DOCKER_REFUSED") {
-      return { kind: "LOST", message: "Docker ended the command with its container" };
+      return {
+        kind: "LOST",
+        message: "The command was stopped because its Docker container exited",
+      };
     }
     const code = found.ok ? number(found.value.ExitCode) : undefined;
     if (!found.ok || found.value.Running !== false || code === undefined) return undefined;

@@ -42,7 +42,8 @@ export function guardMounts(
   guard: HostGuard,
 ): Result<readonly Json[], LaunchError> {
   const [privilege] = docker.privileges;
-  if (spec.confinement && privilege) return err(strictError(`${privilege}; leave it out`));
+  if (spec.confinement && privilege)
+    return err(strictError(`${privilege}; remove it from the task`));
   const credentials = CREDENTIALS.map((name) => join(guard.hidden, name));
   const own = findOwnFiles([...guard.ownFiles, ...credentials]);
   const volumes = [...docker.volumes, ...parameterVolumes(docker)];
@@ -90,17 +91,19 @@ function sourceOf(
   if (confinement === undefined) return ok(path);
   if (source.type === "HOST") {
     if (isWithin(path, hidden) || isWithin(hidden, path))
-      return err(`the host path '${source.path}' holds what is the agent's own (${hidden})`);
+      return err(`the host path '${source.path}' overlaps the agent's work directory (${hidden})`);
     const found = allowedSource(confinement, { ...source, readOnly, isDocker: true }, realPath);
     return found.ok ? ok(found.value.path) : found;
   }
   const inSandbox = { containerPath, readOnly, source: { kind: "SANDBOX", ...source } } as const;
   const found = sandboxSource({ spec, account: undefined }, inSandbox);
   if (!found.ok) return found;
-  if (found.value.isReadOnly && !readOnly) return err("its persistent volume is read-only");
+  if (found.value.isReadOnly && !readOnly) return err("the persistent volume is read-only");
   // A task that shares the volume could swap a part of it for a symlink.
   const isPart = agentFolders.some((it) => isWithin(dirname(found.value.path), it.path));
-  return isPart ? err(clause("Docker to mount a part of a persistent volume")) : ok(path);
+  return isPart
+    ? err(clause("mounting a subdirectory of a persistent volume in a Docker container"))
+    : ok(path);
 }
 
 /** The local driver mounts whatever its options name. Later tasks need only the volume's name. */
@@ -115,7 +118,10 @@ function optionsProblem(
   const exposing = paths
     .map((path) => realPath(resolve("/", path)))
     .find((path) => own.some((it) => isWithin(it.path, path) || isWithin(path, it.path)));
-  return exposing && `its options name ${exposing}, which has the agent's files; use a host path`;
+  return (
+    exposing &&
+    `the volume's driver options refer to ${exposing}, which contains the agent's own files; use a host path volume instead`
+  );
 }
 
 /** `targets`: those of all volumes. Where another volume lies on top, nothing needs covering. */

@@ -93,7 +93,9 @@ export class Images {
     const first = await this.#attempt(name, how, watch);
     let attempt = isLost(first) ? BROKEN : first;
     if (isBroken(attempt) && !how.abort.signal.aborted) {
-      this.#options.log(`the pull of '${name.text}' broke off; it goes on when Docker is back`);
+      this.#options.log(
+        `the pull of '${name.text}' was interrupted; it will resume when Docker is reachable again`,
+      );
     }
     while (isBroken(attempt) && !how.abort.signal.aborted) {
       await sleep(RETRY_EVERY_MS, undefined, { ref: false });
@@ -163,7 +165,7 @@ function isAway(attempt: Attempt): boolean {
 function settled(image: string, attempt: Attempt): Result<void, DockerError> {
   if (attempt.ok) return attempt;
   const { error } = attempt;
-  return error.code === "PULL_BROKEN" ? failed(image, "it broke off") : err(error);
+  return error.code === "PULL_BROKEN" ? failed(image, "the download was interrupted") : err(error);
 }
 
 function failed(image: string, message: string): Result<never, DockerError> {
@@ -179,5 +181,5 @@ function progressOf(layers: readonly Json[]): string {
     const all = layers.map((line) => number(objectOf(line.progressDetail)[member]) ?? 0);
     return (all.reduce((total, each) => total + each, 0) / 1_000_000).toFixed(1);
   };
-  return `${sum("current")} of ${sum("total")} MB under way, ${done.length} of ${layers.length} layers done`;
+  return `${sum("current")} of ${sum("total")} MB in progress, ${done.length} of ${layers.length} layers done`;
 }

@@ -83,7 +83,7 @@ export function terminationOf(
   const { exitCode, error, status } = found;
   const { destroyed, limitation } = why;
   if (status === "CREATED") {
-    const message = error === "" ? "Docker had not started it" : error;
+    const message = error === "" ? "Docker did not start the container" : error;
     return { kind: "NOT_STARTED", message };
   }
   if (limitation !== undefined) {

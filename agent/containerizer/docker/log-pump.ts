@@ -149,7 +149,7 @@ export class LogPump {
     if (!answer.ok) {
       if (answer.error.code !== "DOCKER_REFUSED") return false;
       if (follow) {
-        log(`container ${containerId}: no output: ${answer.error.message}`);
+        log(`container ${containerId}: cannot read its logs from Docker: ${answer.error.message}`);
         // The log driver does not support reading, so just wait for the end.
         await this.#pause(REFUSED_PAUSE_MS);
       }
@@ -186,7 +186,7 @@ export class LogPump {
     for (const { data } of own) {
       const text = data.toString("utf8").trim();
       if (text !== this.#lastError)
-        log(`container ${containerId}: Docker says of its output: ${text}`);
+        log(`container ${containerId}: Docker reported a log error: ${text}`);
       this.#lastError = text;
     }
     return own.length > 0;
@@ -254,7 +254,7 @@ export class LogPump {
       const file = openSync(path, flags, 0o644);
       if (fstatSync(file).isFile()) return file;
       closeSync(file);
-      log(`container ${containerId}: its output is lost: ${path} is no file`);
+      log(`container ${containerId}: its output is lost: ${path} is not a regular file`);
     } catch (cause) {
       log(`container ${containerId}: its output is lost: ${path}: ${errnoOf(cause)}`);
     }

@@ -139,5 +139,5 @@ export function unescapePath(path: string): string {
 export function describeTransferError(cause: unknown): string {
   const errno = errnoOf(cause);
   const isCut = errno === "ECONNRESET" || errno === "ERR_STREAM_PREMATURE_CLOSE";
-  return isCut ? "the connection broke before its end" : errno;
+  return isCut ? "the connection closed before the transfer was complete" : errno;
 }

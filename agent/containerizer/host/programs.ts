@@ -62,7 +62,7 @@ export async function removeTree(path: string): Promise<Result<void, string>> {
     stdio: ["ignore", "ignore", "pipe"],
   });
   if (code === 0) return ok(undefined);
-  return err(error?.message ?? stderr.trim().split("\n").at(-1) ?? `rm ended with ${code}`);
+  return err(error?.message ?? stderr.trim().split("\n").at(-1) ?? `rm exited with code ${code}`);
 }
 
 export interface ProgramOptions {
@@ -125,10 +125,10 @@ const TAR_TRAILER =
 export function describeExit(file: string, { code, signal, error, stderr }: Exit): string {
   if (error !== undefined) {
     const errno = errnoOf(error);
-    if (errno === "ABORT_ERR") return `${file} was cancelled`;
+    if (errno === "ABORT_ERR") return `${file} was canceled`;
     return errno === "ENOENT" ? `${file} is not installed on this agent` : `${file}: ${errno}`;
   }
-  const how = signal ? `was ended by ${signal}` : `exited with status ${code}`;
+  const how = signal ? `was killed by ${signal}` : `exited with status ${code}`;
   const lines = stderr.trim().split("\n");
   const cause = lines.findLast((line) => !TAR_TRAILER.test(line)) ?? lines.at(-1) ?? "";
   return `${file} ${how}${cause === "" ? "" : ` (${cause})`}`;

@@ -38,12 +38,12 @@ export function accountIn({ user, imageUser, tree }: AccountSource): Result<Imag
   if (found === undefined) {
     const machine = accountToBecome(user);
     if (!machine.ok) {
-      return err(`there is no user '${user}' in its /etc/passwd, nor in this machine's`);
+      return err(`user '${user}' was not found in the image's or the host's /etc/passwd`);
     }
     const { userId, groupId } = machine.value ?? ROOT;
     return ok({ userId, groupId, supplementaryGroupIds: [] });
   }
-  if (found.userId === 0) return err(`its /etc/passwd makes root of the user '${user}'`);
+  if (found.userId === 0) return err(`the image's /etc/passwd maps user '${user}' to root (UID 0)`);
   return ok(withGroups(tree, found, user));
 }
 
@@ -53,12 +53,12 @@ export function imageAccount(tree: AccountFiles, text: string): Result<ImageAcco
   const number = idOf(user);
   const entry = passwdEntry(tree, ({ name, userId }) => name === user || userId === number);
   if (entry === undefined && number === undefined) {
-    return err(`there is no user '${user}' in its /etc/passwd, which it wants to run as`);
+    return err(`the image's default user '${user}' was not found in its /etc/passwd`);
   }
   const account = entry ?? { name: "", userId: number ?? 0, groupId: 0 };
   if (group === undefined) return ok(withGroups(tree, account, account.name));
   const named = groupEntries(tree).find(({ name }) => name === group)?.groupId ?? idOf(group);
-  if (named === undefined) return err(`there is no group '${group}' in its /etc/group`);
+  if (named === undefined) return err(`group '${group}' was not found in the image's /etc/group`);
   return ok({ userId: account.userId, groupId: named, supplementaryGroupIds: [] });
 }
 

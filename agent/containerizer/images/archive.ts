@@ -29,14 +29,16 @@ export async function importArchive(
   { store, signal }: { readonly store: ImageStore; readonly signal: AbortSignal },
 ): Promise<Result<StoredImage, string>> {
   if (name.text.includes("@")) {
-    return err("no digest can be checked in a folder of archives; name the image by its tag");
+    return err(
+      "digests cannot be verified for images in a directory of archives; refer to the image by tag",
+    );
   }
   const tagged = `${name.repository}:${name.version}`;
   const files = [...new Set([name.text, tagged, name.repository])].map((each) =>
     join(folder, `${each}.tar`),
   );
   const path = files.flatMap((file) => realFile(file) ?? [])[0];
-  if (path === undefined) return err(`there is no ${files.join(", nor ")}`);
+  if (path === undefined) return err(`no image archive found at ${files.join(" or ")}`);
   const unpacked = await store.temporaryFolder();
   try {
     const extracted = await runImageTool(
@@ -46,7 +48,7 @@ export async function importArchive(
     if (!extracted.ok) return extracted;
     const reader = existsSync(join(unpacked, "manifest.json")) ? readManifest : readLayout;
     const read = await reader(unpacked).catch((cause) =>
-      err(`it cannot be read (${errnoOf(cause)})`),
+      err(`the archive cannot be read (${errnoOf(cause)})`),
     );
     if (!read.ok) return err(`${path}: ${read.error}`);
     const { config, layers, digest } = read.value;
@@ -55,7 +57,8 @@ export async function importArchive(
       for (const [index, diffId] of config.diffIds.entries()) {
         const layer = insideOf(unpacked, layers[index] ?? "");
         if (store.layer(diffId) !== undefined) continue;
-        if (layer === undefined) return err(`${path}: its layer '${layers[index]}' is not in it`);
+        if (layer === undefined)
+          return err(`${path}: the layer '${layers[index]}' is missing from the archive`);
         const added = await unpackLayer(layer, diffId, { store, signal });
         if (!added.ok) return err(`${path}: ${added.error}`);
       }
@@ -87,13 +90,13 @@ async function readManifest(folder: string): Promise<Result<Contents, string>> {
   return config.ok ? ok({ config: config.value, layers, digest: digestOf(content) }) : config;
 }
 
-const NO_ARCHIVE = "it is no archive as `docker save` makes them, nor one of OCI's layout";
+const NO_ARCHIVE = "the file is not a `docker save` archive or an OCI image layout";
 const INDEX = "index.json";
 
 async function readLayout(folder: string): Promise<Result<Contents, string>> {
   const read = (name: string): Result<string, string> => {
     const content = readInside(folder, name);
-    return content === undefined ? err(`'${name}' is not in it`) : ok(content);
+    return content === undefined ? err(`'${name}' is missing from the archive`) : ok(content);
   };
   const layout: ManifestSource = {
     manifest: async (version) => {

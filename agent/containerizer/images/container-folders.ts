@@ -53,7 +53,8 @@ export class ContainerFolders {
     const layers = this.#store.layersOf(image);
     const unusable = (why: string): Result<never, LaunchError> =>
       err({ code: "IMAGE_FAILED", image: image.name, why });
-    if (layers === undefined) return unusable("a layer of it has gone from the store; try again");
+    if (layers === undefined)
+      return unusable("a layer was removed from the agent's image store; try again");
     const command = commandOf(spec.command, config);
     if (!command.ok) return unusable(command.error);
     const tree = new LayeredTree(layers);
@@ -89,7 +90,8 @@ export class ContainerFolders {
     if (config.workingDirectory !== "") {
       const found = makeMountPoint(place, workingDirectory, { kind: "FOLDER" });
       const isRoot = /^\/+$/.test(workingDirectory);
-      if (!found.ok && !isRoot) return unusable(`its working directory: ${found.error}`);
+      if (!found.ok && !isRoot)
+        return unusable(`cannot create the working directory: ${found.error}`);
     }
     const toolbox = this.#toolbox;
     const root = { folder, toolbox, layers, workingDirectory, account: account.value };
@@ -195,7 +197,7 @@ function commandOf(
   // The task's arguments replace cmd.
   const given = asked.arguments;
   const [first, ...rest] = entrypoint.length > 0 ? entrypoint : cmd.slice(0, 1);
-  if (first === undefined) return err("it names no command, and neither does the task");
+  if (first === undefined) return err("neither the image nor the task specifies a command");
   const otherwise = entrypoint.length > 0 ? cmd : cmd.slice(1);
   const words = [...rest, ...(given.length > 0 ? given : otherwise)];
   return ok({ shell: false, value: first, arguments: [first, ...words] });

@@ -89,7 +89,8 @@ async function* passedMembers(
     const name = checkedName(member, seen);
     const content = member.type === "0" ? padded(member.size) : 0;
     facts.bytes += member.size;
-    if (facts.bytes > bytesMax) throw new LayerError(`it has more than ${bytesMax} bytes`);
+    if (facts.bytes > bytesMax)
+      throw new LayerError(`the archive is larger than the limit of ${bytesMax} bytes`);
     if (isPassed(name, member, seen)) {
       yield* blocks;
       yield* reader.pass(content);
@@ -106,16 +107,16 @@ export async function nextMember(
   const prefix: Prefix = { blocks: [], pax: new Map(), longName: undefined, longLink: undefined };
   for (;;) {
     const block = await reader.take(BLOCK_BYTES);
-    if (block === undefined) throw new LayerError("it breaks off");
+    if (block === undefined) throw new LayerError("the archive is truncated");
     if (isZero(block)) return undefined;
     const header = parseHeader(block);
-    if (header === undefined) throw new LayerError("it is no tar archive");
+    if (header === undefined) throw new LayerError("the data is not a tar archive");
     if (!"xgLK".includes(header.type)) {
       const { blocks, pax } = prefix;
       return { member: combined(header, prefix), blocks: [...blocks, block], pax };
     }
     if (prefix.blocks.length > 2 * EXTENSIONS_MAX)
-      throw new LayerError("a member has too many extended headers");
+      throw new LayerError("an archive entry has too many extended headers");
     await readExtension(reader, { block, header, prefix });
   }
 }
@@ -124,16 +125,18 @@ async function readExtension(
   reader: BlockReader,
   { block, header, prefix }: { block: Buffer; header: Header; prefix: Prefix },
 ): Promise<void> {
-  if (header.size > EXTENSION_BYTES_MAX) throw new LayerError("a member's name is too long");
+  if (header.size > EXTENSION_BYTES_MAX)
+    throw new LayerError("an archive entry's name is too long");
   const content = await reader.take(padded(header.size));
-  if (content === undefined) throw new LayerError("it breaks off");
+  if (content === undefined) throw new LayerError("the archive is truncated");
   // Drop global headers, which could rename every later member.
   if (header.type === "g") return;
   prefix.blocks.push(block, content);
   const bytes = content.subarray(0, header.size);
   if (header.type === "x") {
     const pax = parsePax(bytes);
-    if (pax === undefined) throw new LayerError("a member's extended header cannot be read");
+    if (pax === undefined)
+      throw new LayerError("an archive entry's extended header cannot be read");
     if ([...pax.keys()].some((key) => key.startsWith("GNU.sparse."))) throw sparse();
     prefix.pax = pax;
     return;
@@ -144,7 +147,7 @@ async function readExtension(
 }
 
 function sparse(): LayerError {
-  return new LayerError("it has sparse files, which this agent does not unpack");
+  return new LayerError("the archive contains sparse files, which this agent does not support");
 }
 
 /** Applies tar's precedence: the pax header, then GNU's extensions, then the plain header. */
@@ -169,23 +172,27 @@ function combined(header: Header, { pax, longName, longLink }: Prefix): Header {
 
 /** The normalized name, relative to the layer's root; empty for the root itself. */
 function checkedName(member: Header, seen: Seen): string {
-  const name = insideName(member.name, "member", member.name);
+  const name = insideName(member.name, "archive entry", member.name);
   if (member.type === "1") insideName(member.link, "hard link", member.name);
   if (member.type === "S") throw sparse();
   if (!"0123456".includes(member.type)) {
-    throw new LayerError(`its member '${member.name}' is of the unknown type '${member.type}'`);
+    throw new LayerError(
+      `the archive entry '${member.name}' has the unknown type '${member.type}'`,
+    );
   }
   if (member.type !== "0" && member.size > 0) {
-    throw new LayerError(`its member '${member.name}' is no file and has content`);
+    throw new LayerError(
+      `the archive entry '${member.name}' has content but is not a regular file`,
+    );
   }
   if (seen.names.size > MEMBERS_MAX) {
-    throw new LayerError(`it has more than ${MEMBERS_MAX} members`);
+    throw new LayerError(`the archive has more than ${MEMBERS_MAX} entries`);
   }
   const parts = name.split("/");
   for (let length = parts.length - 1; length > 0; length--) {
     const above = parts.slice(0, length).join("/");
     if (seen.links.has(above)) {
-      throw new LayerError(`its member '${member.name}' is behind its link '${above}'`);
+      throw new LayerError(`the archive entry '${member.name}' is under the symlink '${above}'`);
     }
   }
   return name;
@@ -194,7 +201,7 @@ function checkedName(member: Header, seen: Seen): string {
 function insideName(path: string, kind: string, member: string): string {
   const parts = path.split("/").filter((part) => part !== "" && part !== ".");
   if (parts.includes("..") || path.includes("\0")) {
-    throw new LayerError(`its ${kind} '${member}' would leave the layer`);
+    throw new LayerError(`the ${kind} '${member}' points outside the layer`);
   }
   return parts.join("/");
 }
@@ -212,7 +219,7 @@ function isPassed(name: string, member: Header, seen: Seen): boolean {
   if (base.startsWith(WHITEOUT)) {
     const gone = base.slice(WHITEOUT.length);
     if (gone === "" || gone === "." || gone === "..") {
-      throw new LayerError(`its member '${name}' deletes what is no file's name`);
+      throw new LayerError(`the whiteout entry '${name}' has an invalid file name`);
     }
     seen.whiteouts.add(folder === "" ? gone : `${folder}/${gone}`);
     return false;

@@ -67,13 +67,13 @@ export class LayeredTree {
       const parts = last === undefined ? this.#top() : partsOf(last.entry);
       const entry = parts === undefined ? undefined : entryIn(parts, name);
       if (entry?.kind === "LINK") {
-        if (++links > LINKS_MAX) return { why: "it has too many links on its way" };
+        if (++links > LINKS_MAX) return { why: "the path has too many levels of symlinks" };
         if (entry.target.startsWith("/")) way.length = 0;
         rest.unshift(...entry.target.split("/").filter(Boolean));
         continue;
       }
       const isFile = last?.entry !== undefined && last.entry.kind !== "FOLDER";
-      if (isFile) return { why: `'${nameOf(way)}' is no folder in the image` };
+      if (isFile) return { why: `'${nameOf(way)}' is not a directory in the image` };
       way.push({ name, entry });
     }
     const entry = way.length === 0 ? this.#root() : way.at(-1)?.entry;
@@ -172,9 +172,9 @@ export function makeMountPoint(
   const resolved = tree.resolve(path);
   if ("why" in resolved) return err(resolved.why);
   const { names, found } = resolved;
-  if (names.length === 0) return err("it is the container's root");
+  if (names.length === 0) return err("the path is the container's root directory");
   if (found !== undefined && found.kind !== kind) {
-    return err(`'${path}' in the image is ${kind === "FILE" ? "no file" : "no folder"}`);
+    return err(`'${path}' in the image is ${kind === "FILE" ? "not a file" : "not a directory"}`);
   }
   try {
     for (let length = 1; length <= names.length; length++) {
@@ -195,7 +195,7 @@ export function makeMountPoint(
     }
     return ok(`/${names.join("/")}`);
   } catch (cause) {
-    return err(`it cannot be made in the container: ${errnoOf(cause)}`);
+    return err(`the path cannot be created in the container: ${errnoOf(cause)}`);
   }
 }
 

@@ -32,7 +32,7 @@ export async function whyNoImages(
   directory: string,
   umount = findProgram("umount"),
 ): Promise<string | undefined> {
-  if (process.geteuid?.() !== 0) return "only root can mount layers; run the agent as root";
+  if (process.geteuid?.() !== 0) return "only root can mount image layers; run the agent as root";
   const tools = findRootTools();
   if (!tools.ok) return tools.error;
   const [mount, sh] = [findProgram("mount"), findProgram("sh")];
@@ -47,8 +47,8 @@ export async function whyNoImages(
     const words = [sh, "-c", TRIAL, "sh", folder, mount, pivot_root] as const;
     const tried = await runImageTool([unshare, "--mount", ...words], { directory: "/" });
     if (!tried.ok) {
-      const where = `put layers together in ${directory} by overlayfs`;
-      return `the kernel does not ${where} (${tried.error}); choose another --docker-store-dir`;
+      const where = `mount overlayfs in ${directory}`;
+      return `the kernel cannot ${where} (${tried.error}); choose another --docker-store-dir`;
     }
     const away = [sh, "-c", UMOUNT_TRIAL, "sh", mount, umount ?? "umount", folder] as const;
     const unmounted = await runImageTool([unshare, "--mount", ...away], { directory: "/" });

@@ -59,15 +59,17 @@ export function parseManifest(
   platforms: readonly Platform[],
 ): Result<Manifest, string> {
   const manifest = parseJson(content);
-  if (manifest === undefined) return err("its manifest is not JSON");
+  if (manifest === undefined) return err("the image manifest is not valid JSON");
   if (manifest.schemaVersion === 1) {
-    return err("its manifest has the old schema 1; push it again with a builder of this decade");
+    return err(
+      "the image manifest uses the obsolete schema 1; rebuild and push the image with a current tool",
+    );
   }
   if (Array.isArray(manifest.manifests)) return chooseFrom(manifest.manifests, platforms);
   const config = descriptor(manifest.config);
   const layers = listOf(manifest.layers).map(descriptor);
   if (config === undefined || layers.includes(undefined) || layers.length > LAYERS_MAX) {
-    return err("its manifest names no configuration and layers by sha256 digests");
+    return err("the image manifest does not list its configuration and layers by sha256 digest");
   }
   const known = layers.flatMap((layer) => (layer === undefined ? [] : [layer]));
   return ok({ kind: "IMAGE", config, layers: known });
@@ -101,7 +103,7 @@ export function notMadeFor(platforms: readonly Platform[], made: readonly string
   const [best] = platforms;
   // Omit the variant: no image has to be built for a CPU level.
   const wanted = best === undefined ? "this machine" : `${best.os}/${best.architecture}`;
-  return `it is not made for ${wanted}, only for ${made.join(", ") || "nothing"}`;
+  return `the image is not available for ${wanted}; available platforms: ${made.join(", ") || "none"}`;
 }
 
 function platformIn({ os, architecture, variant }: Json): Platform {
@@ -122,7 +124,8 @@ export function configObjection(
   platforms: readonly Platform[],
 ): string | undefined {
   const read = parseJson(content);
-  if (read === undefined || text(read.architecture) === undefined) return "it is no image";
+  if (read === undefined || text(read.architecture) === undefined)
+    return "the artifact is not a container image";
   const platform = platformIn(read);
   const runs = rankOf(platform, platforms) !== undefined;
   return runs ? undefined : notMadeFor(platforms, [nameOf(platform)]);
@@ -131,12 +134,13 @@ export function configObjection(
 /** `layers`: the number in its manifest. The error is a clause. */
 export function parseConfig(content: string, layers: number): Result<ImageConfig, string> {
   const read = parseJson(content);
-  if (read === undefined) return err("its configuration is not JSON");
+  if (read === undefined) return err("the image configuration is not valid JSON");
   const { os, rootfs, config } = read;
-  if (text(os) !== undefined && os !== "linux") return err(`it is made for ${os}, not for linux`);
+  if (text(os) !== undefined && os !== "linux")
+    return err(`the image is built for ${os}, not linux`);
   const diffIds = strings(objectOf(rootfs).diff_ids);
   if (diffIds.length !== layers || !diffIds.every((digest) => DIGEST.test(digest))) {
-    return err("its configuration does not name the layers that its manifest has");
+    return err("the image's configuration and manifest list different layers");
   }
   const { Env, Entrypoint, Cmd, WorkingDir, User, StopSignal } = objectOf(config);
   return ok({
@@ -193,8 +197,9 @@ export async function chooseImage(
     const { config, layers } = manifest.value;
     return ok({ digest: read.value.digest, config, layers });
   }
-  if (lists === LISTS_MAX) return err(`it is behind more than ${LISTS_MAX} lists of platforms`);
-  let refused: Result<ChosenImage, string> = err("its list of platforms is empty");
+  if (lists === LISTS_MAX)
+    return err(`the image index is nested more than ${LISTS_MAX} levels deep`);
+  let refused: Result<ChosenImage, string> = err("the image index lists no platforms");
   for (const { digest, isSure } of manifest.value.candidates) {
     const chosen = await chooseImage(source, digest, { platforms, lists: lists + 1 });
     if (isSure) return chosen;

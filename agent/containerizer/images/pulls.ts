@@ -69,7 +69,7 @@ export class Pulls {
       return pulling.catch((cause) => err(errnoOf(cause)));
     });
     if (pulled?.ok === true) this.#store.pin(pulled.value.config.diffIds);
-    return pulled ?? err("it was cancelled");
+    return pulled ?? err("the pull was canceled");
   }
 
   /** The stored image, if all its layers are present. */
@@ -159,7 +159,7 @@ export class Pulls {
     { diffId, from }: WantedLayer,
     { registry, progress, signal }: LayerFetch,
   ): Promise<Result<void, string>> {
-    if (signal.aborted) return err("it was cancelled");
+    if (signal.aborted) return err("the pull was canceled");
     if (this.#store.layer(diffId) !== undefined) return ok(undefined);
     const path = join(this.#store.directory, "tmp", randomUUID());
     const file = await open(path, "wx", 0o600);

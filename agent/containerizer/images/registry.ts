@@ -97,7 +97,8 @@ export class Registry {
           const fresh = chunk.subarray(Math.min(bytes - skipped, chunk.length));
           skipped += chunk.length - fresh.length;
           if (fresh.length === 0) continue;
-          if (bytes + fresh.length > size) return err(`it has more than its ${size} bytes`);
+          if (bytes + fresh.length > size)
+            return err(`the download is larger than its declared size of ${size} bytes`);
           await file.appendFile(fresh);
           hash.update(fresh);
           bytes += fresh.length;
@@ -166,14 +167,14 @@ export class Registry {
       if (status < 300 || status >= 400 || location === undefined) return answer;
       body.destroy();
       if (!URL.canParse(location, url.href))
-        return err(`it is redirected to '${location}', no URL`);
+        return err(`the registry redirected to the invalid URL '${location}'`);
       const next = new URL(location, url);
       if (next.protocol !== "https:" && next.protocol !== from.protocol) {
-        return err(`its registry redirects to ${next.protocol}//${next.host}, which is not safe`);
+        return err(`the registry redirected to ${next.protocol}//${next.host}, which is insecure`);
       }
       url = next;
     }
-    return err(`its registry redirected more than ${REDIRECTS_MAX} times`);
+    return err(`the registry redirected more than ${REDIRECTS_MAX} times`);
   }
 
   #send(
@@ -189,7 +190,7 @@ export class Registry {
       const asked = ask(url, options);
       const seconds = Math.round(stallMs / 1_000);
       asked.once("timeout", () => {
-        asked.destroy(new Error(`not a byte came from ${url.host} for ${seconds} s`));
+        asked.destroy(new Error(`no data received from ${url.host} for ${seconds} s`));
       });
       asked.on("error", (cause) => resolve(err(`${url.host}: ${whyFailed(cause)}`)));
       asked.once("response", (body) => {
@@ -223,11 +224,12 @@ export class Registry {
   async #token(challenge: Challenge): Promise<Result<string, string>> {
     const { url, repository, login } = this.#options;
     const { realm = "", service, scope = `repository:${repository}:pull` } = challenge.parameters;
-    if (!URL.canParse(realm)) return err("its registry wants a token and does not say from where");
+    if (!URL.canParse(realm))
+      return err("the registry requires a token but did not provide a valid token URL");
     const from = new URL(realm);
     if (from.protocol !== "https:" && from.protocol !== url.protocol) {
       return err(
-        `its registry wants a token from ${from.host} by ${from.protocol}, which is not safe`,
+        `the registry's token server ${from.host} uses ${from.protocol}, which is insecure`,
       );
     }
     const identity = login?.identitytoken;
@@ -255,7 +257,7 @@ export class Registry {
     const members = parseJson(read.value.toString("utf8")) ?? {};
     const token = text(members.token) ?? text(members.access_token);
     if (answer.value.status !== 200 || token === undefined) {
-      return err(`${from.host} gives no token for it (HTTP ${answer.value.status})`);
+      return err(`${from.host} did not issue a pull token (HTTP ${answer.value.status})`);
     }
     return ok(token);
   }
@@ -269,23 +271,28 @@ export class Registry {
     const words = message === "" ? "" : ` (${message.slice(0, 200)})`;
     if (status === 401 || status === 403) return err(`${this.#accessDenied()}${words}`);
     if (status === 404 && text(first.code) === "NAME_UNKNOWN") {
-      return err(`${this.#where()} has no repository '${this.#options.repository}'; see its name`);
+      return err(
+        `${this.#where()} has no repository '${this.#options.repository}'; check the image name`,
+      );
     }
-    if (status === 404) return err(`${this.#where()} has no such image; see its name and tag`);
+    if (status === 404)
+      return err(`${this.#where()} has no such image; check the image name and tag`);
     if (status === 429) {
-      return err(`${url.host} limits pulls${words}; log in to it with --docker-config`);
+      return err(
+        `${url.host} is rate limiting pulls${words}; give the agent registry credentials with --docker-config`,
+      );
     }
-    return err(`${url.host} answers with HTTP ${status}${words}`);
+    return err(`${url.host} responded with HTTP ${status}${words}`);
   }
 
   #accessDenied(): string {
     if (this.#options.login === undefined) {
       return (
-        `${this.#where()} lets nobody in without credentials, or has no such image; ` +
-        "see its name, or give the agent credentials with --docker-config"
+        `${this.#where()} requires credentials, or has no such image; ` +
+        "check the image name, or give the agent credentials with --docker-config"
       );
     }
-    return `${this.#where()} refuses the credentials that this agent has for it`;
+    return `${this.#where()} rejected this agent's credentials`;
   }
 
   #where(): string {
@@ -306,7 +313,7 @@ function basicOf(login: RegistryLogin | undefined): string | undefined {
 }
 
 function wrongDigest(wanted: string, found: string): string {
-  return `its digest is ${found}, not ${wanted} as it should be; somebody changed it on its way`;
+  return `digest mismatch: expected ${wanted}, got ${found}; the download was corrupted or tampered with`;
 }
 
 async function readAll(body: IncomingMessage): Promise<Result<Buffer, string>> {
@@ -315,7 +322,8 @@ async function readAll(body: IncomingMessage): Promise<Result<Buffer, string>> {
   try {
     for await (const chunk of body) {
       bytes += chunk.length;
-      if (bytes > TEXT_BYTES_MAX) return err(`an answer has more than ${TEXT_BYTES_MAX} bytes`);
+      if (bytes > TEXT_BYTES_MAX)
+        return err(`the registry's response is larger than ${TEXT_BYTES_MAX} bytes`);
       chunks.push(chunk);
     }
     return ok(Buffer.concat(chunks));
@@ -326,8 +334,9 @@ async function readAll(body: IncomingMessage): Promise<Result<Buffer, string>> {
 
 function whyFailed(cause: unknown): string {
   const errno = errnoOf(cause);
-  if (errno === "ABORT_ERR") return "it was cancelled";
-  if (errno === "ENOSPC") return "ENOSPC: no space is left for it; free some, or prune images";
+  if (errno === "ABORT_ERR") return "the pull was canceled";
+  if (errno === "ENOSPC")
+    return "ENOSPC: no space left on the disk; free up space, or prune unused images";
   return describeTransferError(cause);
 }
 

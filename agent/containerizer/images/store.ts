@@ -57,7 +57,7 @@ export class ImageStore {
     const path = join(this.directory, "owner");
     const other = existsSync(path) ? readFileSync(path, "utf8") : "";
     if (other !== "" && other !== owner && existsSync(other)) {
-      throw new Error(`it is the agent's whose --work-dir is ${other}`);
+      throw new Error(`the directory is in use by another agent, whose --work-dir is ${other}`);
     }
     writeFileSync(path, owner, { mode: 0o600 });
   }

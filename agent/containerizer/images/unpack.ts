@@ -33,7 +33,7 @@ export async function unpackLayer(
     const found = await extract(path, folder, { facts, signal });
     if (!found.ok) return found;
     if (found.value !== diffId) {
-      return err(`a layer's content has the digest ${found.value}, not ${diffId} as it should`);
+      return err(`layer digest mismatch: expected ${diffId}, got ${found.value}`);
     }
     const synced = await runImageTool(["sync", "-f", folder], { directory: folder, signal });
     if (!synced.ok) return synced;
@@ -71,7 +71,7 @@ async function extract(
   // An input error is the cause of tar's error, so report it first.
   if (errored instanceof LayerError) throw errored;
   if (errored !== null && errnoOf(errored).startsWith("Z_")) {
-    return err(`a layer cannot be uncompressed (${errnoOf(errored)})`);
+    return err(`a layer cannot be decompressed (${errnoOf(errored)})`);
   }
   if (!tar.ok) return tar;
   return uncompressed.ok ? ok(`sha256:${hash.digest("hex")}`) : uncompressed;
@@ -115,6 +115,6 @@ export const runImageTool: typeof runProgram = async (...call) => {
   const ran = await runProgram(...call);
   if (ran.ok) return ran;
   if (/no space left/i.test(ran.error))
-    return err(`${ran.error}; free some space, or prune images`);
+    return err(`${ran.error}; free up disk space, or prune unused images`);
   return /unrecognized option/i.test(ran.error) ? err(`${ran.error}; install GNU tar`) : ran;
 };

@@ -24,7 +24,8 @@ export function linkGroupVolumes({
     if (!source.ok) return refused(source.error);
     const link = { target: source.value.path, account };
     const linked = linkBeneath(spec.sandboxDirectory, namesOf(containerPath) ?? [], link);
-    if (!linked.ok) return refused(`the link in its sandbox cannot be made: ${linked.error}`);
+    if (!linked.ok)
+      return refused(`cannot create the symlink in the task's sandbox: ${linked.error}`);
   }
   return ok(undefined);
 }

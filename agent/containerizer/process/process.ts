@@ -37,7 +37,8 @@ class ProcessIsolation implements Isolation {
   prepare({ spec, account }: Preparation): Result<Entry, LaunchError> {
     const what = isolationAskedBy(spec);
     if (what !== undefined) {
-      const why = "it isolates nothing; start the agent with --containerizer cgroups";
+      const why =
+        "the process containerizer has no isolation; start the agent with --containerizer cgroups";
       return err({ code: "NOT_SUPPORTED", what, why });
     }
     const linked = linkGroupVolumes({ spec, account });
@@ -95,16 +96,16 @@ function isolationAskedBy(spec: ContainerSpec): string | undefined {
   const volume = spec.volumes?.find((each) => !isLinkable(each));
   if (volume !== undefined) return `the volume at '${volume.containerPath}'`;
   if (spec.image !== undefined) return `the image '${spec.image.name}'`;
-  if (spec.hostname !== undefined) return "a host name of its own";
+  if (spec.hostname !== undefined) return "a custom hostname";
   if (spec.capabilities !== undefined) return "capabilities";
   if (spec.seccomp?.kind === "PROFILE") return `the seccomp profile '${spec.seccomp.name}'`;
-  if (spec.sharedMemory?.mode === "PRIVATE") return "shared memory of its own";
-  if ((spec.gpus ?? 0) > 0) return "GPUs of its own";
+  if (spec.sharedMemory?.mode === "PRIVATE") return "a private IPC namespace";
+  if ((spec.gpus ?? 0) > 0) return "dedicated GPUs";
   return undefined;
 }
 
 export const processContainerizer: ContainerizerModule = {
-  summary: "plain processes: no isolation, limits are not enforced",
+  summary: "runs tasks as plain processes, without isolation or enforced limits",
   check: (options) => checkSupervisor(options.runtimeDirectory),
   create: (options) =>
     new SupervisedContainerizer(options.runtimeDirectory, new ProcessIsolation(), {

@@ -132,7 +132,7 @@ function isTooLong({ exported, argv }: CommandLine): boolean {
   return sum > WORDS_BYTES_MAX || bytes.some((each) => each > WORD_BYTES_MAX);
 }
 
-export const EMPTY_COMMAND = "it is empty; set command.value";
+export const EMPTY_COMMAND = "the command is empty; set command.value";
 
 /** Why exec could not pass the command or its environment on, if so. */
 export function invalidText({ command, environment }: ContainerSpec): string | undefined {
@@ -143,7 +143,7 @@ export function invalidText({ command, environment }: ContainerSpec): string | u
   const [holder] = Object.entries(environment).find(([, value]) => value.includes("\0")) ?? [];
   if (holder !== undefined) return `the variable '${holder}' has a NUL byte`;
   const name = Object.keys(environment).find((key) => key === "" || /[=\0]/.test(key));
-  if (name !== undefined) return `'${name}' is no name for an environment variable`;
+  if (name !== undefined) return `'${name}' is not a valid environment variable name`;
   return undefined;
 }
 

@@ -9,7 +9,7 @@ import { bootId, readProcess } from "./process-table.ts";
 import type { ProcessIdentity, Records, StartedRecord } from "./records.ts";
 import { REFUSED_STATUS, waitStatusOf } from "./script.ts";
 
-const NO_INSTRUCTIONS = "The agent ended before it had said what to run";
+const NO_INSTRUCTIONS = "The agent exited before it sent the command to the container";
 
 /** The termination that the supervisor wrote; undefined if missing or incomplete. */
 export function recordedEnd(records: Records, id: ContainerId): ContainerTermination | undefined {
@@ -55,10 +55,11 @@ export function isAlive(identity: ProcessIdentity): boolean {
 
 /** Why a recovered container has no supervisor. */
 export function whyGone(started: StartedRecord | "RESERVED" | "ABSENT", directory: string): string {
-  if (started === "ABSENT") return `There is no record of it in ${directory}`;
-  if (started === "RESERVED") return "The agent ended";
-  if (started.supervisor.bootId !== bootId()) return "The machine was restarted while it ran";
-  return "Its supervisor was killed while no agent ran";
+  if (started === "ABSENT") return `The agent has no record of the container in ${directory}`;
+  if (started === "RESERVED") return "The agent exited";
+  if (started.supervisor.bootId !== bootId())
+    return "The machine was restarted while the container was running";
+  return "The container's supervisor process was killed while the agent was not running";
 }
 
 /** The first name wins if a number has two (SIGABRT, SIGIOT). */

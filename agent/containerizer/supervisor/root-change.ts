@@ -88,7 +88,7 @@ echo $said`;
 const ROOT_SCRIPT = `box=$1 gate=/${BOX_FOLDERS.run}/$2 sh=$3 unshare=$4 nsenter=$5 pivot=$6 umount=$7 mkfifo=$8 rm=$9
 shift 9
 fail() {
-  echo "rimrock: the container's root cannot be changed" >&2
+  echo "rimrock: cannot switch to the image's root file system" >&2
   exit ${REFUSED_STATUS}
 }
 cd "$box" && "$pivot" . ${BOX_FOLDERS.old} && cd / && "$umount" -n -l /${BOX_FOLDERS.old} || fail
@@ -109,7 +109,7 @@ exec "$@"`;
 const GATE_SCRIPT = `echo go >&7
 read -r said <&8
 [ "$said" = done ] || {
-  echo "rimrock: the container's root cannot be changed: $said" >&2
+  echo "rimrock: cannot switch to the image's root file system: $said" >&2
   exit ${REFUSED_STATUS}
 }
 exec 7>&- 8<&-
@@ -124,7 +124,7 @@ export function changeRoot(
 ): Result<readonly string[], LaunchError> {
   const programs = findRootTools();
   if (!programs.ok) {
-    return err({ code: "NOT_SUPPORTED", what: "a file system of its own", why: programs.error });
+    return err({ code: "NOT_SUPPORTED", what: "a separate root file system", why: programs.error });
   }
   const { unshare, nsenter, pivot_root, umount, mkfifo, rm } = programs.value;
   return ok([

@@ -87,7 +87,7 @@ mount_all() {
 }
 expect() {
   found=$("$1" -c %d:%i "$2" 2>&1)
-  [ "$found" = "$3" ] || refuse "$2 was exchanged while it was being mounted"
+  [ "$found" = "$3" ] || refuse "$2 was replaced while it was being mounted"
 }
 name_host() {
   echo "$1" 2>/dev/null >"$machine/proc/sys/kernel/hostname" ||
@@ -99,11 +99,11 @@ own_users() {
   until (echo "0 $1 $2" >"/proc/$holder/uid_map") 2>/dev/null; do
     tries=$((tries + 1))
     kill -0 "$holder" 2>/dev/null && [ "$tries" -lt 20000 ] ||
-      refuse "Failed to make users of its own"
+      refuse "Failed to create the user namespace"
   done
   echo "0 $1 $2" 2>/dev/null >"/proc/$holder/gid_map" &&
     "$5" -n --bind "/proc/$holder/ns/user" "$3" 2>/dev/null ||
-    refuse "Failed to keep users of its own"
+    refuse "Failed to set up the user namespace"
   kill -9 "$holder"
 }
 join() {
@@ -111,12 +111,12 @@ join() {
 }
 limit() {
   read -r self rest </proc/self/stat
-  why=$($1 --pid "$self" 2>&1) || refuse "Failed to set its limits: $why"
+  why=$($1 --pid "$self" 2>&1) || refuse "Failed to set rlimits: $why"
 }
 go_to() {
   cd "$1" || refuse "Failed to change to $1"
 }
-trap 'refuse "The agent ended before it had said what to run"' EXIT
+trap 'refuse "The agent exited before it sent the command to the container"' EXIT
 `;
 
 /** Starts the command shell, waits for it, and records how it ended. */

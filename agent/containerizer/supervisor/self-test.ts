@@ -50,7 +50,7 @@ export async function checkSupervisor(runtimeDirectory: string, shell?: string):
     const seen = `${describeTermination(exited)}; ${describeTermination(signaled)}`;
     const { sh } = tools.value;
     return err({
-      why: `${sh} cannot tell exit status 143 from SIGTERM (saw: ${seen}); install dash as ${sh}`,
+      why: `${sh} cannot distinguish exit status 143 from SIGTERM (saw: ${seen}); install dash as ${sh}`,
     });
   } finally {
     rmSync(directory, { recursive: true, force: true });

@@ -294,7 +294,9 @@ export class ClientContainers {
     const folders = { workDirectory, directory };
     const request = { uris, ...folders, account, signal, outward, cache, say, places };
     const fetched = await fetchUris(request);
-    return signal.aborted ? err("it was killed while its URIs were fetched") : fetched;
+    return signal.aborted
+      ? err("the container was killed while its files were being downloaded")
+      : fetched;
   }
 
   #parentContext(

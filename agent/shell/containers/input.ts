@@ -139,7 +139,9 @@ export async function openPipes(directory: string): Promise<Result<CommandPipes,
 function makeFifos(paths: readonly string[]): Promise<Result<void, string>> {
   return new Promise((resolve) => {
     execFile("mkfifo", ["-m", "666", ...paths], (error) => {
-      resolve(error === null ? ok(undefined) : err(`cannot make a pipe: ${error.message.trim()}`));
+      resolve(
+        error === null ? ok(undefined) : err(`cannot create a pipe: ${error.message.trim()}`),
+      );
     });
   });
 }

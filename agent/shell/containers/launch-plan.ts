@@ -58,10 +58,12 @@ export async function planSession(facts: LaunchFacts, directory: string): Promis
   const refused = obstacle(facts);
   if (refused !== undefined) return clientFails(refused);
   if (request.uris.length > 0) {
-    return clientFails("a session fetches nothing; leave 'command.uris' out");
+    return clientFails("an exec session cannot download files; remove 'command.uris'");
   }
   if (request.imaged !== undefined) {
-    return clientFails("a session has the files around it; leave 'container.mesos.image' out");
+    return clientFails(
+      "an exec session uses its parent container's file system; remove 'container.mesos.image'",
+    );
   }
   const pipes = await openPipes(directory);
   if (!pipes.ok) return agentFails(pipes.error);
@@ -147,7 +149,7 @@ function obstacle({ request, around }: LaunchFacts): string | undefined {
   if (around.group === undefined || request.ownsLimits) return undefined;
   if (request.resources.length === 0 && request.limits === undefined) return undefined;
   return (
-    "it shares the resources of the container that it is in; leave 'resources' and 'limits' out, " +
+    "a nested container shares its parent's resources; remove 'resources' and 'limits', " +
     "or set 'container.linux_info.share_cgroups' to false"
   );
 }
@@ -219,7 +221,7 @@ export function makeNestedSandbox(
     const [stdout, stderr] = [fileIn(own, "stdout", account), fileIn(own, "stderr", account)];
     return ok({ path, stdout, stderr });
   } catch (cause) {
-    return err(`cannot make the sandbox of '${value}' in ${path}: ${errnoOf(cause)}`);
+    return err(`cannot create the sandbox of '${value}' in ${path}: ${errnoOf(cause)}`);
   } finally {
     for (const descriptor of held) closeSync(descriptor);
   }

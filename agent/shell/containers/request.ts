@@ -42,7 +42,7 @@ export function readRequest(
   const { command, container, resources = [], limits } = call;
   const hasImage = container?.mesos?.image !== undefined;
   if (command?.value === undefined && !hasImage) {
-    return err("'command.value' is missing; say what to run");
+    return err("'command.value' is missing; set it to the command to run");
   }
   const obstacle = commandObstacle(command) ?? (container && containerObstacle(container, place));
   if (obstacle !== undefined) return err(obstacle);
@@ -67,7 +67,7 @@ function commandObstacle(command: mesos.CommandInfo | undefined): string | undef
     (variable) => variable.type === "SECRET" && secretText(variable) === undefined,
   );
   if (secret === undefined) return undefined;
-  return `the secret of '${secret.name}' must be text of type VALUE; only tasks and executors use references`;
+  return `the secret for variable '${secret.name}' must be a string of type VALUE; only tasks and executors can use secret references`;
 }
 
 function containerObstacle(
@@ -76,16 +76,16 @@ function containerObstacle(
 ): string | undefined {
   const { type, mesos: own, docker, network_infos = [] } = container;
   if (type !== "MESOS") {
-    return `'container.type' is ${type}; containers that clients launch are of the type MESOS`;
+    return `'container.type' is ${type}; containers launched through the agent API must have type MESOS`;
   }
-  if (docker !== undefined) return "'container.docker' is for the type DOCKER; leave it out";
+  if (docker !== undefined) return "'container.docker' applies only to type DOCKER; remove it";
   if (own?.image?.docker?.config?.reference !== undefined) {
-    return "the image's `docker.config` must be of type VALUE; only tasks and executors use references";
+    return "the image's `docker.config` must be of type VALUE; only tasks and executors can use secret references";
   }
   const image = own?.image && imageObstacle(own.image);
   if (image !== undefined) return image;
   if (network_infos.length > 0) {
-    return "such containers have the network of the machine; leave 'container.network_infos' out";
+    return "containers launched through the agent API use the host network; remove 'container.network_infos'";
   }
   return mesosContainerObstacle(container, place);
 }
@@ -100,11 +100,11 @@ const SHARED: { readonly [P in keyof MesosContainerParts]: string } = {
 
 /** Why the request cannot run in its parent's namespaces, if so. */
 export function nestingObstacle(request: ContainerRequest): string | undefined {
-  const shares = "it shares the limits, mounts and namespaces of the container that it is in";
+  const shares = "a nested container shares its parent's limits, mounts and namespaces";
   const { parts, imaged, resources, limits, ownsLimits } = request;
-  if (imaged !== undefined) return `${shares}, and its files; leave 'container.mesos.image' out`;
+  if (imaged !== undefined) return `${shares}, and its file system; remove 'container.mesos.image'`;
   const own = Object.entries(SHARED).find(([part]) => Object.hasOwn(parts, part));
-  if (own !== undefined) return `${shares}; leave '${own[1]}' out`;
+  if (own !== undefined) return `${shares}; remove '${own[1]}'`;
   if (resources.length > 0) return `${shares}; leave 'resources' out`;
   if (limits !== undefined && Object.keys(limits).length > 0) {
     return `${shares}; leave 'limits' out`;

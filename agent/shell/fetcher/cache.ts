@@ -74,7 +74,7 @@ export class FetchCache {
       return ok({ path: entry.path, release: () => this.#release(key, entry) });
     }
     this.#release(key, entry);
-    return arrived ?? err("it was cancelled");
+    return arrived ?? err("the download was canceled");
   }
 
   #begin(key: string, download: Download): Entry {
@@ -134,6 +134,6 @@ async function fetchInto(
       return downloaded.ok ? ok((await file.stat()).size) : downloaded;
     });
   } catch (cause) {
-    return err(`the cache cannot take it (${errnoOf(cause)})`);
+    return err(`cannot write to the download cache (${errnoOf(cause)})`);
   }
 }

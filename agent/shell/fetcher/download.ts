@@ -56,7 +56,7 @@ export async function download(
     response.destroy();
     return err(`HTTP ${status}`);
   }
-  return err(`it was redirected more than ${limits.redirectsMax} times`);
+  return err(`the request was redirected more than ${limits.redirectsMax} times`);
 }
 
 /** The error is a clause. */
@@ -70,7 +70,7 @@ export async function writeBounded(
   try {
     for await (const chunk of from) {
       bytes += chunk.length;
-      if (bytes > bytesMax) return err(`it has more than ${bytesMax} bytes`);
+      if (bytes > bytesMax) return err(`the file is larger than the limit of ${bytesMax} bytes`);
       // Unlike `write`, this always writes the whole chunk.
       await file.appendFile(chunk);
       progress?.(bytes);
@@ -107,11 +107,12 @@ function ask(
 }
 
 function stalled(ms: number): string {
-  return `not a byte came for ${ms / 1_000} s`;
+  return `no data received for ${ms / 1_000} s`;
 }
 
 function redirected(from: URL, location: string): Result<URL, string> {
-  if (!URL.canParse(location, from.href)) return err(`it is redirected to '${location}', no URL`);
+  if (!URL.canParse(location, from.href))
+    return err(`the server redirected to the invalid URL '${location}'`);
   const url = new URL(location, from);
   // Keep the URI's credentials only within the same origin.
   if (url.origin === from.origin && url.username === "") {
@@ -119,5 +120,5 @@ function redirected(from: URL, location: string): Result<URL, string> {
     url.password = from.password;
   }
   if (url.protocol === "http:" || url.protocol === "https:") return ok(url);
-  return err(`it is redirected to '${url.protocol}', which this agent does not follow`);
+  return err(`the server redirected to the unsupported protocol '${url.protocol}'`);
 }

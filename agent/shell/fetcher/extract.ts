@@ -134,11 +134,12 @@ function inspector(parse: (line: string) => ListLine, bytesMax: number) {
     const parsed = parse(line);
     if (parsed.kind === "REST") return undefined;
     if (parsed.kind === "UNCLEAR") {
-      unclear ??= `the list of what is in it has a line that says no member's kind: '${line}'`;
+      unclear ??= `cannot determine the type of an archive entry from this listing line: '${line}'`;
       return undefined;
     }
     bytes += parsed.bytes;
-    if (bytes > bytesMax) return `it unpacks to more than ${bytesMax} bytes`;
+    if (bytes > bytesMax)
+      return `the extracted archive is larger than the limit of ${bytesMax} bytes`;
     return memberObjection(parsed, links);
   };
   return { objection, unclear: () => unclear };
@@ -197,18 +198,18 @@ export function zipMember(line: string): ListLine {
  */
 export function memberObjection(member: Member, links: ArchiveLinks): string | undefined {
   const { kind, name, readings = [] } = member;
-  if (leaves(name)) return `its member '${name}' would leave the sandbox`;
-  if (kind === "OTHER") return `its member '${name}' is a device or a pipe`;
+  if (leaves(name)) return `the archive entry '${name}' points outside the sandbox`;
+  if (kind === "OTHER") return `the archive entry '${name}' is a device or a pipe`;
   const names = kind === "LINK" || kind === "HARD_LINK" ? readings.map((link) => link.name) : [];
   const outside = [name, ...names].find((each) => links.placeOf(each) === undefined);
   if (outside !== undefined) {
-    return `its member '${outside}' would leave the sandbox through a link of the same archive`;
+    return `the archive entry '${outside}' points outside the sandbox through a link in the same archive`;
   }
   if (kind === "LINK") addLink(member, links);
   if (kind !== "HARD_LINK") return undefined;
   for (const link of readings) {
     if (leaves(link.target) || links.placeOf(link.target) === undefined) {
-      return `its hard link '${link.name}' to '${link.target}' would leave the sandbox`;
+      return `the archive's hard link '${link.name}' to '${link.target}' points outside the sandbox`;
     }
     links.addAlias(link.name, link.target);
   }
@@ -279,7 +280,7 @@ function moveEntry(
   } catch (cause) {
     return err(`${shown(into, name)}: ${errnoOf(cause)}`);
   }
-  return err(`${shown(into, name)} is there already and is no folder`);
+  return err(`${shown(into, name)} already exists and is not a directory`);
 }
 
 /** Only root can move a read-only directory, so other users make it writable first. */

@@ -106,7 +106,7 @@ async function fetchOne(fetch: Fetch): Promise<Result<void, string>> {
   );
   // Mesos does not unpack these, so a failure is not fatal: the task may unpack them itself.
   if (plan.archive === "TAR_ZSTD" && !signal.aborted) {
-    if (!extracted.ok) request.say(`'${plan.uri}' stays packed: ${extracted.error}`);
+    if (!extracted.ok) request.say(`'${plan.uri}' was not extracted: ${extracted.error}`);
     return ok(undefined);
   }
   // As in Mesos, an archive from the cache does not stay in the sandbox.
@@ -182,11 +182,13 @@ function megabytes(bytes: number): string {
 async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {
   const { request, limits, path, inside } = fetch;
   const facts = await stat(from).catch(errnoOf);
-  if (facts === "ENOENT" || facts === "ENOTDIR") return err("there is no such file on this agent");
+  if (facts === "ENOENT" || facts === "ENOTDIR")
+    return err("the file does not exist on this agent");
   // A device or FIFO may never end. The script reports other errors, as the task's user.
   if (typeof facts !== "string") {
-    if (!facts.isFile()) return err("it is not a regular file");
-    if (facts.size > limits.bytesMax) return err(`it has more than ${limits.bytesMax} bytes`);
+    if (!facts.isFile()) return err("the path is not a regular file");
+    if (facts.size > limits.bytesMax)
+      return err(`the file is larger than the limit of ${limits.bytesMax} bytes`);
   }
   await rm(path, { force: true });
   // Operators may keep files for tasks beside the configuration, so the script names its files.
@@ -202,14 +204,14 @@ async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {
 const COPY_SCRIPT = `exec <"$1"
 at=$(readlink /proc/self/fd/0) || exit 1
 case $at in
-/proc/*|/sys/*) echo "it is the kernel's" >&2; exit 1 ;;
+/proc/*|/sys/*) echo "files in /proc and /sys cannot be fetched" >&2; exit 1 ;;
 esac
 to=$2
 shift 2
 for own; do
   case $at in
   "$own"|"$own"/*|/etc/rimrock/agent.*|/etc/rimrock/headers)
-    echo "it is in the agent's own folder" >&2; exit 1 ;;
+    echo "the file is private to the agent" >&2; exit 1 ;;
   esac
 done
 exec cp -- /proc/self/fd/0 "$to"`;

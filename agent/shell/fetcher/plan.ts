@@ -65,14 +65,14 @@ export function planFetch(
   const { output_file } = info;
   // Like Mesos, tolerate leading spaces.
   const value = info.value.trimStart();
-  if (value.includes("\0")) return err("it has a NUL byte");
+  if (value.includes("\0")) return err("the URI contains a NUL byte");
   const source = sourceOf(value, places);
   if (!source.ok) return source;
   const names =
     output_file === undefined ? baseName(source.value, value) : folderNames(output_file);
   if (names === undefined) {
-    if (output_file === undefined) return err("it has no file name; set `output_file`");
-    return err(`its output_file '${output_file}' is not a path inside the sandbox`);
+    if (output_file === undefined) return err("the URI has no file name; set `output_file`");
+    return err(`the output_file '${output_file}' is not a path inside the sandbox`);
   }
   const executable = info.executable === true;
   const extracts = !executable && info.extract !== false;
@@ -97,7 +97,9 @@ function sourceOf(
 ): Result<FetchPlan["source"], string> {
   if (isDataUri(value)) {
     const bytes = dataOf(value);
-    return bytes ? ok({ kind: "DATA", bytes }) : err("it is malformed; write data:;base64,...");
+    return bytes
+      ? ok({ kind: "DATA", bytes })
+      : err("the data URI is malformed; use the form data:;base64,...");
   }
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(value)?.[1]?.toLowerCase();
   switch (scheme) {
@@ -107,17 +109,17 @@ function sourceOf(
         return ok({ kind: "FILE", path: `${frameworksHome}/${value}` });
       }
       return err(
-        "it is a relative path; make it absolute, or start the agent with --frameworks-home",
+        "the path is relative; make it absolute, or start the agent with --frameworks-home",
       );
     case "file": {
       const path = value.slice("file://".length).replace(/^localhost(?=\/)/, "");
       if (path.startsWith("/")) return ok({ kind: "FILE", path });
-      return err("it is a file of another host; write file:///path");
+      return err("a file URI cannot refer to another host; use the form file:///path");
     }
     case "http":
     case "https":
       if (URL.canParse(value)) return ok({ kind: "HTTP", url: new URL(value) });
-      return err("it is not a URL");
+      return err("the URL is not valid");
     case "ftp":
     case "ftps":
       return ok({ kind: "TOOL", tool: "curl", program: "curl", uri: value });

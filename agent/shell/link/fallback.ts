@@ -37,7 +37,7 @@ export class Fallback {
     const lastMs = this.#pauseMs;
     if (lastMs === undefined)
       this.#runtime.log(
-        `no WebSocket to ${this.#address} (${why}); using long polls, and trying again later`,
+        `cannot open a WebSocket to ${this.#address} (${why}); using long polling, and will retry later`,
       );
     this.#pauseMs = lastMs === undefined ? RETRY_FIRST_MS : Math.min(2 * lastMs, RETRY_LAST_MS);
     this.state = "ON";

@@ -44,14 +44,14 @@ export type Login =
 type Outcome = Result<Login, PostError>;
 
 export const JOIN_ADVICE =
-  "make a new token with `rimrock token create --kind join`, and give it with --join";
+  "create a new token with `rimrock token create --kind join`, and pass it with --join";
 const TIMEOUT_MS = 10_000;
 
 export async function logIn(options: LoginOptions): Promise<Outcome> {
   const outcome = await useKeyOrJoin(options);
   const code = refusalOf(outcome)?.code;
   if (code !== "NOT_FOUND" && code !== "NO_SIGNING_KEY") return outcome;
-  return ok({ type: "NONE", why: "the control plane issues no tokens" });
+  return ok({ type: "NONE", why: "the control plane does not issue tokens" });
 }
 
 async function useKeyOrJoin(options: LoginOptions): Promise<Outcome> {
@@ -107,7 +107,7 @@ async function useKey(options: LoginOptions, key: MachineKey): Promise<Outcome> 
   const answer = decodeJson("rimrock.link.TokenResponse", posted.value);
   // The decoder's message may quote the token, and Node throws on a malformed header.
   if (!answer.ok || !/^[\w.-]+$/.test(answer.value.token))
-    return cannot("it answers a login without a token");
+    return cannot("the login response contains no token");
   const usedToken = options.joinToken ? digestOf(options.joinToken) : (key.usedToken ?? "none");
   if (usedToken !== key.usedToken && !options.isDryRun) {
     const written = options.keys.write({ ...key, usedToken });

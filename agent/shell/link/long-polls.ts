@@ -52,9 +52,9 @@ export class LongPolls {
   #answered(ageMs: number): void {
     const cutMs = this.#cutMs;
     if (cutMs !== undefined && Math.abs(cutMs - this.#limitMs) <= SAME_AGE_MS) {
-      const cuts = `polls to ${this.#http.address} are cut after ${Math.round(cutMs / 1_000)} s`;
+      const cuts = `long polls to ${this.#http.address} are being disconnected after ${Math.round(cutMs / 1_000)} s`;
       if (this.#shortUntilMs === 0)
-        this.#runtime.log(`${cuts}; using shorter ones, which cost more`);
+        this.#runtime.log(`${cuts}; switching to shorter polls, which use more requests`);
       this.#shortUntilMs = this.#runtime.nowMs() + SHORT_FOR_MS;
     } else if (cutMs !== undefined || ageMs > this.#limitMs) {
       this.#limitMs = cutMs ?? Number.POSITIVE_INFINITY;

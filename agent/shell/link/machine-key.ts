@@ -32,7 +32,11 @@ export function keyFile(workDirectory: string): KeyStore {
     read() {
       try {
         const key = parseKey(readFileSync(path, "utf8"));
-        return key ? ok(key) : err(`${path} is damaged; remove it, revoke the key, and join again`);
+        return key
+          ? ok(key)
+          : err(
+              `${path} is corrupt; delete the file, revoke this machine's key (rimrock token revoke), and join again with --join`,
+            );
       } catch (cause) {
         const errno = errnoOf(cause);
         return errno === "ENOENT" || errno === "ENOTDIR"

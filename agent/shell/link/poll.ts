@@ -49,7 +49,7 @@ export function linkError(error: PostError): LinkError {
   const { code, message } = refusalOf(err(error)) ?? { code: "", message: body.slice(0, 200) };
   if (status === 409 && code === "REGISTER_AGAIN") return { code: "REGISTER_AGAIN" };
   if (status === 403 && code === "AGENT_GONE") return { code: "GONE", message };
-  const why = `it answers ${status}${message === "" ? "" : ` (${message})`}`;
+  const why = `HTTP ${status}${message === "" ? "" : ` (${message})`}`;
   if (status >= 500) return { code: "FAILED", why };
   if (status === 429) {
     return {
@@ -59,6 +59,6 @@ export function linkError(error: PostError): LinkError {
     };
   }
   const isPage = (status === 401 || status === 403) && /^\s*</.test(body);
-  const reason = isPage ? "a web page, probably of an access policy; see --header" : message;
-  return { code: "REFUSED", why: `it refuses this agent with ${status}: ${reason}` };
+  const reason = isPage ? "got a web page, probably from an access proxy; see --header" : message;
+  return { code: "REFUSED", why: `this agent was rejected with HTTP ${status}: ${reason}` };
 }

@@ -107,7 +107,7 @@ export function readAnswer(response: IncomingMessage, base: URL): Promise<Posted
     response.on("data", (chunk: Buffer) => {
       chunks.push(chunk);
       length += chunk.length;
-      if (length > ANSWER_BYTES_MAX) response.destroy(new Error("the answer is too long"));
+      if (length > ANSWER_BYTES_MAX) response.destroy(new Error("the response is too large"));
     });
     response.on("end", () => {
       const body = Buffer.concat(chunks).toString("utf8");

@@ -84,7 +84,7 @@ export class Session {
       this.#send("register", message, (answer) => {
         if (answer.ok) this.#registered(message, answer.value);
         const isAbsurd = !answer.ok && answer.error.code === "REGISTER_AGAIN";
-        done(isAbsurd ? failed("it answers REGISTER_AGAIN to a registration") : answer);
+        done(isAbsurd ? failed("unexpected REGISTER_AGAIN response to a registration") : answer);
       });
     });
   }
@@ -252,11 +252,11 @@ export class Session {
     if (error === undefined || !("why" in error)) {
       // A successful registration between two refused polls is not a recovery.
       if (this.#refusedPolls > 0) return;
-      if (this.#trouble !== undefined && this.#everRegistered) log(`${master} answers again`);
+      if (this.#trouble !== undefined && this.#everRegistered) log(`${master} is reachable again`);
       this.#trouble = undefined;
     } else if (this.#trouble !== error.why) {
       if (this.#trouble === undefined || error.code === "REFUSED") {
-        log(`no word from ${master}: ${error.why}; tasks keep running, still trying`);
+        log(`cannot connect to ${master}: ${error.why}; tasks keep running, retrying`);
       }
       this.#trouble = error.why;
     }
@@ -273,7 +273,7 @@ export function failed(why: string): Result<never, LinkError> {
 }
 
 export function malformed(error: DecodeError): Result<never, LinkError> {
-  return failed(`its answer makes no sense (${describeDecodeError(error)})`);
+  return failed(`invalid response (${describeDecodeError(error)})`);
 }
 
 /**

@@ -126,7 +126,7 @@ export class SocketTransport implements Transport {
       else if (opened === undefined) this.#longPolls.send(poll, done, INTERIM_HOLD_MS);
       else if (this.#fallback.state !== "OFF") this.#longPolls.send(poll, done);
       else if (!opened.ok) done(err(linkError(opened.error)));
-      else if (!this.#sendOverSocket(poll, done)) done(failed("it closes the WebSocket"));
+      else if (!this.#sendOverSocket(poll, done)) done(failed("the WebSocket was closed"));
     });
   }
 
@@ -156,7 +156,9 @@ export class SocketTransport implements Transport {
 
   async #attempt(path: string, epoch: number): Promise<Opened> {
     const { suspectsCuts } = this.#fallback;
-    const first = suspectsCuts ? noAnswer("open sockets are cut or stall") : await this.#dial(path);
+    const first = suspectsCuts
+      ? noAnswer("WebSockets keep disconnecting or stalling")
+      : await this.#dial(path);
     const isSuspect =
       epoch === this.#epoch && isUnexplained(first) && (await this.#passesPlainly(path));
     // The control plane may have returned just before the plain request.
@@ -194,7 +196,10 @@ export class SocketTransport implements Transport {
   #blocked(error: PostError): Opened {
     const { mode } = this.#options;
     const why = describe(error);
-    if (mode === "socket") return noAnswer(`no WebSocket opens (${why}); --link auto would poll`);
+    if (mode === "socket")
+      return noAnswer(
+        `cannot open a WebSocket (${why}); use --link auto to fall back to long polling`,
+      );
     this.#fallback.begin(why);
     return err(error);
   }
@@ -202,7 +207,7 @@ export class SocketTransport implements Transport {
 
 /** The edge's refusals of the upgrade itself. A poll would get its other refusals too. */
 const OBSTACLES = new Map([
-  ["NOT_FOUND", "the control plane is of an older release"],
+  ["NOT_FOUND", "the control plane runs an older release"],
   ["UPGRADE_REQUIRED", "a proxy drops the Upgrade header"],
   ["CROSS_SITE", "a proxy adds an Origin header"],
 ]);
@@ -218,5 +223,5 @@ function isUnexplained(opened: Opened): boolean {
 
 function describe(error: PostError): string {
   if (error.code !== "STATUS") return error.code === "REFUSED" ? error.why : error.errno;
-  return obstacleIn(err(error)) ?? `the upgrade is answered with ${error.status}`;
+  return obstacleIn(err(error)) ?? `the WebSocket upgrade request got HTTP ${error.status}`;
 }

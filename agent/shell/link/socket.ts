@@ -73,7 +73,9 @@ export class LinkSocket {
     this.#wire = wire;
     this.#runtime = runtime;
     this.#onOpened = onOpened;
-    this.#setDeadline(OPEN_TIMEOUT_MS, () => this.close("no frame passes after the upgrade"));
+    this.#setDeadline(OPEN_TIMEOUT_MS, () =>
+      this.close("no data received after the WebSocket upgrade"),
+    );
     wire.listen(
       (frame) => this.#receive(frame),
       (why) => this.#lose("CUT", why),
@@ -134,7 +136,7 @@ export class LinkSocket {
     this.#missedPings = 0;
     this.#hasPong ||= frame === PONG;
     const lines = frame === PONG ? [] : linesOf(frame);
-    if (lines === undefined) this.#lose("CUT", "it sends a frame that makes no sense");
+    if (lines === undefined) this.#lose("CUT", "received an invalid WebSocket frame");
     for (const line of lines ?? []) {
       if (line.head === RECEIPT) this.#queue(line);
       else if (line.head === PUSH) this.#takePush(line);
@@ -147,7 +149,7 @@ export class LinkSocket {
   #takePush({ id, body }: Line): void {
     const pushed = answerIn("poll", ok(body));
     if (pushed.ok) this.#pending.get(id)?.onPush?.(pushed.value);
-    else this.#lose("CUT", "it sends a frame that makes no sense");
+    else this.#lose("CUT", "received an invalid WebSocket frame");
   }
 
   #open({ ping_seconds, lifetime_seconds }: link.SocketTerms): void {

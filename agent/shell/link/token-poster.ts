@@ -80,7 +80,7 @@ export class TokenPoster implements Poster {
     if (login.type !== "NONE") return posted;
     if (isRejected(login, posted))
       return err({ code: "REFUSED", why: `${login.why}; ${JOIN_ADVICE}` });
-    if (posted.ok && joinToken) log(`${login.why}; the agent works without credentials`);
+    if (posted.ok && joinToken) log(`${login.why}; continuing without credentials`);
     return posted;
   }
 

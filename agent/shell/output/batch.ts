@@ -94,7 +94,7 @@ function sign(
 }
 
 function whyUnsigned(signed: LinkAnswer<"output">): string {
-  if (signed.ok) return "the master signs too few uploads";
+  if (signed.ok) return "the master returned too few signed upload URLs";
   const { error } = signed;
-  return `the master does not sign (${"why" in error ? error.why : error.code})`;
+  return `the master did not provide signed upload URLs (${"why" in error ? error.why : error.code})`;
 }

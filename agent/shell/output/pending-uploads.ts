@@ -41,7 +41,7 @@ export class PendingUploads {
       writeFileSync(join(this.#directory, run.id), JSON.stringify(run), { mode: 0o600 });
     } catch (cause) {
       this.#log(
-        `the upload for task ${run.names.task} will not survive a restart: ${errnoOf(cause)}`,
+        `cannot record the pending log upload of task ${run.names.task}, so it will be lost if the agent restarts: ${errnoOf(cause)}`,
       );
     }
   }

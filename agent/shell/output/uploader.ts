@@ -74,7 +74,7 @@ export class OutputUploader {
     if (waiting().length === 0) return false;
     if (!isDiskShort) return true;
     if (this.#failures === 0 && !(await endsWithin(FULL_DISK_MS, this.flush()))) this.#failures++;
-    this.#giveUp(waiting(), "the disk is short of space");
+    this.#giveUp(waiting(), "the disk is low on space");
     return false;
   }
 
@@ -87,7 +87,7 @@ export class OutputUploader {
       const attempts = this.flush().then(() => this.flush());
       await endsWithin(isForGood ? LEAVING_MS.forGood : LEAVING_MS.afterSignal, attempts);
       const left = this.#pending.size;
-      if (left > 0) log(`the output of ${left} tasks has not reached the bucket`);
+      if (left > 0) log(`the logs of ${left} tasks have not been uploaded to the bucket`);
     }
     exit();
   }
@@ -124,18 +124,20 @@ export class OutputUploader {
   #prune(): void {
     const ownId = this.#options.state.agent.get("agent")?.id;
     const foreign = this.#pending.list().filter(({ agentId }) => agentId !== ownId);
-    this.#giveUp(foreign, "the agent has a new id");
+    this.#giveUp(foreign, "the agent has a new ID");
     const overdue = this.#pending
       .list()
       .sort((a, b) => b.endedMs - a.endedMs)
       .filter(({ endedMs }, at) => at >= PENDING_MAX || Date.now() - endedMs > PENDING_MAX_MS);
-    this.#giveUp(overdue, "the uploads are too far behind");
+    this.#giveUp(overdue, "the upload backlog is too large or too old");
   }
 
   #giveUp(runs: readonly EndedRun[], why: string): void {
     for (const run of runs) this.#pending.remove(run);
     if (runs.length > 0)
-      this.#options.log(`the output of ${runs.length} tasks is not kept: ${why}`);
+      this.#options.log(
+        `the logs of ${runs.length} tasks will not be uploaded to the bucket: ${why}`,
+      );
   }
 
   #logTrouble(trouble: string | undefined): void {
@@ -143,8 +145,8 @@ export class OutputUploader {
     this.#trouble = trouble;
     this.#options.log(
       trouble === undefined
-        ? "the output of tasks is uploaded again"
-        : `cannot upload the output of tasks: ${trouble}; still trying`,
+        ? "uploading task logs works again"
+        : `cannot upload task logs: ${trouble}; retrying`,
     );
   }
 }

@@ -29,7 +29,7 @@ export class SecretValues {
     }
     const variable = secretVariables(task).find(({ secret }) => !this.#isText(secret));
     if (variable !== undefined) {
-      return `the secret of '${variable.name}' is not UTF-8 text without NUL; pass it as a file`;
+      return `the secret for variable '${variable.name}' is binary (invalid UTF-8, or contains NUL); mount it as a file instead`;
     }
     const config = task.container?.mesos?.image?.docker?.config;
     return this.#isText(config)
@@ -51,10 +51,13 @@ export class SecretValues {
   /** The error continues a sentence about the secret. */
   #lookUp({ name, key }: mesos.SecretReference): Result<Uint8Array, string> {
     const secret = this.#secrets.find((each) => each.name === name);
-    if (secret === undefined) return err("was removed, or the task may no longer use it");
+    if (secret === undefined)
+      return err("was deleted, or the task no longer has permission to use it");
     const { value } = secret;
     if (value === undefined)
-      return err("was sealed under a root secret that is no longer valid; set it again");
+      return err(
+        "was encrypted with a root secret that is no longer valid; set it again with `rimrock secret set`",
+      );
     return key ? memberOf(value, key) : ok(value);
   }
 }
@@ -67,6 +70,6 @@ function memberOf(value: Uint8Array, key: string): Result<Uint8Array, string> {
   if (!Object.hasOwn(parsed.value, key)) return err(`has no key '${key}'`);
   const member = parsed.value[key];
   if (typeof member === "object")
-    return err(`has no text, number or boolean under the key '${key}'`);
+    return err(`has no string, number or boolean under the key '${key}'`);
   return ok(encodeUtf8(String(member)));
 }

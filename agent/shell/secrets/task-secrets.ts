@@ -87,7 +87,7 @@ export class TaskSecrets {
       if (answer.ok) return ok(new SecretValues(answer.value.secrets ?? []));
       const { error } = answer;
       if (error.code === "REFUSED" && !isRunning)
-        return err(`the master sends no secrets: ${error.why}`);
+        return err(`the master denied the request for the task's secrets: ${error.why}`);
       const delayMs = linkRetryMs(failures, this.#session.transport.backoffCapMs, Math.random());
       const waitMs = ("waitMs" in error && error.waitMs) || 0;
       await sleep(delayMs + waitMs, undefined, { signal }).catch(() => {});

@@ -97,7 +97,7 @@ export class LaunchWatch {
     this.#triedMs = performance.now();
     const errno = await (this.#options.tryProcess ?? tryProcess)();
     this.#needsTrial = errno !== undefined;
-    return errno === undefined ? undefined : `no process can be started (${errno})`;
+    return errno === undefined ? undefined : `the agent cannot start new processes (${errno})`;
   }
 
   #report(obstacle: string | undefined): void {
@@ -107,7 +107,7 @@ export class LaunchWatch {
     log(
       obstacle === undefined
         ? "tasks can be started again"
-        : `no task can be started: ${obstacle}; nothing of this agent is offered until then`,
+        : `cannot start tasks: ${obstacle}; no new tasks are scheduled on this agent until this is fixed`,
     );
     report(obstacle);
   }

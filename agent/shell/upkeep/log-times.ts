@@ -82,7 +82,8 @@ export class LogTimes {
       const marks = [...(before.isStored ? [] : [before]), ...(hasGrown ? [now] : [])];
       appendMarks(timesPathOf(path), marks, facts);
     } catch (cause) {
-      if (!this.#failing.has(path)) this.#log(`cannot record times of ${path}: ${errnoOf(cause)}`);
+      if (!this.#failing.has(path))
+        this.#log(`cannot record timestamps for ${path}: ${errnoOf(cause)}`);
       this.#failing.add(path);
     }
   }

@@ -145,7 +145,7 @@ export class SandboxCollector {
   async #remove(path: string): Promise<string | undefined> {
     const mounts = parseMountPoints(await readFile("/proc/self/mountinfo", "utf8"));
     const inside = mounts.find((mount) => mount === path || mount.startsWith(`${path}/`));
-    if (inside !== undefined) return `${inside} is mounted in it`;
+    if (inside !== undefined) return `${inside} is still mounted inside it`;
     const moved = join(this.#trash, randomUUID());
     const hasReserve = this.#makeTrash();
     try {
@@ -256,8 +256,8 @@ export class ImageCollector {
     const { images, bytes } = await prune(config.excluded);
     if (images.length === 0) return;
     const freed = `${(bytes / MEGABYTE).toFixed(1)} MB of layers`;
-    const why = `${(100 * free).toFixed(1)} % of the disk of ${directory} are free`;
-    log(`removed ${images.length} images that no container uses, ${freed}: ${why}`);
+    const why = `${(100 * free).toFixed(1)} % of the disk of ${directory} was free`;
+    log(`removed ${images.length} unused images (${freed}), because only ${why}`);
   }
 }
 

@@ -96,7 +96,7 @@ export class Upkeep {
     try {
       await work();
     } catch (cause) {
-      this.#options.log(`upkeep failed, and is tried again: ${errnoOf(cause)}`);
+      this.#options.log(`disk cleanup failed, and will be retried: ${errnoOf(cause)}`);
     }
   }
 }

@@ -29,7 +29,7 @@ describe("a first deployment", () => {
   });
 
   test.each([
-    ["", "needs a place"],
+    ["", "needs a location"],
     ["--location europe", "must be one of wnam"],
     ["--location weur --location oc", "given only once"],
     ["--locaton weur", "Did you mean --location"],
@@ -40,7 +40,7 @@ describe("a first deployment", () => {
     ["--open agent", "list of readonly"],
     ["--open --close", "not both"],
     ["--force", "needs --retire-secret"],
-    ["--retire-secret --rotate-secret", "deploys nothing"],
+    ["--retire-secret --rotate-secret", "does not deploy"],
   ])("refuses the flags '%s'", async (line, sentence) => {
     expect(await new Checkout().unchanged(line, 2)).toContain(sentence);
   });
@@ -56,7 +56,7 @@ describe("a first deployment", () => {
     ["status 502", "platform", { intercept: outage }],
     ["RIMROCK_POLICY is 'fair'", "configuration", { variables: { RIMROCK_POLICY: "fair" } }],
     ["Remove RIMROCK_SECRET", "configuration", { variables: { RIMROCK_SECRET: "x" } }],
-    ["by force", "configuration", { domains: ["www.example.com"] }],
+    ["even if it is in use", "configuration", { domains: ["www.example.com"] }],
     ["no address", "configuration", { hasWorkersDev: false }],
   ])("changes nothing and says '%s'", async (sentence, part, change) => {
     const checkout = new Checkout();
@@ -91,11 +91,11 @@ describe("a first deployment", () => {
   test("keeps the secret of a run that finished while it waited for its answer", async () => {
     const checkout = new Checkout();
     checkout.ask = async (question) => {
-      if (!question.startsWith("Place")) return "";
+      if (!question.startsWith("Location")) return "";
       checkout.ask = undefined;
       return checkout.run("--location oc").then(() => "eu");
     };
-    expect(await checkout.run("", 1)).toContain("Another run");
+    expect(await checkout.run("", 1)).toContain("A concurrent deploy");
     expect(checkout.platform.environment().RIMROCK_PLACE).toBe("oc");
   });
 
@@ -167,8 +167,10 @@ describe("an upgrade", () => {
   test("from before credentials keeps the objects, and closes only when told to", async () => {
     const checkout = new Checkout();
     checkout.platform.addOldRelease();
-    expect(await checkout.unchanged()).toMatch(/Agents are refused.*--open.*--close/s);
-    expect(await checkout.unchanged("--close --jurisdiction eu")).toContain("would hide them");
+    expect(await checkout.unchanged()).toMatch(/Agents are denied access.*--open.*--close/s);
+    expect(await checkout.unchanged("--close --jurisdiction eu")).toContain(
+      "would make the existing data inaccessible",
+    );
     expect(await checkout.run("--open")).toMatch(/eyJ.*OPEN.*run commands/s);
     await checkout.run("--open agents,frameworks");
     expect(await checkout.run()).toContain("no credentials for: frameworks, agents");
@@ -186,7 +188,7 @@ describe("an upgrade", () => {
       ...checkout.worker.bindings,
       { name: "RIMROCK_OPEN", type: "secret_text", text: "yes" },
     ];
-    expect(await checkout.run()).toContain("may be OPEN");
+    expect(await checkout.run()).toContain("may be DISABLED");
     await checkout.run("--close");
     expect(checkout.platform.environment().RIMROCK_OPEN).toBe("no");
     checkout.configuration.variables = { RIMROCK_OPEN: "yes" };
@@ -200,7 +202,7 @@ describe("addresses", () => {
     checkout.platform.subdomain = undefined;
     expect(await checkout.unchanged("--location weur --subdomain taken")).toContain("is taken");
     expect(await checkout.run("--location weur --subdomain acme")).toContain(ADDRESS);
-    expect(await checkout.unchanged("--subdomain other")).toContain("Leave out --subdomain");
+    expect(await checkout.unchanged("--subdomain other")).toContain("Remove --subdomain");
   });
 
   test("domains are added and never removed, even if wrangler.toml names only one", async () => {
@@ -233,10 +235,10 @@ describe("addresses", () => {
   test("workers.dev is never switched off, nor switched on for an open deployment", async () => {
     const checkout = await Checkout.deployed();
     checkout.configuration.hasWorkersDev = false;
-    expect(await checkout.unchanged("--domain m.example.com")).toContain("would switch off");
+    expect(await checkout.unchanged("--domain m.example.com")).toContain("would disable");
     checkout.worker.subdomain = { enabled: false };
     await checkout.run("--domain m.example.com --open");
     checkout.configuration.hasWorkersDev = true;
-    expect(await checkout.unchanged()).toContain("would switch on");
+    expect(await checkout.unchanged()).toContain("would enable");
   });
 });

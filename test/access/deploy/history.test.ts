@@ -18,7 +18,7 @@ test("DATABASE_URL is uploaded as a secret, only with --history, and upgrades ke
 });
 
 test.each([
-  ["", "needs the variable"],
+  ["", "needs the environment variable"],
   ["hush", "must look like"],
   ["postgresql://u:hush@127.0.0.1/db", "neon.tech"],
 ])("--history refuses the URL '%s'", async (url, sentence) => {

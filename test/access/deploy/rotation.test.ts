@@ -38,7 +38,9 @@ test("a rotation reseals every cluster, and the older secret works until it is r
   await checkout.unchanged("--rotate-secret --dry-run", 0);
   expect(await checkout.run("--rotate-secret")).toMatch(/default: 1 secret.*blue: 1 secret/s);
   expect(await deployment.status("/clusters", old)).toBe(200);
-  expect(await checkout.unchanged("--rotate-secret")).toContain("would push out RIMROCK_SECRET,");
+  expect(await checkout.unchanged("--rotate-secret")).toContain(
+    "the previous one (RIMROCK_SECRET)",
+  );
   await checkout.unchanged("--retire-secret --dry-run", 0);
   await checkout.run("--retire-secret");
   expect(await deployment.status("/clusters", old)).toBe(401);
@@ -81,7 +83,7 @@ test("only live tokens from before the rotation hold up the retirement", async (
   );
   await deployment.json(`/c/blue/tokens/${id}`, { method: "DELETE" });
   checkout.environment.RIMROCK_TOKEN = oldAdmin;
-  expect(await checkout.unchanged("--retire-secret")).toContain("token that you use");
+  expect(await checkout.unchanged("--retire-secret")).toContain("token that you are using");
   checkout.environment.RIMROCK_TOKEN = deployment.admin;
   await checkout.run("--retire-secret");
 });
@@ -92,7 +94,7 @@ test("a lost token is replaced, even with two root secrets", async () => {
   loseToken();
   await checkout.run("--rotate-secret");
   loseToken();
-  expect(await checkout.unchanged("--retire-secret")).toContain("administrator's login");
+  expect(await checkout.unchanged("--retire-secret")).toContain("logging in as admin");
   await checkout.run("--retire-secret --force");
   await checkout.run("--rotate-secret");
   expect(await unopenedIn(checkout)).toEqual([]);

@@ -129,7 +129,9 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
     const value = { data } as unknown as { data: Uint8Array };
     expect(await outputOf({ command: secret({ value }) })).toBe("hush\n");
     const reference = { type: "REFERENCE", reference: { name: "s" } };
-    expect(await refusalOf({ command: secret(reference) })).toContain("the secret of 'TOKEN'");
+    expect(await refusalOf({ command: secret(reference) })).toContain(
+      "the secret for variable 'TOKEN'",
+    );
   });
 
   test("has the volumes, the host name, the rights and the limits that it asks for", async () => {
@@ -177,8 +179,8 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
       } as Asked);
     expect(await refused({}, "DOCKER")).toContain("'container.type' is DOCKER");
     const image = { type: "APPC" } as const;
-    expect(await refused({ mesos: { image } })).toContain("no images of type APPC");
-    expect(await refused({ network_infos: [{}] })).toContain("leave 'container.network_infos' out");
+    expect(await refused({ mesos: { image } })).toContain("type APPC are not supported");
+    expect(await refused({ network_infos: [{}] })).toContain("remove 'container.network_infos'");
     expect(await refused({ hostname: "no good" })).toContain("`hostname` 'no good'");
   });
 
@@ -220,7 +222,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
       ],
     ])("shares the task's isolation: %s is refused", async (what, more) => {
       const text = await refusalOf({ command: { value: "true" }, ...more }, childOf(task, "c2"));
-      expect(text).toContain(`shares the limits, mounts and namespaces of`);
+      expect(text).toContain(`shares its parent's limits, mounts and namespaces`);
       expect(text).toContain(`leave '${what}' out`);
     });
 
@@ -237,7 +239,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
       const { status, text } = await launching;
       expect([status, text]).toEqual([
         500,
-        expect.stringContaining("it was killed while its URIs"),
+        expect.stringContaining("killed while its files were being downloaded"),
       ]);
     });
   });
@@ -332,12 +334,12 @@ describe("of the process containerizer", () => {
     const { uri, held } = await silentServer();
     const port = await portOf((await joined("--insecure-local")).agent);
     const malformed: [mesos.CommandInfoURI, string][] = [
-      [{ value: "" }, "it is a relative path"],
-      [{ value: "/a\0b" }, "it has a NUL byte"],
-      [{ value: "http://" }, "it is not a URL"],
-      [{ value: "file://elsewhere/a" }, "it is a file of another host"],
-      [{ value: "data:x", output_file: "a" }, "it is malformed"],
-      [{ value: "/etc/" }, "it has no file name"],
+      [{ value: "" }, "the path is relative"],
+      [{ value: "/a\0b" }, "the URI contains a NUL byte"],
+      [{ value: "http://" }, "the URL is not valid"],
+      [{ value: "file://elsewhere/a" }, "cannot refer to another host"],
+      [{ value: "data:x", output_file: "a" }, "the data URI is malformed"],
+      [{ value: "/etc/" }, "the URI has no file name"],
       [{ value: uri, output_file: "../a" }, "is not a path inside the sandbox"],
     ];
     for (const before of [[], [{ value: uri }]]) {

@@ -201,7 +201,7 @@ test.each(sequences(500))(
         .join(", "),
     );
     expect(agent.child.exitCode).toBe(null);
-    expect(agent.log()).not.toMatch(/failed at/);
+    expect(agent.log()).not.toMatch(/failed to handle/);
     expect(residentBytes(pid) - quarter).toBeLessThan(GROWTH_MOST);
     if (!demandsCoverage) return;
     // The fuzzer proves nothing if validation rejects every call.

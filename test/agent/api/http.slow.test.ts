@@ -431,5 +431,7 @@ test("two agents of one machine have a port each, and a configured port must be 
     ...["--port", String(one.port)],
   ]);
   expect((await third.ended)[0]).toBe(1);
-  expect(third.log()).toMatch(/the API cannot listen at 127\.0\.0\.1:\d+: EADDRINUSE; see --port/);
+  expect(third.log()).toMatch(
+    /the agent API cannot listen on 127\.0\.0\.1:\d+: EADDRINUSE; choose another port with --port/,
+  );
 });

@@ -39,7 +39,7 @@ async function take(port: number, isPortGiven: boolean): Promise<number | string
 test("a configured port that is taken is an error", async () => {
   const port = await takenPort();
   expect(await take(port, true)).toBe(
-    `the API cannot listen at 127.0.0.1:${port}: EADDRINUSE; see --port`,
+    `the agent API cannot listen on 127.0.0.1:${port}: EADDRINUSE; choose another port with --port`,
   );
 });
 
@@ -62,13 +62,13 @@ test("a previous port that is taken or unreadable is skipped", async () => {
 });
 
 test.each([
-  { isPortGiven: false, why: /as \d+ is taken/ },
-  { isPortGiven: true, why: /as --port says/ },
+  { isPortGiven: false, why: /because \d+ is in use/ },
+  { isPortGiven: true, why: /as set by --port/ },
 ])("a change of port is logged: $why", async ({ isPortGiven, why }) => {
   const last = await takenPort();
   writeFileSync(join(meta, "api-port"), `${last}\n`);
   const port = await take(0, isPortGiven);
-  expect(logged).toEqual([expect.stringContaining(`moves from port ${last} to ${port}`)]);
+  expect(logged).toEqual([expect.stringContaining(`moved from port ${last} to ${port}`)]);
   expect(logged[0]).toMatch(why);
 });
 

@@ -75,13 +75,13 @@ test("a volume comes back from its archive with owners, modes, times and links",
 const TWO_FILES = tarOf([{ name: "a", content: Buffer.alloc(2_048) }, { name: "b" }]);
 
 test.each([
-  ["is empty", () => Buffer.alloc(0), /breaks off/],
-  ["is text", () => Buffer.alloc(2_000, "x"), /no tar archive/],
-  ["ends between two members", () => TWO_FILES.subarray(0, 2_560), /breaks off/],
-  ["ends inside a file", () => TWO_FILES.subarray(0, 1_000), /breaks off/],
-  ["lacks gzip's trailer", () => gzipSync(TWO_FILES).subarray(0, -4), /breaks off/],
+  ["is empty", () => Buffer.alloc(0), /is truncated/],
+  ["is text", () => Buffer.alloc(2_000, "x"), /not a tar archive/],
+  ["ends between two members", () => TWO_FILES.subarray(0, 2_560), /is truncated/],
+  ["ends inside a file", () => TWO_FILES.subarray(0, 1_000), /is truncated/],
+  ["lacks gzip's trailer", () => gzipSync(TWO_FILES).subarray(0, -4), /is truncated/],
   ["is too large", () => gzipSync(tarOf([{ name: "a", content: Buffer.alloc(11e6) }])), /10 M/],
-  ["names a parent", () => tarOf([{ name: "../../../outside/file" }]), /leave the volume/],
+  ["names a parent", () => tarOf([{ name: "../../../outside/file" }]), /outside the volume/],
   [
     "writes through its link",
     (link) => tarOf([{ name: "l", type: "2", link }, { name: "l/file" }]),
@@ -103,7 +103,7 @@ test.each([
         { name: "l", type: "2", link },
         { name: "h", type: "1", link: "l/file" },
       ]),
-    /leads to no file/,
+    /does not point to a file/,
   ],
 ])("an archive that %s is refused, and changes nothing", async (_, make, message) => {
   const { outside, upload, isUntouched } = setUp();

@@ -37,7 +37,7 @@ test("with --json each line is an object", async () => {
   const { lines } = await linesOf("--json", "--master", "http://127.0.0.1:2");
   const findings = lines.map((line) => JSON.parse(line));
   expect(findings.map(({ check }) => check)).toEqual(checks.map(({ title }) => title));
-  expect(findings[0]).toEqual({ check: "options", state: "OK", detail: "in order" });
+  expect(findings[0]).toEqual({ check: "options", state: "OK", detail: "valid" });
 });
 
 test("mistakes in the options are findings", async () => {
@@ -50,15 +50,15 @@ test("mistakes in the options are findings", async () => {
 test("reports a folder that cannot be created before the agent tries to", async () => {
   expect(await workDirectoryCheck.run(contextOf("--work-dir", "/proc/none/agent"))).toMatchObject({
     state: "FAILED",
-    detail: expect.stringMatching(/^\/proc\/none\/agent: nothing can be made in \/proc \(/),
-    advice: "choose another with --work-dir",
+    detail: expect.stringMatching(/^\/proc\/none\/agent: cannot create files in \/proc \(/),
+    advice: "choose another directory with --work-dir",
   });
 });
 
 test("gives specific advice for an unknown name", async () => {
   expect(await linkCheck.run(contextOf("--master", "https://nobody.invalid"))).toMatchObject({
     state: "FAILED",
-    advice: "check the name; behind a proxy set HTTPS_PROXY",
+    advice: "check the hostname; if you use a proxy, set HTTPS_PROXY",
   });
 });
 

@@ -139,11 +139,11 @@ test("a disabled containerizer is refused by name, and its containers are not ma
   assert.ok(!refused.ok);
   assert.match(
     describeLaunchError(refused.error),
-    /no Docker containers; start it with --containerizers=mesos,docker/,
+    /does not run Docker containers; start the agent with --containerizers=mesos,docker/,
   );
   await assert.rejects(
     one.recover([record(known)]),
-    /^Error: 1 tasks .* may be running in its containers/,
+    /^Error: 1 tasks .* may still be running under the docker containerizer/,
   );
   const dockerOnly = new ComposingContainerizer({
     docker: remembering("docker", calls),
@@ -151,7 +151,7 @@ test("a disabled containerizer is refused by name, and its containers are not ma
   });
   const plain = await dockerOnly.launch(specOf(place, "true"));
   assert.ok(!plain.ok);
-  assert.match(describeLaunchError(plain.error), /no other than Docker containers.*of type DOCKER/);
+  assert.match(describeLaunchError(plain.error), /runs only Docker containers.*type to DOCKER/);
 });
 
 test("running without isolation needs an opt-in, which the refusal explains", async () => {
@@ -161,7 +161,7 @@ test("running without isolation needs an opt-in, which the refusal explains", as
   assert.ok(!composed.ok);
   assert.match(
     composed.error,
-    /^the cgroups .*cannot work here: '\.\.\/up' is no name.*start .*--containerizer process, which/,
+    /^the cgroups .*does not work on this machine: '\.\.\/up' is not a valid.*start .*--containerizer process, which/,
   );
 });
 

@@ -61,7 +61,7 @@ test("recognizes versions with container escapes, and distributions' fixes", () 
   const known = (engine: string, runc?: string) => knownEscape({ engine, runc });
   assert.match(
     known("18.09.1") ?? "",
-    /^Docker 18\.09\.1 lets containers escape \(CVE-2019-5736\)/,
+    /^Docker 18\.09\.1 has a container escape vulnerability \(CVE-2019-5736\)/,
   );
   assert.match(known("17.12.1-ce") ?? "", /upgrade it to 18\.09\.2/);
   assert.match(known("18.06.1-ce") ?? "", /18\.06\.1-ce/);
@@ -87,7 +87,11 @@ test("recognizes versions with container escapes, and distributions' fixes", () 
 test("a version that its distribution has no fix for is named, and used", () => {
   const open = (runc: string) => openEscape({ engine: "26.1.5", runc });
   for (const runc of ["1.0.0~rc93+ds1-5+deb11u5", "1.1.5+ds1-1+deb12u1", "1.1.15+ds1-2"]) {
-    assert.match(open(runc) ?? "", /CVE-2025-31133.*has no fix: run images that you trust/, runc);
+    assert.match(
+      open(runc) ?? "",
+      /CVE-2025-31133.*has no fix: run only images that you trust/,
+      runc,
+    );
     assert.equal(knownEscape({ engine: "26.1.5", runc }), undefined, runc);
   }
   for (const runc of ["1.2.5", "1.3.3", "1.3.3+ds1-2"]) assert.equal(open(runc), undefined, runc);
@@ -142,13 +146,13 @@ describe("frames", () => {
     await assert.rejects(async () => {
       for await (const frames of framesOf(source))
         seen.push(...frames.map(({ data }) => `${data}`));
-    }, /no frames/);
+    }, /not in the multiplexed format/);
     assert.deepEqual(seen, ["one"]);
   });
 
   test("invalid bytes and a truncated frame are reported", async () => {
-    await assert.rejects(read([Buffer.from("HTTP/1.1 200 OK")]), /no frames/);
-    await assert.rejects(read([frame(1, "one").subarray(0, 9)]), /ended within a frame/);
+    await assert.rejects(read([Buffer.from("HTTP/1.1 200 OK")]), /not in the multiplexed format/);
+    await assert.rejects(read([frame(1, "one").subarray(0, 9)]), /was truncated/);
   });
 
   test("an entry begins with its time", () => {
@@ -193,7 +197,7 @@ describe("registry credentials", () => {
     );
     writeFileSync(path, '{"auths": secret');
     const told = String(await authOf("docker.io", path));
-    assert.match(told, /it is not JSON$/);
+    assert.match(told, /is not valid JSON$/);
     assert.ok(!told.includes("secret"));
   });
 
@@ -225,8 +229,14 @@ describe("registry credentials", () => {
       String(await authOf("r.example.com", from("bad"))),
       /docker-credential-bad: locked/,
     );
-    assert.match(String(await authOf("r.example.com", from("absent"))), /no such program/);
-    assert.match(String(await authOf("r.example.com", from("../x"))), /'..\/x' names no program/);
+    assert.match(
+      String(await authOf("r.example.com", from("absent"))),
+      /was not found on the agent's PATH/,
+    );
+    assert.match(
+      String(await authOf("r.example.com", from("../x"))),
+      /'..\/x' is not a valid credential helper name/,
+    );
     const one = JSON.stringify({ credHelpers: { "r.example.com": "good" }, credsStore: "bad" });
     assert.deepEqual(await authOf("r.example.com", one), told);
   });
@@ -267,7 +277,7 @@ describe("the check", () => {
     const socketPath = join(folder, "absent");
     assert.match(
       (await why(socketPath)) ?? "",
-      /absent does not answer \(ENOENT\); start it, or name/,
+      /absent is not responding \(ENOENT\); start Docker, or set/,
     );
   });
 
@@ -291,7 +301,10 @@ describe("the check", () => {
       lines.push(line),
     );
     assert.ok(checked.ok);
-    assert.match(lines.join(), /^runc 1\.1\.5\+ds1-1\+deb12u1 lets containers escape .* no fix/);
+    assert.match(
+      lines.join(),
+      /^runc 1\.1\.5\+ds1-1\+deb12u1 has a container escape vulnerability .* no fix/,
+    );
   });
 
   test("deviations from a request are logged once", async () => {
@@ -304,7 +317,7 @@ describe("the check", () => {
       assert.deepEqual(await calls.create(id, {}, undefined), { ok: true, value: "d" });
     }
     await calls.update("d", { cpusRequest: 1_000 });
-    assert.deepEqual(lines, [`Docker warns: ${Warnings[0]}`]);
+    assert.deepEqual(lines, [`Docker warning: ${Warnings[0]}`]);
   });
 
   test("Podman is refused by its name, not as an old Docker", async () => {
@@ -315,17 +328,20 @@ describe("the check", () => {
     const socketPath = await answering({ ...version, Version: "5.4.0", Components });
     for (const over of [{}, { allowVulnerable: true }]) {
       const said = (await why(socketPath, over)) ?? "";
-      assert.match(said, /sock is Podman 5\.4\.0, .*--docker-socket, or .* of type MESOS$/);
+      assert.match(said, /sock is Podman 5\.4\.0, .*--docker-socket, or .* container type MESOS$/);
     }
   });
 
   test("a daemon that is too new or too old is reported with both sides' versions", async () => {
     const socketPath = await answering({ ...version, ApiVersion: "1.99", MinAPIVersion: "1.90" });
-    assert.match((await why(socketPath)) ?? "", /speaks API 1\.90 to 1\.99, this agent 1\.24 to/);
+    assert.match(
+      (await why(socketPath)) ?? "",
+      /supports API versions 1\.90 to 1\.99, but this agent requires 1\.24 to/,
+    );
   });
 
   test("a server that is not a daemon is recognized by its response", async () => {
     const socketPath = await answering({ message: "go away" }, 403);
-    assert.match((await why(socketPath)) ?? "", /failed to tell its version: go away/);
+    assert.match((await why(socketPath)) ?? "", /failed to report its version: go away/);
   });
 });

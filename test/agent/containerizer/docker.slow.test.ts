@@ -128,12 +128,15 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
         refusal(lab, specOf(lab, "true", dockerOf({ image })));
       assert.match(
         await why(`${registry.host}/absent/app:1`),
-        /^Failed to pull the image '.*absent\/app:1': .*manifest unknown.*see the image's name and tag/,
+        /^Failed to pull the image '.*absent\/app:1': .*manifest unknown.*check the image name and tag/,
       );
       assert.match(await why(`${registry.host}/private/app:1`), /--docker-config/);
-      assert.match(await why(`${registry.host}/limited/app:1`), /the registry limits pulls/);
+      assert.match(
+        await why(`${registry.host}/limited/app:1`),
+        /the registry's rate limit was reached/,
+      );
       assert.match(await why("127.0.0.1:1/no/registry"), /connection refused.*can be reached/);
-      assert.match(await why("Not An Image"), /'Not An Image' is no image name/);
+      assert.match(await why("Not An Image"), /'Not An Image' is not a valid image name/);
     }),
   );
 
@@ -192,7 +195,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       await hasty.recover([]);
       const stalled = specOf(lab, "true", dockerOf({ image }));
       const why = await within(10_000, refusal({ containerizer: hasty }, stalled));
-      assert.match(why, /nothing arrived for 0 s; see whether its registry can be reached/);
+      assert.match(why, /no data received for 0 s; check that the registry is reachable/);
     }),
   );
 
@@ -203,7 +206,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       const command = "mount -t tmpfs none /tmp";
       assert.match(
         await refusal(lab, specOf(lab, command, dockerOf(privileged))),
-        /^`privileged` takes isolation away.*--docker-allow-privileged$/,
+        /^`privileged` weakens container isolation.*--docker-allow-privileged$/,
       );
       const { termination } = await run(lab, command);
       assert.notDeepEqual(termination, exits(0));
@@ -269,7 +272,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       await until("it is up", () => output(spec, "stdout") === "inner\nup\n");
       assert.equal(await retried(() => fetch(`http://127.0.0.1:${port}/index`)), "served\n");
       const taken = specOf(lab, "true", dockerOf(bridge));
-      assert.match(await refusal(lab, taken), /port is already allocated.*leave the port out/);
+      assert.match(await refusal(lab, taken), /port is already allocated.*exclude the port/);
       await lab.containerizer.remove(spec.containerId);
     }),
   );
@@ -296,13 +299,13 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       const more = specOf(lab, "true", dockerOf({ gpus: 3 }));
       const options = { ...DOCKER_DEFAULTS, socketPath: daemon.socketPath };
       const agent = new DockerContainerizer({ ...lab.options, gpuPool: pool }, options);
-      assert.match(await refusal({ containerizer: agent }, more), /3 GPUs.*2 of 2 are free/);
+      assert.match(await refusal({ containerizer: agent }, more), /3 GPUs.*2 of 2 GPUs are free/);
       const one = specOf(lab, "true", dockerOf({ gpus: 1 }));
       const why = await refusal({ containerizer: agent }, one);
       // This machine has no GPU driver, but the GPU was still requested.
       assert.match(why, /could not select device driver "nvidia".*container toolkit/);
       assert.equal(pool.take(one.containerId, 2).ok, true, "a launch that failed has none");
-      assert.match(await refusal({ containerizer: agent }, one), /1 GPUs.*0 of 2 are free/);
+      assert.match(await refusal({ containerizer: agent }, one), /1 GPUs.*0 of 2 GPUs are free/);
       const docker = dockerSpec({ gpus: 2 });
       const body = createBody(specOf(lab, ""), docker, { owner: "o", gpus });
       const request = { Driver: "nvidia", DeviceIDs: ["GPU-a", "1"], Capabilities: [["gpu"]] };
@@ -318,7 +321,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       const spec = specOf(lab, "true");
       const body = JSON.stringify({ Image: "rimrock-test:1", Cmd: ["sleep", "60"] });
       await daemon.call("POST", `/containers/create?name=mesos-${spec.containerId}`, body);
-      assert.match(await refusal(lab, spec), /already in use.*somebody else made a container/);
+      assert.match(await refusal(lab, spec), /already in use.*was created outside of Rimrock/);
       const other = { ...lab.options, runtimeDirectory: join(lab.directory, "other") };
       const socketPath = daemon.socketPath;
       const neighbour = new DockerContainerizer(other, { ...DOCKER_DEFAULTS, socketPath });
@@ -427,7 +430,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       await daemon.stop("SIGTERM");
       assert.match(
         await refusal(lab, specOf(lab, "true")),
-        /^The Docker daemon at .* does not answer \((ECONNREFUSED|ENOENT)\); start it/,
+        /^The Docker daemon at .* is not responding \((ECONNREFUSED|ENOENT)\); start Docker/,
       );
       await daemon.start();
       // It ended its containers, as it does without live-restore.

@@ -149,7 +149,7 @@ test("a log error from the Engine is reported once, and the output continues", a
   for (const response of following) response.end();
   await within(5_000, one.finish());
   assert.deepEqual(told, [
-    `container ${containerId}: Docker says of its output: Error grabbing logs: EOF`,
+    `container ${containerId}: Docker reported a log error: Error grabbing logs: EOF`,
   ]);
 });
 

@@ -167,7 +167,7 @@ for (const program of shells) {
       for (const end of await Promise.all(ends)) {
         assert.match(
           end,
-          /^refused The agent ended before it had said what to run\n[\s\S]*125 end\n$/m,
+          /^refused The agent exited before it sent the command to the container\n[\s\S]*125 end\n$/m,
         );
       }
       assert.ok(!existsSync(mark));
@@ -205,7 +205,10 @@ test("a shell that cannot distinguish exits from signals fails the self-test", a
   chmodSync(shell, 0o755);
   const checked = await checkSupervisor(join(directory, "check"), shell);
   assert.ok(!checked.ok);
-  assert.match(checked.error.why, /cannot tell exit status 143 from SIGTERM .*; install dash/);
+  assert.match(
+    checked.error.why,
+    /cannot distinguish exit status 143 from SIGTERM .*; install dash/,
+  );
 });
 
 test("the report of every shell is read, and only when it is whole", () => {

@@ -55,7 +55,7 @@ test("each GPU comes with its own device file and those that all share", async (
   });
   expect(await ask(path, [7])).toEqual({
     ok: false,
-    error: "there is no GPU 7 on this machine (nvidia-smi knows 1, 0)",
+    error: "GPU 7 was not found on this machine (nvidia-smi lists 1, 0)",
   });
 });
 
@@ -64,7 +64,7 @@ test("without nvidia-smi there are no GPUs; a failing nvidia-smi is reported", a
   const failing = program("failing", "echo 'cannot talk to the driver' >&2; exit 9");
   expect(await ask(failing)).toMatchObject({
     ok: false,
-    error: "nvidia-smi fails (cannot talk to the driver); look after the driver",
+    error: "nvidia-smi failed (cannot talk to the driver); check the NVIDIA driver",
   });
 });
 

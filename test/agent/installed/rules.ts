@@ -146,7 +146,7 @@ export const rules: readonly Rule[] = [
       survives(machine, async () => {
         const sha256 = machine.deploy("process.exit(3);");
         const status = await upgrade(machine, { sha256, trial_ms: 60_000 });
-        assert.equal(status.failure, "the new agent ended with status 3");
+        assert.equal(status.failure, "the new agent exited with status 3");
         assert.notEqual(status.sha256, sha256);
       }),
   },

@@ -173,7 +173,7 @@ test.each<[string, string, (socket: Socket) => void, RegExp]>([
     "wants a password",
     "http",
     (socket) => socket.end("HTTP/1.1 407 Who are you?\r\nContent-Length: 0\r\n\r\n"),
-    /the proxy answers 407 Who are you\?/,
+    /the proxy responded with 407 Who are you\?/,
   ],
 ])("a proxy that %s fails only the request", async (_what, scheme, answer, errno) => {
   vi.stubEnv("ALL_PROXY", `${scheme}://127.0.0.1:${await oddProxy(answer)}`);
@@ -192,7 +192,7 @@ test.each([
   for (const scheme of ["http", "https"]) {
     const outward = new Outward({ keepAlive: false });
     const poster = createPoster(new URL(`${scheme}://${HOST}`), outward);
-    const errno = `the proxy '${shown}' is not one like http://HOST:PORT`;
+    const errno = `the proxy '${shown}' is not a URL like http://HOST:PORT`;
     expect(await poster.post("/", "{}", postOptions)).toMatchObject({ error: { errno } });
   }
 });

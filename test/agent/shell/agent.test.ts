@@ -105,10 +105,10 @@ describe("the link", () => {
     await master.start();
     const status = await master.state("t1", "TASK_FAILED");
     expect(status.message).toBe("Command exited with status 4");
-    await master.until("the log", () => agent.log().includes("answers again") || undefined);
+    await master.until("the log", () => agent.log().includes("is reachable again") || undefined);
     const lines = agent.log().split("\n");
-    expect(lines.filter((line) => line.includes("no word from the master"))).toHaveLength(1);
-    expect(lines.filter((line) => line.includes("answers again"))).toHaveLength(1);
+    expect(lines.filter((line) => line.includes("cannot connect to the master"))).toHaveLength(1);
+    expect(lines.filter((line) => line.includes("is reachable again"))).toHaveLength(1);
     expect(master.registrations).toHaveLength(1);
   });
 
@@ -366,7 +366,7 @@ describe("the end of the process", () => {
     await startAgent(args);
     const status = await master.state("t1", "TASK_FAILED");
     expect(status.reason).toBe("REASON_EXECUTOR_TERMINATED");
-    expect(status.message).toMatch(/together with the process that started it/);
+    expect(status.message).toMatch(/because the agent's parent process/);
   });
 });
 
@@ -376,8 +376,8 @@ describe("startup errors", () => {
     const second = await startAgent(args);
     expect(await second.ended).toEqual([1, null]);
     expect(second.log()).toBe(
-      `rimrock-agent: another agent (process ${agent.child.pid}) uses the work directory ${workDirectory}; ` +
-        "stop it, or choose another with --work-dir\n",
+      `rimrock-agent: another agent (process ${agent.child.pid}) is using the work directory ${workDirectory}; ` +
+        "stop it, or choose another directory with --work-dir\n",
     );
   });
 

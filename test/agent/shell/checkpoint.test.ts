@@ -118,7 +118,7 @@ test("damage before the end is refused with the place and what to do", () => {
   expect(result).toMatchObject({ ok: false, error: { code: "DAMAGED", line: 2 } });
   assert(!result.ok, "it is refused");
   expect(describeCheckpointError(result.error)).toMatch(
-    /journal-0 is damaged at line 2; .*--work-dir/,
+    /journal-0 is corrupt at line 2; .*--work-dir/,
   );
 });
 

@@ -49,18 +49,23 @@ test.each(forms)("a file of attributes is read %s, each on its line", (_form, sa
 
 describe("ambiguous input is reported", () => {
   test("a file in a code page, with the line", () => {
-    const why = "'place:M\ufffdnchen', is not in UTF-8; save the file in that encoding";
+    const why = "'place:M\ufffdnchen', is not valid UTF-8; save the file as UTF-8";
     expect(attributes(Buffer.from("rack:r1\nplace:München", "latin1"))).toBe(
       `--attributes file://FILE: line 2, ${why}`,
     );
     const text = '{"hostname": "München"}';
-    expect(config(Buffer.from(text, "latin1"))).toMatch(/^--config FILE: line 1, .* not in UTF-8/);
+    expect(config(Buffer.from(text, "latin1"))).toMatch(
+      /^--config FILE: line 1, .* not valid UTF-8/,
+    );
   });
 
   test.each([
-    ['{"port": 6000,\n}', /^--config FILE: it is not JSON: in line 2 there should be a key/],
-    ['{"hostname": true}', /^hostname in FILE is true, where a text is meant/],
-    ['{"attributes": {"rack": "r1"}}', /^attributes in FILE is JSON; write text like rack:r1/],
+    ['{"port": 6000,\n}', /^--config FILE: invalid JSON on line 2: expected a key/],
+    ['{"hostname": true}', /^hostname in FILE is true, but must be a string/],
+    [
+      '{"attributes": {"rack": "r1"}}',
+      /^attributes in FILE must not be JSON; use the form rack:r1/,
+    ],
   ])("%s", (text, mistake) => {
     expect(config(text)).toMatch(mistake);
   });

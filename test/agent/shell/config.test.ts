@@ -24,7 +24,7 @@ const readCommandLine = (args: readonly string[], env: Readonly<Record<string, s
     env,
     readFile: (path) => {
       const text = files[path];
-      return text === undefined ? err("it cannot be read (ENOENT)") : ok(text);
+      return text === undefined ? err("the file cannot be read (ENOENT)") : ok(text);
     },
   });
 
@@ -94,7 +94,7 @@ describe("the command line", () => {
     ]);
     const missing = ["--master", "http://x", "--resources", "file:///no"];
     expect(readCommandLine(missing, {})).toMatchObject({
-      error: ["--resources file:///no: it cannot be read (ENOENT)"],
+      error: ["--resources file:///no: the file cannot be read (ENOENT)"],
     });
   });
 
@@ -144,7 +144,7 @@ describe("the command line", () => {
       error: [expect.stringMatching(/^RIMROCK_AGENT_IP 'a' is not an IPv4/)],
     });
     expect(readCommandLine(["--config", "/etc/port.json"], {})).toMatchObject({
-      error: ["json in /etc/port.json 'yes' is a switch; write true or false"],
+      error: ["json in /etc/port.json must be true or false, not 'yes'"],
     });
   });
 
@@ -188,21 +188,24 @@ describe("the command line", () => {
   });
 
   const refused: [string[], RegExp][] = [
-    [["--config", "/etc/none.json"], /--config \/etc\/none.json: it cannot be read/],
-    [["--config", "/etc/torn.json"], /it is not JSON/],
-    [["--config", "/etc/list.json"], /it is not an object/],
-    [["--master", "http://x", "--ca", "/etc/none.pem"], /--ca \/etc\/none.pem: it cannot be read/],
-    [["--master", "http://x", "--ca", "/etc/agent.json"], /holds no certificate/],
-    [["--nosuch"], /^there is no option '--nosuch'; see --help$/],
-    [["--workdir", "/x"], /^there is no option '--workdir'; did you mean --work-dir\?/],
-    [["--port"], /^--port needs a value after it/],
-    [["--hostname", "-x"], /^what follows --hostname begins with a dash; write --hostname=VALUE/],
-    [["--insecure-local=yes"], /^--insecure-local is a switch: it takes no value/],
-    [["check", "this"], /'this' is one word too many/],
+    [["--config", "/etc/none.json"], /--config \/etc\/none.json: the file cannot be read/],
+    [["--config", "/etc/torn.json"], /invalid JSON/],
+    [["--config", "/etc/list.json"], /expected a JSON object/],
+    [
+      ["--master", "http://x", "--ca", "/etc/none.pem"],
+      /--ca \/etc\/none.pem: the file cannot be read/,
+    ],
+    [["--master", "http://x", "--ca", "/etc/agent.json"], /contains no PEM certificate/],
+    [["--nosuch"], /^unknown option '--nosuch'; see --help$/],
+    [["--workdir", "/x"], /^unknown option '--workdir'; did you mean --work-dir\?/],
+    [["--port"], /^--port requires a value/],
+    [["--hostname", "-x"], /^the value of --hostname starts with a dash; write --hostname=VALUE/],
+    [["--insecure-local=yes"], /^--insecure-local is a boolean flag: its value must be/],
+    [["check", "this"], /unexpected argument 'this'/],
     [[], /RIMROCK_MASTER/],
     [["--master", "ftp://x"], /http:\/\/HOST:PORT/],
-    [["--master", "http://u:p@x"], /leave the rest out/],
-    [["--master", "http://x?y"], /leave the rest out/],
+    [["--master", "http://u:p@x"], /must not contain a query, fragment or credentials/],
+    [["--master", "http://x?y"], /must not contain a query, fragment or credentials/],
     [["--master", "http://x", "--port", "65536"], /from 1 to 65535/],
     [["--master", "http://x", "--ip", "10.0.0.256"], /IPv4/],
     [["--master", "http://x", "--hostname", "a b"], /host name/],
@@ -212,23 +215,26 @@ describe("the command line", () => {
     [["--master", "http://x", "--domain", "eu/"], /eu\/eu-1/],
     [["--master", "http://x", "--domain", "a/b/c"], /REGION\/ZONE/],
     [["--master", "http://x", "--containerizer", "docker"], /process or cgroups/],
-    [["--master", "http://x", "--containerizers", "docker,rkt"], /none of mesos, docker and/],
-    [["--master", "http://x", "--containerizers", "mesos,mesos"], /none of mesos, docker and/],
+    [["--master", "http://x", "--containerizers", "docker,rkt"], /must be mesos, docker or/],
+    [["--master", "http://x", "--containerizers", "mesos,mesos"], /must be mesos, docker or/],
     [
       ["--master", "http://x", "--docker-config", "/etc/none.json"],
-      /none\.json: it cannot be read/,
+      /none\.json: the file cannot be read/,
     ],
     [["--master", "http://x", "--docker-config", "/etc/torn.json"], /torn\.json is not JSON/],
-    [["--master", "http://x", "--docker-config", "{secret"], /^--docker-config is not JSON; see/],
+    [["--master", "http://x", "--docker-config", "{secret"], /^--docker-config is not JSON; use/],
     [["--master", "http://x", "--listen", "all"], /--listen 'all' is not an IPv4/],
-    [["--master", "http://x", "--listen", "0.0.0.0", "--insecure-local"], /leave one out/],
+    [
+      ["--master", "http://x", "--listen", "0.0.0.0", "--insecure-local"],
+      /remove one of the two options/,
+    ],
     [["--master"], /--help/],
     [["--what"], /--help/],
     [["stray"], /--help/],
   ];
   test("all unknown keys in a file are reported at once", () => {
     expect(readCommandLine(["--config", "/etc/typo.json"], {})).toMatchObject({
-      error: [expect.stringMatching(/no option 'masters'/), expect.stringMatching(/'help'/)],
+      error: [expect.stringMatching(/unknown option 'masters'/), expect.stringMatching(/'help'/)],
     });
   });
 
@@ -297,20 +303,20 @@ describe("isolation", () => {
     [["--isolation", ""], /names ''/],
     [["--isolation", "linux/seccomp,filesystem/linux"], /needs --seccomp-config-dir/],
     [["--isolation", "namespaces/user,filesystem/linux"], /needs --user-namespace-ids/],
-    [["--user-namespace-ids", "100000:65536"], /namespaces\/user, which is not in --isolation/],
-    [[...USERS, "1000:65536"], /among the machine's own accounts/],
-    [[...USERS, "100000"], /write FROM:COUNT/],
-    [[...USERS, "4294967290:10"], /does not fit/],
+    [["--user-namespace-ids", "100000:65536"], /requires namespaces\/user in --isolation/],
+    [[...USERS, "1000:65536"], /overlaps the IDs of the host's accounts/],
+    [[...USERS, "100000"], /use FROM:COUNT/],
+    [[...USERS, "4294967290:10"], /outside the valid ID range/],
     [["--seccomp-profile-name", "a.json"], /'a.json' needs --seccomp-config-dir/],
     [
       ["--seccomp-config-dir", "/p", "--seccomp-profile-name", "a", "--isolation", "cgroups/cpu"],
       /needs linux\/seccomp in --isolation/,
     ],
     [["--isolation", "volume/host_path"], /without filesystem\/linux/],
-    [["--isolation", "cgroups/cpu", "--enforce-container-disk-quota"], /needs; add it/],
+    [["--isolation", "cgroups/cpu", "--enforce-container-disk-quota"], /needs; add disk\/du/],
     [["--allowed-capabilities", "NET_ROW"], /names 'NET_ROW'/],
-    [["--container-disk-watch-interval", "0secs"], /not a time above 0/],
-    [["--nvidia-gpu-devices", "0,0"], /each once/],
+    [["--container-disk-watch-interval", "0secs"], /not a duration above 0/],
+    [["--nvidia-gpu-devices", "0,0"], /distinct device minor numbers/],
     [["--nvidia-gpu-devices", "GPU-1"], /minor numbers/],
   ])("%j is refused", (args, sentence) => {
     const read = readCommandLine(["--master", "http://x", ...args], {});

@@ -62,8 +62,8 @@ describe("which containerizer runs tasks that are not Docker's", () => {
     const line = ["--containerizer", "process", "--isolation", "cgroups/mem"];
     expect(choice(true, ...line)).toMatchObject({
       error:
-        "--isolation asks for cgroups/mem, and --containerizer process isolates nothing; " +
-        "leave one of them out",
+        "--isolation asks for cgroups/mem, and --containerizer process provides no isolation; " +
+        "remove one of the two options",
     });
     expect(choice(true, "--containerizer", "process", "--isolation", "posix/mem").ok).toBe(true);
   });
@@ -71,7 +71,9 @@ describe("which containerizer runs tasks that are not Docker's", () => {
   test("a limit that would have no effect is refused", () => {
     const bounded = (kind: "process" | "cgroups", ...names: ("mesos" | "docker")[]) =>
       unboundedOption(givenOf("--enforce-container-disk-quota"), kind, names);
-    expect(bounded("process", "mesos")).toMatch(/^--enforce-.* needs containers whose limits hold/);
+    expect(bounded("process", "mesos")).toMatch(
+      /^--enforce-.* requires a containerizer that enforces/,
+    );
     expect(bounded("process", "mesos", "docker")).toBeUndefined();
     expect(bounded("cgroups", "mesos")).toBeUndefined();
     const caps = unboundedOption(givenOf("--cgroups-enable-cfs"), "process", ["mesos"]);
@@ -80,7 +82,7 @@ describe("which containerizer runs tasks that are not Docker's", () => {
 
   test("the agent's log says which one it is, and why", () => {
     expect(describeChoice({ kind: "process", reason: "NOT_ROOT" })).toBe(
-      "process (no isolation), as the agent does not run as root",
+      "process (no isolation), because the agent does not run as root",
     );
     expect(describeChoice({ kind: "cgroups", reason: "NAMED" })).toBe("cgroups");
   });
@@ -92,7 +94,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent run as root without opt
     const workDirectory = temporaryDirectory();
     const agent = await startAgent(["--master", master.url, "--work-dir", workDirectory]);
     await master.until("the agent registers", () => master.registrations[0]);
-    expect(agent.log()).toContain("containerizer cgroups, as the agent runs as root; API at");
+    expect(agent.log()).toContain("containerizer cgroups, because the agent runs as root; API at");
     master.run("t1", "test $$ -lt 100 && exit 3");
     const { message } = await master.state("t1", "TASK_FAILED");
     expect(message).toBe("Command exited with status 3");

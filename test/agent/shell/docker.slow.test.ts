@@ -180,7 +180,9 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     master.run("t1", "", inContainer({ value: "true" }));
     const status = await master.state("t1", "TASK_FAILED");
     expect(status.reason).toBe("REASON_CONTAINER_LAUNCH_FAILED");
-    expect(status.message).toMatch(/runs no Docker containers; start it with --containerizers=/);
+    expect(status.message).toMatch(
+      /does not run Docker containers; start the agent with --containerizers=/,
+    );
     const port_mappings = [{ host_port: 1, container_port: 1 }];
     master.run("t2", "", inContainer({ value: "true" }, { network: "BRIDGE", port_mappings }));
     const refused = await master.state("t2", "TASK_FAILED");
@@ -200,7 +202,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
       join(temporaryDirectory(), "no"),
     ]);
     expect(await without.ended).toEqual([1, null]);
-    expect(without.log()).toMatch(/tasks of this work directory may be running/);
+    expect(without.log()).toMatch(/tasks from this work directory may still be running/);
     await startAgent(args);
     await master.until("it registers again", () => master.registrations[1]);
     expect(master.registrations[1]?.tasks).toMatchObject([{ task: { state: "TASK_RUNNING" } }]);
@@ -222,7 +224,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     const agent = await startAgent([...args, "--docker-socket", join(temporaryDirectory(), "no")]);
     expect(await agent.ended).toEqual([1, null]);
     expect(agent.log()).toMatch(
-      /the docker containerizer cannot work here: The Docker daemon at .*no/,
+      /the docker containerizer does not work on this machine: The Docker daemon at .*no/,
     );
   });
 
@@ -393,7 +395,9 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     await agent.ended;
     const without = await startAgent(args.slice(0, -flags.length));
     expect(await without.ended).toEqual([1, null]);
-    expect(without.log()).toMatch(/cannot start: 1 tasks of this work directory may be running/);
+    expect(without.log()).toMatch(
+      /cannot start: 1 tasks from this work directory may still be running/,
+    );
     await startAgent(args);
     await master.until("it is back", () => master.registrations[1]);
   });

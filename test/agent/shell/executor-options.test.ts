@@ -54,9 +54,9 @@ describe("the options about executors", () => {
     expect(line).toEqual({
       ok: false,
       error: [
-        `--executor-registration-timeout '0secs' is not a time above 0; ${form}`,
-        `--executor-reregistration-timeout '16secs' is not a time above 0 and at most 15secs; ${form}`,
-        `--executor-shutdown-grace-period 'soon' is not a time above 0; ${form}`,
+        `--executor-registration-timeout '0secs' is not a duration above 0; ${form}`,
+        `--executor-reregistration-timeout '16secs' is not a duration above 0 and at most 15secs; ${form}`,
+        `--executor-shutdown-grace-period 'soon' is not a duration above 0; ${form}`,
       ],
     });
   });

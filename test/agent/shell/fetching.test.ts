@@ -60,7 +60,7 @@ test("a fetch that fails names the URI and why, in the status and in the task's 
   expect(status.message).toMatch(
     /^Failed to launch container: Failed to fetch all URIs for container '[0-9a-f-]+': /,
   );
-  expect(status.message).toMatch(/Failed to fetch '\/no\/such\/file': there is no such file/);
+  expect(status.message).toMatch(/Failed to fetch '\/no\/such\/file': the file does not exist/);
   const stderr = readFileSync(join(latest(workDirectory, "t1"), "stderr"), "utf8");
   expect(stderr).toMatch(/^Failed to fetch '\/no\/such\/file': .*\n$/);
   expect(master.statesOf("t1")).toEqual(["TASK_FAILED"]);

@@ -179,7 +179,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     fill(workDirectory);
     const next = await startAgent(args);
     await master.until("it registers", () => master.registrations[1]);
-    expect(next.log()).toMatch(/recovered 1 running of 1 tasks/);
+    expect(next.log()).toMatch(/recovered 1 tasks, 1 still running/);
     writeFileSync(gate, "");
     expect((await master.state("t1", "TASK_FAILED")).message).toMatch(/exited with status 4/);
   });
@@ -196,7 +196,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     fillWithFiles(workDirectory);
     const next = await startAgent([...args, "--gc-delay", "1ms"]);
     await master.until("it registers", () => master.registrations[1]);
-    expect(next.log()).toMatch(/recovered 1 running of/);
+    expect(next.log()).toMatch(/recovered \d+ tasks, 1 still running/);
     const runs = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/old");
     await master.until("the old one goes", () => !existsSync(runs) || undefined);
     writeFileSync(gate, "");
@@ -228,14 +228,14 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     }
     await master.until(
       "it waits",
-      () => /waits for room on the disk/.test(agent.log()) || undefined,
+      () => /paused until disk space is available/.test(agent.log()) || undefined,
     );
     await master.until("the master hears", () => master.standing?.obstacle);
-    expect(master.standing?.obstacle).toMatch(/no room on its disk/);
+    expect(master.standing?.obstacle).toMatch(/its disk is full/);
     const before = master.acknowledged;
     await sleep(1_500);
     expect(master.acknowledged).toBe(before);
-    expect(agent.log().match(/waits for room/g)).toHaveLength(1);
+    expect(agent.log().match(/paused until disk space/g)).toHaveLength(1);
     empty(workDirectory);
     for (let at = 0; at < 70; at++) {
       await master.until(
@@ -243,7 +243,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
         () => /TASK_(FINISHED|FAILED)/.test(master.statesOf(`big${at}`).at(-1) ?? "") || undefined,
       );
     }
-    expect(agent.log()).toMatch(/there is room on the disk again/);
+    expect(agent.log()).toMatch(/disk space is available again/);
     await master.until("it is well again", () => isWell(master));
     expect(master.statesOf("t1")).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
     const lines = readFileSync(ran, "utf8").trim().split("\n");
@@ -262,7 +262,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     for (let at = 0; at < 5; at++) master.run(`t${at}`, "true", { labels: { labels: [label] } });
     await master.until(
       "it waits",
-      () => /waits for room on the disk/.test(agent.log()) || undefined,
+      () => /paused until disk space is available/.test(agent.log()) || undefined,
     );
     agent.child.kill("SIGTERM");
     expect(await agent.ended).toEqual([0, null]);

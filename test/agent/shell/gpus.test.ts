@@ -30,7 +30,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent whose nvidia-smi fails"
     const { resources = [] } = master.registrations[0]?.agent_info ?? {};
     expect(resources.map(({ name }) => name)).not.toContain("gpus");
     expect(agent.log()).toContain(
-      "nvidia-smi fails (no driver); look after the driver; until then",
+      "nvidia-smi failed (no driver); check the NVIDIA driver; this agent is starting without GPUs",
     );
   });
 
@@ -43,7 +43,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent whose nvidia-smi fails"
     const agent = await startAgent(args);
     expect((await agent.ended)[0]).toBe(1);
     expect(agent.log()).toBe(
-      "rimrock-agent: nvidia-smi fails (no driver); look after the driver\n",
+      "rimrock-agent: nvidia-smi failed (no driver); check the NVIDIA driver\n",
     );
   });
 });

@@ -38,16 +38,16 @@ test("images come from a registry or a folder, and only Docker images are suppor
 
 test.each([
   ["--docker-registry", "registry.example.com", "is neither a URL like"],
-  ["--docker-registry", "https://example.com/v2", "has more than a host"],
-  ["--docker-registry", "https://me@example.com", "has more than a host"],
-  ["--docker-store-dir", "/srv/a,b", "has a comma"],
+  ["--docker-registry", "https://example.com/v2", "must not contain a path, query or credentials"],
+  ["--docker-registry", "https://me@example.com", "must not contain a path, query or credentials"],
+  ["--docker-store-dir", "/srv/a,b", "contains a comma"],
   ["--image-providers", "APPC", "names 'APPC'"],
   ["--image-provisioner-backend", "aufs", "is not supported"],
   ["--image-gc-config", "0.1x", "is not JSON"],
-  ["--image-gc-config", '{"image_disk_headroom": 2}', "is not a share of the disk"],
+  ["--image-gc-config", '{"image_disk_headroom": 2}', "must be a fraction"],
   ["--image-gc-config", '{"excluded_images": [1]}', "is not a list of names"],
-  ["--image-gc-config", '{"image_disk_watch_interval": {}}', "is not a time"],
-  ["--image-gc-config", '{"headroom": 0.1}', "unknown member 'headroom'"],
+  ["--image-gc-config", '{"image_disk_watch_interval": {}}', "must be a duration"],
+  ["--image-gc-config", '{"headroom": 0.1}', "unknown field 'headroom'"],
 ])("%s %s is a mistake", (option, value, said) => {
   const { mistakes } = read(option, value);
   expect(mistakes).toEqual([expect.stringContaining(said)]);

@@ -89,7 +89,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     );
     expect(readFileSync(join(workDirectory, "volumes/roles/r/v/rows"), "utf8")).toBe("/\n");
     expect((await master.state("t3", "TASK_FAILED")).message).toContain(
-      "runs no Docker containers",
+      "does not run Docker containers",
     );
   });
 
@@ -251,14 +251,18 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     master.run("t1", "true", withImage("public/missing:1"));
     const status = await master.state("t1", "TASK_FAILED");
     expect(status.reason).toBe("REASON_CONTAINER_LAUNCH_FAILED");
-    expect(status.message).toContain("has no such image; see its name and tag");
+    expect(status.message).toContain("has no such image; check the image name and tag");
     const stderr = readFileSync(join(sandboxOf(workDirectory, "t1"), "stderr"), "utf8");
     expect(stderr).toContain("has no such image");
     const appc = { type: "MESOS", mesos: { image: { type: "APPC" } } } as const;
     master.run("t2", "true", { container: appc });
-    expect((await master.state("t2", "TASK_FAILED")).message).toContain("no images of type APPC");
+    expect((await master.state("t2", "TASK_FAILED")).message).toContain(
+      "type APPC are not supported",
+    );
     master.run("t3", "true", withImage("No Name"));
-    expect((await master.state("t3", "TASK_FAILED")).message).toContain("is no image name");
+    expect((await master.state("t3", "TASK_FAILED")).message).toContain(
+      "is not a valid image name",
+    );
   });
 
   test("is refused by name by an agent without isolation, or without images", async () => {
@@ -270,7 +274,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     const none = await joined("--containerizer", "cgroups", "--image-providers", "none");
     none.master.run("t1", "true", withImage("public/shell:1"));
     expect((await none.master.state("t1", "TASK_FAILED")).message).toContain(
-      "start it with --image-providers DOCKER",
+      "start the agent with --image-providers DOCKER",
     );
   });
 });

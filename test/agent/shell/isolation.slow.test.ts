@@ -254,7 +254,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     const { master } = await start("--isolation", "cgroups/cpu,filesystem/linux");
     mkdirSync(join(machine, "data"), { recursive: true });
     const refused: readonly [string, Omit<mesos.ContainerInfo, "type">, RegExp][] = [
-      ["a", { hostname: "x" }, /left namespaces\/uts out of --isolation/],
+      ["a", { hostname: "x" }, /--isolation does not include namespaces\/uts/],
       [
         "b",
         { volumes: [{ mode: "RW", container_path: "x", host_path: machine }] },

@@ -52,7 +52,7 @@ describe("what a policy allows", () => {
       { ...before, ...domain("z2") },
     ];
     expect(reconfigurationObjection(z1, z2, "additive")).toBe(
-      "its domain was r/z1 and would be r/z2",
+      "fault domain changed from r/z1 to r/z2",
     );
     expect(reconfigurationObjection(z1, before, "additive")).toMatch(/would be none/);
   });

@@ -94,7 +94,7 @@ test("groups and executors get secrets too; failures and answers quote none", as
   const failures = [
     [using("none"), "'none' was removed"],
     [using("stale"), "set it again"],
-    [using("binary"), "pass it as a file"],
+    [using("binary"), "mount it as a file"],
     [using("db", "k"), "is not a JSON object"],
     [using("json", "constructor"), "has no key"],
     [{ container: files(db, "../db") }, "without '..'"],
@@ -104,7 +104,7 @@ test("groups and executors get secrets too; failures and answers quote none", as
         container: files(db, "db"),
         command: { value: "true", uris: [{ value: "data:;base64,eA==", output_file: "db" }] },
       },
-      "has replaced the secret",
+      "overwrote the secret",
     ],
     [{ container: files(db, "/db") }, "--containerizer cgroups"],
   ] as const;

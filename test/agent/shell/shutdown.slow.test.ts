@@ -43,7 +43,7 @@ test("a launch during shutdown is reported as dropped, once", async () => {
   const polls = master.polls;
   const number = master.run("t2", "true");
   const status = await master.state("t2", "TASK_LOST");
-  expect(status.message).toBe("This agent is being shut down and takes no new tasks");
+  expect(status.message).toBe("This agent is being shut down and does not accept new tasks");
   expect(master.statesOf("t2")).toEqual(["TASK_LOST"]);
   await sleep(300);
   expect(master.acknowledged).toBe(number);
@@ -81,7 +81,7 @@ test("an agent waiting for its tasks to end takes no new ones, and finally says 
   await master.state("t1", "TASK_RUNNING");
   agent.child.kill("SIGUSR1");
   await master.until("it says so", () => master.standing?.obstacle);
-  expect(master.standing?.obstacle).toMatch(/asked to end/);
+  expect(master.standing?.obstacle).toMatch(/is shutting down/);
   expect(await agent.ended).toEqual([0, null]);
   expect(master.standing).toEqual({ number: expect.any(Number), leaves: true });
 });
@@ -100,14 +100,16 @@ test("--shutdown reports that no agent is running, even with a stale pid", async
   const { args, workDirectory, master } = await beforeStart();
   const never = await startAgent(["--shutdown", "--work-dir", workDirectory]);
   expect(await never.ended).toEqual([1, null]);
-  expect(never.log()).toMatch(/no agent runs on the work directory .*; name it with --work-dir/);
+  expect(never.log()).toMatch(
+    /no agent is running with the work directory .*; specify the agent's directory with --work-dir/,
+  );
   const agent = await startAgent(args);
   await master.until("the agent registers", () => master.registrations[0]);
   agent.child.kill("SIGKILL");
   await agent.ended;
   const after = await startAgent(["--shutdown", "--work-dir", workDirectory]);
   expect(await after.ended).toEqual([1, null]);
-  expect(after.log()).toMatch(/no agent runs on/);
+  expect(after.log()).toMatch(/no agent is running/);
 });
 
 test("the equal policy refuses a changed configuration, and accepts the original again", async () => {

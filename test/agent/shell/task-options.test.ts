@@ -16,7 +16,8 @@ function optionsOf(...args: string[]) {
   return readCommandLine({
     args: ["--master", "http://x", ...args],
     env: {},
-    readFile: (path) => (path in files ? ok(files[path] ?? "") : err("it cannot be read (ENOENT)")),
+    readFile: (path) =>
+      path in files ? ok(files[path] ?? "") : err("the file cannot be read (ENOENT)"),
   });
 }
 
@@ -38,9 +39,9 @@ describe("settings shared by all tasks", () => {
 
   test.each([
     ["{", /is not JSON; write an object like/],
-    ["/no/file", /\/no\/file: it cannot be read/],
+    ["/no/file", /\/no\/file: the file cannot be read/],
     ['{"A": 1}', /a value that is not a string for A; put it in quotes/],
-    ['{"A=B": "x"}', /the name 'A=B', which no variable can have/],
+    ['{"A=B": "x"}', /the invalid variable name 'A=B'/],
     ['{"": "x"}', /the name ''/],
   ])("variables like %s are reported as an error", (text, why) => {
     expect(optionsOf("--executor-environment-variables", text)).toMatchObject({

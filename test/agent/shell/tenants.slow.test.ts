@@ -147,7 +147,9 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
 
     test.for(KINDS)("%s cannot mount the configuration itself", async (kind) => {
       const volumes = [mount("/etc/rimrock/agent.json", "config", "RO")];
-      expect(await failure(kind, { volumes, isTrusted: true })).toContain("belongs to the agent");
+      expect(await failure(kind, { volumes, isTrusted: true })).toContain(
+        "is private to the agent",
+      );
     });
 
     test("Docker's other ways to mount do not show it, or the agent's token", async () => {
@@ -162,12 +164,14 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       const docker_volume = { name: "etc", driver_options: { parameter } };
       const source = { type: "DOCKER_VOLUME", docker_volume } as const;
       const volumes = [{ container_path: "/host", mode: "RO", source } as const];
-      expect(await failure("docker", { volumes, isTrusted: true })).toContain("the agent's files");
+      expect(await failure("docker", { volumes, isTrusted: true })).toContain(
+        "the agent's own files",
+      );
     });
 
     test.for(OWN)("%s cannot be fetched", async (value) => {
       const given = { command: { uris: [{ value }] }, isTrusted: true } as const;
-      expect(await failure("host", given)).toContain("the agent's own folder");
+      expect(await failure("host", given)).toContain("the file is private to the agent");
     });
   });
 
@@ -211,7 +215,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       expect(await refused("/srv/models")).toContain("writing to the host path");
       expect(await refused("/srv/data/out")).toMatch(/a symlink|a subdirectory of the writable/);
       const linked = { command: { uris: [linkTo("link", "/etc")] }, volumes: [mount("link", "v")] };
-      expect(await failure(kind, linked)).toContain("meets a link");
+      expect(await failure(kind, linked)).toContain("contains a symlink");
     });
 
     test("a part of an allowed path can be mounted, but not inside another volume", async () => {

@@ -79,7 +79,7 @@ test("a volume at an absolute path is made, and left to the container's own moun
 
 test.each(["../data", "a/../../data", "", "."])("a volume at '%s' is refused", (path) => {
   const { work, sandbox } = folders();
-  expect(link(work, sandbox, volume(path))).toMatch(/relative path has to stay inside/);
+  expect(link(work, sandbox, volume(path))).toMatch(/relative path must stay inside/);
   expect(readdirSync(sandbox)).toEqual([]);
 });
 

@@ -48,7 +48,7 @@ test("a task that holds the name of the lock is named as such", async () => {
   if (taken.ok) expect.fail("the name is taken");
   expect(taken.error).toEqual({ code: "NAME_TAKEN", path, holder: String(task.pid) });
   expect(describeWorkDirectoryError(taken.error)).toContain(
-    `process ${task.pid}, which is no agent`,
+    `process ${task.pid}, which is not an agent`,
   );
 });
 

@@ -90,11 +90,15 @@ test("a redirect is followed whatever its head looks like, 50 times as by curl",
 
 describe("a check gets no status from", () => {
   test.each<[string, string, string]>([
-    ["a connection that is closed", "", "closed without an answer"],
-    ["a page without a head", "<html>ok</html>\n", "an answer that is not HTTP"],
-    ["another protocol", "SSH-2.0-OpenSSH_9.2\r\n", "an answer that is not HTTP"],
-    ["an invalid status number", "HTTP/1.1 2000 OK\r\n\r\n", "an answer that is not HTTP"],
-    ["an interim response alone", "HTTP/1.1 100 Continue\r\n\r\n", "closed without an answer"],
+    ["a connection that is closed", "", "connection closed without a response"],
+    ["a page without a head", "<html>ok</html>\n", "the response is not HTTP"],
+    ["another protocol", "SSH-2.0-OpenSSH_9.2\r\n", "the response is not HTTP"],
+    ["an invalid status number", "HTTP/1.1 2000 OK\r\n\r\n", "the response is not HTTP"],
+    [
+      "an interim response alone",
+      "HTTP/1.1 100 Continue\r\n\r\n",
+      "connection closed without a response",
+    ],
   ])("%s, and reports why", async (_what, answer, why) => {
     const port = await saying((_path, socket) => socket.end(answer));
     const at = `http://127.0.0.1:${port}`;

@@ -40,9 +40,9 @@ test("a repeated request starts nothing, and a different one is refused meanwhil
 });
 
 test.each([
-  ["--no-upgrades", "owner forbids"],
-  ["--die-with-parent", "the program that started it"],
-  ["--supervised", "a checkout"],
+  ["--no-upgrades", "upgrades are disabled"],
+  ["--die-with-parent", "its parent process"],
+  ["--supervised", "a source checkout"],
 ])("an agent in a checkout with %s refuses, and downloads nothing", (option, why) => {
   const args = ["--master", "http://127.0.0.1:1", option];
   const read = readCommandLine({ args, env: {}, readFile: () => ok("") });

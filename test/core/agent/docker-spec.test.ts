@@ -60,7 +60,10 @@ describe("the command", () => {
     const task = { ...taskOf({}), command: {} };
     const framework = { id: { value: "F" }, user: "", name: "" };
     assert.equal(launchObstacle(framework, task, { isNested: false }), undefined);
-    assert.match(launchObstacle(framework, task, { isNested: true }) ?? "", /a task of a group/);
+    assert.match(
+      launchObstacle(framework, task, { isNested: true }) ?? "",
+      /a task in a task group/,
+    );
   });
 
   test("the PATH is the image's unless the task names one", () => {
@@ -77,7 +80,10 @@ describe("the network", () => {
 
   test("it is the machine's by default, without a hostname of its own", () => {
     assert.deepEqual(spec(taskOf({})).network, { mode: "host" });
-    assert.match(refusal(taskOf({}, { hostname: "x" })), /on the network HOST has the machine's/);
+    assert.match(
+      refusal(taskOf({}, { hostname: "x" })),
+      /on network HOST uses the host's hostname/,
+    );
     assert.equal(spec(taskOf({ network: "BRIDGE" }, { hostname: "x" })).hostname, "x");
   });
 
@@ -88,7 +94,7 @@ describe("the network", () => {
     assert.match(refusal(taskOf({ network: "USER" })), /USER needs the Docker network's `name`/);
     assert.match(refusal(taskOf({ network: "USER" }, named("--x"))), /needs the Docker network's/);
     const two = { network_infos: [{ name: "a" }, { name: "b" }] };
-    assert.match(refusal(taskOf({ network: "USER" }, two)), /is on one network/);
+    assert.match(refusal(taskOf({ network: "USER" }, two)), /can join only one network/);
   });
 
   test("an address or another name needs a network that has such", () => {
@@ -113,7 +119,7 @@ describe("the network", () => {
       refusal(taskOf({ network: "BRIDGE", port_mappings: [one] }));
     assert.match(bridge(mapping(30_999)), /30999 is not among the task's `ports`/);
     assert.match(bridge(mapping(31_003)), /31003 is not among/);
-    assert.match(bridge(mapping(31_000, { protocol: "icmp" })), /'icmp' of a port is none of/);
+    assert.match(bridge(mapping(31_000, { protocol: "icmp" })), /'icmp' of a port must be/);
     assert.match(bridge(mapping(31_000, { container_port: 0 })), /container port 0 is not between/);
     const none = { ...taskOf({ network: "BRIDGE", port_mappings }), resources: [] };
     assert.match(refusal(none), /31000 is not among/);
@@ -151,12 +157,16 @@ describe("volumes", () => {
 
   test("a path that would say more than a path is refused", () => {
     for (const path of ["", "../up", "/a/../b", "/etc:/x", "/a\0b"]) {
-      assert.match(none({ host_path: path }), /the path '.*' of a volume/s, JSON.stringify(path));
+      assert.match(
+        none({ host_path: path }),
+        /the volume path '.*' must not/s,
+        JSON.stringify(path),
+      );
       const inside = { host_path: "/data", container_path: path };
-      assert.match(none(inside), /the path '.*' of a volume/s, JSON.stringify(path));
+      assert.match(none(inside), /the volume path '.*' must not/s, JSON.stringify(path));
     }
-    assert.match(none({}), /are of a `host_path` or a `docker_volume`/);
-    assert.match(none({ image: { type: "DOCKER" } }), /no volumes from images/);
+    assert.match(none({}), /must have a `host_path` or a `docker_volume`/);
+    assert.match(none({ image: { type: "DOCKER" } }), /image volumes are not supported/);
   });
 });
 
@@ -185,7 +195,7 @@ test("Docker's stop timeout is the grace of a task that has no kill policy", () 
 test("GPUs are whole", () => {
   const gpus = (value: number) => [{ name: "gpus", type: "SCALAR" as const, scalar: { value } }];
   assert.equal(spec({ ...taskOf({}), resources: gpus(2) }).gpus, 2);
-  assert.match(refusal({ ...taskOf({}), resources: gpus(0.5) }), /whole `gpus`/);
+  assert.match(refusal({ ...taskOf({}), resources: gpus(0.5) }), /`gpus` must be an integer/);
 });
 
 describe("parameters", () => {

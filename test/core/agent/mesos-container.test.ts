@@ -50,7 +50,7 @@ test("volumes of the machine and of sandboxes keep their paths and modes", () =>
 
 test.each<[string, mesos.ContainerInfo, RegExp]>([
   ["from nowhere", volume({}), /neither a `source` nor a `host_path`/],
-  ["from two places", volume({ host_path: "/a", source: {} }), /leave one out/],
+  ["from two places", volume({ host_path: "/a", source: {} }), /remove one of them/],
   ["at no path", volume({ container_path: "", host_path: "/a" }), /no `container_path`/],
   ["of an image", volume({ image: { type: "DOCKER" } }), /image/],
   ["of a Docker driver", volume({ source: { type: "DOCKER_VOLUME" } }), /DOCKER_VOLUME/],
@@ -69,7 +69,7 @@ test.each<[string, mesos.ContainerInfo, RegExp]>([
   [
     "of a parent that a command task does not have",
     volume({ source: { type: "SANDBOX_PATH", sandbox_path: { type: "PARENT", path: "a" } } }),
-    /only a group's tasks/,
+    /only tasks in a task group/,
   ],
 ])("a volume %s is refused", (_, info, why) => {
   expect(refusal(info)).toMatch(why);
@@ -103,7 +103,7 @@ test("a task of a group may share the process ids of the others", () => {
 });
 
 test.each<[mesos.LinuxInfo, RegExp]>([
-  [{ seccomp: { profile_name: "p", unconfined: true } }, /leave one out/],
+  [{ seccomp: { profile_name: "p", unconfined: true } }, /remove one of them/],
   [{ seccomp: { profile_name: "" } }, /`seccomp.profile_name` is empty/],
   [{ effective_capabilities: { capabilities: ["UNKNOWN"] } }, /UNKNOWN/],
   [{ effective_capabilities: {}, capability_info: {} }, /old name/],
@@ -141,8 +141,8 @@ test("limits of processes have prlimit's names; none at all means no limit", () 
 });
 
 test.each<[string, mesos.RLimitInfoRLimit[], RegExp]>([
-  ["no type", [{ soft: 1n, hard: 1n }], /no `type`/],
-  ["an unknown type", [{ type: "UNKNOWN" }], /no `type`/],
+  ["no type", [{ soft: 1n, hard: 1n }], /missing or unknown `type`/],
+  ["an unknown type", [{ type: "UNKNOWN" }], /missing or unknown `type`/],
   ["half a limit", [{ type: "RLMT_CPU", soft: 1n }], /set both/],
   ["a soft limit above the hard one", [{ type: "RLMT_CPU", soft: 2n, hard: 1n }], /above/],
   ["one limit twice", [{ type: "RLMT_CPU" }, { type: "RLMT_CPU" }], /twice/],

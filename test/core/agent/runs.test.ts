@@ -118,7 +118,7 @@ describe("launch", () => {
       { container: { type: "MESOS", volumes: [{ mode: "RW", container_path: "/x" }] } },
       /volume at '\/x' has neither/,
     ],
-    ["an id that is not a folder name", { task_id: { value: ".." } }, /folder/],
+    ["an id that is not a folder name", { task_id: { value: ".." } }, /sandbox directory name/],
   ];
   test.each(unsupported)(
     "a task with %s is refused with a reason and no STARTING, not run without",
@@ -341,6 +341,6 @@ describe("framework and agent shutdown", () => {
       ["t1", "TASK_FAILED", "REASON_EXECUTOR_TERMINATED"],
       ["t2", "TASK_FAILED", "REASON_EXECUTOR_TERMINATED"],
     ]);
-    expect(sent[0]?.message).toMatch(/together with the process that started it/);
+    expect(sent[0]?.message).toMatch(/because the agent's parent process/);
   });
 });

@@ -29,7 +29,7 @@ test("an agent that waits for the ends of its tasks wants no new ones, whatever 
   const bench = running();
   bench.input({ type: "SHUTDOWN", reason: "ASKED" });
   expect(sent(bench)).toMatchObject([
-    { number: 1, obstacle: expect.stringMatching(/asked to end/) },
+    { number: 1, obstacle: expect.stringMatching(/is shutting down/) },
   ]);
   bench.input({ type: "LAUNCH_OBSTACLE", obstacle: undefined });
   expect(sent(bench)).toEqual([]);

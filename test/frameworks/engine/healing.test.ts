@@ -206,13 +206,15 @@ test.each([
 test("the failure of a task that a health check killed names the check's result", async () => {
   const { cluster, ...engine } = await startEngine();
   await engine.deploy({ ...CHECKED, cmd: "sick", rimrock: { crashLimit: 1 } });
-  const health_checks = [{ healthy: false, last_failure_cause: "the answer has the status 500" }];
+  const health_checks = [
+    { healthy: false, last_failure_cause: "the response had HTTP status 500" },
+  ];
   const message = "Command terminated with signal Terminated";
   engine
     .task()
     .report({ state: "TASK_KILLED", healthy: false, message, rimrock: { health_checks } });
   await cluster.settle();
-  expect(engine.why()).toContain("Health check failed: the answer has the status 500.");
+  expect(engine.why()).toContain("Health check failed: the response had HTTP status 500.");
 });
 
 test("kills by a health check delay nothing, but end in a crash loop however slow", async () => {

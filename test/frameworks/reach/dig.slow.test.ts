@@ -70,6 +70,6 @@ describe.skipIf(needed.missing)(needed.title("dig"), () => {
   });
 
   test("a second server on the address says why it cannot start", async () => {
-    expect(await listen()).toEqual(err(expect.stringContaining("another program listens there")));
+    expect(await listen()).toEqual(err(expect.stringContaining("the address is already in use")));
   });
 });

@@ -386,7 +386,7 @@ describe("what a task brings along", () => {
   test("an agent that is too old to take files is named as the reason", async () => {
     const { cli, done } = await running("--file", path("worker"), "--", "./worker");
     cli.master.update("worker-5e1f00", "TASK_FAILED", {
-      message: "Failed to launch container: Failed to fetch 'data:,': it is a relative path",
+      message: "Failed to launch container: Failed to fetch 'data:,': the path is relative",
     });
     expect(await done.exitCode).toBe(125);
     expect(cli.err).toContain("its agent is too old to support --file");

@@ -77,7 +77,9 @@ export function compileProfile(profile: Profile, facts: FilterFacts): Result<Fil
     ),
   ];
   if (instructions.length > INSTRUCTIONS_MAX) {
-    return err(`it becomes ${instructions.length} instructions, and the kernel takes 4096`);
+    return err(
+      `the profile compiles to ${instructions.length} instructions, but the kernel allows at most 4096`,
+    );
   }
   return ok({ instructions, unknownNames: numbered.value.unknownNames });
 }
@@ -118,7 +120,7 @@ function rulesByNumber(
         found.set(number, [...(found.get(number) ?? []), rule]);
       } else if (!isSystemCall(name)) {
         if (isStricter(rule.action, facts.defaultAction)) {
-          return err(`there is no system call '${name}' that it could keep from anybody`);
+          return err(`the profile restricts an unknown system call, '${name}'`);
         }
         unknown.add(name);
       }

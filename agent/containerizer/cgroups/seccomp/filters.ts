@@ -57,17 +57,18 @@ export function readFilter(
 ): Result<Filter, string> {
   const isInside = !name.startsWith("/") && !name.split("/").includes("..") && name !== "";
   if (!isInside || name.includes("\0")) {
-    return err(`profiles are named by their path in ${configDirectory}`);
+    return err(`the profile name must be a relative path inside ${configDirectory}`);
   }
   const path = join(configDirectory, name);
   const architecture = architectureHere();
-  if (architecture === undefined) return err(`there are no filters for ${process.arch}`);
+  if (architecture === undefined)
+    return err(`seccomp filters are not supported on ${process.arch}`);
   let text: string;
   try {
     text = readFileSync(path, "utf8");
   } catch (cause) {
     const errno = errnoOf(cause);
-    return err(errno === "ENOENT" ? `there is no ${path}` : `${path} cannot be read: ${errno}`);
+    return err(errno === "ENOENT" ? `${path} does not exist` : `${path} cannot be read: ${errno}`);
   }
   const profile = parseProfile(text);
   if (!profile.ok) return err(`${path} cannot be used: ${profile.error}`);
@@ -91,14 +92,16 @@ const ACTIONS = "/proc/sys/kernel/seccomp/actions_avail";
 
 /** Why this host cannot load filters, as a clause with advice; undefined if it can. */
 export function whyNoFilters(): string | undefined {
-  if (architectureHere() === undefined) return `there are no filters for ${process.arch}`;
-  if (!readIfReadable(ACTIONS)?.includes("errno")) return "the kernel has no seccomp filters";
+  if (architectureHere() === undefined)
+    return `seccomp filters are not supported on ${process.arch}`;
+  if (!readIfReadable(ACTIONS)?.includes("errno"))
+    return "the kernel does not support seccomp filters";
   const setpriv = findProgram("setpriv");
   if (setpriv === undefined) return "the program setpriv is missing; install util-linux";
   const { stdout } = spawnSync(setpriv, ["--help"], { encoding: "utf8", env: {} });
   if (stdout.includes("--seccomp-filter")) return undefined;
   return (
-    `${setpriv} cannot load a filter; ` +
-    "install util-linux 2.40 or later (as Debian 13 and Ubuntu 24.10 have)"
+    `${setpriv} cannot load seccomp filters; ` +
+    "install util-linux 2.40 or later (included in Debian 13 and Ubuntu 24.10)"
   );
 }

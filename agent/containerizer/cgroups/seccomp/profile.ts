@@ -81,7 +81,7 @@ const PROFILE_KEYS = [
 
 function readProfile(profile: Parsed): Profile {
   if (profile.archMap !== undefined && profile.architectures !== undefined) {
-    throw new Error("it has both `archMap` and `architectures`; leave one out");
+    throw new Error("the profile has both `archMap` and `architectures`; remove one of them");
   }
   // TSYNC changes nothing here: the filter is loaded while there is only one thread.
   const flag = list(profile.flags, "`flags`").find((one) => one !== "SECCOMP_FILTER_FLAG_TSYNC");
@@ -127,15 +127,15 @@ function readAction(
 ): Action {
   const word = text(given.word, where);
   if (word === "SCMP_ACT_NOTIFY") {
-    throw new Error(`${where} is SCMP_ACT_NOTIFY, and there is nobody here to be asked`);
+    throw new Error(`${where} is SCMP_ACT_NOTIFY, which this agent does not support`);
   }
   const kind = Object.hasOwn(KINDS, word) ? KINDS[word] : undefined;
   if (kind === undefined) {
-    throw new Error(`${where} '${word}' is none of ${Object.keys(KINDS).join(", ")}`);
+    throw new Error(`${where} '${word}' must be one of ${Object.keys(KINDS).join(", ")}`);
   }
   if (kind !== "ERRNO" && kind !== "TRACE") return { kind, data: 0 };
   if (given.errno === undefined && given.errnoName !== undefined) {
-    throw new Error(`${where} has its errno as a name only; write the number as errnoRet`);
+    throw new Error(`${where} specifies its errno only by name; set errnoRet to the number`);
   }
   const data = given.errno === undefined ? EPERM : number(given.errno, `the errno of ${where}`);
   const most = kind === "ERRNO" ? ERRNO_MAX : DATA_MAX;
@@ -149,13 +149,13 @@ const ARGUMENT_INDEX_MAX = 5;
 function readTest(test: Parsed, where: string): ArgumentTest {
   const index = number(test.index ?? 0, `${where}.index`);
   if (index > ARGUMENT_INDEX_MAX) {
-    throw new Error(`${where}.index is ${index}; a system call has the arguments 0 to 5`);
+    throw new Error(`${where}.index is ${index}; the argument index must be 0 to 5`);
   }
   const word = text(test.op, `${where}.op`);
   const words = OPERATORS.map((name) => `SCMP_CMP_${name}`);
   const operator = OPERATORS[words.indexOf(word)];
   if (operator === undefined) {
-    throw new Error(`${where}.op '${word}' is none of ${words.join(", ")}`);
+    throw new Error(`${where}.op '${word}' must be one of ${words.join(", ")}`);
   }
   const value = wideNumber(test.value ?? 0, `${where}.value`);
   return { index, operator, value, valueTwo: wideNumber(test.valueTwo ?? 0, `${where}.valueTwo`) };
@@ -173,14 +173,14 @@ function readConditions(given: unknown, where: string): Conditions {
 function readCapability(given: unknown, where: string): CapabilityName {
   const word = text(given, where);
   const name = capabilityNames.find((known) => `CAP_${known}` === word.toUpperCase());
-  if (name === undefined) throw new Error(`${where} names '${word}', which is no capability`);
+  if (name === undefined) throw new Error(`${where} has the unknown capability '${word}'`);
   return name;
 }
 
 function readVersion(given: unknown, where: string): readonly [number, number] {
   const [, major, minor] = /^(\d{1,4})\.(\d{1,4})$/.exec(text(given, where)) ?? [];
   if (major === undefined || minor === undefined) {
-    throw new Error(`${where} is no version; write one like 4.8`);
+    throw new Error(`${where} must be a version such as 4.8`);
   }
   return [Number(major), Number(minor)];
 }
@@ -193,13 +193,11 @@ const WIDE_MAX = 2n ** 64n - 1n;
 /** Rejects any key that is not in `keys`. */
 function object(value: unknown, where: string, keys: readonly string[]): Parsed {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw new Error(`${where} is no object`);
+    throw new Error(`${where} must be an object`);
   }
   const stray = Object.keys(value).find((key) => !keys.includes(key));
   if (stray !== undefined) {
-    throw new Error(
-      `${where} has '${stray}', which means nothing here; choose from ${keys.join(", ")}`,
-    );
+    throw new Error(`${where} has the unknown field '${stray}'; valid fields: ${keys.join(", ")}`);
   }
   // Callers check each value.
   return value as Parsed;
@@ -215,7 +213,7 @@ function document(json: string): unknown {
   try {
     return JSON.parse(kept);
   } catch {
-    throw new Error(`it is no JSON: ${syntaxErrorOf(json)}`);
+    throw new Error(`invalid JSON: ${syntaxErrorOf(json)}`);
   }
 }
 
@@ -223,7 +221,7 @@ function document(json: string): unknown {
 function syntaxErrorOf(json: string): string {
   try {
     JSON.parse(json);
-    return "a number of 16 digits or more with a fraction or a sign";
+    return "numbers of 16 or more digits cannot have a fraction or a sign";
   } catch (cause) {
     return cause instanceof Error ? cause.message : String(cause);
   }
@@ -231,18 +229,19 @@ function syntaxErrorOf(json: string): string {
 
 function list(given: unknown, where: string): readonly unknown[] {
   if (given === undefined || given === null) return [];
-  if (!Array.isArray(given)) throw new Error(`${where} is no list`);
+  if (!Array.isArray(given)) throw new Error(`${where} must be an array`);
   return given;
 }
 
 function text(given: unknown, where: string): string {
-  if (typeof given !== "string" || given === "") throw new Error(`${where} is no text`);
+  if (typeof given !== "string" || given === "")
+    throw new Error(`${where} must be a non-empty string`);
   return given;
 }
 
 function number(given: unknown, where: string): number {
   if (typeof given !== "number" || !Number.isSafeInteger(given) || given < 0) {
-    throw new Error(`${where} is no whole number of 0 or above`);
+    throw new Error(`${where} must be a non-negative integer`);
   }
   return given;
 }

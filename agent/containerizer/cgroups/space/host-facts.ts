@@ -58,18 +58,18 @@ export function readHostFacts(options: ContainerizerOptions, version: CgroupVers
   if ((options.gpus ?? []).length === 0) lacking.set("gpu/nvidia", "nvidia-smi lists no GPU");
   if (version === 2) {
     const why =
-      "cgroup v2 takes a compiled program for it; only a /dev of its own keeps devices away";
+      "on cgroup v2 this requires eBPF, which the agent does not use; a private /dev hides the host's devices instead";
     lacking.set("cgroups/devices", why);
   }
   if (asked.includes("namespaces/user") && options.users === undefined) {
-    lacking.set("namespaces/user", "--user-namespace-ids does not say whose ids are its users'");
+    lacking.set("namespaces/user", "--user-namespace-ids is not set");
   }
   if (asked.includes("linux/seccomp")) {
     const why = whyNoSeccomp(options);
     if (why !== undefined) lacking.set("linux/seccomp", why);
   }
   if (lacking.has("filesystem/linux") || !asked.includes("filesystem/linux")) {
-    const why = "it needs filesystem/linux";
+    const why = "requires filesystem/linux";
     for (const name of NEEDS_MOUNTS) {
       if (!lacking.has(name)) lacking.set(name, why);
     }
@@ -107,16 +107,16 @@ function missingPrograms(): [Isolator, string][] {
 }
 
 function whyNoSeccomp({ seccomp }: ContainerizerOptions): string | undefined {
-  if (seccomp === undefined) return "--seccomp-config-dir does not say where profiles are";
+  if (seccomp === undefined) return "--seccomp-config-dir is not set";
   return whyNoFilters();
 }
 
 /** The setting that stops even root from creating user namespaces, if any. */
 export function whyNoUserNamespaces(): string | undefined {
   const path = "/proc/sys/user/max_user_namespaces";
-  if (!existsSync(path)) return "the kernel has no user namespaces";
+  if (!existsSync(path)) return "the kernel does not support user namespaces";
   if (Number(readFileSync(path, "utf8")) > 0) return undefined;
-  return "user.max_user_namespaces is 0; allow some, as with sysctl user.max_user_namespaces=10000";
+  return "user.max_user_namespaces is 0; raise it, for example with sysctl user.max_user_namespaces=10000";
 }
 
 /** Tries them, all at once and, if that fails, one by one. */
@@ -131,7 +131,7 @@ function forbiddenNamespaces(asked: readonly Isolator[]): [Isolator, string][] {
     const options = tried.map((name) => NAMESPACE_OPTIONS[name]);
     const argv = [...options, "--fork", findProgram("env") ?? "true", "true"];
     const { status, stderr } = spawnSync(unshare, argv, { encoding: "utf8", env: {} });
-    return status === 0 ? undefined : `the kernel refuses it (${stderr.trim()})`;
+    return status === 0 ? undefined : `the kernel denied creating the namespace (${stderr.trim()})`;
   };
   if (refusal(names) === undefined) return [];
   return names.flatMap((name): [Isolator, string][] => {
@@ -194,6 +194,6 @@ export function reportIsolation(options: ContainerizerOptions): IsolationReport 
 /** One line for the agent's log. */
 export function describeReport({ works, lacking }: IsolationReport): string {
   const without = lacking.map(({ isolator, why }) => `${isolator} (${why})`).join("; ");
-  const end = without === "" ? "" : `; not by ${without}`;
+  const end = without === "" ? "" : `; not available: ${without}`;
   return `containers are isolated by ${works.join(", ")}${end}`;
 }

@@ -113,8 +113,8 @@ function joinGroup(
       ? { options: [], descriptors: [] }
       : openNamespaces(groupProcess, ["pid"]);
   if (processes === undefined) {
-    const why = "the first process of its namespace has just ended; launch it again";
-    return err({ code: "NOT_SUPPORTED", what: "the process ids of its group", why });
+    const why = "the namespace's init process has just exited; launch the task again";
+    return err({ code: "NOT_SUPPORTED", what: "the task group's shared PID namespace", why });
   }
   const next = FIRST_DESCRIPTOR + processes.descriptors.length;
   const memory = openNamespaces(peer?.started?.supervisor, ["ipc"], next);
@@ -147,18 +147,18 @@ function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] 
   if (spec.hostname !== undefined) {
     // The host name is set as part of the mount setup.
     for (const isolator of ["namespaces/uts", "filesystem/linux"] as const) {
-      needs.push([isolator, "a host name of its own"]);
+      needs.push([isolator, "a custom hostname"]);
     }
   }
   if (spec.capabilities !== undefined) needs.push(["linux/capabilities", "capabilities"]);
   if (spec.seccomp?.kind === "PROFILE") {
     needs.push(["linux/seccomp", `the seccomp profile '${spec.seccomp.name}'`]);
   }
-  if (spec.processLimits !== undefined) needs.push(["posix/rlimits", "limits of its processes"]);
+  if (spec.processLimits !== undefined) needs.push(["posix/rlimits", "rlimits"]);
   if (spec.sharedMemory?.mode === "PRIVATE") {
-    needs.push(["namespaces/ipc", "shared memory of its own"]);
+    needs.push(["namespaces/ipc", "a private IPC namespace"]);
     if (spec.sharedMemory.bytes !== undefined) {
-      needs.push(["filesystem/linux", "a /dev/shm of its own size"]);
+      needs.push(["filesystem/linux", "a custom /dev/shm size"]);
     }
   }
   if (spec.image !== undefined) {
@@ -177,12 +177,13 @@ export function firstRefusal(
   spec: ContainerSpec,
 ): LaunchError | undefined {
   if (spec.image !== undefined && isolators.has("namespaces/user")) {
-    const why = "its files would be nobody's in namespaces/user, which is in --isolation here";
+    const why =
+      "images cannot be combined with user namespaces, and the agent's --isolation includes namespaces/user";
     return { code: "NOT_SUPPORTED", what: `the image '${spec.image.name}'`, why };
   }
   if (spec.image !== undefined && spec.root === undefined) {
     const what = `the image '${spec.image.name}'`;
-    const why = "the operator wants none; start it with --image-providers DOCKER";
+    const why = "images are disabled; start the agent with --image-providers DOCKER";
     return { code: "NOT_SUPPORTED", what, why };
   }
   const need = needsOf(spec).find(([isolator]) => !isolators.has(isolator));
@@ -194,9 +195,9 @@ export function firstRefusal(
 
 function whyLeftOut(isolator: Isolator): string {
   if (isolator === "linux/seccomp") {
-    return "the operator has set up no profiles (--seccomp-config-dir)";
+    return "no seccomp profiles are configured; start the agent with --seccomp-config-dir";
   }
-  return `the operator left ${isolator} out of --isolation`;
+  return `the agent's --isolation does not include ${isolator}`;
 }
 
 function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup, LaunchError> {
@@ -346,7 +347,8 @@ function temporaryFolder(spec: ContainerSpec): Result<string, LaunchError> {
 function unreachableSource(late: readonly Bind[]): LaunchError | undefined {
   const clash = late.find(({ source }) => isWithin(source, "/tmp"));
   if (clash === undefined) return undefined;
-  const why = "host path and container path are both in /tmp, which is the container's own";
+  const why =
+    "the host path and the container path cannot both be in /tmp, because the container has a private /tmp";
   return { code: "VOLUME_REFUSED", containerPath: clash.target, why };
 }
 

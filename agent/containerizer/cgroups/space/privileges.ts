@@ -48,7 +48,7 @@ export function capabilityOptions(facts: PrivilegeFacts): Result<readonly string
   const beyond = effective?.find((name) => !bounding.includes(name));
   if (beyond !== undefined) {
     if (!allowed.includes(beyond)) return err(notAllowed(beyond));
-    return err(`${beyond} is among its effective capabilities and not among its bounding ones`);
+    return err(`${beyond} is in the effective capabilities, but not in the bounding capabilities`);
   }
   const kept = possibleCapabilities(facts);
   const dropped = Array.from({ length: lastNumber + 1 }, (_, number) => number).filter(
@@ -69,7 +69,7 @@ function word(name: CapabilityName): string {
 }
 
 function notAllowed(name: CapabilityName): string {
-  return `the operator does not allow ${name}; leave it out, or start the agent with it in --allowed-capabilities`;
+  return `the capability ${name} is not allowed; remove it from the task, or add it to the agent's --allowed-capabilities`;
 }
 
 /** Parses comma-separated names, Mesos' JSON, or ALL. The error reads on from the option's name. */
@@ -80,7 +80,8 @@ export function parseCapabilities(text: string): Result<readonly CapabilityName[
   const names: CapabilityName[] = [];
   for (const one of words.filter((each) => each !== "")) {
     const name = capabilityNames.find((known) => known === one.replace(/^CAP_/, ""));
-    if (name === undefined) return err(`names '${one}'; write names like NET_RAW, or ALL`);
+    if (name === undefined)
+      return err(`has the unknown capability '${one}'; use names like NET_RAW, or ALL`);
     names.push(name);
   }
   return ok(names);

@@ -42,15 +42,16 @@ const OPTIONS_BYTES_MAX = 4_000;
 export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
   const { facts, spec, root } = space;
   if (spec.sharesProcesses === true && spec.group === undefined) {
-    const why = "by the machine's processes it would see the machine's files; leave it out";
-    return err({ code: "NOT_SUPPORTED", what: "the machine's process ids, beside an image", why });
+    const why =
+      "the container could reach the host's files through /proc; remove `share_pid_namespace`";
+    return err({ code: "NOT_SUPPORTED", what: "both an image and the host's PID namespace", why });
   }
   const mounted = mountsInRoot(space);
   if (!mounted.ok) return mounted;
   const layers = layersOf(root);
   if (layers.options.length > OPTIONS_BYTES_MAX) {
     const why =
-      "the names of its layers do not fit into one mount; use a shorter --docker-store-dir";
+      "the layer paths exceed the length limit for mount options; use a shorter --docker-store-dir";
     return err({ code: "NOT_SUPPORTED", what: `${root.layers.length} layers`, why });
   }
   const box = boxOf(root);

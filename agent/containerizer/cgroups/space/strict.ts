@@ -38,7 +38,11 @@ export function strictRefusalOf(
   if (spec.confinement === undefined) return undefined;
   const missing = STRICT_ISOLATORS.find((name) => !isolators.has(name));
   if (missing !== undefined)
-    return { code: "NOT_SUPPORTED", what: "strict isolation", why: `it lacks ${missing}` };
+    return {
+      code: "NOT_SUPPORTED",
+      what: "strict isolation",
+      why: `the isolator ${missing} is not enabled`,
+    };
   const isOnHost = spec.root === undefined;
   if (isOnHost && !isUnprivileged(account)) return strictError(ROOT_PROBLEM);
   const [capability] = isOnHost ? (spec.capabilities?.effective ?? []) : [];
@@ -51,7 +55,7 @@ export function strictRefusalOf(
     isAlone && spec.sharesProcesses && "the host's PID namespace",
     isAlone && spec.sharedMemory?.mode === "SHARED" && "the host's IPC namespace",
   ].find(Boolean);
-  if (asked) return strictError(`${asked}; leave it out`);
+  if (asked) return strictError(`${asked}; remove it from the task`);
   const [problem] = (spec.volumes ?? []).flatMap(({ source }) =>
     source.kind === "GROUP" || (source.kind === "SANDBOX" && isInGroupSandbox(spec))
       ? (groupPathProblem(source.path) ?? [])
@@ -81,7 +85,7 @@ export function allowedSource(
   const names = all.slice(entry.path.split("/").length - 1);
   const unusable = (errno: string): Result<never, string> => {
     if (errno === "ENOENT")
-      return err(`there is no '${volume.path}' on this machine; make it first`);
+      return err(`the host path '${volume.path}' does not exist on this machine; create it first`);
     if (!["ELOOP", "ENOTDIR", "ENXIO"].includes(errno))
       return err(`the host path '${volume.path}' cannot be used: ${errno}`);
     return err(clause(`a symlink or a socket below '${entry.path}', as in '${volume.path}'`));

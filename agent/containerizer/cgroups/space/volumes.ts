@@ -123,11 +123,11 @@ export function sandboxSource(
 ): Result<Source, Refusal> {
   const [folder, whose] =
     source.kind === "SANDBOX"
-      ? [spec.sandboxDirectory, "its sandbox"]
-      : [spec.group?.sandboxDirectory, "its parent's sandbox"];
-  if (folder === undefined) return err("only a container in another one has a parent's sandbox");
+      ? [spec.sandboxDirectory, "the task's sandbox"]
+      : [spec.group?.sandboxDirectory, "the parent container's sandbox"];
+  if (folder === undefined) return err("only a nested container has a parent sandbox");
   const names = namesOf(source.path);
-  if (names === undefined) return err(`the path '${source.path}' leads out of ${whose}`);
+  if (names === undefined) return err(`the path '${source.path}' is outside ${whose}`);
   const persistent = persistentVolume(spec, folder, names);
   const [from, rest] =
     persistent === undefined ? [folder, names] : [persistent.path, persistent.rest];
@@ -172,7 +172,7 @@ function hostSource(
     const problem = kind === "HOST" ? ownFileProblem(ownFiles, path) : undefined;
     if (problem !== undefined) return err(problem);
     if (kind === "HOST" && (isWithin(path, hidden) || isWithin(hidden, path))) {
-      return err(`the host path '${given}' holds what is the agent's own (${hidden})`);
+      return err(`the host path '${given}' overlaps the agent's work directory (${hidden})`);
     }
     const stat = statSync(path);
     const isForeign = users !== undefined && kind === "HOST" && isUnwritable(stat, users);
@@ -181,7 +181,8 @@ function hostSource(
     return allowed ?? ok({ path, identity, isFolder: stat.isDirectory() });
   } catch (cause) {
     const errno = errnoOf(cause);
-    if (errno === "ENOENT") return err(`there is no '${given}' on this machine; make it first`);
+    if (errno === "ENOENT")
+      return err(`the host path '${given}' does not exist on this machine; create it first`);
     return err(`the host path '${given}' cannot be used: ${errno}`);
   }
 }
@@ -193,9 +194,9 @@ function isUnwritable({ uid, mode }: Stats, { from, count }: UserRange): boolean
 
 function foreign(path: string, userId: number, { from }: UserRange): string {
   return (
-    `the host path '${path}' belongs to the user ${userId}, who is nobody in a container with ` +
-    `users of its own; mount it read-only (RO), or give it to ${from} and above: ` +
-    `${from} is the container's root`
+    `the host path '${path}' is owned by UID ${userId}, which is not mapped into the container's ` +
+    `user namespace; mount it read-only (RO), or change its owner to UID ${from} or above: ` +
+    `UID ${from} is root in the container`
   );
 }
 
@@ -211,8 +212,9 @@ function throughTrustedLinks(path: string): string {
       [at, rest] = [next, further];
       continue;
     }
-    if (stat.uid !== 0 && stat.uid !== process.geteuid?.()) throw new Error("a link of a user");
-    if (++links > LINKS_MAX) throw new Error("too many links");
+    if (stat.uid !== 0 && stat.uid !== process.geteuid?.())
+      throw new Error("the path contains a symlink owned by an unprivileged user");
+    if (++links > LINKS_MAX) throw new Error("too many levels of symlinks");
     const target = resolve(at, readlinkSync(next));
     [at, rest] = ["/", [...target.split("/").filter(Boolean), ...further]];
   }
@@ -228,7 +230,7 @@ function findTarget(
   const inSandbox = pathInSandbox(containerPath, targets && DOCKER_SANDBOX);
   if (inSandbox === undefined) {
     if (containerPath.split("/").includes("..") || containerPath.includes("\0")) {
-      return err("the container path has '..' in it; write where it leads");
+      return err("the container path must not contain '..'");
     }
     if (targets === undefined) return hostTarget(containerPath, hidden, source);
     const clean = `/${containerPath.split("/").filter(Boolean).join("/")}`;
@@ -236,7 +238,7 @@ function findTarget(
   }
   const names = namesOf(inSandbox);
   if (names === undefined || names.length === 0) {
-    return err("the container path leads out of the sandbox; choose one inside it");
+    return err("a relative container path must be inside the task's sandbox directory");
   }
   const kind = source.isFolder ? "FOLDER" : "FILE";
   const found = findBeneath(spec.sandboxDirectory, names, { kind, account, mode: 0o755 });
@@ -253,8 +255,8 @@ function pathInSandbox(path: string, sandbox: string | undefined): string | unde
     : undefined;
 }
 
-const MISMATCH = "one of host path and container path is a folder and the other is not";
-const IS_RESERVED = "the container's /, /proc, /sys and /dev are its system's; choose another path";
+const MISMATCH = "the host path and the container path must both be directories or both be files";
+const IS_RESERVED = "/, /proc, /sys and /dev are reserved; choose another container path";
 
 function isReserved(path: string): boolean {
   return path === "/" || RESERVED.some((folder) => isWithin(path, folder));
@@ -265,28 +267,29 @@ function hostTarget(path: string, hidden: string, source: Found): Result<string,
   // /tmp starts empty, so mount(8) creates the target.
   if (isWithin(target, "/tmp") && target !== "/tmp") {
     if (source.isFolder) return ok(target);
-    return err("in /tmp only folders can be mounted");
+    return err("only directories can be mounted under /tmp");
   }
   try {
     const real = realpathSync(target);
     if (isReserved(real)) return err(IS_RESERVED);
     if (isWithin(real, hidden) || isWithin(hidden, real)) {
-      return err(`the container path covers what is the agent's own (${hidden})`);
+      return err(`the container path overlaps the agent's work directory (${hidden})`);
     }
     if (statSync(real).isDirectory() !== source.isFolder) return err(MISMATCH);
     return ok(real);
   } catch (cause) {
-    if (errnoOf(cause) !== "ENOENT") return err(`the container path: ${errnoOf(cause)}`);
+    if (errnoOf(cause) !== "ENOENT")
+      return err(`the container path cannot be used: ${errnoOf(cause)}`);
     return err(
-      "the container shares the machine's file system, and the path does not exist there; " +
-        "make it on the machine, or use a path relative to the sandbox",
+      "a task without an image uses the host's file system, where the container path does not exist; " +
+        "create it on the host, or use a path relative to the sandbox",
     );
   }
 }
 
 function walkError(path: string, whose: string, errno: string): string {
   const link = errno === "ELOOP" || errno === "ENOTDIR" || errno === "ENXIO";
-  if (link) return `the path '${path}' meets a link or a special file in ${whose}`;
+  if (link) return `the path '${path}' contains a symlink or a special file in ${whose}`;
   return `the path '${path}' in ${whose} cannot be used: ${errno}`;
 }
 

@@ -263,9 +263,9 @@ export const cgroupChecks: Checks = {
     const partial = "33 25 0:28 / /nowhere/cpu rw - cgroup cgroup rw,cpu,cpuacct\n";
     const some = await checkCgroups("rimrock-test", partial);
     assert.ok(!some.ok);
-    assert.match(some.error.why, /nor the v1 controllers memory, pids, freezer$/);
+    assert.match(some.error.why, /these v1 controllers are missing: memory, pids, freezer$/);
     const name = await checkCgroups("../up");
     assert.ok(!name.ok);
-    assert.match(name.error.why, /'..\/up' is no name for a cgroup/);
+    assert.match(name.error.why, /'..\/up' is not a valid cgroup name/);
   },
 };

@@ -302,10 +302,10 @@ const dockerChecks: Checks = {
         container.state === "ENDED" ? container.termination : undefined,
       );
       assert.deepEqual(ends, [
-        { kind: "NOT_STARTED", message: "The agent ended before it started the container" },
+        { kind: "NOT_STARTED", message: "The agent exited before it started the container" },
         {
           kind: "LOST",
-          message: `There is no record of it in ${lab.options.runtimeDirectory}`,
+          message: `The agent has no record of the container in ${lab.options.runtimeDirectory}`,
           isUntraced: true,
         },
       ]);

@@ -164,7 +164,7 @@ export const recoveryChecks: Checks = {
       assert.ok(lost?.state === "ENDED");
       assert.equal(
         describeTermination(lost.termination),
-        "Its supervisor was killed while no agent ran",
+        "The container's supervisor process was killed while the agent was not running",
       );
       assert.deepEqual(processesWith(seconds), [bystander.pid], "the bystander is left alone");
       bystander.kill("SIGKILL");
@@ -188,11 +188,11 @@ export const recoveryChecks: Checks = {
         container.state === "ENDED" ? container.termination : undefined,
       );
       assert.deepEqual(ends, [
-        { kind: "LOST", message: "The machine was restarted while it ran" },
-        { kind: "NOT_STARTED", message: "The agent ended, before it started the command" },
+        { kind: "LOST", message: "The machine was restarted while the container was running" },
+        { kind: "NOT_STARTED", message: "The agent exited, before it started the command" },
         {
           kind: "LOST",
-          message: `There is no record of it in ${lab.options.runtimeDirectory}`,
+          message: `The agent has no record of the container in ${lab.options.runtimeDirectory}`,
           isUntraced: true,
         },
       ]);

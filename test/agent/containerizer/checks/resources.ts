@@ -180,7 +180,7 @@ export const resourceChecks: Checks = {
       assert.match(last.stdout, /^nvidia2 nvidiactl\n/);
       const more = await own.containerizer.launch(specOf(own, "true", { gpus: 2 }));
       assert.ok(!more.ok);
-      assert.match(describeLaunchError(more.error), /2 GPUs: 1 of 3 are free/);
+      assert.match(describeLaunchError(more.error), /2 GPUs: only 1 of 3 GPUs are free/);
       // A restarted agent knows which containers hold them.
       const next = labWith(own, {});
       await next.containerizer.recover([{ containerId: first.containerId }]);
@@ -217,6 +217,9 @@ export const resourceChecks: Checks = {
       assert.equal(ran.termination.kind, "EXITED", "no memory limit");
       const launched = await open.containerizer.launch(specOf(open, "true", { hostname: "x" }));
       assert.ok(!launched.ok);
-      assert.match(describeLaunchError(launched.error), /left namespaces\/uts out of --isolation/);
+      assert.match(
+        describeLaunchError(launched.error),
+        /--isolation does not include namespaces\/uts/,
+      );
     }),
 };

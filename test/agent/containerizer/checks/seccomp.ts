@@ -123,7 +123,7 @@ export const seccompChecks: Checks = {
       const ran = await run(next, `${FILTER_LINE}; mkdir /tmp/d || echo no`, inside);
       assert.match(ran.stdout, /Seccomp:\s+2\nno\n/, ran.stderr);
       const own = await refusal(next, { ...inside, ...profile("no-mkdir.json") });
-      assert.match(own, /has the one of the container that it is in/);
+      assert.match(own, /inherits its parent's profile/);
       await next.containerizer.destroy(containerId);
     }),
 
@@ -157,9 +157,9 @@ export const seccompChecks: Checks = {
   "a profile that is missing, torn or elsewhere is refused by name": (kind) =>
     inSeccompLab(kind, async (lab) => {
       const missing = await refusal(lab, profile("gone.json"));
-      assert.match(missing, /seccomp profile 'gone.json'.*there is no .*profiles\/gone.json/);
+      assert.match(missing, /seccomp profile 'gone.json'.*profiles\/gone.json does not exist/);
       assert.match(await refusal(lab, profile("torn.json")), /torn.json cannot be used.*JSON/);
-      assert.match(await refusal(lab, profile("../token")), /named by their path in/);
+      assert.match(await refusal(lab, profile("../token")), /must be a relative path inside/);
       const seccomp = {
         configDirectory: join(lab.directory, "profiles"),
         defaultProfile: "torn.json",

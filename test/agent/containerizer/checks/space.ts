@@ -227,10 +227,10 @@ export const spaceChecks: Checks = {
       assert.match(none.stdout, /CapEff:\s+0+\n/);
       assert.match(
         await refusal(lab, { capabilities: { effective: ["SYS_ADMIN"] } }),
-        /the operator does not allow SYS_ADMIN/,
+        /the capability SYS_ADMIN is not allowed/,
       );
       const beyond = { effective: ["CHOWN"], bounding: ["KILL"] } as const;
-      assert.match(await refusal(lab, { capabilities: beyond }), /CHOWN is among its effective/);
+      assert.match(await refusal(lab, { capabilities: beyond }), /CHOWN is in the effective/);
     }),
 
   "rlimits are set; an impossible one fails the launch with the reason": (kind) =>
@@ -314,29 +314,29 @@ export const spaceChecks: Checks = {
       const data = machineFolder(lab);
       symlinkSync("/etc", join(data, "link"));
       const bad: readonly (readonly [VolumeMount, RegExp])[] = [
-        [host(data, "../up"), /leads out of the sandbox/],
-        [host(data, "a/../../up"), /leads out of the sandbox/],
-        [host(data, ""), /leads out of the sandbox/],
+        [host(data, "../up"), /must be inside the task's sandbox/],
+        [host(data, "a/../../up"), /must be inside the task's sandbox/],
+        [host(data, ""), /must be inside the task's sandbox/],
         [host("relative", "x"), /not absolute/],
-        [host("/no/such/folder", "x"), /there is no '\/no\/such\/folder' on this machine/],
+        [host("/no/such/folder", "x"), /'\/no\/such\/folder' does not exist on this machine/],
         [host(lab.directory, "x"), /the agent's own/],
         [host("/", "x"), /the agent's own/],
-        [host(data, "/no/such/place"), /does not exist there/],
+        [host(data, "/no/such/place"), /where the container path does not exist/],
         [host(data, "/proc"), /\/proc, \/sys and \/dev/],
         [host(data, "/"), /\/proc, \/sys and \/dev/],
         [host(data, "/dev/shm"), /\/proc, \/sys and \/dev/],
-        [host(data, "/etc/passwd"), /is a folder and the other is not/],
+        [host(data, "/etc/passwd"), /must both be directories or both be files/],
         [
           { containerPath: "x", readOnly: false, source: { kind: "SANDBOX", path: "../.." } },
-          /leads out/,
+          /is outside/,
         ],
         [
           { containerPath: "x", readOnly: false, source: { kind: "SANDBOX", path: "/etc" } },
-          /leads out/,
+          /is outside/,
         ],
         [
           { containerPath: "x", readOnly: false, source: { kind: "GROUP", path: "x" } },
-          /parent's sandbox/,
+          /has a parent sandbox/,
         ],
       ];
       for (const [volume, why] of bad) assert.match(await refusal(lab, { volumes: [volume] }), why);
@@ -352,7 +352,7 @@ export const spaceChecks: Checks = {
       for (const volume of [through, { containerPath: "x", readOnly: false, source: sources }]) {
         const launched = await lab.containerizer.launch({ ...spec, volumes: [volume] });
         assert.ok(!launched.ok);
-        assert.match(describeLaunchError(launched.error), /meets a link or a special file/);
+        assert.match(describeLaunchError(launched.error), /contains a symlink or a special file/);
       }
       const users = join(data, "users");
       mkdirSync(users);
@@ -361,7 +361,7 @@ export const spaceChecks: Checks = {
       lchownSync(join(users, "link"), 65_534, 65_534);
       chownSync(users, 65_534, 65_534);
       const why = await refusal(lab, { volumes: [host(join(users, "link"), "x")] });
-      assert.match(why, /a link of a user/);
+      assert.match(why, /the path contains a symlink owned by an unprivileged user/);
       assert.deepEqual(readdirSync("/etc").includes("deeper"), false);
     }),
 

@@ -131,7 +131,7 @@ export const userChecks: Checks = {
       assert.equal(wrote.stdout, "x\n", wrote.stderr);
       const others = folder(lab, "others", 0);
       const why = await refusal(lab, host(others, false));
-      assert.match(why, /belongs to the user 0, who is nobody in a container.*200000/);
+      assert.match(why, /is owned by UID 0, which is not mapped into the container.*200000/);
       const read = await run(lab, "ls -d v", host(others, true));
       assert.equal(read.stdout, "v\n", read.stderr);
     }),
@@ -143,6 +143,6 @@ export const userChecks: Checks = {
       const options = { ...lab.options, users: { from: FROM, count: 100 } };
       const narrow = { ...lab, containerizer: containerizers[kind].create(options) };
       const why = await refusal(narrow, { user: "nobody" });
-      assert.match(why, /the user 'nobody': its id 65534 is beyond the 100 ids/);
+      assert.match(why, /the user 'nobody': ID 65534 is outside the 100 IDs/);
     }),
 };

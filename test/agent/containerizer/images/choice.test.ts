@@ -62,7 +62,7 @@ describe("in a platform list", () => {
     const third = { processorFlags: new Set([...level2, ...level3]) };
     expect(chosen(names, machine("x64", third))).toEqual([v3, v2, plain, old]);
     expect(chosen([v3], machine("x64"))).toEqual([
-      "it is not made for linux/amd64, only for linux/amd64/v3",
+      "the image is not available for linux/amd64; available platforms: linux/amd64/v3",
     ]);
   });
 
@@ -83,7 +83,7 @@ describe("in a platform list", () => {
     const signature = { mediaType: "application/x-signature", digest: `sha256:${"0".repeat(64)}` };
     const manifests = [{ ...signature, size: 1 }];
     expect(parseManifest(JSON.stringify({ manifests }), machine("x64"))).toMatchObject({
-      error: "it is not made for linux/amd64, only for nothing",
+      error: "the image is not available for linux/amd64; available platforms: none",
     });
   });
 });

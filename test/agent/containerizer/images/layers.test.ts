@@ -108,16 +108,16 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     const archive = tarOf([file("a")]);
     const wanted = digestOf(tarOf([file("b")]));
     expect(await unpack(archive, { diffId: wanted })).toMatchObject({
-      error: expect.stringContaining(`not ${wanted} as it should`),
+      error: expect.stringContaining(`expected ${wanted}, got`),
     });
     const half = gzipSync(archive).subarray(0, 60);
     expect(await unpack(archive, { bytes: half })).toMatchObject({ ok: false });
     const torn = archive.subarray(0, 700);
     expect(await unpack(archive, { bytes: torn })).toMatchObject({
-      error: "a layer: it breaks off",
+      error: "a layer: the archive is truncated",
     });
     const noise = Buffer.alloc(2_048, 7);
-    expect(await unpack(noise)).toMatchObject({ error: "a layer: it is no tar archive" });
+    expect(await unpack(noise)).toMatchObject({ error: "a layer: the data is not a tar archive" });
     expect(store.layer(wanted)).toBeUndefined();
   });
 
@@ -132,13 +132,17 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     ],
     ["a name with a NUL byte", [{ ...file("x"), pax: { path: "a\0b" } }]],
   ] as const)("with %s is refused", async (_, members) => {
-    expect(await refusal(...members)).toContain("would leave the layer");
+    expect(await refusal(...members)).toContain("points outside the layer");
   });
 
   test("with a file behind a link that leads out is refused", async () => {
     const target = join(directory, "target");
-    expect(await refusal(link("a", directory), file("a/target"))).toContain("behind its link 'a'");
-    expect(await refusal(link("a", "../.."), file("a/b/target"))).toContain("behind its link 'a'");
+    expect(await refusal(link("a", directory), file("a/target"))).toContain(
+      "under the symlink 'a'",
+    );
+    expect(await refusal(link("a", "../.."), file("a/b/target"))).toContain(
+      "under the symlink 'a'",
+    );
     expect(existsSync(target)).toBe(false);
   });
 
@@ -151,16 +155,18 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
   });
 
   test("that deletes an invalid name is refused", async () => {
-    expect(await refusal(file("a/.wh..."))).toContain("deletes what is no file's name");
-    expect(await refusal(file("a/.wh.."))).toContain("deletes what is no file's name");
-    expect(await refusal(file("a/.wh."))).toContain("deletes what is no file's name");
+    expect(await refusal(file("a/.wh..."))).toContain("has an invalid file name");
+    expect(await refusal(file("a/.wh.."))).toContain("has an invalid file name");
+    expect(await refusal(file("a/.wh."))).toContain("has an invalid file name");
   });
 
   test("that two programs could read in two ways is refused", async () => {
     expect(await refusal({ ...file("x"), pax: { "GNU.sparse.name": "y" } })).toContain("sparse");
     expect(await refusal({ name: "x", type: "S" })).toContain("sparse");
     expect(await refusal({ name: "x", type: "V" })).toContain("unknown type 'V'");
-    expect(await refusal({ name: "x", type: "5", content: "y" })).toContain("is no file");
+    expect(await refusal({ name: "x", type: "5", content: "y" })).toContain(
+      "is not a regular file",
+    );
     expect(await refusal({ ...file("x"), pax: { size: "-1" } })).toContain("size is '-1'");
   });
 
@@ -262,8 +268,8 @@ describe.skipIf(root.missing)(root.title("a tree of layers"), () => {
     expect(kindAt(tree, "/abs/lib/so")).toBe("usr/lib/so FILE");
     expect(kindAt(tree, "/up/so")).toBe("usr/lib/so FILE");
     expect(kindAt(tree, "/../../../etc/passwd")).toBe("etc/passwd NOTHING");
-    expect(kindAt(tree, "/loop")).toContain("too many links");
-    expect(kindAt(tree, "/far")).toContain("is no folder in the image");
+    expect(kindAt(tree, "/loop")).toContain("too many levels of symlinks");
+    expect(kindAt(tree, "/far")).toContain("is not a directory in the image");
     expect(kindAt(tree, "/lib/new/folder")).toBe("usr/lib/new/folder NOTHING");
   });
 

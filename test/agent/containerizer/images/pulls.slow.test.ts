@@ -142,7 +142,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
       pull(at("public/wanted:1"), { pulls }),
     ];
     setTimeout(() => impatient.abort(), 50);
-    expect(await waits[0]).toEqual({ ok: false, error: "it was cancelled" });
+    expect(await waits[0]).toEqual({ ok: false, error: "the pull was canceled" });
     release();
     expect(await waits[1]).toMatchObject({ ok: true });
     expect(await waits[2]).toMatchObject({ ok: true });
@@ -162,7 +162,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     });
     const pulls = pullsOf();
     const waiting = pull(at("public/slow:1"), { pulls, signal: abort.signal });
-    expect(await waiting).toMatchObject({ error: "it was cancelled" });
+    expect(await waiting).toMatchObject({ error: "the pull was canceled" });
     await ended;
     registry.intercept = undefined;
     expect(await pull(at("public/slow:1"), { pulls })).toMatchObject({ ok: true });
@@ -199,7 +199,9 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
         response.end(forged);
         return true;
       };
-      expect(await refusal(at("public/forged:1"))).toMatch(/its digest is sha256:.*, not sha256:/);
+      expect(await refusal(at("public/forged:1"))).toMatch(
+        /digest mismatch: expected sha256:.*, got sha256:/,
+      );
     }
     registry.intercept = (request, response) => {
       if (!request.url?.includes("/manifests/")) return false;
@@ -216,7 +218,9 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
       registry.push(name, { layers: [low] });
       expect(await refusal(at(name))).toContain("give the agent credentials with --docker-config");
       const wrong = pullsOf({ dockerConfig: config(`${USER}:wrong`) });
-      expect(await refusal(at(name), { pulls: wrong })).toContain("refuses the credentials");
+      expect(await refusal(at(name), { pulls: wrong })).toContain(
+        "rejected this agent's credentials",
+      );
     }
     expect(
       await pull(at("basic/image:1"), { pulls: pullsOf({ dockerConfig: known() }) }),
@@ -232,7 +236,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     });
     registry.push("private/other:1", { layers: [low] });
     expect(await refusal(at("private/other:1"), { spec: { credentials } })).toContain(
-      "lets nobody in without credentials",
+      "requires credentials",
     );
     const bad = { spec: { credentials: "secret" } };
     expect(await refusal(at("private/other:1"), bad)).not.toContain("secret");
@@ -241,16 +245,16 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
   test("that is missing, for another platform, or in an old format is reported as such", async () => {
     registry.push("public/there:1", { layers: [low], isOci: true, architecture: "mips" });
     expect(await refusal(at("public/nowhere:1"))).toContain(
-      "has no such image; see its name and tag",
+      "has no such image; check the image name and tag",
     );
     expect(await refusal(at("public/there:1"))).toMatch(
-      /not made for linux\/\w+, only for linux\/sparc, linux\/mips/,
+      /not available for linux\/\w+; available platforms: linux\/sparc, linux\/mips/,
     );
     registry.intercept = (_, response) => {
       response.end(JSON.stringify({ schemaVersion: 1 }));
       return true;
     };
-    expect(await refusal(at("public/there:1"))).toContain("the old schema 1");
+    expect(await refusal(at("public/there:1"))).toContain("the obsolete schema 1");
     expect(await refusal("127.0.0.1:1/x")).toContain("127.0.0.1:1: ECONNREFUSED");
   });
 
@@ -269,7 +273,9 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     const endless = listOf(listOf(listOf(listOf(listOf(right)))));
     expect((await pull(`${at("public/list")}@${endless}`)).ok).toBe(false);
     expect(await pull(`${at("public/list")}@${listOf(foreign)}`)).toMatchObject({
-      error: expect.stringMatching(/not made for linux\/\w+, only for linux\/mips/),
+      error: expect.stringMatching(
+        /not available for linux\/\w+; available platforms: linux\/mips/,
+      ),
     });
   });
 
@@ -309,7 +315,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     registry.intercept = () => true;
     const quick = pullsOf({ stallMs: 20 });
     expect(await pull(at("public/silent:1"), { pulls: quick })).toMatchObject({
-      error: expect.stringContaining("not a byte came"),
+      error: expect.stringContaining("no data received"),
     });
   });
 
@@ -382,12 +388,12 @@ describe.skipIf(root.missing)(root.title("a folder of archives"), () => {
       ]),
     );
     const pulls = folderPulls();
-    expect(await refusal("none", { pulls })).toContain("no archive as `docker save` makes them");
-    expect(await refusal("out", { pulls })).toContain("is not in it");
-    expect(await refusal("link", { pulls })).toContain("is not in it");
-    expect(await refusal("missing", { pulls })).toContain("there is no");
+    expect(await refusal("none", { pulls })).toContain("not a `docker save` archive");
+    expect(await refusal("out", { pulls })).toContain("is missing from the archive");
+    expect(await refusal("link", { pulls })).toContain("is missing from the archive");
+    expect(await refusal("missing", { pulls })).toContain("no image archive found");
     const digest = `sha256:${"0".repeat(64)}`;
-    expect(await refusal(`missing@${digest}`, { pulls })).toContain("by its tag");
+    expect(await refusal(`missing@${digest}`, { pulls })).toContain("by tag");
     expect(registry.asked).toEqual([]);
   });
 });

@@ -149,7 +149,7 @@ describe("a seccomp filter", () => {
       ...strict,
       syscalls: [{ names: ["muont"], action: "SCMP_ACT_ERRNO" }],
     });
-    assert.match(typo.ok ? "" : typo.error, /no system call 'muont'/);
+    assert.match(typo.ok ? "" : typo.error, /unknown system call, 'muont'/);
     // A 32-bit call: nothing here could make it.
     const foreign = compiled({
       ...strict,
@@ -173,8 +173,8 @@ describe("the reader of profiles", () => {
     ["a misspelled key", allowing(allow(["mount"], { exludes: {} })), /syscalls\[0\].*'exludes'/],
     ["an unknown action", { defaultAction: "SCMP_ACT_DENY" }, /`defaultAction` 'SCMP_ACT_DENY'/],
     ["a word of Object's own", { defaultAction: "constructor" }, /`defaultAction` 'constructor'/],
-    ["no default action", { syscalls: [] }, /`defaultAction` is no text/],
-    ["a notify action", { defaultAction: "SCMP_ACT_NOTIFY" }, /nobody here to be asked/],
+    ["no default action", { syscalls: [] }, /`defaultAction` must be a non-empty string/],
+    ["a notify action", { defaultAction: "SCMP_ACT_NOTIFY" }, /which this agent does not support/],
     ["a rule without names", allowing(allow([])), /syscalls\[0\] has no `names`/],
     [
       "an errno beyond the kernel's",
@@ -189,7 +189,7 @@ describe("the reader of profiles", () => {
     [
       "a negative value",
       allowing(allow(["read"], { args: [{ index: 0, value: -1, op: "SCMP_CMP_EQ" }] })),
-      /value is no whole/,
+      /value must be a non-negative integer/,
     ],
     [
       "no capability",
@@ -204,9 +204,9 @@ describe("the reader of profiles", () => {
     [
       "two forms of architectures",
       { defaultAction: "SCMP_ACT_ALLOW", archMap: [], architectures: [] },
-      /leave one out/,
+      /remove one of them/,
     ],
-    ["a list", [], /it is no object/],
+    ["a list", [], /it must be an object/],
   ];
   for (const [what, profile, message] of mistakes) {
     test(`refuses ${what}, and says where`, () => {
@@ -217,7 +217,7 @@ describe("the reader of profiles", () => {
 
   test("reports the position of invalid JSON", () => {
     const parsed = parseProfile('{"defaultAction": }');
-    assert.match(parsed.ok ? "" : parsed.error, /no JSON: .*position 18|no JSON: .*\}/);
+    assert.match(parsed.ok ? "" : parsed.error, /invalid JSON: .*position 18|invalid JSON: .*\}/);
   });
 
   test("keeps every bit of a 64-bit value", () => {

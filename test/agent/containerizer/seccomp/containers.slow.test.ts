@@ -79,6 +79,6 @@ test.skipIf(cgroups.missing)("an agent without profiles refuses them and says wh
     const asked = { seccomp: { kind: "PROFILE", name: "default.json" } } as const;
     const launched = await lab.containerizer.launch(specOf(lab, "true", asked));
     const why = launched.ok ? "" : describeLaunchError(launched.error);
-    assert.match(why, /the operator has set up no profiles \(--seccomp-config-dir\)/);
+    assert.match(why, /no seccomp profiles are configured; .* --seccomp-config-dir/);
   }),
 );

@@ -70,7 +70,7 @@ describe("nothing gets outside through links", () => {
 
   test("in the same archive: tar", async () => {
     const outside = archiveThrough(["tar", "-rf", "a.tar"], writeMember);
-    expect(await fetched("a.tar")).toMatch(/'x\/f' would leave the sandbox through a link/);
+    expect(await fetched("a.tar")).toMatch(/'x\/f' points outside the sandbox through a link/);
     expect(readdirSync(outside)).toEqual([]);
     expect(readdirSync(sandbox)).toEqual(["a.tar"]);
   });
@@ -78,7 +78,7 @@ describe("nothing gets outside through links", () => {
   const archivers = requirement("archivers");
   test.skipIf(archivers.missing)(archivers.title("in the same archive: zip"), async () => {
     const outside = archiveThrough(["zip", "-qy", "a.zip"], writeMember);
-    expect(await fetched("a.zip")).toMatch(/'x\/f' would leave the sandbox through a link/);
+    expect(await fetched("a.zip")).toMatch(/'x\/f' points outside the sandbox through a link/);
     expect(readdirSync(outside)).toEqual([]);
   });
 
@@ -95,7 +95,7 @@ describe("nothing gets outside through links", () => {
     run("tar", "-cf", "folder.tar", "x/f");
     run("tar", "-cf", "file.tar", "y");
     expect(await fetched("links.tar")).toBeUndefined();
-    expect(await fetched("folder.tar")).toMatch(/x is there already and is no folder/);
+    expect(await fetched("folder.tar")).toMatch(/x already exists and is not a directory/);
     expect(await fetched({ value: "y", output_file: "x/y" })).toMatch(/EEXIST/);
     expect(readdirSync(join(from, "outside"))).toEqual([]);
     expect(await fetched("file.tar")).toBeUndefined();
@@ -184,7 +184,7 @@ describe.skipIf(archivers.missing)(archivers.title("with zstd and zip"), () => {
     writeFileSync(join(from, "b.tar.zst"), "none");
     expect(await fetched({ value: "a.tar.zst", cache: true }, "b.tar.zst")).toBeUndefined();
     expect(readdirSync(sandbox)).toEqual(["a.tar.zst", "b.tar.zst", "f"]);
-    expect(said).toEqual([expect.stringMatching(/b\.tar\.zst' stays packed: tar exited/)]);
+    expect(said).toEqual([expect.stringMatching(/b\.tar\.zst' was not extracted: tar exited/)]);
   });
 
   /** A DOS-style zip with an empty file for each name; fields are set by byte offset. */

@@ -111,7 +111,7 @@ describe("files", () => {
     const { sandbox, from } = folders();
     const missing = await fetchInto(sandbox, [`${from}/no`]);
     expect(missing).toMatch(
-      /^Failed to fetch '.*\/from\/no': there is no such file on this agent$/,
+      /^Failed to fetch '.*\/from\/no': the file does not exist on this agent$/,
     );
     expect(await fetchInto(sandbox, [from])).toMatch(/not a regular file/);
     expect(await fetchInto(sandbox, ["/dev/zero"])).toMatch(/not a regular file/);
@@ -129,11 +129,11 @@ describe("files", () => {
       join(from, "file"),
     ];
     for (const way of ways) {
-      expect(await fetchInto(sandbox, [way]), way).toMatch(/it is in the agent's own folder/);
+      expect(await fetchInto(sandbox, [way]), way).toMatch(/the file is private to the agent/);
     }
     for (const file of ["environ", "maps", "root/etc/hostname/../../proc/self/environ"]) {
       const error = await fetchInto(sandbox, [`/proc/${process.pid}/${file}`]);
-      expect(error, file).toMatch(/it is the kernel's|no such file/);
+      expect(error, file).toMatch(/files in \/proc and \/sys cannot be fetched|does not exist/);
     }
     expect(readdirSync(sandbox)).toEqual([]);
   });
@@ -225,7 +225,7 @@ describe("HTTP", () => {
     });
     for (const path of ["/before", "/within"]) {
       const error = await fetchInto(sandbox, [`${url}${path}`], { stallMs: 200 });
-      expect(error, path).toMatch(/not a byte came for 0.2 s/);
+      expect(error, path).toMatch(/no data received for 0.2 s/);
     }
   });
 
@@ -235,7 +235,9 @@ describe("HTTP", () => {
       response.writeHead(200, { "content-length": "100" }).write("some");
       setTimeout(() => response.destroy(), 50);
     });
-    expect(await fetchInto(sandbox, [`${url}/x`])).toMatch(/broke before its end/);
+    expect(await fetchInto(sandbox, [`${url}/x`])).toMatch(
+      /closed before the transfer was complete/,
+    );
   });
 
   test("more than the bound is a failure", async () => {
@@ -309,7 +311,7 @@ describe("archives", () => {
     packed(from, ["tar", "-Pcf", "root.tar", join(from, "in/f")]);
     for (const name of ["up.tar", "root.tar"]) {
       expect(await fetchInto(sandbox, [`${from}/${name}`]), name).toMatch(
-        /would leave the sandbox/,
+        /points outside the sandbox/,
       );
     }
     expect(readdirSync(sandbox).sort()).toEqual(["root.tar", "up.tar"]);
@@ -335,7 +337,7 @@ describe("archives", () => {
     mkdirSync(outside);
     symlinkSync(outside, join(sandbox, "planted"));
     packed(from, ["tar", "-cf", "a.tar", "in/f", "--transform", "s,in/f,planted/f,"]);
-    expect(await fetchInto(sandbox, [`${from}/a.tar`])).toMatch(/planted is there already/);
+    expect(await fetchInto(sandbox, [`${from}/a.tar`])).toMatch(/planted already exists/);
     packed(from, ["tar", "-cf", "b.tar", "in/f", "--transform", "s,in/f,planted,"]);
     expect(await fetchInto(sandbox, [`${from}/b.tar`])).toBeUndefined();
     expect(read(sandbox, "planted")).toBe("F");
@@ -399,7 +401,7 @@ describe("archives", () => {
     writeFileSync(join(from, "hard.tar"), hard);
     expect(await fetchInto(sandbox, [`${from}/hard.tar`])).toMatch(/tar exited with status 2/);
     writeFileSync(join(from, "odd.tar"), tarOf({ name: "odd", type: "Z" }));
-    expect(await fetchInto(sandbox, [`${from}/odd.tar`])).toMatch(/no member's kind: '\?rw/);
+    expect(await fetchInto(sandbox, [`${from}/odd.tar`])).toMatch(/from this listing line: '\?rw/);
     writeFileSync(join(from, "line.tar"), tarOf({ name: "a\n-rw-r--r-- r/r 0 ../x", type: "0" }));
     expect(await fetchInto(sandbox, [`${from}/line.tar`])).toBeUndefined();
     expect(readdirSync(sandbox).sort()).toEqual([

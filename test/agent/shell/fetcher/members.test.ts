@@ -62,7 +62,7 @@ test("members that would leave the sandbox, and devices, are refused", () => {
     "hrw-r--r-- r/r 0 2026-11-21 18:02 a link to /etc/shadow",
     "crw-r--r-- r/r 1,3 2026-11-21 18:02 null",
   ];
-  for (const line of refused) expect(tar(line), line).toMatch(/leave the sandbox|device/);
+  for (const line of refused) expect(tar(line), line).toMatch(/outside the sandbox|device/);
 });
 
 test("links are accepted wherever they point", () => {
@@ -93,12 +93,14 @@ test.each<[string, ...string[]]>([
   ["one with an arrow in its name", `l ${at} a -> b -> /etc`, `- ${at} a -> b/passwd`],
   ["one with an arrow in its target", `l ${at} a -> b -> /etc`, `- ${at} a/passwd`],
 ])("nothing is written through %s that leads out", (_what, ...lines) => {
-  expect(tar(...lines)).toMatch(/would leave the sandbox through a link/);
+  expect(tar(...lines)).toMatch(/points outside the sandbox through a link/);
 });
 
 test("a hard link through a link to a file outside is refused", () => {
   const lines = [`l ${at} x -> /etc`, `h ${at} mine link to x/shadow`];
-  expect(tar(...lines)).toMatch(/its hard link 'mine' to 'x\/shadow' would leave the sandbox/);
+  expect(tar(...lines)).toMatch(
+    /the archive's hard link 'mine' to 'x\/shadow' points outside the sandbox/,
+  );
 });
 
 test("a write through a link that stays inside is accepted", () => {

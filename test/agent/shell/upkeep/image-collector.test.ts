@@ -25,7 +25,7 @@ test("images are kept until space runs low, then all but the excluded ones are r
   await full.made.collect();
   expect(full.pruned).toEqual([["kept"]]);
   expect(full.lines).toEqual([
-    "removed 2 images that no container uses, 3.0 MB of layers: 19.0 % of the disk of /store are free",
+    "removed 2 unused images (3.0 MB of layers), because only 19.0 % of the disk of /store was free",
   ]);
   const used = collector(0, []);
   await used.made.collect();

@@ -92,7 +92,7 @@ test("failed launches share one trial process, retried until it starts", async (
   processes.errno = "ENOMEM";
   for (let at = 0; at < 100; at++) watch.launchFailed();
   await watch.check();
-  expect(told).toEqual(["no process can be started (ENOMEM)"]);
+  expect(told).toEqual(["the agent cannot start new processes (ENOMEM)"]);
   expect(processes.tried).toBe(1);
   processes.errno = undefined;
   await watch.check();

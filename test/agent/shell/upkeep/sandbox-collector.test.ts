@@ -184,7 +184,9 @@ describe("what stays", () => {
     await collector.collect();
     expect(existsSync(join(volume, "precious"))).toBe(true);
     expect(collector.failed).toBe(1);
-    expect(said[0]).toMatch(/cannot remove the sandbox .*: .*\/in here is mounted in it$/);
+    expect(said[0]).toMatch(
+      /cannot remove the sandbox .*: .*\/in here is still mounted inside it$/,
+    );
   });
 });
 
