@@ -38,17 +38,17 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
 /** `any_image` is met by `docker` as well as by `images`. */
 export type Ability = AgentFeature | "any_image";
 
-/** Each completes "3 agents …" as well as "1 agent …". */
+/** Each completes "3 agents are …" as well as "Agent node1 is …". */
 const PHRASES: { readonly [A in Ability]: string } = {
-  secrets: "in need of an upgrade for secrets",
-  several_checks: "in need of an upgrade for these checks",
+  secrets: "too old to support secrets (see rimrock agent upgrade)",
+  several_checks: "too old to support these health checks (see rimrock agent upgrade)",
   mesos: "limited to Docker containers (see --containerizers)",
-  cgroups: "without mounts and isolation (needs --containerizer cgroups)",
-  images: "without image support (needs --containerizer cgroups)",
-  docker: "without Docker",
-  any_image: "without Docker or image support (needs Docker, or --containerizer cgroups)",
-  privileged: "without --docker-allow-privileged",
-  relative_uris: "without --frameworks-home, which a relative URI needs",
+  cgroups: "unable to mount volumes or isolate tasks (needs --containerizer cgroups)",
+  images: "unable to run images without Docker (needs --containerizer cgroups)",
+  docker: "unable to run Docker containers",
+  any_image: "unable to run container images (needs Docker, or --containerizer cgroups)",
+  privileged: "not allowed to run privileged containers (needs --docker-allow-privileged)",
+  relative_uris: "unable to fetch relative URIs (needs --frameworks-home)",
   strict_isolation: "unable to enforce strict isolation (see rimrock isolation show)",
 };
 

@@ -58,9 +58,9 @@ test("pods and runs with an image go to the agent that supports images", async (
 });
 
 test.for([
-  [image(), "1 agent without Docker or image support"],
-  [BRIDGED, "1 agent without Docker."],
-  [{ fetch: [{ uri: "app.tgz" }] }, "1 agent without --frameworks-home"],
+  [image(), "Agent process is unable to run container images"],
+  [BRIDGED, "Agent process is unable to run Docker containers."],
+  [{ fetch: [{ uri: "app.tgz" }] }, "unable to fetch relative URIs (needs --frameworks-home)"],
 ] as const)("a plan reports that no agent can run %j", async ([fields, why]) => {
   const { cluster, deploy } = await openShell({ agents: [PROCESS] });
   expect((await deploy(app("web", fields), "--plan")).out).toContain(why);
@@ -78,9 +78,9 @@ test.for([
 test("a run that no agent can start says so, attached or not", async () => {
   const { operator, start } = await openShell({ agents: [PROCESS] });
   expect((await start("agent show process").end()).out).toMatch(
-    /lacks +cgroups, images without Docker, Docker,/,
+    /missing features +cgroups, images without Docker, Docker,/,
   );
-  const why = expect.stringContaining("1 agent without image support");
+  const why = expect.stringContaining("unable to run images without Docker");
   expect(await operator.runs.plan({ command: "true", image: "nginx" })).toMatchObject({
     starts: "NEVER",
     sentence: why,
@@ -106,7 +106,9 @@ test("an agent of an earlier release gets every kind of container", async () => 
 test("a pending service starts once its agent returns with Docker", async () => {
   const { cluster, deploy, operator } = await openShell({ agents: [PROCESS] });
   await deploy(app("web", BRIDGED), "--anyway");
-  expect((await operator.services.list()).services[0]?.why).toContain("1 agent without Docker");
+  expect((await operator.services.list()).services[0]?.why).toContain(
+    "unable to run Docker containers",
+  );
   const [agent] = cluster.agents;
   Object.assign(agent, { limits: {} }).reconnect();
   await cluster.advance(5_000);

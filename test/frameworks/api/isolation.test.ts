@@ -86,7 +86,7 @@ test("what strict isolation forbids is refused in every API, and in plans", asyn
 test("a plan says that no agent can enforce strict isolation", async () => {
   const { post, beStrict, run, asTenant } = await withTenant([OLD]);
   await beStrict();
-  const why = "1 agent unable to enforce strict isolation";
+  const why = "Agent old is unable to enforce strict isolation";
   expect((await run("deploy - --plan", { input: app("a"), ...asTenant })).out).toContain(why);
   expect((await post("/runs/plan", { command: "x" })).text).toContain(why);
   expect((await post("/jobs", { name: "j", cmd: "x" })).text).toContain(why);

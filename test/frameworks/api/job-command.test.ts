@@ -37,7 +37,7 @@ test("add shows five due times and the clock change, and --plan saves nothing", 
     "add night --schedule 30\t2\t*\t*\t* --zone Europe/Paris --plan -- true",
   );
   expect(code).toBe(0);
-  expect(out).toContain("+ night  At 02:30, every day (Europe/Paris)");
+  expect(out).toContain("+ Create job night: At 02:30, every day (Europe/Paris)");
   expect(out).toContain("Sun 2037-03-29 03:30:00 +02:00  ! ");
   expect(out.match(/^ +\w+ 2037/gm)).toHaveLength(5);
   expect(await names()).toEqual([]);
@@ -70,7 +70,9 @@ test("flags become a definition that can be added again, and the manual's file i
     timeLimitSeconds: 120,
   });
   expect(input.secrets[input.env.S.secret]).toEqual({ source: "db:key" });
-  expect((await job("add -", { input })).out).toBe("= No changes to job a: Manual (no schedule); paused\nNo changes.\n");
+  expect((await job("add -", { input })).out).toBe(
+    "= No changes to job a: Manual (no schedule); paused\nNo changes.\n",
+  );
   const page = readFileSync(new URL("../../../docs/guides/jobs.md", import.meta.url), "utf8");
   expect((await job("add -", { answer: /```yaml\n(.*?)```/s.exec(page)?.[1] })).out).toContain(
     "Saved 2 jobs.",
@@ -87,7 +89,7 @@ test("mistakes are named, and save nothing", async () => {
     "add a --zone UTC -- true": "--zone needs",
     "add a --schedule @daily --zone Paris -- true": "Europe/Paris",
     "add a --cpus 99 -- true": "--anyway",
-    "add a --after b -- true": "parent 'b' does not exist",
+    "add a --after b -- true": "parent job 'b' does not exist",
     "kill a ": "scheduled time",
     "run a K=V": "-p K=V",
     "list --text=": "empty",
@@ -113,7 +115,7 @@ test.each(["a", "d"])("retry of %s restarts a graph from its failure", async (na
   failing.clear();
   expect((await job(`retry ${named} --wait`)).code).toBe(0);
   expect(launched.slice(3)).toEqual(["b", "d"]);
-  expect((await job(`retry ${named}`)).err).toContain("has succeeded");
+  expect((await job(`retry ${named}`)).err).toContain("Cannot retry a run that succeeded");
 });
 
 test("--timeout leaves the run alone, and kill ends it", async () => {

@@ -11,7 +11,7 @@ test("a bad request is refused with a sentence, and changes nothing", async () =
   const refusals: [line: string, status: number, text: string, body?: unknown][] = [
     ["POST /jobs", 422, "1 to 1000", []],
     ["POST /jobs", 422, "Definition 2", [job("b"), null]],
-    ["POST /jobs", 422, "'c' is refused", [job("b"), job("c", { shedule: "@daily" })]],
+    ["POST /jobs", 422, "'c' is invalid", [job("b"), job("c", { shedule: "@daily" })]],
     ["POST /jobs", 400, "cycle", [job("b", { parents: ["c"] }), job("c", { parents: ["b"] })]],
     ["POST /jobs", 400, "twice", [job("b"), job("b")]],
     ["POST /jobs", 422, "anyway", job("b", { mem: 1e6 })],
@@ -42,7 +42,7 @@ test("the history has pages, and a run without room says what the agents lack", 
   await jobs.save(job("big", { cpus: 99, schedule: "R4//PT10S" }), { anyway: true });
   await cluster.advance(35_000);
   const { why, runs } = await jobs.get("big");
-  expect(why).toContain("cpus");
+  expect(why).toContain("Insufficient CPU");
   expect(runs.map(({ state }) => state)).toEqual(["waiting", "skipped", "skipped", "skipped"]);
   const first = await jobs.history("big", { state: ["skipped"], limit: 2 });
   expect(first.runs).toEqual(runs.slice(1, 3));

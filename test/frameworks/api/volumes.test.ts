@@ -71,18 +71,18 @@ describe("removal", () => {
   ])("%s that a group file leaves out gets its volumes back", async (_, file) => {
     const { cluster, ...shell } = await setUp(file);
     const before = await shell.inUse();
-    expect((await shell.deploy(WITHOUT_DB, "--wait")).out).toMatch(/and keeps \d persistent vol/);
+    expect((await shell.deploy(WITHOUT_DB, "--wait")).out).toMatch(/Keeps \d persistent vol/);
     expect([cluster.tasks(), shell.onDisk()]).toEqual([[], before]);
     cluster.restartFramework();
     for (const path of ["/v2/tasks", "/v2/queue", "/v2/pods/::status", "/services/metrics"])
       expect((await cluster.request("GET", path)).status).toBe(200);
-    expect((await shell.deploy(file, "--wait")).out).toMatch(/gets \d persistent volumes? back/);
+    expect((await shell.deploy(file, "--wait")).out).toMatch(/Reattaches \d persistent volume/);
     expect([await shell.inUse(), shell.onDisk()]).toEqual([before, before]);
   });
 
   test("service delete and a group of Marathon's API destroy volumes", async () => {
     const { cluster, ...shell } = await setUp();
-    expect((await shell.run("delete /t/db")).out).toMatch(/destroys 1 persistent volume/);
+    expect((await shell.run("delete /t/db")).out).toMatch(/Destroys 1 persistent volume/);
     expect(shell.reserved()).toEqual({});
     await shell.deploy(db());
     await cluster.request("PUT", "/v2/groups/t", WITHOUT_DB);
@@ -178,7 +178,9 @@ describe("resizing", () => {
     const constraints = [["hostname", "IS", hostname]];
     await shell.deploy(app("/filler", { cpus: total.cpus - 1.5, constraints }));
     const { code, err } = await shell.deploy(db({ cpus: 2 }));
-    expect(err).toContain(`pinned to ${hostname} by its volume, and needs 1 more cpus there`);
+    expect(err).toContain(
+      `pinned to ${hostname} by its persistent volume and needs 1 more CPU there`,
+    );
     expect([code, task.isLive]).toEqual([1, true]);
   });
 
@@ -225,7 +227,7 @@ describe("the volume commands", () => {
     expect(agent.archive.equals(large)).toBe(true);
     const whole = gzipSync("content");
     agent.archive = whole;
-    expect((await volume(`download /t/db ${file}`)).err).toContain("replace it with --force");
+    expect((await volume(`download /t/db ${file}`)).err).toContain("overwrite it with --force");
     expect((await volume(`download /t/db ${file} --force`)).code).toBe(0);
     for (const length of [0, whole.length - 4]) {
       agent.archive = whole.subarray(0, length);
@@ -254,8 +256,12 @@ describe("the volume commands", () => {
       .volumes;
     await cluster.advance(3_000);
     expect([state, (await operator.volumes.get(id)).state]).toEqual(["creating", "detached"]);
-    expect((await volume(`attach ${id}`)).err).toContain("is running. Stop the service first: rimrock service stop");
-    await expect(operator.volumes.get("/t/db", { use: "upload" })).rejects.toThrow(/has 2 volumes/);
+    expect((await volume(`attach ${id}`)).err).toContain(
+      "is running. Stop the service first: rimrock service stop",
+    );
+    await expect(operator.volumes.get("/t/db", { use: "upload" })).rejects.toThrow(
+      /matches 2 volumes/,
+    );
     for (const next of [id, old]) {
       await shell.run("stop /t/db");
       expect((await volume(`attach ${next}`)).code).toBe(0);
@@ -269,7 +275,7 @@ describe("the volume commands", () => {
     const [{ agent }] = cluster.tasks();
     const [misfit] = (await operator.volumes.create("/t/db", { agent: agent.id })).volumes;
     await cluster.advance(3_000);
-    expect((await volume(`show ${misfit.id}`)).out).toMatch(/creating.*does not fit.*5 cpus/s);
+    expect((await volume(`show ${misfit.id}`)).out).toMatch(/creating.*short of CPU \(needs 5\)/s);
     await volume(`delete ${misfit.id}`);
     agent.disconnect();
     await cluster.advance(100_000);
@@ -344,7 +350,7 @@ test.each(["", " --now"])(
     await shell.start(`agent drain ${hostname}${flag}`).end();
     await cluster.advance(10_000);
     const hint = `agent reactivate ${hostname}`;
-    expect((await shell.run("list")).out).toContain(`${hostname} is drained: rimrock ${hint}`);
+    expect((await shell.run("list")).out).toContain(`agent is drained. Run: rimrock ${hint}`);
     await shell.start(hint).end();
     await cluster.advance(10_000);
     expect(await shell.inUse()).toEqual(before);

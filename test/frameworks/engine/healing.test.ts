@@ -22,7 +22,7 @@ test("a crash loop backs off, stops, says so, and resumes on request", async () 
   await engine.deploy({ backoffFactor: 2, maxLaunchDelaySeconds: 3, rimrock: { crashLimit: 4 } });
   await cluster.advance(20_000);
   expect(launchedMs).toEqual([0, 1_000, 3_000, 6_000]);
-  expect(engine.why()).toMatch(/stopped after 4 failures in a row.*No such image/);
+  expect(engine.why()).toMatch(/stopped restarting after 4 failures in a row.*No such image/);
   expect(engine.history()).toMatchObject([{ outcome: "FAILED" }]);
   await engine.send({ type: "RESET_DELAY", serviceId: "/web" });
   expect(launchedMs).toHaveLength(5);
@@ -42,7 +42,7 @@ test("a version that has worked outlasts the crash limit, and recovers by itself
   expect(launches).toBe(2 + 3);
   const events = engine.announced.filter(({ type }) => type === "service.crash_loop");
   expect(events).toHaveLength(1);
-  expect(JSON.stringify(events)).toMatch(/Retrying every 30 s after 3 failures.*No database/);
+  expect(JSON.stringify(events)).toMatch(/restarting every 30 s after 3 failures.*No database/);
   cluster.onLaunch = healthy;
   await cluster.advance(30_000);
   expect(engine.commands()).toEqual(["v1"]);
@@ -55,7 +55,7 @@ test("a new version stops at the crash limit, even if an earlier one has worked"
   await engine.cluster.advance(2_000);
   await engine.deploy({ cmd: "crash", rimrock });
   await engine.cluster.advance(10_000);
-  expect(engine.why()).toMatch(/stopped after 2 failures/);
+  expect(engine.why()).toMatch(/stopped restarting after 2 failures/);
 });
 
 test("many instances that fail together are not a crash loop", async () => {
@@ -227,5 +227,5 @@ test("kills by a health check delay nothing, but end in a crash loop however slo
     await cluster.settle();
     expect(engine.commands()).toHaveLength(left);
   }
-  expect(engine.why()).toMatch(/stopped after 3 failures in a row.*Unhealthy/);
+  expect(engine.why()).toMatch(/stopped restarting after 3 failures in a row.*Unhealthy/);
 });

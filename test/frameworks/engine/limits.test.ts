@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { shortId } from "../../../worker/protocol/ids.ts";
 import { startEngine } from "./engine.ts";
 
 const SINGLE = {
@@ -42,7 +43,7 @@ describe.each(Object.entries(changes))("a program that must not run twice, in %s
     await change(engine);
     await cluster.advance(100_000);
     expect(engine.taskIds()).toEqual([first.id]);
-    expect(engine.why()).toContain(`rimrock agent gone ${first.agent.id}`);
+    expect(engine.why()).toContain(`rimrock agent gone ${shortId(first.agent.id)}`);
     first.agent.reconnect();
     await cluster.advance(70_000);
     expect([

@@ -85,7 +85,10 @@ test("a missed deadline goes back to the last good version, whose tasks never st
   expect(engine.history()).toMatchObject([
     { outcome: "SUCCEEDED" },
     { outcome: "SUPERSEDED" },
-    { outcome: "FAILED", reason: expect.stringMatching(/deadline.*fails its health check/) },
+    {
+      outcome: "FAILED",
+      reason: expect.stringMatching(/did not become healthy.*is failing its health check/),
+    },
     { outcome: "SUCCEEDED", isRollBack: true },
   ]);
   expect(engine.announced.at(-1)?.type).toBe("service.rolled_back");

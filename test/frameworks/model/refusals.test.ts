@@ -26,7 +26,7 @@ test.each<[string, object]>([
   ["422 /id Path must contain", { id: "/" }],
   ["422 /id must not be longer", { id: "a".repeat(180) }],
   ["422 /cmd must not be an empty string", { cmd: "x" }],
-  ["422 /cmd must be valid text", { cmd: "a\0b" }],
+  ["422 /cmd must be valid Unicode", { cmd: "a\0b" }],
   ["422 / AppDefinition must either", { args: ["a"] }],
   ["422 / AppDefinition must either", { cmd: null }],
   ["422 /cpus got 0.0, expected 0.001 or more", { cpus: 0 }],
@@ -59,8 +59,8 @@ test.each<[string, object]>([
   ["422 /container/docker not defined; specify an image", { container: {} }],
   ["422 /container/appc AppC", { container: { appc: {} } }],
   ["422 /container/docker/network unsupported", docker({ network: "NONE" })],
-  ["422 /container/docker/image is not an image", docker({ image: "A B" })],
-  ["422 /container/docker/credential must be empty", docker({ credential: {} })],
+  ["422 /container/docker/image must be an image name", docker({ image: "A B" })],
+  ["422 /container/docker/credential is not supported", docker({ credential: {} })],
   [
     "422 /container/docker/parameters the Docker",
     docker({ parameters: [{ key: "link", value: "db" }] }),
@@ -153,7 +153,7 @@ test("a definition of 1 MB is accepted if its tasks can be launched; limits coun
   const refusal = (file: object) => refusalOf(changeFile({ ...WEB, ...file }, marathon()));
   const env = many(9, "é".repeat(65_000));
   expect(read({ ...WEB, env })).toMatchObject({ env });
-  expect(refusal({ env: { A: "é".repeat(65_001) } })).toContain("/env/A is longer than the 130000");
+  expect(refusal({ env: { A: "é".repeat(65_001) } })).toContain("/env/A is longer than 130000");
   expect(refusal({ labels: { a: "é".repeat(600_000) } })).toContain("the limit is 1200000");
   expect(refusal({ labels: many(400, "", "x".repeat(400)) })).toContain(
     "MARATHON_APP_LABELS would",

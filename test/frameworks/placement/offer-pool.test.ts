@@ -110,6 +110,6 @@ test("capacity says how many can ever fit, and what stops the others", () => {
     "Only 2 of 3 instances can be placed. For the next instance: both agents are excluded by the constraint hostname:UNIQUE.",
   );
   expect(sentence(1, { ...SMALL, parts: [{ scalars: { mem: 2_048 } }] })).toBe(
-    "Insufficient memory on both agents: needs 2 GB, at most 1 GB is free.",
+    "Insufficient memory on both agents: needs 2 GB, at most 100 MB is free.",
   );
 });

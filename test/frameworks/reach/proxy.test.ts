@@ -81,7 +81,7 @@ test("a disabled port is not served, and a label without effect is reported", ()
 });
 
 test.each([
-  ["/a;", undefined, '"/a;" is not a path'],
+  ["/a;", undefined, '"/a;" is not a valid path'],
   ["/login", "other", "web.example is already used by /web, which is in another role"],
 ])("the path %s of the role %s gets no requests", (path, role, why) => {
   const own = { HAPROXY_0_VHOST: "web.example", HAPROXY_0_PATH: path };

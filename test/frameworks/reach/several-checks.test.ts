@@ -12,7 +12,7 @@ test("the master refuses checks that cannot run, and names them", async () => {
   const { launch } = await addFramework(site, site.admin);
   const cases: [object, string][] = [
     [{ health_checks: Array(15).fill(tcp), ...ready({}, "é".repeat(128)) }, "launched"],
-    [{ health_checks: Array(16).fill(tcp) }, "may have 16 health checks"],
+    [{ health_checks: Array(16).fill(tcp) }, "at most 16 health checks"],
     [{ health_checks: [tcp, { type: "HTTP" }] }, "rimrock.health_checks[1] is of type HTTP"],
     [{ ignoring_http_1xx: [0] }, "not the index of an HTTP check"],
     [ready({ path: "/a b" }), "readiness_checks[0]'s path contains a space"],

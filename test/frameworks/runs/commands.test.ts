@@ -51,7 +51,9 @@ test("a waiting run is listed, explained and cancelled, but not by a name that t
   const { api, rimrock } = await startCommands();
   const { id } = await api.create({ command: "huge", cpus: 99 });
   expect((await rimrock("runs", "list")).out).toMatch(/huge-\w+ +WAITING/);
-  expect((await rimrock("runs", "show", "huge")).out).toContain("less than 99 cpus");
+  expect((await rimrock("runs", "show", "huge")).out).toContain(
+    "Insufficient CPU on agent agent-1: needs 99",
+  );
   for (const words of [["logs"], ["task", "kill"]])
     expect((await rimrock(...words, id)).err).toContain(`rimrock runs kill ${id}`);
   expect((await rimrock("runs", "kill", "")).code).toBe(1);

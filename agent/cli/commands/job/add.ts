@@ -17,6 +17,10 @@ export const add = defineCommand({
 prints the next five scheduled times. In a terminal, it asks for confirmation if the job
 would run more than 60 times an hour.
 
+With several --after jobs, "--when all" runs the job once all of them have succeeded for the
+same scheduled time, and "any" once one has. "each" runs the job once every one of them has
+succeeded since the job last started, which suits parent jobs with different schedules.
+
 A file defines a job or a list of jobs. It can be YAML, JSON, or a TypeScript or JavaScript
 module, which is executed to get its default export. Use - to read standard input. If any job
 is invalid, none are saved. Replacing a job keeps its history, and a paused job stays paused.`,

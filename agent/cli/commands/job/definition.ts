@@ -40,7 +40,7 @@ export const settingFlags = {
     help: "run only on agents with this attribute",
   },
   missed: choice(missedPolicies, "which missed runs to catch up"),
-  overlap: choice(overlapPolicies, "if the previous run is still active"),
+  overlap: choice(overlapPolicies, "what to do if the previous run is still active"),
   retries: {
     kind: "integer",
     placeholder: "N",

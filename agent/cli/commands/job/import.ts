@@ -29,7 +29,7 @@ const flags = {
     kind: "text",
     placeholder: "KIND",
     choices: crontabForms,
-    help: "crontab format; system has a user column",
+    help: "crontab format (system has a user column)",
   },
   prefix: {
     kind: "text",

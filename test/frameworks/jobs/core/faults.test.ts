@@ -48,7 +48,7 @@ test.each([
   await s.cluster.restartMaster();
   await s.to(305);
   expect([s.lines(), s.started]).toEqual([lines, ["a 1", next]]);
-  expect(s.history()[0].attempts[0].message).toMatch(/result is unknown.*unreachable/);
+  expect(s.history()[0].attempts[0].message).toMatch(/Result unknown.*unreachable/);
   old.agent.reconnect();
   await s.to(310);
   expect([old.state, s.lines(), s.state().strays.size]).toEqual(["TASK_KILLED", lines, 0]);

@@ -155,11 +155,11 @@ function reopenFailed(turn: JobsTurn, job: JobRow, dueMs: number): Result<Waitin
   if (isLive(line)) return conflict("Cannot retry a run that has not finished");
   if (line.state === "SUCCEEDED")
     return conflict(
-      `Cannot retry a run that succeeded; start a new run with: rimrock job run ${job.name}`,
+      `Cannot retry a run that succeeded; start a new run with 'rimrock job run ${job.name}'`,
     );
   if (line.stretch)
     return conflict(
-      `Cannot retry a history entry that covers several scheduled times; start a new run with: rimrock job run ${job.name}`,
+      `Cannot retry a history entry that covers several scheduled times; start a new run with 'rimrock job run ${job.name}'`,
     );
   reopenDescendants(turn, line);
   return ok(reopen(turn, line));

@@ -1,5 +1,6 @@
 /** What a service or an instance waits for, in one sentence. */
 
+import { shortId } from "../../../protocol/ids.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { crashLoopText, failureClause } from "./backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./fleet.ts";
@@ -66,7 +67,7 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
   const { site, launch, goal } = instance;
   const name = nameOf(instance);
   if (instance.lostSinceMs !== undefined && fleet.keepsUnreachable) {
-    return `${name} may still be running on ${site?.hostname}, which is unreachable. If the machine is permanently down, run: rimrock agent gone ${site?.hostname}`;
+    return `${name} may still be running on ${site?.hostname}, which is unreachable. If the machine is permanently down, run: rimrock agent gone ${shortId(site?.agentId ?? "")}`;
   }
   if (instance.lostSinceMs !== undefined && goal === "RUNNING") {
     const leftMs = expungeMsOf(fleet, instance) - nowMs;
