@@ -1,9 +1,11 @@
 /** An event in one line, for people. It contains users' text as they wrote it. */
+
 import { formatCount } from "../../std/readable.ts";
-import { jobOf } from "../jobs/framework.ts";
-import { serviceOf } from "../services/framework.ts";
+import { isBuiltIn } from "../built-in-principal.ts";
+import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
+import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
 import type { EventBody, Quota } from "./events.ts";
-import type { AgentRef, Amounts, AuditRecord, TaskRecord } from "./records.ts";
+import type { AgentRef, Amounts, AuditRecord, FrameworkRef, TaskRecord } from "./records.ts";
 
 /** The other verbs read well as they are. */
 const PHRASES: Readonly<Record<string, string>> = {
@@ -38,16 +40,20 @@ const PHRASES: Readonly<Record<string, string>> = {
 };
 
 export function describeEvent(event: EventBody): string {
-  const [subject, verb = ""] = event.type.split(".");
+  const [subject = "", verb = ""] = event.type.split(".");
   const phrase = PHRASES[verb] ?? verb;
   if ("task" in event) return describeTask(event.task, phrase);
   if ("agent" in event)
     return explained(`Agent ${nameOf(event.agent)} ${phrase}`, event.agent.obstacle);
-  if ("framework" in event) return `Framework ${event.framework.name} ${phrase}`;
+  if ("framework" in event) {
+    const action = verb === "updated" ? "changed its settings" : phrase;
+    return `Framework ${frameworkName(event.framework)} ${action}`;
+  }
   if ("definition" in event) {
     const { id, message } = event.definition;
     // Only a service's id, which is a path, cannot occur in a message by chance.
-    return subject === "service" && message.includes(id) ? message : explained(id, message);
+    if (subject === "service" && message.includes(id)) return message;
+    return explained(`${subject.charAt(0).toUpperCase()}${subject.slice(1)} ${id}`, message);
   }
   if ("audit" in event) return describeAudit(event.audit);
   if ("hook" in event)
@@ -99,8 +105,15 @@ function taskName(task: TaskRecord): string {
   return `Task ${name || id} of framework ${framework.name}`;
 }
 
+/** The names of the built-in frameworks do not say what they run. */
+function frameworkName(framework: Pick<FrameworkRef, "name" | "principal">): string {
+  const { name } = framework;
+  const kind = name === SERVICES_FRAMEWORK ? "services" : name === JOBS_FRAMEWORK ? "jobs" : "runs";
+  return isBuiltIn(framework) ? `${name} (the built-in scheduler for ${kind})` : name;
+}
+
 function describeAudit({ principal, call, refusal, changes }: AuditRecord): string {
-  const what = principal === undefined ? call : `${call} by ${principal}`;
+  const what = `API call ${call}${principal === undefined ? "" : ` by ${principal}`}`;
   if (refusal !== undefined) return `${what} was denied: ${refusal}`;
   return explained(what, [...new Set(changes.map(({ subject }) => subject))].join(", "));
 }
