@@ -1,6 +1,5 @@
 /** Recognizes what a document describes, including the files of Compose and Kubernetes. */
 
-import { QUOTED_LENGTH } from "./limits.ts";
 import { isObject } from "./wire/descriptor.ts";
 
 export const definitionKinds = ["service", "job", "run"] as const;
@@ -19,6 +18,7 @@ const OWN_FIELDS: readonly (readonly [DefinitionKind, string])[] = [
   ["service", "instances"],
 ];
 
+const NAME_SHOWN = 40;
 const GUIDE = "See docs/guides/from-kubernetes.md";
 const CONTAINER_FIELDS =
   "keep image; write command, env as NAME: VALUE, cpus and mem from the resource requests";
@@ -64,14 +64,24 @@ export function foreignFormat(document: unknown): string | undefined {
   const { apiVersion, kind, services, Job, TaskGroups } = document;
   if (typeof apiVersion === "string" && typeof kind === "string") {
     const advice = KUBERNETES.get(kind) ?? "Run 'rimrock init' for a service or job file";
-    const what = `a Kubernetes manifest (kind ${kind.slice(0, QUOTED_LENGTH)})`;
+    const what = `a Kubernetes manifest (kind ${kind.slice(0, NAME_SHOWN)})`;
     return `This is ${what}, which Rimrock cannot read. ${advice}. ${GUIDE}.`;
   }
   if (isObject(services) && document.id === undefined) {
     const [first = "NAME"] = Object.keys(services);
-    return `This is a Docker Compose file, which Rimrock cannot read. Write one definition for each service, starting with 'rimrock init service ${first.slice(0, QUOTED_LENGTH)}'. image and ports keep their names; environment becomes env, command becomes args, deploy.replicas becomes instances, depends_on becomes dependencies, and a named volume becomes {name, size, path}. Build and push images first. ${GUIDE}.`;
+    return [
+      "This is a Docker Compose file, which Rimrock cannot read. Write one definition for each",
+      `service, starting with 'rimrock init service ${first.slice(0, NAME_SHOWN)}'. image and ports`,
+      "keep their names; environment becomes env, command becomes args, deploy.replicas becomes",
+      "instances, depends_on becomes dependencies, and a named volume becomes {name, size, path}.",
+      `Build and push images first. ${GUIDE}.`,
+    ].join(" ");
   }
   return isObject(Job) || Array.isArray(TaskGroups) ? NOMAD_JOB : undefined;
 }
 
-export const NOMAD_JOB = `This is a Nomad job, which Rimrock cannot read. Run 'rimrock init service' (for a batch or periodic job, 'rimrock init job'), and copy the task's image, command, env and resources into the new file. ${GUIDE}.`;
+export const NOMAD_JOB = [
+  "This is a Nomad job, which Rimrock cannot read. Run 'rimrock init service' (for a batch or",
+  "periodic job, 'rimrock init job'), and copy the task's image, command, env and resources into",
+  `the new file. ${GUIDE}.`,
+].join(" ");

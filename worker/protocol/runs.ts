@@ -9,7 +9,7 @@ export const RUN_INSTANCES_MAX = 1_000;
 export const RUN_FILES_BYTES = 1024 ** 2;
 
 export interface RunTask {
-  /** Default: the program's. */
+  /** Default: the name of the program. */
   readonly name?: string;
   /** A line for `sh -c`, or a program and its arguments. An empty list runs the image's own. */
   readonly command: string | readonly string[];
@@ -18,43 +18,68 @@ export interface RunTask {
   readonly mem?: number;
   /** MB. */
   readonly disk?: number;
+  /** The number of GPUs. Default: 0. */
   readonly gpus?: number;
   readonly env?: Readonly<Record<string, string>>;
-  /** Variable → `SECRET` or `SECRET:KEY`. */
+  /** Environment variables from stored secrets: `VARIABLE: SECRET` or `VARIABLE: SECRET:KEY`. */
   readonly secrets?: Readonly<Record<string, string>>;
-  /** Path → `SECRET` or `SECRET:KEY`. */
+  /** Files from stored secrets: `PATH: SECRET` or `PATH: SECRET:KEY`. */
   readonly secretFiles?: Readonly<Record<string, string>>;
   readonly image?: string;
+  /** The stored secret that holds the registry login for `image`. */
   readonly imageSecret?: string;
   readonly ports?: readonly HostPort[];
   readonly volumes?: readonly RunVolume[];
+  /**
+   * Files to create in the sandbox, 1 MB in total. Their content is deleted when the run finishes.
+   */
   readonly files?: readonly RunFile[];
+  /** The working directory. Default: the sandbox, or the image's own. */
   readonly workdir?: string;
 }
 
 export interface RunVolume {
+  /** An absolute path on the agent. */
   readonly hostPath: string;
+  /** Where it appears in the task. */
   readonly containerPath: string;
-  /** Default: RW. */
+  /** Read-only or read-write. Default: `RW`. */
   readonly mode?: "RO" | "RW";
 }
 
 export interface RunFile {
-  /** Relative to the task's sandbox. */
+  /** The file's path, relative to the sandbox. */
   readonly name: string;
-  /** Required in a request; answers leave it out. */
+  /** The content. It is required in a request, and left out of responses. */
   readonly base64?: string;
+  /** Default: false. */
   readonly executable?: boolean;
 }
 
 export interface RunSettings {
+  /** Default: the name of the program. */
   readonly name?: string;
+  /**
+   * The role whose share and quota the run uses. Default: `*`, or the token's first role if it may
+   * not use `*`.
+   */
   readonly role?: string;
+  /** The Unix user that runs the task. Default: the agent's user. */
   readonly user?: string;
+  /**
+   * 1 to 1,000. They spread over zones and hosts, and run one after another if they do not all fit.
+   * Pending instances try other agents before one on which an instance has failed. Default: 1.
+   */
   readonly instances?: number;
-  /** Only agents with all of these attributes. */
+  /**
+   * Uses only agents with these attributes, such as `{rack: r1}`. `hostname`, `@zone` and `@region`
+   * work too. Without `@region`, a run stays in the master's region.
+   */
   readonly attributes?: Readonly<Record<string, string>>;
-  /** Counts from the run's creation, so it also bounds the wait. */
+  /**
+   * The time limit. It counts from the run's creation, so it includes time spent pending. If the
+   * agent is unreachable then, the run still times out, and the agent stops the task 10 s later.
+   */
   readonly timeoutSeconds?: number;
 }
 

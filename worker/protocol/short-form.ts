@@ -6,6 +6,8 @@
 import type { Job, Schedule } from "./jobs/job.ts";
 import type { RunSettings, RunTask, RunVolume } from "./runs.ts";
 import type { App } from "./services/app.ts";
+import type { GroupFile } from "./services/group.ts";
+import type { PodFile } from "./services/pod.ts";
 import type { Container, Docker, PortMapping, Written } from "./services/task-fields.ts";
 
 /** MiB, or a string with a unit: `256M`, `1.5G`. */
@@ -95,12 +97,10 @@ interface OldFields {
   };
 }
 
-type ServiceName =
-  | {
-      /** The same as `id`. */
-      readonly name: string;
-    }
-  | Pick<App, "id">;
+interface ServiceName extends Partial<Pick<App, "id">> {
+  /** The same as `id`. One of the two is required. */
+  readonly name?: string;
+}
 
 /** A service in the short form, in Marathon's long form, or in a mix of both. */
 export type ShortService = Header<"service"> &
@@ -119,6 +119,13 @@ export type ShortJob = Header<"job"> &
     readonly schedule?: Schedule | string;
   } & ShortTask &
   Written<Omit<Job, keyof ShortTask | "name" | "schedule">>;
+
+/** What the published JSON Schemas describe. */
+export interface DefinitionFiles {
+  readonly service: ShortService | PodFile | GroupFile;
+  readonly job: ShortJob;
+  readonly run: ShortRun;
+}
 
 type ShortRunTask = ShortTask & Omit<RunTask, keyof ShortTask>;
 

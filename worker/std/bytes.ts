@@ -8,7 +8,7 @@ export type BytesError = { readonly code: "BYTES_MALFORMED"; readonly text: stri
 /** Completes "write ..." in error messages. */
 export const BYTES_FORM = "a number with its unit (B, KB, MB, GB or TB), like 512MB or 1.5GB";
 
-/** Returns whole bytes. "M", "Mi", "MB" and "MiB" work in any case; a bare number needs `bareUnit`. */
+/** Returns whole bytes. "M", "Mi", "MB" and "MiB" work in any case; a bare one needs `bareUnit`. */
 export function parseBytes(
   text: string,
   { bareUnit }: { readonly bareUnit?: keyof typeof UNIT_BYTES } = {},

@@ -3,6 +3,7 @@
 import type { Command } from "../toolkit/command.ts";
 import { aclCommands } from "./acl.ts";
 import { agentCommands } from "./agent/agent.ts";
+import { apply } from "./apply.ts";
 import { audit } from "./audit.ts";
 import { backupCommands } from "./backup/backup.ts";
 import { clusterCommands } from "./cluster.ts";
@@ -17,6 +18,7 @@ import { frameworkCommands } from "./framework.ts";
 import { help } from "./help.ts";
 import { historyCommands } from "./history/history.ts";
 import { hookCommands } from "./hook.ts";
+import { init } from "./init.ts";
 import { isolationCommands } from "./isolation.ts";
 import { issuerCommands } from "./issuer.ts";
 import { jobCommands } from "./job/index.ts";
@@ -43,6 +45,8 @@ import { whyCommands } from "./why.ts";
 export const commands: readonly Command[] = [
   start,
   demo,
+  init,
+  apply,
   run,
   ...runsCommands,
   status,

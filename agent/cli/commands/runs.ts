@@ -1,7 +1,6 @@
 /** `rimrock runs`: the runs that the cluster looks after, from `run --detach` or the web UI. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { REQUEST_BYTES } from "../../../worker/protocol/limits.ts";
 import { commandText, countsText } from "../../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
@@ -18,7 +17,7 @@ import {
   orFail,
   someOperands,
 } from "../toolkit/command.ts";
-import { readText } from "../toolkit/definition-file.ts";
+import { readDefinitions } from "../toolkit/definition-file.ts";
 import { errorText } from "../toolkit/error-line.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT } from "../toolkit/exit-code.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
@@ -80,9 +79,10 @@ function nextOf({ id, ended, tasks }: Run): readonly Next[] {
 
 const submit = defineCommand({
   name: "runs submit",
-  summary: "Start a detached run, such as a group of tasks, from a JSON file",
-  description: `DEFINITION is a JSON file, "-" for standard input, or inline JSON. Its fields correspond to the
-flags of "rimrock run". To run several tasks together on one agent, list them under "tasks".`,
+  summary: "Start a detached run, such as a group of tasks, from a file",
+  description: `DEFINITION is a YAML or JSON file, "-" for standard input, or inline JSON. "rimrock init run"
+writes a file to start from. To run several tasks together on one agent, list them under
+"tasks".`,
   flags: {
     plan: { kind: "switch", help: "validate the run and show where it would start; start nothing" },
     key: {
@@ -93,7 +93,7 @@ flags of "rimrock run". To run several tasks together on one agent, list them un
   },
   operands: { kind: "words", placeholder: "DEFINITION" },
   examples: [
-    "rimrock runs submit group.json --plan",
+    "rimrock runs submit group.yaml --plan",
     "rimrock runs submit migrate.json --key release-42",
   ],
   run: async ({ plan, key }, context) => {
@@ -110,10 +110,9 @@ async function readDefinition(context: CommandContext): Promise<string> {
     context,
     'specify one run definition: a file, "-" for standard input, or inline JSON',
   );
-  const isInline = given.trimStart().startsWith("{");
-  const text = isInline ? given : await readText(context, given, REQUEST_BYTES);
-  const repeated = repeatedKey(text);
-  return repeated === undefined ? text : fail(isInline ? repeated : `${given}: ${repeated}`);
+  if (!given.trimStart().startsWith("{")) return await readDefinitions(context, [given]);
+  const repeated = repeatedKey(given);
+  return repeated === undefined ? given : fail(repeated);
 }
 
 const list = defineList({

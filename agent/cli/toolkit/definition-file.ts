@@ -2,6 +2,7 @@
 
 import { createReadStream } from "node:fs";
 import { extname } from "node:path";
+import { foreignFormat, NOMAD_JOB } from "../../../worker/protocol/definition-kind.ts";
 import { REQUEST_BYTES } from "../../../worker/protocol/limits.ts";
 import { parseYaml } from "../../../worker/sdk/definition-yaml.ts";
 import { ok, type Result } from "../../../worker/std/result.ts";
@@ -11,22 +12,49 @@ import { fail, type Keyboard } from "./command.ts";
 import { runModule } from "./definition-module.ts";
 import { readAll } from "./hidden-input.ts";
 
+const HCL_JOB = /^job "[^"\n]+" \{\s*$/m;
+
 interface Input {
   readonly keyboard: Pick<Keyboard, "bytes">;
 }
 
+export interface Definition {
+  /** The file's path, or "standard input". */
+  readonly source: string;
+  readonly value: unknown;
+  readonly json: string;
+}
+
 /** The definitions of all files, as one JSON text. */
 export async function readDefinitions(context: Input, paths: readonly string[]): Promise<string> {
-  const texts: string[] = [];
-  for (const path of paths) {
-    const name = path === "-" ? "standard input" : path;
-    const parsed = await parse(await readText(context, path, REQUEST_BYTES), path);
-    if (!parsed.ok) fail(`${name}: ${parsed.error}`);
-    const definitions = [parsed.value].flat(2);
-    if (definitions.length === 0) fail(`${name} holds no definition`);
-    texts.push(...definitions.map((definition) => jsonOf(definition, name)));
-  }
+  return joinedJson(await readEachDefinition(context, paths));
+}
+
+export function joinedJson(definitions: readonly Definition[]): string {
+  const texts = definitions.map(({ json }) => json);
   return texts.length === 1 ? texts.join() : `[${texts.join()}]`;
+}
+
+export async function readEachDefinition(
+  context: Input,
+  paths: readonly string[],
+): Promise<readonly Definition[]> {
+  const definitions: Definition[] = [];
+  for (const path of paths) {
+    const source = path === "-" ? "standard input" : path;
+    const text = await readText(context, path, REQUEST_BYTES);
+    if (HCL_JOB.test(text)) fail(`${source}: ${NOMAD_JOB}`);
+    const parsed = await parse(text, path);
+    if (!parsed.ok) fail(`${source}: ${parsed.error}`);
+    const values = [parsed.value].flat(2);
+    if (values.length === 0) fail(`${source} contains no definition`);
+    for (const value of values) {
+      const foreign = foreignFormat(value);
+      if (foreign !== undefined) fail(`${source}: ${foreign}`);
+      definitions.push({ source, value, json: jsonOf(value, source) });
+    }
+  }
+  return definitions;
 }
 
 /** The path "-" stands for standard input. */
@@ -43,7 +71,7 @@ export async function readText(
   const line = text.split("\n").findIndex((each) => each.includes("\ufffd")) + 1;
   return line === 0
     ? text
-    : fail(`${path}: line ${line} is not in UTF-8; save it in that encoding`);
+    : fail(`${path}: line ${line} is not valid UTF-8; save the file as UTF-8`);
 }
 
 async function parse(text: string, path: string): Promise<Result<unknown, string>> {
@@ -57,17 +85,19 @@ async function parse(text: string, path: string): Promise<Result<unknown, string
 /** Refuses the values that JSON would silently turn into "not given". */
 function jsonOf(definition: unknown, name: string): string {
   if (typeof definition !== "object" || definition === null)
-    fail(`${name}: a definition is an object, not ${String(definition).slice(0, 40)}`);
+    fail(`${name}: a definition must be an object, not ${String(definition).slice(0, 40)}`);
   try {
     return JSON.stringify(definition, (field, value: unknown) => {
       if (typeof value === "bigint") return Number(value);
       if (typeof value === "number" && !Number.isFinite(value))
-        fail(`${name}: ${field} is ${value}`);
+        fail(`${name}: ${field} is ${value}, but must be a finite number`);
       const kind = [Function, Map, Set, Promise].find((type) => value instanceof type);
-      return kind ? fail(`${name}: ${field} is a ${kind.name}, not plain data`) : value;
+      return kind
+        ? fail(`${name}: ${field} is a ${kind.name}; a definition can contain only JSON data`)
+        : value;
     });
   } catch (cause) {
-    if (cause instanceof TypeError) fail(`${name}: a definition contains itself`);
+    if (cause instanceof TypeError) fail(`${name}: a definition has a circular reference`);
     throw cause;
   }
 }

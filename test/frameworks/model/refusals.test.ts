@@ -60,7 +60,7 @@ test.each<[string, object]>([
   ["422 /container/appc AppC", { container: { appc: {} } }],
   ["422 /container/docker/network unsupported", docker({ network: "NONE" })],
   ["422 /container/docker/image must be an image name", docker({ image: "A B" })],
-  ["422 /container/docker/credential is not supported", docker({ credential: {} })],
+  ["422 /container/docker/credential must be empty", docker({ credential: {} })],
   [
     "422 /container/docker/parameters the Docker",
     docker({ parameters: [{ key: "link", value: "db" }] }),

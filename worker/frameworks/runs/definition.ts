@@ -77,7 +77,7 @@ const file = fields({
 
 const task = {
   name,
-  command: v.optional(v.lazy((given) => (Array.isArray(given) ? listOf(spelled(text)) : text))),
+  command: v.lazy((given) => (Array.isArray(given) ? listOf(spelled(text)) : text)),
   cpus: v.optional(amount(0.01)),
   mem: v.optional(megabytes(amount(1))),
   disk: v.optional(megabytes(amount(0))),
@@ -108,8 +108,19 @@ const settings = {
 
 type WrittenTask = v.InferOutput<v.ObjectSchema<typeof task, undefined>>;
 
-const single = fields({ ...task, ...settings });
-const group = fields({ ...settings, tasks: listOf(fields(task), GROUP_TASKS) });
+/** An empty command runs the image's own. */
+const commandOfImage = v.pipe(
+  v.unknown(),
+  v.transform((given): unknown =>
+    isObject(given) && given.image ? { ...given, command: given.command ?? [] } : given,
+  ),
+);
+
+const single = v.pipe(commandOfImage, fields({ ...task, ...settings }));
+const group = fields({
+  ...settings,
+  tasks: listOf(v.pipe(commandOfImage, fields(task)), GROUP_TASKS),
+});
 
 export function parseRun(written: unknown): Result<RunDefinition, Refusal> {
   const document = short.withoutHeader(written, "run");
@@ -135,7 +146,7 @@ function parseGroup(document: unknown): Result<RunDefinition, Refusal> {
 
 /** Moves the secrets in `env` and `volumes` to their own fields. The others keep their order. */
 function stored<Written extends WrittenTask>(written: Written) {
-  const { command = [], env, ports, volumes, secrets, secretFiles } = written;
+  const { env, ports, volumes, secrets, secretFiles } = written;
   const variables = Object.entries(env ?? {});
   const plain = variables.flatMap(([name, value]) =>
     typeof value === "string" ? [[name, value] as const] : [],
@@ -148,7 +159,6 @@ function stored<Written extends WrittenTask>(written: Written) {
   );
   return withoutUndefined({
     ...written,
-    command,
     env: env && Object.fromEntries(plain),
     secrets: secret.length > 0 ? { ...secrets, ...Object.fromEntries(secret) } : secrets,
     secretFiles: files.length > 0 ? { ...secretFiles, ...Object.fromEntries(files) } : secretFiles,
@@ -158,8 +168,7 @@ function stored<Written extends WrittenTask>(written: Written) {
 }
 
 function* writtenProblems(written: WrittenTask): Problems {
-  const { command, image, env = {}, volumes = [], secrets = {}, secretFiles = {} } = written;
-  if ((command ?? image) === undefined) yield ["/command", "is required unless there is an image"];
+  const { env = {}, volumes = [], secrets = {}, secretFiles = {} } = written;
   yield* below("/ports", short.hostPortProblems(written.ports ?? []));
   yield* short.persistentProblems(volumes);
   for (const [name, value] of Object.entries(env)) {

@@ -163,7 +163,7 @@ const docker = fields({
   parameters: v.optional(listOf(fields({ key: filledText, value: word })), []),
   pullConfig: v.optional(secretReference),
   credential: refused(
-    "is not supported; store the registry login as a secret, and name it in pullConfig",
+    "must be empty; store the registry login as a secret, and name it in pullConfig",
   ),
   // These two are old forms of `networks` and of the container's `portMappings`.
   network: v.optional(oneOf("BRIDGE", "HOST", "NONE", "USER")),

@@ -2,7 +2,7 @@
 // typescript-json-schema asks the compiler about each type, so it follows mapped types.
 import { buildGenerator, getProgramFromFiles } from "typescript-json-schema";
 
-const COMPILER = {
+export const COMPILER = {
   strict: true,
   noEmit: true,
   target: "es2023",
@@ -13,14 +13,14 @@ const COMPILER = {
 };
 const COMPONENTS = "#/components/schemas/";
 
-/** Returns the schema of each route's entry, and the named schemas that they refer to. */
-export function contractSchemas(contractFile) {
+/** Returns the schema of each member of the interface, and the named schemas that they refer to. */
+export function contractSchemas(contractFile, name = "OwnRoutes") {
   const program = getProgramFromFiles([contractFile], COMPILER);
   const generator = buildGenerator(program, { required: true });
   if (generator === null) throw new Error("the contract does not compile");
   describeRecords(generator);
   describeBytes(generator);
-  const { properties, definitions } = generator.getSchemaForSymbol("OwnRoutes");
+  const { properties, definitions } = generator.getSchemaForSymbol(name);
   const schemas = {};
 
   function convert(schema) {

@@ -6,16 +6,16 @@ import type { HostPort, TaskFields, Written } from "../services/task-fields.ts";
 export type Schedule = CronSchedule | IntervalSchedule;
 
 export interface CronSchedule {
-  /** Five fields, six with seconds first, or a name like `@daily`. */
+  /** Five fields, six with seconds first, or a name like `@daily`. In YAML, put it in quotes. */
   readonly cron: string;
-  /** A name of the tz database. Default: UTC. */
+  /** A time zone such as `Europe/Paris`. Default: UTC. */
   readonly zone?: string | undefined;
 }
 
 export interface IntervalSchedule {
-  /** ISO 8601: `R[n]/start/period`. An empty start is stored as the time of saving. */
+  /** ISO 8601: `R[n]/START/PERIOD`. An empty start means the time at which the job is saved. */
   readonly interval: string;
-  /** Replaces the offset in the start. Default: that offset, or UTC. */
+  /** A time zone, which replaces the offset in the start. Default: that offset, or UTC. */
   readonly zone?: string | undefined;
 }
 
@@ -36,15 +36,21 @@ export const overlapPolicies = ["skip", "queue", "replace", "allow"] as const;
 
 /** It reaches the task as a variable of its name. Without a default it is required. */
 export interface Parameter {
+  /** Without a default, the parameter is required. */
   readonly default?: string | undefined;
+  /** The allowed values. */
   readonly choices?: readonly string[] | undefined;
+  /** What the parameter is for. */
   readonly description?: string | undefined;
 }
 
 /** Retry n, from 1, waits `seconds * factor ** (n - 1)`, and at most `maxSeconds`. */
 export interface Backoff {
+  /** The delay before the first retry. Default: 10. */
   readonly seconds: number;
+  /** Each further retry multiplies the delay by this. Default: 2. */
   readonly factor: number;
+  /** The longest delay. Default: 3600. */
   readonly maxSeconds: number;
 }
 
@@ -52,23 +58,23 @@ export interface Backoff {
 export interface AllowedHours {
   /** `HH:MM`. */
   readonly from: string;
-  /** `HH:MM`, exclusive. Before `from`, it is on the next day. */
+  /** `HH:MM`, exclusive. A time before `from` is on the next day. */
   readonly to: string;
-  /** The days of `from`, as in cron: `MON-FRI`. Default: all. */
+  /** The days on which the window opens, as in cron: `MON-FRI`. Default: every day. */
   readonly days?: string | undefined;
-  /** Default: the schedule's, or UTC. */
+  /** A time zone. Default: the schedule's, or UTC. */
   readonly zone?: string | undefined;
 }
 
 /** 0 turns an alarm off. */
 export interface Alarms {
-  /** A run has not started this long after it should have. */
+  /** Alerts if a run has not started this long after its scheduled time. Default: 300. */
   readonly lateSeconds: number;
-  /** An attempt has been running this long. */
+  /** Alerts if an attempt has been running for this long. Default: 0. */
   readonly longSeconds: number;
-  /** This many runs in a row have failed. */
+  /** Alerts if this many runs in a row have failed. Default: 1. */
   readonly failures: number;
-  /** No run has succeeded for this long. */
+  /** Alerts if no run has succeeded for this long. Default: 0. */
   readonly silentSeconds: number;
 }
 
@@ -86,37 +92,69 @@ export interface ChronosFields {
 
 /** With neither a schedule nor parents, a job runs only by hand. It never has both. */
 export interface Job extends TaskFields {
+  /** Up to 200 letters, digits, `_`, `.` and `-`. */
   readonly name: string;
+  /** What the job is for. */
   readonly description?: string | undefined;
-  /** Whom to contact. It grants no rights. */
+  /** Whom to contact about the job. It grants no permissions. */
   readonly owner?: string | undefined;
+  /** The role whose share and quota the job uses. Default: `*`, or the token's first role. */
   readonly role: string;
   /** Only on the agent's network. Otherwise the container has port mappings. */
   readonly ports?: readonly HostPort[] | undefined;
   readonly schedule?: Schedule | undefined;
-  /** Empty only after the last parent was deleted. */
+  /**
+   * Jobs after which this one runs, instead of a schedule. A cycle is rejected. The stored list is
+   * empty only after the last parent was deleted.
+   */
   readonly parents?: readonly string[] | undefined;
+  /**
+   * `all`, the default, or `any`: run when these parents have succeeded for the same scheduled
+   * time. `each`: run when every parent has succeeded since this job last started; use it for
+   * parents with different schedules.
+   */
   readonly when: (typeof parentRules)[number];
+  /**
+   * Environment variables that a manual run may set. A descendant that declares the same parameter
+   * inherits the value (with `when: each`, from the parent that succeeds last), and fails if the
+   * value is not among its own `choices`.
+   */
   readonly parameters: Readonly<Record<string, Parameter>>;
+  /**
+   * Which missed runs to catch up after an outage: `latest` (the default), `all`, or `none`, which
+   * skips every run that is over a minute late.
+   */
   readonly missed: (typeof missedPolicies)[number];
+  /**
+   * What happens to a new run while an earlier one is in progress: `skip` (the default), `queue`,
+   * `replace` (the later scheduled time wins) or `allow`.
+   */
   readonly overlap: (typeof overlapPolicies)[number];
-  /** With `queue`: how many runs may wait behind the running one. */
+  /** With `overlap: queue`, how many runs may be pending. Default: 100. */
   readonly queueLimit: number;
-  /** Further attempts after a failure. */
+  /**
+   * Further attempts after a failure. Default: 0. Up to ten attempts that are lost to a drain, a
+   * machine marked gone or a busy port do not count; a reboot does. Retries and later runs try
+   * other agents first, until the job has succeeded on that agent or ten times elsewhere.
+   */
   readonly retries: number;
+  /** The delay between attempts. */
   readonly backoff: Backoff;
-  /** For each attempt. */
+  /** The time limit for each attempt. With it, an unreachable machine cannot block the job. */
   readonly timeLimitSeconds?: number | undefined;
-  /** A run that has not started this long after it became due is skipped. */
+  /** A run that has not started this long after its scheduled time is skipped. */
   readonly startDeadlineSeconds?: number | undefined;
+  /** Runs start only within these hours, except manual ones. */
   readonly allowedHours?: AllowedHours | undefined;
+  /** When to raise an alert about the job. 0 turns an alert off. */
   readonly alarms: Alarms;
-  /** Failed runs in a row. */
+  /** Pauses the job after this many failed runs in a row. */
   readonly pauseAfterFailures?: number | undefined;
-  /** Its runs get offers first. */
+  /** Its runs are placed before those of other jobs. Default: false. */
   readonly highPriority: boolean;
-  /** Children treat a failed run as a success. */
+  /** Its children treat a failed run as a success. Default: false. */
   readonly softError: boolean;
+  /** Set by Chronos' API. */
   readonly chronos?: ChronosFields | undefined;
 }
 

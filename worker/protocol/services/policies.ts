@@ -2,34 +2,46 @@
 
 /** What Marathon lacks: the block `rimrock` of a definition. */
 export interface RimrockOptions {
-  /** A deployment that has not succeeded by then fails. 0: no deadline. */
+  /** A deployment that has not succeeded after this long fails; 0 means never. Default: 600. */
   readonly deadlineSeconds: number;
-  /** Whether a deployment that fails goes back to the version before it. */
+  /** A failed deployment rolls back to the previous version. Default: true. */
   readonly rollBack: boolean;
-  /** An update pauses once this many new instances have proved themselves. 0: no pause. */
+  /**
+   * An update pauses once this many new instances are healthy, until you promote it. Default: 0.
+   */
   readonly canaries: number;
-  /** The time between an instance leaving the list of endpoints and its signal. */
+  /** The time between removing an instance from the endpoints and sending SIGTERM. Default: 2. */
   readonly drainSeconds: number;
-  /** How long an instance without checks must run to have proved itself. */
+  /** How long an instance without checks must run to count as healthy. Default: 2. */
   readonly proofSeconds: number;
-  /** Launching stops after this many failures in a row. 0: never. */
+  /**
+   * A version that has never been healthy is no longer restarted after this many failures in a row;
+   * 0 means no limit. Default: 20.
+   */
   readonly crashLimit: number;
-  /** One instance on every agent that fits. `instances` is then 1, or 0 to suspend it. */
+  /** Runs one instance on every agent where it fits. `instances` is then 1, or 0 to stop it. */
   readonly everyAgent: boolean;
-  /** Makes the instances numbered members that keep their names, agents, ports and volumes. */
+  /**
+   * `{}` makes the instances numbered members that keep their names, agents, ports and volumes,
+   * like a StatefulSet. It cannot be added or removed later.
+   */
   readonly set?: SetOptions | undefined;
 }
 
 export interface SetOptions {
-  /** How long a dead machine holds its member. Without it, until an operator says so. */
+  /**
+   * A member on an unreachable machine is replaced after this long. Default: only by an operator.
+   */
   readonly replaceAfterSeconds?: number | undefined;
-  /** How long a new member waits for the one before it to become healthy. Without it, 10. */
+  /** How long a new member waits for the one before it to become healthy. Default: 10. */
   readonly waitSeconds?: number | undefined;
 }
 
 /** Both are fractions of the number of instances. */
 export interface UpgradeStrategy {
+  /** The fraction of `instances` that must stay healthy during an update. */
   readonly minimumHealthCapacity: number;
+  /** The fraction of `instances` that may run in addition during an update. */
   readonly maximumOverCapacity: number;
 }
 

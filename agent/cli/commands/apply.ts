@@ -1,0 +1,152 @@
+/** `rimrock apply`: sorts definitions by kind, and hands them to `job add` and `service deploy`. */
+
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { kindOfDefinition } from "../../../worker/protocol/definition-kind.ts";
+import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
+import { shellLine } from "../../../worker/std/shell-words.ts";
+import { yesFlag } from "../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  type Flags,
+  type FlagValues,
+  fail,
+  failUsage,
+} from "../toolkit/command.ts";
+import { type Definition, joinedJson, readEachDefinition } from "../toolkit/definition-file.ts";
+import { printJson } from "../toolkit/print.ts";
+import { saveJobs } from "./job/save.ts";
+import { anywayFlag, change, changeFlags } from "./service/changes.ts";
+import { WAIT_HELP } from "./service/wait.ts";
+
+/** Not modules: reading one runs it, and a directory may hold the application's own code. */
+const DEFINITION_FILE = /^(?!\.|package(-lock)?\.json$|tsconfig\b).*\.(ya?ml|json)$/i;
+
+const flags = {
+  file: {
+    kind: "texts",
+    short: "f",
+    placeholder: "FILE|DIR",
+    help: "a file, a directory, or - for standard input",
+  },
+  ...changeFlags,
+  ...anywayFlag,
+  ...yesFlag,
+} as const satisfies Flags;
+
+type Values = FlagValues<typeof flags>;
+
+interface Part {
+  readonly kind: "jobs" | "services";
+  apply(context: CommandContext, values: Values): Promise<number>;
+}
+
+export const apply = defineCommand({
+  name: "apply",
+  summary: "Create or update services and jobs from files",
+  description: `A file holds one or more definitions in YAML or JSON, or is a TypeScript or JavaScript module
+that exports them. "rimrock init" writes a file to start from. Of a directory, the .yaml, .yml
+and .json files are read, except hidden files, package.json and tsconfig.json; subdirectories
+are not read.
+
+All definitions are checked before anything is changed. Each replaces the stored definition of
+the same name. Services and jobs that no file mentions are left alone, except that a group
+loses the services that it no longer lists. If no field shows whether a definition is a service
+or a job, add "kind: service" or "kind: job" to it.
+
+${WAIT_HELP}`,
+  flags,
+  operands: { kind: "words", placeholder: "[FILE|DIR...]" },
+  examples: ["rimrock apply -f web.yaml --wait", "rimrock apply -f deploy/ --dry-run"],
+  run: async (values, context) => {
+    const paths = [...values.file, ...context.operands.words];
+    if (paths.length === 0) failUsage("name a file or directory: rimrock apply -f web.yaml");
+    if (values.plan && (values.wait || values.timeout))
+      failUsage("--dry-run changes nothing, so it cannot be combined with --wait or --timeout");
+    const parts = partsOf(await readEachDefinition(context, [...new Set(paths.flatMap(filesAt))]));
+    if (parts.length > 1 && !values.plan) {
+      const check = { ...values, plan: true, wait: false, timeout: undefined };
+      for (const part of parts) await part.apply(withOutput(context, []), check);
+    }
+    return await applyAll(parts, context, values);
+  },
+});
+
+function filesAt(path: string): readonly string[] {
+  if (path === "-" || !statSync(path, { throwIfNoEntry: false })?.isDirectory()) return [path];
+  const files = readdirSync(path, { withFileTypes: true })
+    .filter((entry) => !entry.isDirectory() && DEFINITION_FILE.test(entry.name))
+    .map(({ name }) => join(path, name));
+  return files.length > 0 ? files.sort() : fail(`${path} contains no .yaml, .yml or .json file`);
+}
+
+/** Services come last, because `--wait` follows their deployment. */
+function partsOf(definitions: readonly Definition[]): readonly Part[] {
+  const ofKind = (kind: string) => definitions.filter((each) => kindOf(each) === kind);
+  const [jobs, services] = [ofKind("job"), ofKind("service")];
+  const saving: Part = {
+    kind: "jobs",
+    apply: (context, values) => saveJobs(context, { ...values, paused: false }, joinedJson(jobs)),
+  };
+  const deploying: Part = {
+    kind: "services",
+    apply: (context, values) =>
+      change(context, values, (how) =>
+        context.operator.services
+          .deploy(joinedJson(services), how)
+          .catch((error: unknown) => nameSources(error, services)),
+      ),
+  };
+  return [...(jobs.length > 0 ? [saving] : []), ...(services.length > 0 ? [deploying] : [])];
+}
+
+/** The cluster names a definition by its index in the request. */
+function nameSources(error: unknown, sent: readonly Definition[]): never {
+  const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
+  const named = text.replace(/(?<=[:.?] )\[(\d+)\](?:\.|: )/g, (whole, index: string) => {
+    const source = sent[Number(index)]?.source;
+    return source === undefined ? whole : `${source}: `;
+  });
+  if (named !== text) fail(named);
+  throw error;
+}
+
+function kindOf({ source, value }: Definition): "service" | "job" {
+  const document = isObject(value) ? value : {};
+  const kind = kindOfDefinition(document);
+  if (kind === "service" || kind === "job") return kind;
+  const name = typeof document.name === "string" ? `'${document.name}'` : "a definition";
+  if (kind === undefined)
+    fail(`${source}: ${name} could be a service or a job; add "kind: service" or "kind: job"`);
+  const submit = shellLine(["rimrock", "runs", "submit", source]);
+  return fail(`${source}: ${name} is a one-time run, which apply does not start; use: ${submit}`);
+}
+
+async function applyAll(
+  parts: readonly Part[],
+  context: CommandContext,
+  values: Values,
+): Promise<number> {
+  const results: Record<string, unknown> = {};
+  try {
+    let code = 0;
+    for (const { kind, apply } of parts) {
+      const printed: string[] = [];
+      try {
+        code = await apply(context.json ? withOutput(context, printed) : context, values);
+      } finally {
+        if (printed.length > 0) results[kind] = JSON.parse(printed.join(""));
+      }
+    }
+    return code;
+  } finally {
+    if (Object.keys(results).length > 0) printJson(context, results);
+  }
+}
+
+function withOutput(context: CommandContext, printed: string[]): CommandContext {
+  const { colour, err } = context.terminal;
+  return { ...context, terminal: { colour, err, out: (text) => void printed.push(String(text)) } };
+}

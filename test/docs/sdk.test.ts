@@ -1,0 +1,91 @@
+import { getProgramFromFiles } from "typescript-json-schema";
+import { test } from "vitest";
+import { COMPILER } from "../../worker/protocol/http/schemas.mjs";
+import { expectCurrent, table } from "./generated.ts";
+
+const ENTRY = "worker/sdk/index.ts";
+
+test("the SDK reference has the current signature of every export", async () => {
+  const program = getProgramFromFiles([ENTRY], COMPILER);
+  const checker = program.getTypeChecker();
+  const commentOf = (symbol) =>
+    symbol
+      .getDocumentationComment(checker)
+      .map(({ text }) => text)
+      .join("");
+  const isInSdk = (node) => node.getSourceFile().fileName.includes("worker/sdk/");
+  const isClass = (node) => /^(export )?class /.test(node.getText());
+  const isHidden = (node) => /^(private |protected |(\w+ )*\*?#)/.test(node.getText());
+
+  /** Without `export`, a function's body and a typed property's initializer. */
+  function signatureOf(node): string {
+    const hidden = node.body ?? (node.parent.members && node.type && node.initializer);
+    const text = node.getText().slice(0, hidden ? hidden.getStart() - node.getStart() : undefined);
+    return text.replace(/^export |[\s=]+$/g, "");
+  }
+
+  /** Classes that are not exported, but are reached through a property: `operator.services`. */
+  const reached = new Map();
+  function classOf(node): string {
+    const members = node.members.filter((member) => !isHidden(member));
+    const bases = (node.heritageClauses ?? []).flatMap(({ types }) => types);
+    for (const member of [...bases, ...members]) {
+      const [owner] = checker.getTypeAtLocation(member).symbol?.declarations ?? [];
+      if (owner && isInSdk(owner) && isClass(owner)) reached.set(owner.name.text, owner.symbol);
+    }
+    const lines = members.flatMap((member) => [
+      ...(member.jsDoc ?? []).map((comment) => `  ${comment.getText()}`),
+      `  ${signatureOf(member).replace(/;?$/, ";")}`,
+    ]);
+    const [head] = node.getText().replace("export ", "").split("\n");
+    return [head, ...lines, "}"].join("\n");
+  }
+
+  function sectionOf([name, symbol]): string {
+    const [node] = symbol.declarations;
+    const code = isClass(node) ? classOf(node) : signatureOf(node);
+    return [`### ${name}`, commentOf(symbol), `\`\`\`ts\n${code}\n\`\`\``]
+      .filter(Boolean)
+      .join("\n\n");
+  }
+
+  const exported = checker
+    .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(ENTRY)))
+    .map((alias) => [alias.name, checker.getAliasedSymbol(alias)])
+    .sort(([a], [b]) => a.localeCompare(b, "en"));
+  const kindOf = ([, { declarations, valueDeclaration }]) => {
+    const [node] = declarations;
+    if (node.fileName || !(valueDeclaration || isInSdk(node))) return "data";
+    if (isClass(node)) return "class";
+    return valueDeclaration ? "value" : "type";
+  };
+  const ofKind = (kind: string) => exported.filter((each) => kindOf(each) === kind);
+  const classes = ofKind("class").map(sectionOf);
+  const parts: string[] = [];
+  // Listing a class may reach further ones, which the loop then visits too.
+  for (const entry of reached)
+    if (!exported.some(([name]) => name === entry[0])) parts.push(sectionOf(entry));
+  const data = ofKind("data").map(([name, symbol]) => {
+    const isNamespace = symbol.declarations[0].fileName !== undefined;
+    const members = isNamespace ? checker.getExportsOfModule(symbol).map((each) => each.name) : [];
+    return [`\`${name}\``, isNamespace ? `Namespace: ${members.join(", ")}` : commentOf(symbol)];
+  });
+  await expectCurrent(
+    "reference/sdk.md",
+    [
+      "# SDK reference",
+      `This page lists what \`rimrock/sdk\` exports. [Writing a framework](../guides/frameworks.md) shows how to install
+and use it. Start with [Scheduler](#scheduler) to run tasks, or [Operator](#operator) to manage a cluster.`,
+      "## Classes",
+      ...classes,
+      "## Their base classes and properties",
+      ...parts,
+      "## Functions and constants",
+      ...ofKind("value").map(sectionOf),
+      "## Types",
+      ...ofKind("type").map(sectionOf),
+      "## Types of messages and definitions",
+      table(["export", "meaning"], data),
+    ].join("\n\n"),
+  );
+});
