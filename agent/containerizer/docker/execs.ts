@@ -2,6 +2,7 @@
  * Runs nested commands through Docker's exec, with the container's namespaces, limits, user and
  * privileges. Their output cannot be re-attached, so recovery kills those that are left over.
  */
+
 import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import type { Duplex } from "node:stream";
@@ -17,6 +18,7 @@ import type {
   ResizeError,
   TerminalSize,
 } from "../containerizer.ts";
+import { KeyedQueue } from "../host/waiting.ts";
 import { signalProcess } from "../supervisor/isolation.ts";
 import { openOutput } from "../supervisor/output.ts";
 import { CONTAINER_MARK, ProcessTable, readMark } from "../supervisor/process-table.ts";
@@ -58,6 +60,7 @@ export class Execs {
   readonly #engine: Engine;
   readonly #records: DockerRecords;
   readonly #dockerIdOf: (id: ContainerId) => string | undefined;
+  readonly #resizes = new KeyedQueue<ContainerId>();
   readonly #execs = new Map<ContainerId, Exec>();
   readonly #table = new ProcessTable();
 
@@ -147,7 +150,9 @@ export class Execs {
   async resize(id: ContainerId, size: TerminalSize): Promise<Result<void, ResizeError>> {
     const exec = this.#execs.get(id);
     if (exec?.isRunning !== true) return err({ code: "CONTAINER_NOT_RUNNING", containerId: id });
-    const resized = exec.hasTerminal && (await this.#resize(exec.execId, size));
+    // One at a time, or an earlier size that is retried could replace a later one.
+    const resized =
+      exec.hasTerminal && (await this.#resizes.run(id, () => this.#resize(exec.execId, size)));
     return resized ? ok(undefined) : err({ code: "NO_TERMINAL", containerId: id });
   }
 

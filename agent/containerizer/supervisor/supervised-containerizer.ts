@@ -230,6 +230,8 @@ export class SupervisedContainerizer implements Containerizer {
         tools.ok && terminal && (await setTerminalSize(terminal, terminalSize, tools.value));
       if (isSet) {
         container.value.awaitsTerminal = false;
+        // A later request may have finished first, and this one has then undone it.
+        if ((container.value.terminalSize ?? size) !== terminalSize) continue;
         return ok(undefined);
       }
       const isLate = performance.now() > deadlineMs;

@@ -1,7 +1,9 @@
 /** A fake master and relay, as an agent sees them: sends commands and records what it receives. */
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
 import type { MessageName, Messages } from "../../../worker/protocol/descriptors.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
@@ -162,7 +164,10 @@ export class FakeMaster {
     for (;;) {
       const found = find();
       if (found !== undefined) return found;
-      if (Date.now() > endMs) throw new Error(`not in ${timeoutMs} ms: ${what}`);
+      if (Date.now() > endMs) {
+        const last = inspect(this.updates.slice(-3), { depth: 5, breakLength: 200 });
+        throw new Error(`not in ${timeoutMs} ms: ${what}; the last updates: ${last}`);
+      }
       await sleep(5);
     }
   }
