@@ -18,26 +18,26 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
   expect(await asked.cli.run("what-if", ...line)).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
     "4 of 6 tasks (cpus:1;mem:128 each) would run in role ops
-      4 on 07a1e3a3-4ef7-4899-af3e-ea72e0e60feb-S2 (what-if-1)
+      4 on what-if-1 (S2)
       2 more would run if other frameworks declined the resources offered to them
-    1 agent  LOWER_SHARE  Offered to 'f2' (f2) in 'batch' just now, because its share of the cluster was lower by 33.33 % (0 % against 33).33 %.
-             a1 (a1)
+    1 agent  LOWER_SHARE  Offered to framework 'f2' (f2, role 'batch') just now, because its share of the cluster was lower by 33.33 % (0 % vs. 33.33 %).
+             a1 (S0)
              → Wait until that offer is declined or times out. To give a role a larger fair share, raise its weight: rimrock weight set ROLE=2
-    1 agent  LOWER_SHARE  Offered to 'f1' (f1) in 'web' just now, because its share of the cluster was lower by 25 % (8).33 % against 33.33 %.
-             a2 (a2)
+    1 agent  LOWER_SHARE  Offered to framework 'f1' (f1, role 'web') just now, because its share of the cluster was lower by 25 % (8.33 % vs. 33.33 %).
+             a2 (S1)
              → Wait until that offer is declined or times out. To give a role a larger fair share, raise its weight: rimrock weight set ROLE=2
-    1 agent  IN_USE       Insufficient free resources for cpus:1; mem:128: the rest is allocated to tasks, mostly of 'what-if-1' (07a1e3a3-4ef7-4899-af3e-ea72e0e60feb-0002) in 'ops'.
-             07a1e3a3-4ef7-4899-af3e-ea72e0e60feb-S2 (what-if-1)
+    1 agent  IN_USE       Insufficient free resources for cpus:1; mem:128: the rest is allocated to tasks, mostly of framework 'what-if-1' (07a1e3a3-4ef7-4899-af3e-ea72e0e60feb-0002, role 'ops').
+             what-if-1 (S2)
              → Wait for tasks to finish, stop some tasks, or add agents.
 
-    2 offers would be made, 0 taken back
+    2 resource offers would be sent to frameworks, 0 withdrawn
 
-    ROLE   USED                OFFERED                           SHARE            LACKS
+    ROLE   ALLOCATED           OFFERED                           SHARE            UNMET GUARANTEE
     batch  -                   cpus:3;mem:896 → cpus:3;mem:1408  43.8 % → 45.8 %  -
     ops    - → cpus:4;mem:512  -                                 0 % → 33.3 %     -
     web    cpus:1;mem:128      cpus:4;mem:1024                   62.5 % → 41.7 %  -
 
-    FRAMEWORK        ROLE   USED                OFFERED                           SHARE
+    FRAMEWORK        ROLE   ALLOCATED           OFFERED                           SHARE
     f1               web    cpus:1;mem:128      cpus:4;mem:1024                   62.5 % → 41.7 %
     f2               batch  -                   cpus:3;mem:896 → cpus:3;mem:1408  43.8 % → 45.8 %
     what-if-1 (new)  ops    - → cpus:4;mem:512  -                                 0 % → 33.3 %
@@ -51,13 +51,13 @@ test("a quota: what each role has now, and would have", async () => {
   const asked = cliOf(...twoOnTwo);
   expect(await asked.cli.run("what-if", "--quota", "web=cpus:2;mem:256")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "2 offers would be made, 1 taken back
+    "2 resource offers would be sent to frameworks, 1 withdrawn
 
-    ROLE   USED            OFFERED                           SHARE            LACKS
+    ROLE   ALLOCATED       OFFERED                           SHARE            UNMET GUARANTEE
     batch  -               cpus:3;mem:896 → cpus:6;mem:1792  43.8 % → 87.5 %  -
     web    cpus:1;mem:128  cpus:4;mem:1024 → cpus:1;mem:128  62.5 % → 25 %    -
 
-    FRAMEWORK  ROLE   USED            OFFERED                           SHARE
+    FRAMEWORK  ROLE   ALLOCATED       OFFERED                           SHARE
     f1         web    cpus:1;mem:128  cpus:4;mem:1024 → cpus:1;mem:128  62.5 % → 25 %
     f2         batch  -               cpus:3;mem:896 → cpus:6;mem:1792  43.8 % → 87.5 %
 
