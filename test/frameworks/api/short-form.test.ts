@@ -211,6 +211,7 @@ test.for<[string, object, string]>([
     "volumes[0]: conflicts with 'secretFiles'",
   ],
   [ALL, { command: "" }, "command: must not be empty"],
+  ["service run", { command: null }, "command: is required"],
   [ALL, { command: [] }, "command: must not be empty"],
   [ALL, { image: "Not An Image" }, "image: must be an image name"],
   [ALL, { imag: "nginx" }, "imag: is not a known field; did you mean 'image'?"],

@@ -10,6 +10,7 @@ import { shellQuoted } from "../../std/shell-words.ts";
 import { below, checked, type Problems, type Refusal } from "./refusal.ts";
 import { parse } from "./schema.ts";
 import * as short from "./short-fields.ts";
+import { NO_PROGRAM } from "./task-rules.ts";
 import { image, secretSource } from "./task-schema.ts";
 
 type Document = Readonly<Record<string, unknown>>;
@@ -215,7 +216,10 @@ const ORIGINS: readonly (readonly [RegExp, string])[] = [
 
 /** Names the fields as the document has them, not as they were translated. */
 export function refusalAsWritten(document: unknown, refusal: Refusal): Refusal {
+  const hasProgram = ["cmd", "args", "command"].some((field) => at(document, field) !== undefined);
   const details = refusal.details.map(({ path, errors }) => {
+    if (errors.includes(NO_PROGRAM) && at(document, "name") !== undefined && !hasProgram)
+      return { path: "/command", errors: ["is required, unless the service has an image"] };
     const [pattern, field] = ORIGINS.find(([each]) => each.test(path)) ?? [];
     const long = path.slice(1).split("(", 1).join().replaceAll("/", ".");
     if (!field || at(document, field) === undefined || at(document, long) !== undefined)

@@ -17,11 +17,13 @@ import { below, eachBelow, hasDuplicates, type Problems } from "./refusal.ts";
 import { decimal } from "./schema.ts";
 
 const VARIABLE_NAME_BYTES = 1_000;
+export const NO_PROGRAM =
+  "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.";
 
 export function* taskProblems(task: TaskFields): Problems {
   const { cmd, args, container } = task;
   if (cmd === undefined ? args.length === 0 && !container?.docker : args.length > 0) {
-    yield ["", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'."];
+    yield ["", NO_PROGRAM];
   }
   if (cmd === "") yield ["/cmd", "must not be an empty string"];
   if (args[0] === "" && !container?.docker) yield ["/args(0)", "must not be empty"];
