@@ -17,7 +17,9 @@ test("a login is stored for its owner only, and logout forgets it", async () => 
   ]);
   await user.json("logout");
   expect(readFileSync(user.contextsFile, "utf8")).not.toContain(user.site.admin);
-  expect(await user.refusal(`whoami --master ${SITE}`)).toMatch(/401.*rimrock login/);
+  expect(await user.refusal(`whoami --master ${SITE}`)).toMatch(
+    /cannot authenticate.*rimrock login/,
+  );
   expect((await user.run(`version --master ${SITE}`)).out).toContain("authentication required");
 });
 

@@ -54,7 +54,8 @@ test("mistakes are explained without quoting what may be a value", async () => {
     "secret set db=swordfish": "A secret name",
     "secret set db": "empty",
     [`secret set db --from-file ${user.home}`]: "EISDIR",
-    [`secret set db --from-file ${user.file("x".repeat(SECRET_BYTES + 1))}`]: "more than",
+    [`secret set db --from-file ${user.file("x".repeat(SECRET_BYTES + 1))}`]:
+      "larger than the limit",
     "secret allow db": "--role",
     "secret remove db": "no secret with this name",
     "run --secret db-password true": "only letters",

@@ -18,7 +18,7 @@ test("a token stands alone on stdout and works until revoked; the audit shows it
   expect(await user.json("token revoke vi")).toEqual([credential]);
   expect(await user.refusal("whoami", { env })).toContain("revoked");
   expect((await user.run("audit")).out).toMatch(
-    new RegExp(`vi +192.0.2.1 +${credential} +WHOAMI +refused: CREDENTIALS_REVOKED`),
+    new RegExp(`vi +192.0.2.1 +${credential} +WHOAMI +denied: CREDENTIALS_REVOKED`),
   );
 });
 
@@ -97,7 +97,7 @@ test("revoke changes nothing if one name is unknown or ambiguous", async () => {
   const user = await User.admin();
   const create = () => user.json("token create --kind viewer --principal vi --lifetime forever");
   const [{ id, token }] = [await create(), await create()];
-  expect(await user.refusal(`token revoke ${id} vi`)).toContain("one of 2 credentials");
+  expect(await user.refusal(`token revoke ${id} vi`)).toContain("matches 2 credentials");
   expect(await user.refusal(`token revoke ${id} ${id.slice(0, 8)}`)).toContain("no credential");
   expect(await user.json("token list")).toMatchObject([{ expires: null }, { expires: null }]);
   expect(await user.json(`token revoke ${token}`)).toEqual([id]);
@@ -182,7 +182,9 @@ test("an issuer's rules hold for the cluster that was called, unless they name o
   const rule = { claims: { ref: "*" }, kind: "viewer", principal: "p" };
   const withRules = (...rules: object[]) => `${set} --rules ${user.file(JSON.stringify(rules))}`;
   await user.json(withRules(rule, { ...rule, cluster: "default" }));
-  expect(await user.refusal(withRules({ ...rule, clusters: "red" }))).toContain('no "clusters"');
+  expect(await user.refusal(withRules({ ...rule, clusters: "red" }))).toContain(
+    'unknown field "clusters"',
+  );
   expect(await user.json("issuer list")).toMatchObject([
     { rules: [{ cluster: "blue" }, { cluster: "default" }] },
   ]);

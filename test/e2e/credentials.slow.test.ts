@@ -1,4 +1,4 @@
-/** A Mesos operator's files close a local cluster that was open, and it authentication is required, because an earlier. */
+/** A Mesos operator's files close a local cluster that was open, and it stays closed. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";

@@ -46,7 +46,7 @@ test("a task that an operator kills ends, and is reported as killed by an operat
   expect(await run("audit")).toEqual([0, expect.stringMatching(/KILL_TASK .*\/victim/)]);
 });
 
-test("a framework that removed framework takes its tasks along", async () => {
+test("a framework that is torn down takes its tasks along", async () => {
   const victim = await task("framed");
   expect(await run("framework", "teardown", "rimrock run framed")).toEqual([
     0,

@@ -142,7 +142,9 @@ test.each([400, 413, 422])("an event that gets %i three times is dropped", async
   expect(await scene.sent("a")).toEqual([...Array(5).fill("x"), "hook.gap", "hook.gap", "y"]);
   expect(scene.messages("a").at(-2).text).toMatch(/dropped event \d+ \(weight.changed\)/);
   expect((await scene.run("hook list")).out).toMatch(
-    new RegExp(`active; dropped 1 event, last weight.changed at .*returned HTTP ${status}`),
+    new RegExp(
+      `active; dropped 1 rejected event, most recently weight.changed at .*returned HTTP ${status}`,
+    ),
   );
 });
 

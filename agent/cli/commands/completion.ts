@@ -102,7 +102,7 @@ async function candidatesAfter(
       [...longFlags(long), `-${short}`].includes(line.at(-1) ?? ""),
     ) ?? [];
   if (flag?.kind === "text" && flag.choices) return flag.choices;
-  if (flag?.placeholder === "FORM") return ["wide", "json", "name"];
+  if (flag?.placeholder === "FORMAT") return ["wide", "json", "name"];
   if (flag?.placeholder) return await namesOf(name, { line, typed }, context);
   if (typed.startsWith("-")) return Object.keys(flags).flatMap(longFlags);
   const nextWords = further.flatMap((whole) => whole.slice(begun.length).split(" ", 1));

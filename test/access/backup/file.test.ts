@@ -117,7 +117,7 @@ test("a cut or altered file is refused by command and server, and changes nothin
   const [header = "", records = "", end = ""] = text.split("\n");
   const { state } = scene.site.plane();
   const files = [
-    ["", "it is empty"],
+    ["", "the backup is empty"],
     ["{}", "is not a Rimrock backup"],
     [text.slice(0, -200), "truncated or was modified (line 2)"],
     [`${header}\n${records}\n`, "its end marker is missing"],

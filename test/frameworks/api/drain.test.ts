@@ -40,7 +40,7 @@ test("a drain moves instances first, survives restarts, and then stops other tas
   const { cluster, id, agent, ...shell } = await setUp([web], { runs: [{ command: "x" }] });
   expect(await agent("drain agent-1")).toEqual({
     code: 0,
-    out: `${id} is being drained\n`,
+    out: "agent agent-1 (S0) is being drained\n",
     err: "",
   });
   await cluster.restartMaster();
@@ -166,7 +166,7 @@ test("--wait ends when the agent is drained, or after --timeout", async () => {
   for (const task of cluster.tasks()) task.setHealthy(true);
   expect(await waiting.end()).toMatchObject({
     code: 0,
-    out: `${id} is being drained\n${id} is drained\n`,
+    out: "agent agent-1 (S0) is being drained\nagent agent-1 (S0) is drained\n",
   });
 });
 

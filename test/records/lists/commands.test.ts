@@ -39,7 +39,7 @@ test("lists take filters and forms, and shorten ids only on a terminal", async (
   expect(await out("agent list")).toContain(yard.agentId);
   expect(await out("agent list", terminal())).toMatch(/^S0 /m);
   expect(await out("agent list -o wide", terminal())).toContain(yard.agentId);
-  expect(await yard.refusal("task list -o name --agent=")).toContain("--agent is empty");
+  expect(await yard.refusal("task list -o name --agent=")).toContain("--agent must not be empty");
   expect(await yard.refusal("task list -o yaml")).toContain("wide, json, name");
   expect(await yard.refusal("task list -o {{.nam}}")).toContain("unknown field .nam");
 });
@@ -52,7 +52,9 @@ test("a short id names the same framework everywhere, though built-in ones also 
   expect([first.id, runs.id]).toEqual([yard.frameworkId, expect.stringMatching(/-0000$/)]);
   const shown = (await out("framework list", terminal())).match(/^\w+/gm).slice(1);
   expect(shown).toEqual(["0000", runs.id.slice(0, 8)]);
-  expect(await out("task list --name web", terminal())).toMatch(/ S0 +0000$/m);
+  expect(await out("task list --name web", terminal())).toMatch(
+    new RegExp(` node-10 \\(S0\\) +${first.name}$`, "m"),
+  );
   for (const [at, { id }] of [first, runs].entries()) {
     expect((await yard.json(`framework show ${shown[at]}`)).id).toBe(id);
     expect(await out(`framework show ${id}`)).toContain(`framework teardown ${shown[at]} `);

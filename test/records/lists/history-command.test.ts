@@ -15,14 +15,14 @@ test("tasks print as a table, as JSON and as CSV, and users' text stays text", a
   expect(table.out).toMatch(
     /^TIME .*\n\S+ +bad +=1\+1 +TASK_FAILED +0 s +f +node-10 +a,\P{Cc}+\n$/u,
   );
-  expect(table.err).toContain("history in the object reaches back to");
+  expect(table.err).toContain("the history goes back only to");
   expect(await yard.json("history tasks --task good")).toMatchObject([
     { statuses: [{ state: "TASK_FINISHED" }] },
   ]);
   const { out } = await yard.run("history tasks --csv --limit 1");
   expect(out).toMatch(/^time,id,name,.*\n.*,bad,'=1\+1,TASK_FAILED,.*,"a,\?\[2J",\n$/);
   expect((await yard.run("history tasks --csv --role none")).out).toMatch(/^time,.*\n$/);
-  expect(await yard.refusal("history tasks --since soon")).toContain("give an age like");
+  expect(await yard.refusal("history tasks --since soon")).toContain("must be an age like");
   expect(await yard.refusal("history tasks --csv --json")).toContain("not both");
   expect(await yard.refusal("history tasks --csv --state asleep")).toContain("'asleep'");
 });
@@ -32,7 +32,7 @@ test("it says when it stops early, and --all reads every page", async () => {
   const ids = numbered("t", 1_010);
   // Without a command, each launch is refused and so completes at once.
   await yard.launchAll(ids, { command: undefined });
-  expect((await yard.run("history tasks")).err).toContain("stopped after 50");
+  expect((await yard.run("history tasks")).err).toContain("showing only the newest 50");
   const { out } = await yard.run("history tasks --all --csv");
   expect(
     out

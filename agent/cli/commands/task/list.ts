@@ -9,9 +9,11 @@ import { agentLabel } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { isShortForm, printListing } from "../../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";
-import { plainResources, scalarIn } from "../../toolkit/print.ts";
+import { cutToWidth, plainResources, printable, scalarIn } from "../../toolkit/print.ts";
 import { workloadNamesOf } from "../../toolkit/task-aliases.ts";
 import { frameworkIdOf } from "../framework.ts";
+
+const FRAMEWORK_WIDTH = 24;
 
 export const taskList = defineList({
   name: "task list",
@@ -76,7 +78,9 @@ async function namesById(operator: Operator): Promise<ReadonlyMap<string, string
     ]);
     return new Map([
       ...agents.map((agent) => [agent.id, agentLabel(agent)] as const),
-      ...frameworks.map(({ id, name }) => [id, name] as const),
+      ...frameworks.map(
+        ({ id, name }) => [id, cutToWidth(printable(name), FRAMEWORK_WIDTH)] as const,
+      ),
     ]);
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;

@@ -34,7 +34,7 @@ export function printListing<T>(context: CommandContext, listing: Listing<T>): n
   return 0;
 }
 
-const NAME_WIDTH = 48;
+const NAME_WIDTH = 40;
 
 function linesOf<T>(
   context: CommandContext,
