@@ -158,7 +158,7 @@ test("--plan says what happens to each service and task, and changes nothing", a
 });
 
 test("--wait ends when the agent is drained, or after --timeout", async () => {
-  const { cluster, agent, start, id } = await setUp([app("/web", CHECKED)]);
+  const { cluster, agent, start } = await setUp([app("/web", CHECKED)]);
   const late = await agent("drain agent-1 --deadline 7d --timeout 1ms");
   expect([late.code, late.err]).toEqual([124, expect.stringContaining("the drain continues")]);
   const waiting = start("agent drain agent-1 --deadline 7d --wait");
