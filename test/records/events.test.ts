@@ -225,5 +225,5 @@ test.each([
 
 test("an event names its job, even if the name is a part of a word in the message", () => {
   const definition = { id: "lim", message: "It passed its time limit" };
-  expect(describeEvent({ type: "job.failing", definition })).toMatch(/^lim\b/);
+  expect(describeEvent({ type: "job.failing", definition })).toMatch(/^Job lim\b/);
 });

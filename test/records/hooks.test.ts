@@ -264,7 +264,7 @@ test("mistakes are refused without quoting the URL", async () => {
     [{ types: [] }, "List the event types"],
     [{ types: ["task.faild"] }, "Did you mean task.failed?"],
     [{ roles: ["web"] }, "The other fields are"],
-    [{ role: "" }, "The role needs"],
+    [{ role: "" }, "The webhook's role filter must have"],
     [{ role: "a b" }, "The role is not valid"],
     [{ url: [PATH] }, "400 Send JSON"],
     [{ url: `http://b.example${PATH}` }, "add http to RIMROCK_HOOK_ALLOW"],

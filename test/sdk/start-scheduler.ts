@@ -1,7 +1,8 @@
 /** A scheduler on a fake master, whose events are collected until the test's end. */
 import { onTestFinished } from "vitest";
 import type { SchedulerEvent } from "../../worker/sdk/event.ts";
-import { Scheduler, type SchedulerOptions } from "../../worker/sdk/scheduler.ts";
+import { Scheduler } from "../../worker/sdk/scheduler.ts";
+import type { SchedulerOptions } from "../../worker/sdk/scheduler-options.ts";
 import { type FakeMaster, MASTER_URL } from "./fake-master.ts";
 
 export const TASK = { name: "t", task_id: { value: "t1" }, command: { value: "true" } };

@@ -58,9 +58,9 @@ test("the overview asks for services only in a cluster that has some, and names 
     why: expect.stringContaining("no database"),
   });
   expect(concerns.slice(10).map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
-    "failed: /app8 is in a crash loop",
-    "failed: /app9 is in a crash loop",
-    "failed: /huge is still being deployed",
+    "failed: Service /app8 is in a crash loop",
+    "failed: Service /app9 is in a crash loop",
+    "failed: Service /huge is still being deployed",
   ]);
 });
 

@@ -121,10 +121,7 @@ export class MasterHost implements Served<MasterRpc> {
         this.#relays.flush();
         this.#proceed(this.#current());
       },
-      fail: (error) =>
-        this.#abort(
-          `a change was saved, but sending the resulting messages failed: ${stackOf(error)}`,
-        ),
+      fail: (error) => this.#abort(`could not send outgoing messages: ${stackOf(error)}`),
     });
     const isOwing = (): boolean => this.#relays.isOwing || this.#outbox.waiting.effects > 0;
     this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }), isOwing);

@@ -2,7 +2,7 @@
 
 import type { RefusingCall } from "../core/allocator/rules.ts";
 import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
-import type { Explained, Finding } from "../core/operator/rimrock/why/finding.ts";
+import type { Explained, Finding, NamedClient } from "../core/operator/rimrock/why/finding.ts";
 import { HIDDEN_NAME } from "../core/operator/rimrock/why/hidden.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
@@ -186,9 +186,7 @@ function agentWords(
       };
     case "AGENT_LEFT":
       return {
-        text:
-          `The agent process was stopped ${span(finding.since_seconds)} ago; its tasks are ` +
-          "still running.",
+        text: `The agent process was stopped ${span(finding.since_seconds)} ago; any remaining tasks keep running.`,
         help: `Restart the agent. If it is permanently lost, run: rimrock agent gone ${agent}`,
       };
     case "AGENT_OVERCOMMITTED":
@@ -364,9 +362,9 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
           `${formatAmount(kind, consumed)} of its limit of ${formatAmount(kind, limit)} is ` +
           "already allocated.",
         help:
-          `Stop some of the role's tasks, or raise its limit to at least ${kind}:${enough} ` +
-          `with \`rimrock quota set ${role}\`, which replaces the quota that \`rimrock quota ` +
-          "list` shows.",
+          "Stop some of the role's tasks, or raise its limit: " +
+          `\`${shellLine(["rimrock", "quota", "set", role, "--limit", `${kind}=${enough}`])}\`. That ` +
+          "replaces the whole quota, so include the other values from `rimrock quota list`.",
       };
     }
     case "QUOTA_HEADROOM": {
@@ -423,8 +421,9 @@ function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words 
   }
 }
 
-function client({ framework_name, framework_id, role }: rimrock.ClientName): string {
+function client({ framework_name, framework_id, role, builtIn }: NamedClient): string {
   if (framework_id === HIDDEN_NAME) return "another framework";
+  if (builtIn !== undefined) return `${builtIn} in the role '${role}'`;
   return `framework '${framework_name}' (${framework_id}, role '${role}')`;
 }
 

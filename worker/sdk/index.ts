@@ -62,11 +62,10 @@ export {
 export { type FollowOptions, followFile, outputPath } from "./sandbox.ts";
 export {
   type Handlers,
-  SCHEDULER_DEFAULTS,
   Scheduler,
-  type SchedulerOptions,
   type TaskToLaunch,
 } from "./scheduler.ts";
+export { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler-options.ts";
 export { TaskLedger } from "./task-ledger.ts";
 export {
   type FoundOutput,

@@ -29,7 +29,6 @@
 import type { FrameworkId } from "../protocol/ids.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
-import type { BackOffOptions } from "../std/back-off.ts";
 import { Connection } from "./connection.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
@@ -38,62 +37,13 @@ import { Inbox } from "./inbox.ts";
 import { RecentUpdates } from "./ledger.ts";
 import { type CallOptions, MasterClient } from "./master-client.ts";
 import { Reconciliation } from "./reconciliation.ts";
-import { RECONCILE_BACK_OFF } from "./task-ledger.ts";
-import { httpTransport, type Transport } from "./transport.ts";
-
-/** The default values of `SchedulerOptions`. */
-export const SCHEDULER_DEFAULTS = {
-  acknowledge: "AUTOMATIC",
-  backOff: { initialMs: 200, maxMs: 15_000 },
-  reconcileBackOff: RECONCILE_BACK_OFF,
-  reportsReconciled: false,
-  callTimeoutMs: 15_000,
-  subscribeTimeoutMs: 30_000,
-  heartbeatsMissedMax: 5,
-} as const;
+import { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler-options.ts";
+import { httpTransport } from "./transport.ts";
 
 /** Reading the stream pauses once this many events are queued. */
 const INBOX_LIMIT = 1_000;
 /** The most acknowledgements in flight at once. */
 const ACKNOWLEDGEMENTS_MAX = { alone: 16, inBatches: 1_000 };
-
-/** The options of a `Scheduler`. `SCHEDULER_DEFAULTS` has the default values. */
-export interface SchedulerOptions extends AccessOptions {
-  /** The master's URL. For a named cluster, include its path: "https://host/c/blue". */
-  readonly master: string;
-  /**
-   * The framework's name, user, roles and capabilities. Set `id` to take over an existing framework
-   * and its tasks, for example after the scheduler restarts.
-   */
-  readonly framework: mesos.FrameworkInfo;
-  /** Limits offers to matching agents, for each role. Change it with `updateFramework`. */
-  readonly offerConstraints?: wire.OfferConstraints;
-  /** Sends the HTTP requests. Default: `httpTransport()`. */
-  readonly transport?: Transport;
-  /**
-   * AUTOMATIC (the default) acknowledges each status update after your code has handled it, and
-   * filters out duplicates. With EXPLICIT, you call `acknowledge()` yourself and may receive an
-   * update more than once.
-   */
-  readonly acknowledge?: "AUTOMATIC" | "EXPLICIT";
-  /** The delays between attempts to reconnect or to repeat a call. */
-  readonly backOff?: BackOffOptions;
-  /** The delays between requests for the state of tasks that the master has not reported yet. */
-  readonly reconcileBackOff?: BackOffOptions;
-  /**
-   * If true, a RECONCILED event follows each SUBSCRIBED event once the master has reported the
-   * state of every known task.
-   */
-  readonly reportsReconciled?: boolean;
-  /** How long to wait for the response to a call. */
-  readonly callTimeoutMs?: number;
-  /** How long to wait for the master to confirm a subscription. */
-  readonly subscribeTimeoutMs?: number;
-  /** The scheduler reconnects after this many heartbeat intervals without any event. */
-  readonly heartbeatsMissedMax?: number;
-  /** Returns a number from 0 up to 1 for the jitter of retries. Default: `Math.random`. */
-  readonly random?: () => number;
-}
 
 /** A task for `Scheduler.launch`: a `TaskInfo` without `agent_id`, which comes from the offer. */
 export type TaskToLaunch = Omit<mesos.TaskInfo, "agent_id">;

@@ -268,7 +268,7 @@ describe("parameters", () => {
     assert.match(clause("memory", "1g"), /is set from the task's resources/);
     assert.match(clause("restart", "always"), /the task's framework decides/);
     assert.match(clause("net", "x"), /use the `network` and `network_infos`/);
-    assert.match(clause("privileged", "true"), /by `privileged`/);
+    assert.match(clause("privileged", "true"), /use the `privileged` field/);
   });
 
   test("unknown and invalid parameters are refused by name", () => {

@@ -45,7 +45,7 @@ test("an agent that can start nothing, or was stopped, is named with its reason"
   const { agents = [] } = read(world);
   expect(agents.map(({ hostname, state, why }) => [hostname, state, why])).toEqual([
     ["a1", "OBSTRUCTED", "its disk is full"],
-    ["a2", "LEFT", "the agent process was stopped; its tasks are still running"],
+    ["a2", "LEFT", "the agent process was stopped; any remaining tasks keep running"],
   ]);
 });
 

@@ -33,7 +33,7 @@ test("status lists an outage first, and says how to see what it leaves out", asy
   await cluster.advance(100_000);
   const lines = (await rimrock("status")).out.split("\n");
   expect(lines[0]).toBe("14 problems need attention");
-  expect(lines[1]).toMatch(/^ {2}\/zdb is down: .*rimrock service show \/zdb$/);
+  expect(lines[1]).toMatch(/^ {2}Service \/zdb is down: .*rimrock service show \/zdb$/);
   expect(lines[2]).toContain("is unreachable");
   expect(lines[5]).toBe("  and 10 more  rimrock status --all");
   expect((await rimrock("status --all")).out.match(/^ {2}\S/gm)).toHaveLength(14);
@@ -59,7 +59,7 @@ test.each([
   await crash("shop_web");
   await crash("shop_web");
   expect((await rimrock("status")).out).toContain(
-    "/shop/web failed 2 times: oops  rimrock service logs /shop/web --failed",
+    "Service /shop/web crashed 2 times: oops  rimrock service logs /shop/web --failed",
   );
   expect((await run(line, { input })).code).toBe(0);
   expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);

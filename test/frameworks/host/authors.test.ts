@@ -59,7 +59,7 @@ test("a service outlives a rotation in either order, but not its author's last t
 
 test.each([
   [["other"], "may no longer use the role 'web'"],
-  [["web"], "principal 'ci' may not use it"],
+  [["web"], "principal 'ci' has no permission to use it"],
 ])(
   "an operator that is left with the roles %s loses other roles and secrets",
   async (roles, refusal) => {

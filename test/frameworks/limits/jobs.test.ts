@@ -147,7 +147,7 @@ test("a team's 100 run roles leave roles to another", async () => {
   const run = async (team: typeof greedy, role: string) =>
     outcome(await team("POST", "/runs", { command: "./work", role }));
   for (let at = 0; at < 100; at++) expect(await run(greedy, `greedy/r${at}`)).toBe("accepted");
-  expect(await run(greedy, "greedy/more")).toContain("roles of live runs");
+  expect(await run(greedy, "greedy/more")).toContain("roles of active runs");
   expect([await run(greedy, "greedy/r0"), await run(modest, "modest/a")]).toEqual([
     "accepted",
     "accepted",

@@ -23,8 +23,12 @@ test("the master refuses checks that cannot run, and names them", async () => {
     expect(await launch({ health_check: tcp, rimrock })).toContain(outcome);
   const command = { value: "true" };
   const executor = { executor_id: { value: "e" }, command };
-  expect(await launch({ command: null, executor, rimrock: {} })).toContain("would ignore");
-  expect(await launch({ rimrock: {} }, { type: "CUSTOM", command })).toContain("would ignore");
+  expect(await launch({ command: null, executor, rimrock: {} })).toContain(
+    "custom executor does not run",
+  );
+  expect(await launch({ rimrock: {} }, { type: "CUSTOM", command })).toContain(
+    "custom executor does not run",
+  );
   expect(await launch({ rimrock: ready({}) }, { type: "DEFAULT" })).toBe("launched");
 });
 

@@ -39,7 +39,8 @@ export function authorInRole(
       `This definition was saved by ${value ? `'${value}'` : "an anonymous caller"}, who ` +
         `${why}; save it again with credentials that have permission to run it`,
     );
-  if (limit && limit.kind === undefined) return refuse("no longer has access to the cluster");
+  if (limit && limit.kind === undefined)
+    return refuse("no longer has access to the cluster (it was revoked)");
   const saved = { ...author, acls: tables.acl.get("acl") };
   const mayUseRole =
     isAuthorized(saved, { type: "REGISTER_FRAMEWORK", roles: [role] }) &&

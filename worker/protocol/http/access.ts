@@ -20,7 +20,7 @@ export interface AccessRoutes {
   "GET /tokens": { response: rimrock.Tokens };
   /** Create a token */
   "POST /tokens": { body: rimrock.CreateToken; response: rimrock.CreatedToken };
-  /** Revoke a credential, and optionally the tokens (`recursive`) or keys (`machines`) it created */
+  /** Revoke a credential and optionally the tokens (`recursive`) or keys (`machines`) it created */
   "DELETE /tokens/:id": {
     query: { readonly recursive?: boolean; readonly machines?: boolean };
     response: undefined;

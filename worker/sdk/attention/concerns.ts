@@ -67,7 +67,7 @@ export function agentTrouble({
   if (state === "UNREACHABLE")
     return "The master has lost contact with the agent; its tasks may still be running";
   return state === "STOPPED"
-    ? "The agent process was stopped; its tasks are still running"
+    ? "The agent process was stopped; any remaining tasks keep running"
     : obstacle;
 }
 

@@ -47,7 +47,7 @@ test("while memory is full of runs, a due time waits on disk and is then skipped
   const { effects } = step(lastMs, { type: "TIMER_DUE" });
   expect(state.line(run)).toMatchObject({
     reason: "MISSED",
-    message: expect.stringContaining("live runs"),
+    message: expect.stringContaining("active runs"),
   });
   expect(effects).toMatchObject([{ announcement: { type: "job.missed" } }]);
 });

@@ -127,7 +127,7 @@ function absenceOf({ connection }: AgentRow): Absence | undefined {
   const { state, sinceMs } = standing;
   const why =
     state === "LEFT"
-      ? "the agent process was stopped; its tasks are still running"
+      ? "the agent process was stopped; any remaining tasks keep running"
       : standing.obstacle;
   return { state, sinceMs, why };
 }

@@ -3,6 +3,7 @@
  * is too little, about what would be free without the outstanding offers.
  */
 
+import { builtInOfPrincipal } from "../../../../api/built-ins.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { add, reservedRole, resourcesFor } from "../../../../resources/algebra.ts";
 import { quantitiesOf } from "../../../../resources/quantities.ts";
@@ -21,7 +22,7 @@ import { holdsResources } from "../../../facts/task.ts";
 import type { AgentStanding } from "../../../state/agent-connection.ts";
 import type { AgentRow, Client, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import { ANY_FRAMEWORK, type Finding, type Problem } from "./finding.ts";
+import { ANY_FRAMEWORK, type Finding, type NamedClient, type Problem } from "./finding.ts";
 import { findingSeen } from "./hidden.ts";
 import { Standings } from "./standings.ts";
 
@@ -54,7 +55,8 @@ export function* sceneOf(
     const row = state.tables.framework.get(frameworkId);
     const name = names.get(frameworkId) ?? (row === undefined ? "" : frameworkInfo(row).name);
     names.set(frameworkId, name);
-    return { framework_id: frameworkId, framework_name: name, role };
+    const builtIn = builtInOfPrincipal(row?.principal);
+    return { framework_id: frameworkId, framework_name: name, role, ...(builtIn && { builtIn }) };
   };
   return { state, seen, nowMs, standings: yield* Standings.read(state), nameOf };
 }

@@ -1,4 +1,5 @@
 /** What stands between a client and an agent: a reason, with the facts needed to act on it. */
+import type { BuiltInName } from "../../../../api/built-ins.ts";
 import type { FrameworkId } from "../../../../protocol/ids.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import type { Because, Rejection } from "../../../allocator/rules.ts";
@@ -27,6 +28,9 @@ export type Finding =
   | Because<"HIGHER_PRIORITY", Lost | "priority" | "other_priority">
   /** The client subscribed after the offer; the policy drew lots; the cause is no longer known. */
   | Because<"CAME_LATER" | "DRAWN" | "OFFERED_TO_OTHER", Lost>;
+
+/** `builtIn` is for the wording only; the response has no such field. */
+export type NamedClient = rimrock.ClientName & { readonly builtIn?: BuiltInName };
 
 type Lost = "holder" | "since_seconds";
 
