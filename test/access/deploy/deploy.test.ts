@@ -147,7 +147,7 @@ describe("an upgrade", () => {
       expect(tokenIn(await checkout.run(line))).toBeUndefined();
     expect(checkout.platform.environment()).toEqual(before);
     for (const line of ["--location oc", "--jurisdiction eu"])
-      expect(await checkout.unchanged(line)).toContain("fixed (weur)");
+      expect(await checkout.unchanged(line)).toContain("cannot be changed (weur)");
     checkout.configuration.variables = { RIMROCK_JURISDICTION: "eu" };
     expect(await checkout.unchanged()).toContain("Remove RIMROCK_JURISDICTION");
   });
@@ -171,10 +171,10 @@ describe("an upgrade", () => {
     expect(await checkout.unchanged("--close --jurisdiction eu")).toContain(
       "would make the existing data inaccessible",
     );
-    expect(await checkout.run("--open")).toMatch(/eyJ.*OPEN.*run commands/s);
+    expect(await checkout.run("--open")).toMatch(/eyJ.*DISABLED.*run commands/s);
     await checkout.run("--open agents,frameworks");
     expect(await checkout.run()).toContain("no credentials for: frameworks, agents");
-    expect(await checkout.run("--close")).not.toContain("OPEN:");
+    expect(await checkout.run("--close")).not.toContain("DISABLED");
     expect(checkout.platform.environment()).toEqual({
       RIMROCK_SECRET: expect.any(String),
       RIMROCK_OPEN: "no",

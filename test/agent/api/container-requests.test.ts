@@ -223,7 +223,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
     ])("shares the task's isolation: %s is refused", async (what, more) => {
       const text = await refusalOf({ command: { value: "true" }, ...more }, childOf(task, "c2"));
       expect(text).toContain(`shares its parent's limits, mounts and namespaces`);
-      expect(text).toContain(`leave '${what}' out`);
+      expect(text).toContain(`remove '${what}'`);
     });
 
     test("stops fetching when it is killed", async () => {

@@ -85,7 +85,7 @@ test.each([
   [
     "writes through its link",
     (link) => tarOf([{ name: "l", type: "2", link }, { name: "l/file" }]),
-    /below 'l'/,
+    /under 'l'/,
   ],
   [
     "makes its link a folder",
@@ -94,7 +94,7 @@ test.each([
         { name: "l", type: "2", link },
         { name: "l", type: "5" },
       ]),
-    /below 'l'/,
+    /under 'l'/,
   ],
   [
     "hard-links through its link",

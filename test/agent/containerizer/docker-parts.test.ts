@@ -288,7 +288,7 @@ describe("the check", () => {
     const socketPath = await answering({ ...version, Components });
     assert.match(
       (await why(socketPath)) ?? "",
-      /^runc 1\.0\.0-0-g84113ee lets .*--docker-allow-vulnerable$/,
+      /^runc 1\.0\.0-0-g84113ee has a container escape .*--docker-allow-vulnerable$/,
     );
     assert.equal(await why(socketPath, { allowVulnerable: true }), undefined);
   });
@@ -328,7 +328,10 @@ describe("the check", () => {
     const socketPath = await answering({ ...version, Version: "5.4.0", Components });
     for (const over of [{}, { allowVulnerable: true }]) {
       const said = (await why(socketPath, over)) ?? "";
-      assert.match(said, /sock is Podman 5\.4\.0, .*--docker-socket, or .* container type MESOS$/);
+      assert.match(
+        said,
+        /sock is Podman 5\.4\.0, .*--docker-socket .*, or .* container type MESOS$/,
+      );
     }
   });
 

@@ -133,7 +133,7 @@ export const rules: readonly Rule[] = [
       const config = read(CONFIG);
       machine.deploy();
       await survives(machine, async () => {
-        assert.match(await machine.install(""), /agent.json stays as it is/);
+        assert.match(await machine.install(""), /agent.json is unchanged/);
       });
       assert.equal(read(CONFIG), config);
       assert.equal(read("/opt/rimrock/rimrock-agent.mjs"), read("/guest/rimrock-agent.mjs"));

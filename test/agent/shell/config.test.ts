@@ -299,8 +299,11 @@ describe("isolation", () => {
   });
 
   test.each([
-    [["--isolation", "cgroups/net_cls"], /names 'cgroups\/net_cls'.*choose from cgroups\/cpu/],
-    [["--isolation", ""], /names ''/],
+    [
+      ["--isolation", "cgroups/net_cls"],
+      /unknown isolator 'cgroups\/net_cls'.*choose from cgroups\/cpu/,
+    ],
+    [["--isolation", ""], /unknown isolator ''/],
     [["--isolation", "linux/seccomp,filesystem/linux"], /needs --seccomp-config-dir/],
     [["--isolation", "namespaces/user,filesystem/linux"], /needs --user-namespace-ids/],
     [["--user-namespace-ids", "100000:65536"], /requires namespaces\/user in --isolation/],
@@ -314,7 +317,7 @@ describe("isolation", () => {
     ],
     [["--isolation", "volume/host_path"], /without filesystem\/linux/],
     [["--isolation", "cgroups/cpu", "--enforce-container-disk-quota"], /needs; add disk\/du/],
-    [["--allowed-capabilities", "NET_ROW"], /names 'NET_ROW'/],
+    [["--allowed-capabilities", "NET_ROW"], /unknown capability 'NET_ROW'/],
     [["--container-disk-watch-interval", "0secs"], /not a duration above 0/],
     [["--nvidia-gpu-devices", "0,0"], /distinct device minor numbers/],
     [["--nvidia-gpu-devices", "GPU-1"], /minor numbers/],

@@ -77,7 +77,7 @@ describe("which containerizer runs tasks that are not Docker's", () => {
     expect(bounded("process", "mesos", "docker")).toBeUndefined();
     expect(bounded("cgroups", "mesos")).toBeUndefined();
     const caps = unboundedOption(givenOf("--cgroups-enable-cfs"), "process", ["mesos"]);
-    expect(caps).toMatch(/^--cgroups-enable-cfs needs/);
+    expect(caps).toMatch(/^--cgroups-enable-cfs requires/);
   });
 
   test("the agent's log says which one it is, and why", () => {

@@ -41,7 +41,7 @@ test.each([
   ["--docker-registry", "https://example.com/v2", "must not contain a path, query or credentials"],
   ["--docker-registry", "https://me@example.com", "must not contain a path, query or credentials"],
   ["--docker-store-dir", "/srv/a,b", "contains a comma"],
-  ["--image-providers", "APPC", "names 'APPC'"],
+  ["--image-providers", "APPC", "unsupported image type 'APPC'"],
   ["--image-provisioner-backend", "aufs", "is not supported"],
   ["--image-gc-config", "0.1x", "is not JSON"],
   ["--image-gc-config", '{"image_disk_headroom": 2}', "must be a fraction"],

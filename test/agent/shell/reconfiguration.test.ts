@@ -52,7 +52,7 @@ describe("what a policy allows", () => {
       { ...before, ...domain("z2") },
     ];
     expect(reconfigurationObjection(z1, z2, "additive")).toBe(
-      "fault domain changed from r/z1 to r/z2",
+      "the agent's fault domain changed from r/z1 to r/z2",
     );
     expect(reconfigurationObjection(z1, before, "additive")).toMatch(/would be none/);
   });
@@ -74,7 +74,7 @@ describe("across starts", () => {
     expect(reconfigure(folder, before, "equal").ok).toBe(true);
     const refused = reconfigure(folder, info("cpus:5"), "additive");
     expect(refused).toMatchObject({
-      error: expect.stringMatching(/were cpus:4; .* would be cpus:5, and .* or give/),
+      error: expect.stringMatching(/from cpus:4; .* to cpus:5, and .* or pass/),
     });
     expect(reconfigure(folder, before, "equal").ok).toBe(true);
     expect(reconfigure(folder, info("cpus:5"), "any").ok).toBe(true);

@@ -92,7 +92,7 @@ test("groups and executors get secrets too; failures and answers quote none", as
     command: withVariable("true", reference(name, key)),
   });
   const failures = [
-    [using("none"), "'none' was removed"],
+    [using("none"), "'none' was deleted"],
     [using("stale"), "set it again"],
     [using("binary"), "mount it as a file"],
     [using("db", "k"), "is not a JSON object"],

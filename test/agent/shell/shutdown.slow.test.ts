@@ -119,7 +119,7 @@ test("the equal policy refuses a changed configuration, and accepts the original
   const same = ["--reconfiguration-policy", "equal"];
   const changed = await startAgent([...args, ...same, "--resources", "cpus:1;mem:64;disk:0"]);
   expect(await changed.ended).toEqual([1, null]);
-  expect(changed.log()).toMatch(/resources were cpus:2; .* would be cpus:1; .*any$/m);
+  expect(changed.log()).toMatch(/resources changed from cpus:2; .* to cpus:1; .*any$/m);
   await startAgent([...args, ...same]);
   await master.until("it registers again", () => master.registrations[1]);
 });

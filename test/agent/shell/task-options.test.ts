@@ -42,7 +42,7 @@ describe("settings shared by all tasks", () => {
     ["/no/file", /\/no\/file: the file cannot be read/],
     ['{"A": 1}', /a value that is not a string for A; put it in quotes/],
     ['{"A=B": "x"}', /the invalid variable name 'A=B'/],
-    ['{"": "x"}', /the name ''/],
+    ['{"": "x"}', /invalid variable name ''/],
   ])("variables like %s are reported as an error", (text, why) => {
     expect(optionsOf("--executor-environment-variables", text)).toMatchObject({
       error: [expect.stringMatching(why)],

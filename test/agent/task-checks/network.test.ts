@@ -161,7 +161,7 @@ describe("an HTTP check", () => {
   test("that is not answered in time ends at its timeout", async () => {
     const port = await serve(() => {});
     const result = await checkNetwork(http(port), here, AbortSignal.timeout(50));
-    expect(result).toMatchObject({ kind: "NONE", why: expect.stringMatching(/in time/) });
+    expect(result).toMatchObject({ kind: "NONE", why: expect.stringMatching(/timed out/) });
   });
 });
 

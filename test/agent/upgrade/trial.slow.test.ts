@@ -28,7 +28,7 @@ test("a candidate that stays registered replaces the agent, which restarts", asy
 });
 
 test.each([
-  ["exits quietly", "", {}, /ended with status 0/],
+  ["exits quietly", "", {}, /exited with status 0/],
   ["crashes later", 'process.send("REGISTERED"); process.kill(process.pid, 9);', {}, /SIGKILL/],
   ["never registers", HANGS, { timeoutMs: 100 }, /did not register .* within 100ms/],
   // On a slow machine it may not get that far.

@@ -171,10 +171,13 @@ describe("volumes", () => {
 });
 
 test("features of MESOS containers are refused by name", () => {
-  assert.match(refusal(taskOf({}, { linux_info: {} })), /no `linux_info`; use Docker parameters/);
-  assert.match(refusal(taskOf({}, { rlimit_info: {} })), /no `rlimit_info`/);
-  assert.match(refusal(taskOf({}, { tty_info: {} })), /no terminal/);
-  assert.match(refusal(taskOf({}, { mesos: {} })), /no `mesos`/);
+  assert.match(
+    refusal(taskOf({}, { linux_info: {} })),
+    /not support `linux_info`; use Docker parameters/,
+  );
+  assert.match(refusal(taskOf({}, { rlimit_info: {} })), /not support `rlimit_info`/);
+  assert.match(refusal(taskOf({}, { tty_info: {} })), /cannot have a terminal/);
+  assert.match(refusal(taskOf({}, { mesos: {} })), /not support `mesos`/);
   const part = dockerPart({ container: { type: "DOCKER" } });
   assert.deepEqual(part, { ok: false, error: "a container of type DOCKER needs `docker`" });
 });

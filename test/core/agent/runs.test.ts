@@ -110,7 +110,7 @@ describe("launch", () => {
           },
         },
       },
-      /secret of 'A'/,
+      /secret for variable 'A'/,
     ],
     ["a Docker container", { container: { type: "DOCKER" } }, /DOCKER/],
     [

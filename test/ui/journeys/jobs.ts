@@ -28,6 +28,7 @@ export const journeys: Journeys = {
       const logged = (text: string) => page.getByRole("log").getByText(text).waitFor();
       await visit("jobs");
       await button("New job…").click();
+      await dialog.getByText("Create job hello").waitFor();
       await editor.fill("name: extract\ncmd: x\nschedule: {cron: '@daily', zone: Paris}");
       await dialog.getByRole("alert").getByText("Europe/Paris").waitFor();
       await editor.fill("name: extract\ncmd: x\nschedule: '* * * * * *'");

@@ -26,6 +26,7 @@ export const journeys: Journeys = {
     const editor = page.getByLabel("JSON or YAML");
     await visit("services");
     await button("New service…").click();
+    await dialog.getByText("Create /hello").waitFor();
     await editor.fill("id: /store/cart\ncmd: x\ncpus: many");
     await dialog.getByRole("alert").getByText("cpus").waitFor();
     expect(await button("Deploy").isDisabled()).toBe(true);

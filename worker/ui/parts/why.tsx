@@ -75,6 +75,9 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
     consumed,
     wanted,
   } = group;
+  const frameworks = clients.map(({ framework_id: id, framework_name: name }) => (
+    <a href={frameworkLink(id)}>{name || id}</a>
+  ));
   return (
     <li>
       <strong>{text}</strong>
@@ -91,13 +94,12 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
               <a href={agentLink(id)}>{hostname}</a>
             ))}
             {count > agents.length && `and ${count - agents.length} more`}
-            <span class="muted">for frameworks</span>
-            {clients.map(({ framework_id: id, framework_name: name }) => (
-              <a href={frameworkLink(id)}>{name || id}</a>
-            ))}
+            <span class="muted">for {clients.length === 1 ? "framework" : "frameworks"}</span>
+            {frameworks}
           </p>
         </details>
       )}
+      {count === 0 && frameworks.length > 0 && <p class="controls">{frameworks}</p>}
       {reason === "QUOTA_LIMIT" ? (
         <p>
           {`Quota for ${kind}: ${formatAmount(kind, consumed)} allocated, limit ${formatAmount(kind, limit)}, ${formatAmount(kind, wanted)} more needed. `}

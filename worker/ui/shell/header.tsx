@@ -44,11 +44,11 @@ export function Header({
       <Menu page={page} />
       <div class="top-tools">
         <Liveness />
-        <button type="button" title="Ctrl-K" onClick={openPalette}>
-          Search
+        <button type="button" title="Search and commands (Ctrl-K)" onClick={openPalette}>
+          Find
         </button>
-        <button type="button" title="?" onClick={openHelp}>
-          Shortcuts
+        <button type="button" title="Keyboard shortcuts (?)" onClick={openHelp}>
+          Keys
         </button>
         <button type="button" title="Switch between local time and UTC" onClick={switchZone}>
           {useStore(zone) === "UTC" ? "UTC" : "Local"}

@@ -5,6 +5,7 @@ export type AuditChange = AuditRecord["changes"][number];
 
 export function changeText({ field, before, after }: AuditChange): string {
   if (after === undefined) return `${field} removed (was ${before})`;
+  if (field === "state" && before === undefined) return after;
   return before === undefined
     ? `${field} set to ${after}`
     : `${field} changed from ${before} to ${after}`;

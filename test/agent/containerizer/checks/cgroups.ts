@@ -54,7 +54,7 @@ export const cgroupChecks: Checks = {
       );
       assert.match(
         describeTermination(termination),
-        /^Memory limit exceeded: limit 24 MB, most used 2[34]/,
+        /^Memory limit exceeded: limit 24 MB, peak usage 2[34]/,
       );
     }),
 

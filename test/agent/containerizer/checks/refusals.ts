@@ -56,7 +56,7 @@ export const refusalChecks: Checks = {
     inLab(kind, async (lab) => {
       assert.match(
         await refusal(lab, { user: "no-such-user" }),
-        /No user 'no-such-user' in \/etc\/passwd/,
+        /User 'no-such-user' was not found in \/etc\/passwd/,
       );
     }),
 

@@ -202,7 +202,7 @@ export const resourceChecks: Checks = {
     inLab(kind, async (lab) => {
       const isolation: ReadonlySet<Isolator> = new Set(["cgroups/cpu", "gpu/nvidia"]);
       const checked = await containerizers[kind].check({ ...lab.options, isolation });
-      const why = "--isolation names gpu/nvidia, but nvidia-smi lists no GPU";
+      const why = "--isolation includes gpu/nvidia, but nvidia-smi lists no GPU";
       assert.deepEqual(checked, { ok: false, error: { why } });
     }),
 

@@ -122,7 +122,7 @@ test("a task that is killed ends its own wait; the download goes on for the othe
   const second = fetch(cache, { value: `${url}/f` });
   await begun;
   killed.abort();
-  expect((await first).error).toMatch(/cancelled/);
+  expect((await first).error).toMatch(/canceled/);
   finish();
   expect(read((await second).sandbox, "f")).toBe("content");
   expect(asked).toHaveLength(1);

@@ -208,7 +208,9 @@ describe("HTTP", () => {
     expect(await fetchInto(sandbox, [`${url}/a`])).toBeUndefined();
     expect(read(sandbox, "a")).toBe("bytes");
     expect(await fetchInto(sandbox, [`${url}/loop`])).toMatch(/redirected more than 10 times/);
-    expect(await fetchInto(sandbox, [`${url}/odd`])).toMatch(/redirected to 'ftp:'/);
+    expect(await fetchInto(sandbox, [`${url}/odd`])).toMatch(
+      /redirected to the unsupported protocol 'ftp:'/,
+    );
   });
 
   test("a non-200 response or unreachable server is reported with the URI and cause", async () => {
@@ -243,10 +245,12 @@ describe("HTTP", () => {
   test("more than the bound is a failure", async () => {
     const { sandbox, from } = folders();
     const url = await serve((_request, response) => response.end("x".repeat(2_000)));
-    expect(await fetchInto(sandbox, [`${url}/x`], { bytesMax: 1_000 })).toMatch(/more than 1000/);
+    expect(await fetchInto(sandbox, [`${url}/x`], { bytesMax: 1_000 })).toMatch(
+      /limit of 1000 bytes/,
+    );
     writeFileSync(join(from, "big"), "x".repeat(2_000));
     expect(await fetchInto(sandbox, [`${from}/big`], { bytesMax: 1_000 })).toMatch(
-      /more than 1000/,
+      /limit of 1000 bytes/,
     );
   });
 
@@ -302,7 +306,9 @@ describe("archives", () => {
     writeFileSync(join(from, "f.gz"), gzipSync("F".repeat(100_000)));
     expect(await fetchInto(sandbox, [`${from}/f.gz`])).toBeUndefined();
     expect(read(sandbox, "f")).toBe("F".repeat(100_000));
-    expect(await fetchInto(sandbox, [`${from}/f.gz`], { bytesMax: 50_000 })).toMatch(/more than/);
+    expect(await fetchInto(sandbox, [`${from}/f.gz`], { bytesMax: 50_000 })).toMatch(
+      /limit of 50000 bytes/,
+    );
   });
 
   test("an archive with a member that leaves the sandbox is refused whole", async () => {

@@ -22,9 +22,9 @@ test.each([
   ["http://h", /no file name/],
   ["http://h/", /no file name/],
   ["http://h/a/..", /no file name/],
-  ["a/b", /relative path/],
+  ["a/b", /path is relative/],
   ["file://other/a", /another host/],
-  ["http://[/a", /not a URL/],
+  ["http://[/a", /URL is not valid/],
   ["/a\0b", /NUL/],
 ])("%s is refused", (value, why) => {
   expect(plan(value)).toMatch(why);

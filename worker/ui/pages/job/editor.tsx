@@ -16,9 +16,9 @@ import { differencesOf } from "../../text/differences.ts";
 import { DueTimes } from "./due-times.tsx";
 
 const example = (): string => `name: hello
-cmd: date
+command: date
 cpus: 0.1
-mem: 64
+mem: 64M
 schedule:
   cron: "30 2 * * MON-FRI"
   zone: ${new Intl.DateTimeFormat().resolvedOptions().timeZone}

@@ -163,7 +163,7 @@ function Share({
         {bracket("guarantee")}
         {bracket("limit")}
       </span>
-      {share} <small>{`fair share ${percent(due)}`}</small>
+      {share} <small>{`(fair share ${percent(due)})`}</small>
     </span>
   );
 }

@@ -10,11 +10,12 @@ import { openDialog } from "../../parts/dialog.tsx";
 import { type Draft, FileEditor, formatOf, jsonOfFile } from "../../parts/file-editor.tsx";
 import { Planned } from "./planned.tsx";
 
-const EXAMPLE = `id: /hello
-cmd: python3 -m http.server $PORT0
+const EXAMPLE = `name: hello
+command: python3 -m http.server $PORT_HTTP
+ports: [http]
 instances: 2
 cpus: 0.1
-mem: 64
+mem: 64M
 healthChecks:
   - protocol: HTTP
     path: /
