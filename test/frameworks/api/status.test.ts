@@ -20,6 +20,19 @@ async function openCluster(options = {}) {
   return { ...shell, rimrock, crash, scrape };
 }
 
+test("why and events name services, not the framework or the task ID", async () => {
+  const { cluster, deploy, rimrock } = await openCluster();
+  await deploy(app("shop/web", { cpus: 8 }));
+  const { json } = await cluster.request("GET", "/why?resources=cpus:1");
+  expect(json.groups).toMatchObject([
+    { text: expect.stringContaining("mostly of services in the role '*'") },
+  ]);
+  expect(Object.keys(json.groups[0].holder)).toEqual(["framework_id", "framework_name", "role"]);
+  const { out } = await rimrock("events --since 1h");
+  expect(out).toContain("Task of service /shop/web on agent-1 is running");
+  expect(out).toContain("Framework marathon (the built-in scheduler for services) joined");
+});
+
 test("status lists an outage first, and says how to see what it leaves out", async () => {
   const { cluster, deploy, rimrock } = await openCluster({ agents: 2 });
   await deploy(app("zdb", WITH_VOLUME));

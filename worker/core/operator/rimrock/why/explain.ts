@@ -22,7 +22,7 @@ import { holdsResources } from "../../../facts/task.ts";
 import type { AgentStanding } from "../../../state/agent-connection.ts";
 import type { AgentRow, Client, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import { ANY_FRAMEWORK, type Finding, type Problem } from "./finding.ts";
+import { ANY_FRAMEWORK, type Finding, type NamedClient, type Problem } from "./finding.ts";
 import { findingSeen } from "./hidden.ts";
 import { Standings } from "./standings.ts";
 
@@ -40,7 +40,7 @@ export interface Scene {
   readonly seen: MasterState;
   readonly nowMs: number;
   readonly standings: Standings;
-  nameOf(client: { readonly frameworkId: string; readonly role: string }): rimrock.ClientName;
+  nameOf(client: { readonly frameworkId: string; readonly role: string }): NamedClient;
 }
 
 /** Yields where the reader may pause. */
