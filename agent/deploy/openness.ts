@@ -47,8 +47,8 @@ export function decideOpenness(survey: Survey): Openness {
 
 function choiceText(survey: Survey): string {
   return `'${survey.name}' does not use authentication yet. The upgrade keeps its state, but once authentication is required:
-  * Agents are denied access until they are upgraded and join with a token. Their tasks keep running,
-    but are reported as unreachable or lost, so frameworks may replace them.
+  * Agents are denied access until they are upgraded and join with a token. Their tasks keep
+    running, but are reported as unreachable or lost, so frameworks may replace them.
   * Frameworks are denied access until they send a token or a password.
 Nothing was changed. Choose:
   ${deployCommand(survey, "--open")}     keep authentication disabled, distribute credentials, then use --close

@@ -56,7 +56,7 @@ test.each([
   ["--authenticate_agents", { variable: "yes" }, "requires it"],
   ["", { variable: "true" }, "set it to yes, no"],
   ["--authenticate_http_readonly=", {}, "true or false"],
-  ["--no-authenticate_http_readonly=true", {}, "no flag"],
+  ["--no-authenticate_http_readonly=true", {}, "unknown flag"],
   ["--http_authenticators=kerberos", {}, "basic"],
 ])("'%s' with %j is refused", (flags, circumstances, why) => {
   expect(() => opened(flags, circumstances)).toThrow(why);
