@@ -78,5 +78,8 @@ export function capacityFor(
   }
   const some = `Only ${formatNumber(sites.length)} of ${formatNumber(instances)} instances can be placed`;
   const why = failuresText(failures, agents.length).replace(/^./, (first) => first.toLowerCase());
-  return { sites, sentence: `${some}. For the next instance: ${why}` };
+  return {
+    sites,
+    sentence: `${some}${wish.areTotals ? ", even with no other tasks running" : ""}. For the next instance: ${why}`,
+  };
 }

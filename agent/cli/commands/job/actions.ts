@@ -158,7 +158,7 @@ export const remove = defineCommand({
       (it) => !names.includes(it),
     );
     if (orphans.length > 0)
-      warn(context, `this changes the parent jobs of ${lastOf(orphans, NAMED)}`);
+      warn(context, `these dependent jobs will lose a parent job: ${lastOf(orphans, NAMED)}`);
     const killed = running > 0 ? `, and kill ${formatCount(running, "run")}` : "";
     if (!yes)
       await confirmOrFail(context, `Delete ${lastOf(names, NAMED)} with all history${killed}?`);

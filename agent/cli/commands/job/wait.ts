@@ -93,12 +93,17 @@ export function pollRun(
 export function judge(context: CommandContext, run: JobRun): number {
   const { job, due, state, why = "", exit_code, started } = run;
   if (state === "succeeded") {
-    context.terminal.err(`${job} succeeded${started ? ` in ${runColumns.DURATION(run)}` : ""}.\n`);
+    context.terminal.err(
+      `Job ${job} succeeded${started ? ` in ${runColumns.DURATION(run)}` : ""}.\n`,
+    );
     return 0;
   }
   const hint = started
     ? `\n(to see the logs: ${shellLine(["rimrock", "job", "logs", job, due])})`
     : "";
-  warn(context, `${job} ${state === "failed" ? state : `was ${state}`}. ${printable(why)}${hint}`);
+  warn(
+    context,
+    `job ${job} ${state === "failed" ? state : `was ${state}`}. ${printable(why)}${hint}`,
+  );
   return exit_code || EXIT_NO_STATUS;
 }

@@ -1,15 +1,13 @@
-import type { Deployment, Service } from "../../../../worker/protocol/services/answers.ts";
+import type {
+  Deployment,
+  Obstacle,
+  Service,
+} from "../../../../worker/protocol/services/answers.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import { formatAmounts } from "../../../../worker/std/readable.ts";
 import { defineCommand } from "../../toolkit/command.ts";
-import {
-  applicable,
-  counted,
-  firstRows,
-  type Next,
-  printJson,
-  printPage,
-} from "../../toolkit/print.ts";
+import type { Columns } from "../../toolkit/list/listing.ts";
+import { applicable, firstRows, type Next, printJson, printPage } from "../../toolkit/print.ts";
 import { volumeColumns } from "../volume.ts";
 import { instanceColumns } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
@@ -46,24 +44,17 @@ export const show = defineCommand({
       services.versions(id, { limit }),
       services.history(id, { limit }),
     ]);
-    const cells = Object.values(instanceColumns);
     const instances = service.instances.map((it) =>
       it.why === service.why ? { ...it, why: undefined } : it,
     );
     const tables = Object.entries({
-      instances: firstRows(instances.map((instance) => cells.map((cell) => cell(instance)))),
-      volumes: firstRows(
-        (service.volumes ?? []).map((it) => Object.values(volumeColumns).map((cell) => cell(it))),
-      ),
-      "placement failures": service.obstacles.map(({ agents, reason, hostnames }) => [
-        counted(agents, "agent"),
-        reason,
-        hostnames.join(", "),
-      ]),
-      deployments: deployments.map((deployment) => deploymentRow(deployment, service.id)),
-      versions: versions.map((it) => Object.values(versionColumns).map((cell) => cell(it))),
+      instances: tableOf(instanceColumns, instances, firstRows),
+      volumes: tableOf(volumeColumns, service.volumes ?? [], firstRows),
+      "placement failures": tableOf(obstacleColumns, service.obstacles),
+      deployments: tableOf(deploymentColumns(service.id), deployments),
+      versions: tableOf(versionColumns, versions),
     }).map(([title, rows]) => ({ title, rows }));
-    const title = `${service.kind} ${service.id} is ${service.state}`;
+    const title = `${service.kind === "pod" ? "pod" : "service"} ${service.id} is ${service.state}`;
     const json = { ...service, versions, deployments };
     return printPage(
       { title, facts: factsOf(service), tables, next: nextSteps(service), json },
@@ -99,19 +90,31 @@ function programOf(spec: RunSpec): string {
   return [spec.container?.docker?.image, spec.cmd, ...spec.args].filter(Boolean).join(" ");
 }
 
-function deploymentRow(deployment: Deployment, serviceId: string): readonly string[] {
-  const { started, services, state, rolls_back, why = "" } = deployment;
-  const action = services.find(({ id }) => id === serviceId)?.action ?? "";
-  return [started, rolls_back ? "rollback" : action, state, state === "running" ? "" : why];
+type Rows = ReturnType<typeof firstRows>;
+
+/** The rows below a header. No items make no table. */
+function tableOf<T>(columns: Columns<T>, items: readonly T[], cut = (rows: Rows) => rows): Rows {
+  const rows = items.map((item) => Object.values(columns).map((cell) => cell(item)));
+  return rows.length === 0 ? [] : [Object.keys(columns), ...cut(rows)];
 }
 
-export function nextSteps({
-  id,
-  state,
-  deployment,
-  last_failure,
-  instances,
-}: Service): readonly Next[] {
+const obstacleColumns: Columns<Obstacle> = {
+  AGENTS: ({ agents }) => String(agents),
+  REASON: ({ reason }) => reason,
+  HOSTS: ({ hostnames }) => hostnames.join(", "),
+};
+
+function deploymentColumns(serviceId: string): Columns<Deployment> {
+  return {
+    STARTED: ({ started }) => started,
+    ACTION: ({ services, rolls_back }) =>
+      rolls_back ? "rollback" : (services.find(({ id }) => id === serviceId)?.action ?? ""),
+    STATE: ({ state }) => state,
+    REASON: ({ state, why = "" }) => (state === "running" ? "" : why),
+  };
+}
+
+function nextSteps({ id, state, deployment, last_failure, instances }: Service): readonly Next[] {
   return applicable([
     [state === "paused", `service promote ${id}`, "promote the canary deployment"],
     [deployment, `service cancel ${id}`, "cancel and roll back the deployment"],

@@ -19,7 +19,10 @@ export async function run(asking: Asking<"POST /jobs/run">): Promise<JobRun> {
   const { key, ...given } = parametersOf(asking, { name: anyText, key: requestKey });
   const document = (await req.arrayBuffer()).byteLength === 0 ? {} : await bodyOf(asking);
   const { name } = jobNamed(visit, given.name);
-  const input = valid(parseInput(visit.state().definitionOf(name), document), "The run");
+  const input = valid(
+    parseInput(visit.state().definitionOf(name), document),
+    "The request to run the job",
+  );
   const [started] = affectedBy(visit, { type: "RUN", name, input, key });
   asking.status(201);
   return defined(started, "RUN replies with its run");

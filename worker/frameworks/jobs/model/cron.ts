@@ -70,7 +70,9 @@ const NAMED: ReadonlyMap<string, string> = new Map([
 export function parseCron(given: string): Result<Cron, string> {
   const text = NAMED.get(given.trim().toLowerCase()) ?? given.trim().toUpperCase();
   if (text.startsWith("@"))
-    return err(`is not a known schedule name; use one of ${[...NAMED.keys()].join(", ")}`);
+    return err(
+      `is not a known schedule name; use a cron expression like '*/5 * * * *', or one of ${[...NAMED.keys()].join(", ")}`,
+    );
   const written = text.split(/\s+/).map((part) => (part === "?" ? "*" : part));
   const parts = written.length === 5 ? ["0", ...written] : written;
   if (parts.length !== FIELDS.length) {

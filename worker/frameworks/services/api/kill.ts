@@ -69,7 +69,11 @@ export function instanceNamed(
 ): InstanceRow {
   const { id } = serviceNamed(visit, serviceId);
   const [found, other] = instancesOfService(visit.state(), id).filter((it) => isNamed(it, name));
-  if (found === undefined) refuse(404, `Service '${id}' has no instance '${cutText(name, 200)}'.`);
+  if (found === undefined)
+    refuse(
+      404,
+      `Service '${id}' has no instance '${cutText(name, 200)}'. See: rimrock service instances ${id}`,
+    );
   return other
     ? refuse(
         409,

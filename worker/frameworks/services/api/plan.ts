@@ -84,7 +84,8 @@ function plannedService(state: State, change: Described): PlannedService {
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
   const fields = before && spec ? differences(before.spec, spec) : [];
   const facts = { outdated: stopped, isEdited: fields.length > 0 };
-  const title = spec ? titleOf(change, spec, facts) : `Delete ${id} (stops ${counted(stopped)})`;
+  const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";
+  const title = spec ? titleOf(change, spec, facts) : `Delete ${id}${stops}`;
   const isRolling = spec && kind === "RESTART" && stopped > 0;
   const notes = [...(isRolling ? rolloutNotes(spec, change) : []), ...data.notes];
   return {

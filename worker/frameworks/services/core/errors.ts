@@ -6,7 +6,7 @@ const ERRORS = {
   FORBIDDEN: ({ reason }: { reason: string }) => reason,
   LOCKED: ({ deploymentIds }: { deploymentIds: readonly string[] }) =>
     `Deployment ${deploymentIds.join(", ")} is still in progress for this service. ` +
-    "Wait for it to finish, cancel it, or override it with --force (API: force=true).",
+    "Wait for it ('rimrock service wait'), cancel it ('rimrock service cancel'), or override it with --force (API: force=true).",
   OVER_SHARE: ({ reason }: { reason: string }) => `${reason}.`,
   TOO_LARGE:
     "The change affects too many services for one deployment. Deploy them in smaller batches.",

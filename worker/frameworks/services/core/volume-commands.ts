@@ -74,7 +74,10 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
 export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VOLUMES">): Reply {
   const { state } = turn;
   const stray = state.strays.get(command.key);
-  if (stray?.kind !== "VOLUME") return conflict("The volume is already attached.");
+  if (stray?.kind !== "VOLUME")
+    return conflict(
+      "The volume is already attached to an instance. Only detached volumes can be attached.",
+    );
   const { serviceId: id, role, volumes = [] } = stray;
   const service = findService(state, caller, id);
   if (service === undefined) return err({ code: "SERVICE_NOT_FOUND", id });

@@ -1,6 +1,7 @@
 /** What a service or an instance waits for, in one sentence. */
 
 import { shortId } from "../../../protocol/ids.ts";
+import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { crashLoopText, failureClause } from "./backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./fleet.ts";
@@ -59,8 +60,8 @@ export function pinnedText(instance: InstanceRow, agentState: string): string {
   return `${pinned}, and that agent is ${agentState}. Run: rimrock agent reactivate ${host}`;
 }
 
-function nameOf({ member }: InstanceRow): string {
-  return member === undefined ? "An instance" : `Member ${member}`;
+function nameOf(instance: InstanceRow): string {
+  return `${instance.member === undefined ? "Instance" : "Member"} ${instanceName(instance)}`;
 }
 
 function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string | undefined {
