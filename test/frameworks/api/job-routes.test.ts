@@ -16,7 +16,7 @@ test("a bad request is refused with a sentence, and changes nothing", async () =
     ["POST /jobs", 400, "twice", [job("b"), job("b")]],
     ["POST /jobs", 422, "anyway", job("b", { mem: 1e6 })],
     ["POST /jobs?plan", 400, "true or false", job("b")],
-    ["POST /jobs/preview", 422, "never due", { cron: "0 0 30 2 *" }],
+    ["POST /jobs/preview", 422, "never triggers", { cron: "0 0 30 2 *" }],
     ["POST /jobs/run?name=a", 422, "not a parameter", { parameters: { X: "1" } }],
     ["POST /jobs/kill?name=a&due=", 400, "empty"],
     ["POST /jobs/retry?name=a", 409, "not run yet"],

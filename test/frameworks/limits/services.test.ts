@@ -154,7 +154,10 @@ test("cancelling a scale-down cannot take the cluster above its total", async ()
     .tally("serviceTasks")
     .add("greedy", TOTALS.serviceTasks.total - 2);
   const cancelled = await greedy("DELETE", `/v2/deployments/${deploymentId}`);
-  expect([cancelled.status, cancelled.text]).toEqual([409, expect.stringContaining("total")]);
+  expect([cancelled.status, cancelled.text]).toEqual([
+    409,
+    expect.stringContaining("cluster-wide limit"),
+  ]);
 });
 
 test("beyond its share of old versions, a team loses its own oldest", async () => {

@@ -28,7 +28,10 @@ export class Quota {
     for (const { name, limit } of this.#above(role)) {
       const [kind, most] = Object.entries(limit).find(([it, max]) => (wanted[it] ?? 0) > max) ?? [];
       if (kind !== undefined)
-        return `Exceeds the ${resourceNoun(kind)} quota of role '${name}': needs ${formatAmount(kind, wanted[kind])}, the limit is ${formatAmount(kind, most)}.`;
+        return (
+          `Exceeds the ${resourceNoun(kind)} quota of role '${name}': ` +
+          `needs ${formatAmount(kind, wanted[kind])}, the limit is ${formatAmount(kind, most)}.`
+        );
     }
     return undefined;
   }
@@ -40,7 +43,10 @@ export class Quota {
         const has = Math.max(0, amount);
         if ((wanted[kind] ?? 0) <= has + TOLERANCE) continue;
         const shown = formatAmount(kind, Math.round(has * 1_000) / 1_000);
-        return `Insufficient ${resourceNoun(kind)} quota in role '${name}': needs ${formatAmount(kind, wanted[kind])}, ${has === 0 ? "none" : `only ${shown}`} is left.`;
+        return (
+          `Insufficient ${resourceNoun(kind)} quota in role '${name}': ` +
+          `needs ${formatAmount(kind, wanted[kind])}, ${has === 0 ? "none" : `only ${shown}`} is left.`
+        );
       }
     }
     return undefined;

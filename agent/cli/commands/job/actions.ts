@@ -72,7 +72,10 @@ ${WAIT_HELP}`,
 export const retry = defineCommand({
   name: "job retry",
   summary: "Retry a failed run and the jobs that depend on it",
-  description: `TIME is a scheduled time from "rimrock job history" (default: the latest). Jobs in the\ndependency graph that already succeeded for that time do not run again.\n\n${WAIT_HELP}`,
+  description: `TIME is a scheduled time from "rimrock job history" (default: the latest). Jobs in the
+dependency graph that already succeeded for that time do not run again.
+
+${WAIT_HELP}`,
   flags: waitFlags,
   operands: runOperands,
   examples: ["rimrock job retry report --wait", "rimrock job retry backup 2027-01-31T01:30Z"],

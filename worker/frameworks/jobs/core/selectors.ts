@@ -110,6 +110,9 @@ function whyBehind(state: State, name: string): string {
   if (task?.state === "TASK_UNREACHABLE")
     return `An earlier run is on agent ${task.site.hostname}, which is unreachable. This run is pending until that agent returns or is marked gone.`;
   if (task?.state === "TASK_UNKNOWN")
-    return `An earlier run was on agent ${task.site.hostname}, which the master no longer knows. To continue, kill that run with: rimrock job kill ${name} TIME`;
+    return (
+      `An earlier run was on agent ${task.site.hostname}, which the master no longer knows. ` +
+      `To continue, kill that run with: rimrock job kill ${name} TIME`
+    );
   return "Waiting for an earlier run of this job to finish.";
 }

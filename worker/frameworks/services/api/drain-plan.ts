@@ -85,7 +85,9 @@ function pinned(
     instancesOf(spec) > 1
       ? " Before the drain deadline, the instance stops only if enough other instances are ready."
       : "";
-  const message = `The instance is pinned to this agent ${cause}, so it is stopped until the agent is reactivated. Ready instances on other agents: ${left}.${wait}`;
+  const message =
+    `The instance is pinned to this agent ${cause}, so it is stopped until the agent is reactivated. ` +
+    `Ready instances on other agents: ${left}.${wait}`;
   return { disrupted: true, message };
 }
 

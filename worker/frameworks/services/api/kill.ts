@@ -90,6 +90,7 @@ function checkMode(instance: InstanceRow, mode: KillMode): void {
   if (mode === "replace" && reservation?.volumeIds.length && lostSinceMs === undefined)
     refuse(
       409,
-      `Instance ${name} cannot be replaced: its volumes are on agent ${site?.hostname}, which is still reachable. To move the volumes, see: rimrock volume create --help`,
+      `Instance ${name} cannot be replaced: its volumes are on agent ${site?.hostname}, which is still reachable. ` +
+        `To move the volumes, see: rimrock volume create --help`,
     );
 }

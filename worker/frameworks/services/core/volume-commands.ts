@@ -36,7 +36,10 @@ export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): st
   if (instance === undefined) return undefined;
   const before = state.services.get(id) ?? definitionOf(state, instance);
   if (!mayChange(caller, ownedOf(before)))
-    return `Not authorized to use the service ID '${id}': volumes are still kept for a deleted service with that ID, which belonged to another principal or role.`;
+    return (
+      `Not authorized to use the service ID '${id}': ` +
+      `volumes are still kept for a deleted service with that ID, which belonged to another principal or role.`
+    );
   const isResized = !isSameJson(volumeSizesOf(before.spec), volumeSizesOf(spec));
   return isResized && !isAuthorized(caller, { type: "RESIZE_VOLUME", role })
     ? `Not authorized to resize volumes in the role '${role}'.`
@@ -93,7 +96,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   const pathsOf = (sizes: readonly VolumeSize[]) => sizes.map(({ path }) => path).sort();
   if (spec.role !== role || !isSameJson(pathsOf(volumes), pathsOf(volumeSizesOf(spec))))
     return conflict(
-      `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. Copy the data with rimrock volume download and upload.`,
+      `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. Copy the data with 'rimrock volume download' and 'upload'.`,
     );
   const member = spec.rimrock.set && memberInId(stray.id);
   if (member !== undefined && !(member < Math.max(instancesOf(spec), service.stoppedCount ?? 0)))

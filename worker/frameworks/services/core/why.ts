@@ -68,7 +68,10 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
   const { site, launch, goal } = instance;
   const name = nameOf(instance);
   if (instance.lostSinceMs !== undefined && fleet.keepsUnreachable) {
-    return `${name} may still be running on ${site?.hostname}, which is unreachable. If the machine is permanently down, run: rimrock agent gone ${shortId(site?.agentId ?? "")}`;
+    return (
+      `${name} may still be running on ${site?.hostname}, which is unreachable. ` +
+      `If the machine is permanently down, run: rimrock agent gone ${shortId(site?.agentId ?? "")}`
+    );
   }
   if (instance.lostSinceMs !== undefined && goal === "RUNNING") {
     const leftMs = expungeMsOf(fleet, instance) - nowMs;

@@ -28,7 +28,8 @@ import { noRoomToGrow } from "./growth.ts";
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
 const STUCK =
-  "The rolling update would stall: there is no capacity to start a new instance before an old instance stops. Lower upgradeStrategy.minimumHealthCapacity to stop an old instance first.";
+  "The rolling update would stall: there is no capacity to start a new instance before an old instance stops. " +
+  "Lower upgradeStrategy.minimumHealthCapacity to stop an old instance first.";
 
 export interface Wish {
   readonly spec: RunSpec;

@@ -34,7 +34,8 @@ const idPath = v.pipe(
   v.maxLength(ID_LENGTH, `must not be longer than ${ID_LENGTH} characters`),
   v.check(
     (path) => segmentsOf(path).every(isSegment),
-    `must fully match regular expression '${PART.source}' in each part between slashes and dots: use only lowercase letters, digits and hyphens, with no hyphen at the start or end`,
+    `must fully match regular expression '${PART.source}' in each part between slashes and dots: ` +
+      `use only lowercase letters, digits and hyphens, with no hyphen at the start or end`,
   ),
 );
 

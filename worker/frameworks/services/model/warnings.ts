@@ -13,7 +13,8 @@ export function specWarnings(spec: RunSpec): string[] {
     .find((name) => /^vip_?\d{0,5}$/i.test(name));
   if (vip !== undefined) {
     warnings.push(
-      `The port label ${vip} is ignored: Rimrock has no virtual IPs. Use the DNS name ${dnsNameOf(spec.id)} with the agent's --dns, or 'rimrock service proxy'.`,
+      `The port label ${vip} is ignored: Rimrock has no virtual IPs. ` +
+        `Use the DNS name ${dnsNameOf(spec.id)} with the agent's --dns, or 'rimrock service proxy'.`,
     );
   }
   const proxyLabels = ignoredProxyLabels(spec.labels, ports.length);
