@@ -39,7 +39,7 @@ test("every command is reachable from the overview, through the help of its noun
 
 test("each noun is in one group, and is explained unless it is a command itself", () => {
   const grouped = Object.values(HELP_GROUPS).flat();
-  expect(grouped.filter((noun) => nouns.includes(noun)).sort()).toEqual(nouns.toSorted());
+  expect(grouped.sort()).toEqual(nouns.toSorted());
   const unexplained = nouns.filter((noun) => !names.includes(noun) && !NOUN_MEANINGS[noun]);
   expect(unexplained).toEqual([]);
 });

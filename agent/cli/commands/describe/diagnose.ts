@@ -1,5 +1,6 @@
 /** The output of `rimrock why NAME`: whether an object is healthy, why not, and what to do next. */
 
+import { shortId } from "../../../../worker/protocol/ids.ts";
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -172,7 +173,7 @@ const DIAGNOSERS: {
       next: applicable([
         [true, `logs ${id}`, "show its output"],
         [!isGood, `task show ${id}`, "show its status history"],
-        [!isGood, `agent show ${agent_id.value}`, "check its machine"],
+        [!isGood, `agent show ${shortId(agent_id.value)}`, "check its machine"],
       ]),
     };
   },
