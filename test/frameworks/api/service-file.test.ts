@@ -34,15 +34,15 @@ test.each([
 });
 
 test.each([
-  ["empty.json", "", "holds no definition"],
-  ["comma.json", '{\n"id": "web",\n}', "in line 3"],
-  ["latin.json", Buffer.from(JSON.stringify(WEB), "latin1"), "line 1 is not in UTF-8"],
+  ["empty.json", "", "contains no definition"],
+  ["comma.json", '{\n"id": "web",\n}', "on line 3"],
+  ["latin.json", Buffer.from(JSON.stringify(WEB), "latin1"), "line 1 is not valid UTF-8"],
   ["twice.yaml", "id: a\nid: b\n", "unique at line 2"],
   ["twice.json", '{\n"mem": 1,\n"m\\u0065m": 2}', 'line 3 repeats the key "mem" of line 2'],
   ["nested.json", '[{"env": {"A": "{", "A": ""}}]', 'repeats the key "A"'],
   ["expands.yaml", DOUBLING, "once its aliases are expanded"],
   ["tag.yaml", "id: !Ref name\n", "!Ref"],
-  ["loop.yaml", "&a { id: *a }\n", "contains itself"],
+  ["loop.yaml", "&a { id: *a }\n", "circular reference"],
   ["prose.txt", "hello", "an object"],
   ["unset.ts", "export default { instances: Number(undefined) };", "instances is NaN"],
   ["named.ts", "export const web = {};", "no default export"],

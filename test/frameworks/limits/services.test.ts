@@ -191,7 +191,8 @@ test("versions that are dropped by their number or age no longer count", async (
   const { cluster, greedy, holdings } = await begin();
   const held = () => holdings().tally("oldVersionBytes").of("greedy");
   const amounts: number[] = [];
-  for (let at = 100; at < 160; at++) {
+  // In the end, the numbers of all stored versions have two digits.
+  for (let at = 100; at < 170; at++) {
     await greedy("PUT", "/v2/apps/first", { cmd: `./v${at}` });
     amounts.push(held());
   }

@@ -20,10 +20,10 @@ export const journeys: Journeys = {
     await expect.poll(() => page.getByLabel("CPUs").inputValue()).toBe("9999");
     await command.fill(`echo '${MARKUP}'`);
     await page.reload();
-    await page.getByText(/The run would be pending.*less than 9,999 cpus/).waitFor();
+    await page.getByText(/The run would be pending.*Insufficient CPU.*needs 9,999/).waitFor();
     await press("Run");
     await heading("greet is pending");
-    await page.getByText(/less than 9,999 cpus/).waitFor();
+    await page.getByText(/Insufficient CPU.*needs 9,999/).waitFor();
     await visit("runs?state=waiting");
     const link = page.getByRole("link", { name: /^greet-/ });
     await link.waitFor();

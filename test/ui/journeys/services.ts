@@ -127,7 +127,7 @@ export const journeys: Journeys = {
     await page.getByRole("option", { name: "Service /trouble/indexer" }).click();
     await page
       .getByRole("table", { name: "Placement failures" })
-      .getByText("cpus")
+      .getByText("short of CPU (needs 640)")
       .first()
       .waitFor();
     await inspect("service-waiting");

@@ -96,7 +96,8 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   const pathsOf = (sizes: readonly VolumeSize[]) => sizes.map(({ path }) => path).sort();
   if (spec.role !== role || !isSameJson(pathsOf(volumes), pathsOf(volumeSizesOf(spec))))
     return conflict(
-      `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. Copy the data with 'rimrock volume download' and 'upload'.`,
+      `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. ` +
+        `Copy the data with 'rimrock volume download' and 'upload'.`,
     );
   const member = spec.rimrock.set && memberInId(stray.id);
   if (member !== undefined && !(member < Math.max(instancesOf(spec), service.stoppedCount ?? 0)))
