@@ -20,8 +20,10 @@ import {
   printPage,
   resourcesText,
   scalarIn,
+  span,
 } from "../toolkit/print.ts";
-import { allTasks, longName } from "../toolkit/task-place.ts";
+import { shownName } from "../toolkit/task-aliases.ts";
+import { allTasks, uniqueName } from "../toolkit/task-place.ts";
 
 const frameworkList = defineList({
   name: "framework list",
@@ -213,7 +215,7 @@ function pageOf(known: KnownFramework, tasks: readonly mesos.Task[]): Page {
       roles: plain.roles.join(", "),
       allocated: resourcesText(plain.allocated),
       offered: resourcesText(plain.offered),
-      "failover timeout": `${plain.failover_timeout} s`,
+      "failover timeout": span(plain.failover_timeout),
       user: plain.user,
       principal: plain.principal ?? undefined,
       capabilities: capabilities.join(", "),
@@ -228,8 +230,8 @@ function pageOf(known: KnownFramework, tasks: readonly mesos.Task[]): Page {
         title: ended === 0 ? "tasks" : `tasks (${ended} completed, not shown)`,
         rows: firstRows(
           alive.map((task) => [
-            longName(task),
-            task.name,
+            uniqueName(task),
+            shownName({ id: task.task_id.value, name: task.name }),
             task.state,
             shortId(task.agent_id.value),
           ]),

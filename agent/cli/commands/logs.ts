@@ -8,6 +8,7 @@ import { findOutput, type KeptOutput, outputPlace } from "../../../worker/sdk/ta
 import { MOMENT_FORM, parseMomentMs } from "../../../worker/std/moment.ts";
 import {
   type CommandContext,
+  CommandExit,
   defineCommand,
   type FlagValues,
   failUsage,
@@ -19,7 +20,7 @@ import { printable, warn } from "../toolkit/print.ts";
 import { TASK_HELP, taskLabel } from "../toolkit/task-aliases.ts";
 import { isAlive, lookUpTask } from "../toolkit/task-lookup.ts";
 import { idsOf, outputSink } from "../toolkit/task-place.ts";
-import { failIfWaiting, untilLaunched } from "../toolkit/waiting-run.ts";
+import { failIfNamedRunWaits, failIfWaiting, untilLaunched } from "../toolkit/waiting-run.ts";
 
 /** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;
@@ -73,7 +74,10 @@ ${TASK_HELP}`,
     }
     const choice = logChoice(values, context);
     await (values.follow ? untilLaunched : failIfWaiting)(context, word);
-    const task = await lookUpTask(context, word);
+    const task = await lookUpTask(context, word).catch(async (error: unknown) => {
+      if (error instanceof CommandExit && word !== "") await failIfNamedRunWaits(context, word);
+      throw error;
+    });
     return await untilInterrupted(context, (signal) =>
       showLogs(context, { ...choice, task }, signal),
     );

@@ -24,18 +24,18 @@ const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
 
 /** Translates the API calls named in the master's advice into commands. */
 const COMMANDS: readonly (readonly [advice: RegExp, command: string])[] = [
-  [/'(rimrock [a-z ]+)' \([A-Z_]+\)/g, "$1"],
+  [/'(rimrock [a-z ]+)' \([A-Z_]+\)/g, "`$1`"],
   [/\bset '(force|anyway)'/g, "use --$1"],
   [
     /\broll it back, or force the change/g,
     "roll it back with rimrock service cancel, or use --force",
   ],
-  [/\bGET_QUOTA\b/g, "rimrock quota list"],
-  [/\bUPDATE_QUOTA\b/g, "rimrock quota set"],
-  [/\bGET_AGENTS\b/g, "rimrock agent list"],
-  [/\bGET_MAINTENANCE_STATUS\b/g, "rimrock maintenance status"],
-  [/\bUPDATE_MAINTENANCE_SCHEDULE\b/g, "rimrock maintenance schedule"],
-  [/\bSTOP_MAINTENANCE\b/g, "rimrock maintenance stop"],
+  [/\bGET_QUOTA\b/g, "`rimrock quota list`"],
+  [/\bUPDATE_QUOTA\b/g, "`rimrock quota set`"],
+  [/\bGET_AGENTS\b/g, "`rimrock agent list`"],
+  [/\bGET_MAINTENANCE_STATUS\b/g, "`rimrock maintenance status`"],
+  [/\bUPDATE_MAINTENANCE_SCHEDULE\b/g, "`rimrock maintenance schedule`"],
+  [/\bSTOP_MAINTENANCE\b/g, "`rimrock maintenance stop`"],
 ];
 
 /** Has no trailing newline. */

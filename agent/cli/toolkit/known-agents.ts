@@ -136,7 +136,15 @@ export async function findAgent(operator: Operator, word: string): Promise<Known
 
 export function agentAmong(known: readonly KnownAgent[], word: string): KnownAgent {
   const found = orFail(matching(word, known, agentNoun));
-  return orFail(onlyOne(word, found, agentNoun));
+  return onlyAgent(word, found);
+}
+
+/** If several agents match, the error lists their short ids, unless those are ambiguous too. */
+function onlyAgent(word: string, found: readonly KnownAgent[]): KnownAgent {
+  const areDistinct = new Set(found.map(({ id }) => shortId(id))).size === found.length;
+  const textOf = (agent: KnownAgent): string =>
+    agentNoun.textOf(areDistinct ? { ...agent, id: shortId(agent.id) } : agent);
+  return orFail(onlyOne(word, found, { ...agentNoun, textOf }));
 }
 
 /**
@@ -149,7 +157,7 @@ export async function namedAgent(operator: Operator, word: string): Promise<Name
   const known = await knownAgents(operator);
   const found = matching(word, known, agentNoun);
   if (found.ok) {
-    const agent = orFail(onlyOne(word, found.value, agentNoun));
+    const agent = onlyAgent(word, found.value);
     return { id: agent.id, label: `agent ${agentLabel(agent)}` };
   }
   if (!/^S\d+$/.test(word))

@@ -25,6 +25,11 @@ export function taskLabel({ task_id }: Pick<mesos.Task, "task_id">): string {
   return `${service}/${instanceName({ id: instance })}${container === APP_TASK ? "" : `/${container}`}`;
 }
 
+/** The NAME column for people: `/shop/web` instead of `web.shop`. */
+export function shownName({ id, name }: { readonly id: string; readonly name: string }): string {
+  return workloadNamesOf({ task_id: { value: id } })[0] ?? name;
+}
+
 /** The names of the task's service or job. */
 export function workloadNamesOf({ task_id }: Pick<mesos.Task, "task_id">): readonly string[] {
   const job = parseTaskId(task_id.value);

@@ -60,8 +60,8 @@ export function chooseTask(
 
 const OTHERS_SHOWN = 5;
 
-/** Distinguishes the tasks that one word matches. */
-function uniqueName(task: mesos.Task): string {
+/** Distinguishes tasks with the same id in different frameworks. Commands accept this name. */
+export function uniqueName(task: mesos.Task): string {
   return taskLabel(task) === task.task_id.value ? longName(task) : taskLabel(task);
 }
 

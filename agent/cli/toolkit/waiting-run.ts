@@ -27,6 +27,14 @@ export async function untilLaunched(context: CommandContext, word: string): Prom
   }
 }
 
+/** Also takes a run's name. Call it only after no task was found by that name. */
+export async function failIfNamedRunWaits(context: CommandContext, name: string): Promise<void> {
+  const page = await context.operator.runs.list({ run: name, state: "live" }).catch((error) => {
+    if (!SchedulerError.is(error)) throw error;
+  });
+  for (const { id } of page?.runs ?? []) await failIfWaiting(context, id);
+}
+
 async function waitingRun({ operator }: CommandContext, word: string): Promise<Run | undefined> {
   if (!RUN_ID.test(word)) return undefined;
   try {

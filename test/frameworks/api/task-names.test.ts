@@ -51,7 +51,10 @@ test("services, instances, members, containers and jobs name their tasks", async
 test("task kill takes one member, and refuses to guess among a service's instances", async () => {
   const { cluster, db, rimrock } = await openCluster();
   expect((await rimrock("task kill /shop/db")).err).toContain("matches 2 tasks");
-  expect((await rimrock("task kill /shop/db/1")).code).toBe(0);
+  expect(await rimrock("task kill /shop/db/1")).toMatchObject({
+    code: 0,
+    out: `/shop/db/${shortOf(db[1])} is being killed\n`,
+  });
   const live = cluster.tasks().map(({ id }) => id);
   expect(db.map(({ tasks }) => live.includes(tasks[0].id))).toEqual([true, false]);
 });

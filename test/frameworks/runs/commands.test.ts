@@ -56,6 +56,7 @@ test("a waiting run is listed, explained and cancelled, but not by a name that t
   );
   for (const words of [["logs"], ["task", "kill"]])
     expect((await rimrock(...words, id)).err).toContain(`rimrock runs kill ${id}`);
+  expect((await rimrock("logs", "huge")).err).toContain(`run ${id} is pending`);
   expect((await rimrock("runs", "kill", "")).code).toBe(1);
   await api.create({ command: "huge", cpus: 99 });
   expect((await rimrock("runs", "kill", "huge")).code).toBe(1);

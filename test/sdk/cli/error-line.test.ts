@@ -35,7 +35,7 @@ test.each([
   [
     400,
     "Role 'a' has no quota. To list the quotas, use GET_QUOTA.",
-    "Role 'a' has no quota. To list the quotas, use rimrock quota list.",
+    "Role 'a' has no quota. To list the quotas, use `rimrock quota list`.",
   ],
   [
     409,
@@ -45,7 +45,7 @@ test.each([
   [
     404,
     "There is no agent 'c-S77' in this cluster. To list the agents, use 'rimrock agent list' (GET_AGENTS).",
-    "There is no agent 'c-S77' in this cluster. To list the agents, use rimrock agent list.",
+    "There is no agent 'c-S77' in this cluster. To list the agents, use `rimrock agent list`.",
   ],
 ])("a refusal (%i) is reported in the words of the command line", (status, sentence, expected) => {
   expect(answered(status, sentence)).toBe(`rimrock: ${expected}`);

@@ -90,7 +90,7 @@ describe("an agent", () => {
   test.each([
     [
       "rack-10",
-      '"rack-10" matches 2 agents; specify one of: c1-S10 (rack-10, ACTIVE), c1-S11 (rack-10, ACTIVE)',
+      '"rack-10" matches 2 agents; specify one of: S10 (rack-10, ACTIVE), S11 (rack-10, ACTIVE)',
     ],
     ["rakc-1", 'there is no agent "rakc-1": did you mean "rack-1"?'],
   ])("is not meant by %s, and nothing is done to the others either", async (word, sentence) => {

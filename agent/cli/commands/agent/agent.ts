@@ -23,7 +23,8 @@ import {
   scalarIn,
   span,
 } from "../../toolkit/print.ts";
-import { allTasks, longName } from "../../toolkit/task-place.ts";
+import { shownName } from "../../toolkit/task-aliases.ts";
+import { allTasks, uniqueName } from "../../toolkit/task-place.ts";
 import { agentDrain } from "./drain.ts";
 import { agentLogs } from "./logs.ts";
 import { listAgents } from "./search.ts";
@@ -143,7 +144,13 @@ function pageOf(
     tables: [
       {
         title: "tasks",
-        rows: firstRows(tasks.map((task) => [longName(task), task.name, task.state])),
+        rows: firstRows(
+          tasks.map((task) => [
+            uniqueName(task),
+            shownName({ id: task.task_id.value, name: task.name }),
+            task.state,
+          ]),
+        ),
       },
     ],
     next: nextOf(agent),

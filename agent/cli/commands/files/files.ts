@@ -266,21 +266,28 @@ function explainMissing(operator: Operator, { agentId, path }: AgentPlace) {
     if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
     const [folder, name] = [posix.dirname(path), posix.basename(path)];
     const files = await listFolder(operator, { agentId, path: folder }).catch(() => undefined);
-    const agent = await agentLabelOf(operator, agentId);
-    if (files === undefined) fail(`there is no directory ${folder} on agent ${agent}`);
+    const where = `${folderText(folder)} on agent ${await agentLabelOf(operator, agentId)}`;
+    if (files === undefined) fail(`cannot find ${where}`);
     // The agent lists a link to a volume, but does not follow it.
     const isListed = files.some((file) => posix.basename(file.path) === name);
     if (isListed)
       fail(
-        `"${name}" is a link to a path outside ${folder} on agent ${agent}. ` +
+        `"${name}" is a link to a path outside ${where}. ` +
           "If it is a persistent volume, use: rimrock volume download --live SERVICE FILE",
       );
     const others = files.map((file) => posix.basename(file.path)).filter((other) => other !== name);
     const near = nearest(name, others);
     const hint =
       near === undefined ? '"rimrock files ls" lists the files' : `did you mean "${near}"?`;
-    fail(`"${name}" was not found in ${folder} on agent ${agent}, or links outside it; ${hint}`);
+    fail(`"${name}" was not found in ${where}, or links outside it; ${hint}`);
   };
+}
+
+/** A sandbox's path consists of ids, which the user has not typed. */
+function folderText(folder: string): string {
+  const match = /^\/frameworks\/[^/]+\/executors\/[^/]+\/runs\/[^/]+(?:\/(.+))?$/.exec(folder);
+  if (match === null) return `the directory ${folder}`;
+  return `${match[1] === undefined ? "" : `the directory ${match[1]} of `}the task's sandbox`;
 }
 
 function trimmed(path: string): string {

@@ -109,6 +109,7 @@ async function printHistory<K extends HistoryKind>(
     printListing(context, {
       items,
       columns: view.columns,
+      short: view.short,
       empty: "no history entries match",
     });
   for (const note of notes) warn(context, note);
@@ -145,7 +146,9 @@ async function readPages<K extends HistoryKind>(
     if (cursor !== undefined) continue;
     const { source, reaches_back_to: reach = "" } = page;
     return reach > (since ?? "")
-      ? [`the history goes back only to ${reach} (source: ${source})`]
+      ? [
+          `the history goes back only to ${reach} (read from ${source === "database" ? "the history database" : "the master's own storage"})`,
+        ]
       : [];
   }
   return [`showing only the newest ${limit}; use --limit N or --all to see older entries`];

@@ -9,12 +9,14 @@ import type {
 } from "../../../../worker/protocol/records/records.ts";
 import type { CsvCell } from "../../toolkit/csv.ts";
 import { type Amounts, amountsText, span } from "../../toolkit/print.ts";
+import { shownName } from "../../toolkit/task-aliases.ts";
 
 export interface HistoryView<K extends HistoryKind> {
   readonly summary: string;
   /** Flags. */
   readonly example: string;
   readonly columns: Readonly<Record<string, (entry: HistoryEntry<K>) => string>>;
+  readonly short?: HistoryView<K>["columns"];
   readonly csv: Readonly<Record<string, (entry: HistoryEntry<K>) => CsvCell>>;
 }
 
@@ -66,6 +68,7 @@ export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
       AGENT: host,
       MESSAGE: ({ status }) => status?.message ?? status?.reason ?? "",
     },
+    short: { NAME: shownName },
     csv: {
       time,
       ...plain("id", "name", "state", "role", "launched"),

@@ -10,7 +10,7 @@ import { defineList } from "../../toolkit/list/list-command.ts";
 import { isShortForm, printListing } from "../../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";
 import { cutToWidth, plainResources, printable, scalarIn } from "../../toolkit/print.ts";
-import { workloadNamesOf } from "../../toolkit/task-aliases.ts";
+import { shownName } from "../../toolkit/task-aliases.ts";
 import { frameworkIdOf } from "../framework.ts";
 
 const FRAMEWORK_WIDTH = 24;
@@ -55,7 +55,7 @@ and faulty (failed, lost or unhealthy).`,
         FRAMEWORK: ({ framework_id }) => framework_id,
       },
       short: {
-        NAME: ({ id, name }) => workloadNamesOf({ task_id: { value: id } })[0] ?? name,
+        NAME: shownName,
         AGENT: ({ agent_id }) => names.get(agent_id) ?? agent_id,
         FRAMEWORK: (task) => names.get(task.framework_id) || frameworkOf(task),
       },

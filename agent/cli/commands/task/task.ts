@@ -44,14 +44,15 @@ If several tasks match, the newest is shown. The command line is shown only for 
       context,
       oneOperand(context, "specify one task, by name or ID; see: rimrock task list"),
     );
-    const [command, all, agent] = await Promise.all([
+    const [command, all, agent, framework] = await Promise.all([
       commandOf(operator, task),
       allTasks(operator),
       agentLabelOf(operator, task.agent_id.value),
+      frameworkLabelOf(operator, task.framework_id.value),
     ]);
     const namesakes = all.filter(({ task_id }) => task_id.value === task.task_id.value);
     const name = namesakes.length > 1 ? longName(task) : taskLabel(task);
-    return printPage(pageOf(task, { command, name, agent }), context);
+    return printPage(pageOf(task, { command, name, agent, framework }), context);
   },
 });
 
@@ -89,7 +90,8 @@ function pageOf(
     command,
     name,
     agent,
-  }: { readonly command: string | undefined; readonly name: string; readonly agent: string },
+    framework,
+  }: Record<"name" | "agent" | "framework", string> & { readonly command: string | undefined },
 ): Page {
   const { state, statuses = [], container, user } = task;
   const resources = plainResources(task.resources);
@@ -104,7 +106,7 @@ function pageOf(
       healthy: healthy === undefined ? undefined : healthy ? "yes" : "no",
       name: task.name,
       id: task.task_id.value,
-      framework: task.framework_id.value,
+      framework,
       agent,
       resources: resourcesText(resources),
       ...facts,
@@ -161,6 +163,15 @@ function nextOf({ state, agent_id }: mesos.Task, name: string): readonly Next[] 
     [`exec -it ${name} -- sh`, "open a shell in its container"],
     [`task kill ${name}`, "stop it"],
   ];
+}
+
+/** Only the id if the master cannot search its frameworks. */
+async function frameworkLabelOf({ records }: Operator, id: string): Promise<string> {
+  const page = await records.search("frameworks", { id, fields: ["name"] }).catch((error) => {
+    if (!SchedulerError.is(error)) throw error;
+  });
+  const name = page?.frameworks[0]?.name;
+  return name ? `${name} (${id})` : id;
 }
 
 /** How often to ask the master whether the tasks have ended. */
