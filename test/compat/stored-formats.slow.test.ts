@@ -115,7 +115,7 @@ test("a cluster of format 6 stays whole through checkpoints, kill -9 and an earl
   expect(await weigh(1_000)).toBeGreaterThanOrEqual(500);
   await expect
     .poll(() => readFileSync(join(folder, "log"), "utf8"))
-    .toContain("a newer Rimrock release");
+    .toContain("a newer release of Rimrock");
 
   await start(folder);
   await expectWeights(answered);

@@ -275,7 +275,7 @@ test("mistakes are refused without quoting the URL", async () => {
   }
   expect(await scene.refusal("hook remove b")).toContain("no webhook with this name");
   await Promise.all(roles(49).map((name) => scene.add(name)));
-  await expect(scene.add("b")).rejects.toThrow("at most 50 hooks");
+  await expect(scene.add("b")).rejects.toThrow("limit of 50 webhooks");
 });
 
 test("a narrower setting stops the hooks that a wider one has admitted", async () => {

@@ -310,10 +310,10 @@ test("a release refuses a store of a later format", async () => {
     async (store, sql) => {
       const earlierLoad = (table: string) => () =>
         sql.exec(`SELECT seq AS number, row AS text FROM ${table} ORDER BY seq`).toArray();
-      expect(earlierLoad("cluster")).toThrow("a newer Rimrock release");
+      expect(earlierLoad("cluster")).toThrow("a newer release of Rimrock");
       expect(earlierLoad("credential")).toThrow("no such column");
       sql.exec("INSERT INTO __drizzle_migrations (hash, created_at) VALUES ('', 9e12)");
-      await expect(store.migrate()).rejects.toThrow("a newer Rimrock release");
+      await expect(store.migrate()).rejects.toThrow("a newer release of Rimrock");
     },
   );
 });

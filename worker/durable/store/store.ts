@@ -42,9 +42,6 @@ export class Store extends LogStore implements WholeStore {
     const query = "SELECT count(*) AS applied FROM __drizzle_migrations";
     const { applied } = this.#storage.sql.exec<{ applied: number }>(query).one();
     if (applied > migrations.journal.entries.length)
-      throw new Error(
-        "this cluster's data was written by a newer Rimrock release; run that release or a " +
-          "later one",
-      );
+      throw new Error("a newer release of Rimrock has stored this cluster; run that release again");
   }
 }
