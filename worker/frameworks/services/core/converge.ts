@@ -89,7 +89,7 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
       turn,
       definition,
       "service.paused",
-      `The update is paused with ${canaries} ready. To continue, run: rimrock service promote ${id}`,
+      `The update of ${id} is paused with ${canaries} ready. To continue, run: rimrock service promote ${id}`,
     );
   } else if (hasPassed(state, rollout.deadlineMs)) {
     const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
