@@ -59,7 +59,7 @@ test("an agent returns from a release that crashes, takes a good one, and keeps 
 
   served.suffix = "// The next release, ünïcödé.\n";
   const { out } = await succeed(command("agent", "upgrade", "--all", "--trial", "0s"));
-  expect(out.slice(1)).toEqual(["S0 on n1: upgrading", "S0 on n1: upgraded", "1 upgraded"]);
+  expect(out.slice(1)).toEqual(["n1 (S0): upgrading", "n1 (S0): upgraded", "1 upgraded"]);
   expect(readFileSync(file, "utf8") === old + served.suffix).toBe(true);
   expect(statSync(file).mode & 0o777).toBe(0o644);
   expect(readdirSync(join(root, "opt/rimrock"))).toEqual(["rimrock-agent.mjs"]);
