@@ -135,7 +135,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
         await why(`${registry.host}/limited/app:1`),
         /the registry's rate limit was reached/,
       );
-      assert.match(await why("127.0.0.1:1/no/registry"), /connection refused.*can be reached/);
+      assert.match(await why("127.0.0.1:1/no/registry"), /connection refused.*is reachable/);
       assert.match(await why("Not An Image"), /'Not An Image' is not a valid image name/);
     }),
   );
@@ -214,7 +214,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       const overrides = { config: {}, hostConfig, endpoint: {} };
       const adding = { privileges: ["the Docker parameter 'cap-add'"], overrides };
       const spec = specOf(lab, command, dockerOf(adding));
-      assert.match(await refusal(lab, spec), /^the Docker parameter 'cap-add' takes/);
+      assert.match(await refusal(lab, spec), /^the Docker parameter 'cap-add' weakens/);
       const socketPath = daemon.socketPath;
       const allowing = new DockerContainerizer(
         { ...lab.options, runtimeDirectory: join(lab.directory, "allowing") },

@@ -209,7 +209,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
       return true;
     };
     const digest = `sha256:${"0".repeat(64)}`;
-    expect(await refusal(`${at("public/forged")}@${digest}`)).toContain(`not ${digest}`);
+    expect(await refusal(`${at("public/forged")}@${digest}`)).toContain(`expected ${digest}`);
     expect(readdirSync(join(store.directory, "l"))).toEqual([]);
   });
 
