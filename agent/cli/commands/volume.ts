@@ -86,7 +86,17 @@ const show = defineCommand({
     const { id, name, service, state, member, path, role, since, why } = volume;
     const size = formatAmount("disk", volume.size_mb);
     const host = hostOf(volume);
-    const facts = { reason: why, service, member: member?.toString(), path, size, host, role, since, id };
+    const facts = {
+      reason: why,
+      service,
+      member: member?.toString(),
+      path,
+      size,
+      host,
+      role,
+      since,
+      id,
+    };
     const next = applicable([
       [
         state === "in-use",

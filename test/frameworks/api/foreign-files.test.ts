@@ -12,7 +12,10 @@ const VIP = { portDefinitions: [{ labels: { VIP_0: "/web:80" } }] };
 test.each<[object, string]>([
   [VIP, "VIP_0 is ignored: Rimrock has no virtual IPs. Use the DNS name web.marathon.mesos"],
   [{ env: { DB: "db.marathon.l4lb.thisdcos.directory:5432" } }, "thisdcos.directory do not"],
-  [{ labels: { HAPROXY_0_STICKY: "true", HAPROXY_0_PATH: "/" } }, "ignores these labels: HAPROXY_0_STICKY."],
+  [
+    { labels: { HAPROXY_0_STICKY: "true", HAPROXY_0_PATH: "/" } },
+    "ignores these labels: HAPROXY_0_STICKY.",
+  ],
   [{ labels: { HAPROXY_1_VHOST: "a.example" } }, "ignores these labels: HAPROXY_1_VHOST."],
   [{ container: { docker: docker({ restart: "always" }) } }, "'restart' is ignored"],
   [{ healthChecks: [{ intervalSecs: 1 }] }, "'healthChecks[0].intervalSecs' is unknown"],

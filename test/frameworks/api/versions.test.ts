@@ -39,7 +39,10 @@ test("versions have numbers and authors, and a roll-back takes a number or a tim
 
   const { version } = (await services.versions("web")).versions[1];
   await run(`rollback web --to ${version}`);
-  expect(await services.get("web")).toMatchObject({ version_number: 4, definition: { cmd: "two" } });
+  expect(await services.get("web")).toMatchObject({
+    version_number: 4,
+    definition: { cmd: "two" },
+  });
   expect((await cluster.request("GET", "/marathon/v2/apps/web/versions")).json.versions).toContain(
     version,
   );

@@ -124,7 +124,9 @@ test("a dead machine holds its member until the time limit, and its data is kept
   const first = engine.task();
   first.agent.disconnect();
   await cluster.advance(120_000);
-  expect(engine.why()).toMatch(/Member 0 is assigned to agent agent-\d, which is unreachable. The instance is replaced in/);
+  expect(engine.why()).toMatch(
+    /Member 0 is assigned to agent agent-\d, which is unreachable. The instance is replaced in/,
+  );
   await cluster.advance(60_000);
   first.agent.reconnect();
   await cluster.advance(2_000);

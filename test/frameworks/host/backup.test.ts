@@ -66,7 +66,7 @@ test("records that the framework cannot load refuse the whole import", async () 
   texts.transaction(() => texts.set("rows/wish", "a", "{"));
   next.site.expectsErrors = true;
   await expect(importInto(next, await exported(old))).rejects.toThrow(
-    "its services cannot be loaded",
+    "the cluster's services cannot be loaded",
   );
   expect([next.plane.state.tables.agent.size, await next.wishes()]).toEqual([0, []]);
 });

@@ -22,7 +22,7 @@ test.each([
   ["POST", "/services", times(60, (at) => pod(at, 64, 300)), "60 pods"],
 ])("%s %s refuses what would take long to check", async (method, path, body, cause) => {
   const { status, text } = await (await startCluster()).request(method, path, body);
-  expect([status, text]).toEqual([413, expect.stringContaining(`Checking ${cause}`)]);
+  expect([status, text]).toEqual([413, expect.stringContaining(`Validating ${cause}`)]);
 });
 
 test.each([

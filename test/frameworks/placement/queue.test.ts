@@ -57,7 +57,8 @@ test("a reason that only offers show is recorded for all pending work of that si
   expect(serve(items, [offer("a", "", FOUR_CPUS), closed])).toMatchObject({
     launched: ["first@a"],
     reasons: ["second", "third"].map(
-      (id) => `${id}: No suitable agent yet: the last agent checked is in maintenance or scheduled for it soon.`,
+      (id) =>
+        `${id}: No suitable agent yet: the last agent checked is in maintenance or scheduled for it soon.`,
     ),
   });
 });

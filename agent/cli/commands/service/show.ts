@@ -114,7 +114,13 @@ function deploymentColumns(serviceId: string): Columns<Deployment> {
   };
 }
 
-export function nextSteps({ id, state, deployment, last_failure, instances }: Service): readonly Next[] {
+export function nextSteps({
+  id,
+  state,
+  deployment,
+  last_failure,
+  instances,
+}: Service): readonly Next[] {
   return applicable([
     [state === "paused", `service promote ${id}`, "promote the canary deployment"],
     [deployment, `service cancel ${id}`, "cancel and roll back the deployment"],

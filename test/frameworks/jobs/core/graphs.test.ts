@@ -104,7 +104,9 @@ test("a graph has at most 1,000 jobs, saved or named", async () => {
     parents: ["a", ...Array.from({ length: n === 0 ? 98 : 99 }, (_, m) => `p-${n}-${m}`)],
   }));
   expect(await s.save(jobs)).toBeUndefined();
-  expect(await s.save([{ name: "more", parents: ["a"] }])).toMatch(/^409 The dependency graph of 'more'/);
+  expect(await s.save([{ name: "more", parents: ["a"] }])).toMatch(
+    /^409 The dependency graph of 'more'/,
+  );
 });
 
 test("children inherit the parents of a deleted job, also for the run that waits", async () => {
