@@ -110,7 +110,7 @@ export async function startCluster(settings: ClusterSettings = {}): Promise<Test
     what: () => `the cluster is up; it says:\n${text()}`,
     unless: () => started.child.exitCode !== null,
   });
-  await until(() => started.out.some((line) => line.startsWith("Press Ctrl-C")), {
+  await until(() => started.out.some((line) => line.includes("Ctrl-C")), {
     what: () => `the agents have joined; it says:\n${text()}\n${logsOf(dataDir)}`,
     unless: () => started.child.exitCode !== null,
   });
