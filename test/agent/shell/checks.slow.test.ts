@@ -137,7 +137,9 @@ test("a task whose health check fails is killed, and nothing of it is left", asy
   expect(killed.healthy).toBe(false);
   const sick = master.updates.filter(({ status }) => status.healthy === false);
   const messages = new Set(sick.flatMap(({ status }) => status.message ?? []));
-  expect([...messages]).toContain("Health check failed (2 in a row): the command exited with 2");
+  expect([...messages]).toContain(
+    "Health check failed (2 in a row): the command exited with code 2",
+  );
   expect(isAlive(pid)).toBe(false);
 });
 
