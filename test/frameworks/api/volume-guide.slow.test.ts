@@ -1,5 +1,5 @@
 /** The commands of docs/examples/move-postgresql, on two real agents. */
-import { chmodSync, copyFileSync, mkdirSync, readFileSync } from "node:fs";
+import { chmodSync, copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { Operator } from "../../../worker/sdk/index.ts";
@@ -15,13 +15,11 @@ import {
   textOf,
   until,
 } from "../../e2e/harness.ts";
+import { blocksOf } from "../../e2e/page.ts";
 import { requirement } from "../../support/require.ts";
 
 const [postgres, root] = [requirement("postgres"), requirement("root")];
 const example = join(ROOT, "docs/examples/move-postgresql");
-const guide = readFileSync(join(example, "README.md"), "utf8");
-const blocksOf = (language: string) =>
-  [...guide.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "gs"))].map(([, text]) => text);
 
 afterAll(endEverything);
 
@@ -41,7 +39,7 @@ test.skipIf(postgres.missing || root.missing)(
       what: () => "both agents have registered",
     });
     copyFileSync(join(example, "db.yaml"), join(cwd, "db.yaml"));
-    const script = blocksOf("sh")
+    const script = blocksOf("docs/examples/move-postgresql/README.md", "sh")
       .join("")
       .replaceAll("rimrock ", `"${process.execPath}" "${ROOT}/agent/bin/rimrock.mjs" `);
     const env = { RIMROCK_MASTER: cluster.url };
