@@ -1,7 +1,9 @@
 /** What the docs and comments point at exists. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { expect, test } from "vitest";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { brokenLinks, linksOf } from "./support/links.ts";
 
 const files = ["worker", "agent", "test", "docs", "migrations"].flatMap((folder) =>
   readdirSync(folder, { recursive: true, encoding: "utf8" }).map((path) => join(folder, path)),
@@ -24,9 +26,28 @@ test("docs/internals/semantics.md has every section that the code cites, and no 
   expect([...new Set(cited)].sort()).toEqual(sections.sort());
 });
 
-test("every link between pages leads to a file", () => {
-  const links = mentions(pages, /\]\(([^):#]+)[#)]/g);
-  expect(links.filter(({ path, target }) => !existsSync(join(dirname(path), target)))).toEqual([]);
+test("every link leads to a file, and to a heading if it has an anchor", () => {
+  expect(brokenLinks(".", pages)).toEqual([]);
+});
+
+test("the check of links finds a missing file and a missing heading, and ignores code", () => {
+  const root = mkdtempSync(join(tmpdir(), "rimrock-links-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const good = "[a](#the-rimrock-block) [a](a.md#the-rimrock-block-1) [a](https://example.com/#b)";
+  const code = "`[a](code.md)`\n```sh\n# Comment\n[a](code.md)\n```";
+  const headings = "# The `rimrock` block\n## The rimrock block?";
+  writeFileSync(join(root, "a.md"), `${headings}\n${good}\n${code}\n[a](b.md) [a](#comment)\n`);
+  expect(brokenLinks(root, ["a.md"])).toEqual(["a.md: b.md", "a.md: a.md#comment"]);
+});
+
+test("docs/README.md lists every page, and docs/examples/README.md every example", () => {
+  const unlisted = (index: string, expected: RegExp): string[] => {
+    const listed = [index, ...linksOf(".", index).map(({ target }) => target)];
+    return pages.filter((page) => expected.test(page) && !listed.includes(page));
+  };
+  // Decisions are listed as one directory.
+  expect(unlisted("docs/README.md", /^docs\/(?!decisions\/|examples\/.+\/)/)).toEqual([]);
+  expect(unlisted("docs/examples/README.md", /^docs\/examples\//)).toEqual([]);
 });
 
 test("every source file that a page names exists", () => {

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { brokenLinks } from "../support/links.ts";
 import {
   endEverything,
   newFolder,
@@ -42,7 +43,7 @@ async function serve(command: readonly string[], folder: string): Promise<string
   return url;
 }
 
-test("the npm package, in an empty folder: start, run and the SDK", async () => {
+test("the npm package, in an empty folder: start, run, the SDK and the docs' links", async () => {
   const folder = newFolder();
   // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
   const cwd = repository();
@@ -66,6 +67,13 @@ test("the npm package, in an empty folder: start, run and the SDK", async () => 
   const framework = startProcess(process.execPath, ["framework.mjs"], { cwd: folder });
   await succeed(framework);
   expect(framework.out[0]).toBe("SUBSCRIBED");
+
+  const installed = join(folder, "node_modules/rimrock");
+  const pages = readdirSync(installed, { recursive: true, encoding: "utf8" }).filter(
+    (path) => path.endsWith(".md") && !path.startsWith("node_modules/"),
+  );
+  expect(pages).toEqual(expect.arrayContaining(["README.md", "docs/tutorial.md"]));
+  expect(brokenLinks(installed, pages)).toEqual([]);
 });
 
 /** The sources as they are now, committed to a repository of their own. */
