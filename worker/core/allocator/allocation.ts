@@ -218,7 +218,7 @@ export class Allocation implements Allocator {
   #buildEngine(): Engine {
     const tables = this.#tables;
     const name = tables.cluster.get("cluster")?.policy ?? "";
-    assert(isPolicyName(name), `the cluster's policy '${name}' is in the table`);
+    assert(isPolicyName(name), `the cluster's policy '${name}' must be deployed`);
     const sorter = new Sorter(policies[name], this.agents.kinds);
     const engine = new Engine(sorter, this.agents);
     sorter.setTotal(this.#total);
