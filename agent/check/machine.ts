@@ -56,7 +56,8 @@ export const workDirectoryCheck: Check = {
 
 const INTERRUPTS_IGNORED: Finding = {
   state: "LACKING",
-  detail: "tasks start with SIGINT and SIGQUIT ignored: env is older than coreutils 8.31",
+  detail:
+    "tasks will ignore SIGINT and SIGQUIT, because the program env is older than coreutils 8.31",
   advice: "install bash, or a newer coreutils",
 };
 

@@ -63,7 +63,7 @@ export function dockerPart(task: DockerSource): Result<DockerPart, string> {
   const { container } = task;
   const docker = container?.docker;
   if (container?.type !== "DOCKER" || docker === undefined) {
-    return err("a container of type DOCKER needs `docker`");
+    return err("a container of type DOCKER needs `docker`, the field that names its image");
   }
   const login = container.mesos?.image?.docker;
   const absent = unsupported(container) ?? (login && credentialsObstacle(login));
@@ -181,7 +181,10 @@ function portMappingsOf(
     const isOwn = ranges.some(
       ({ begin, end }) => hostPort >= Number(begin) && hostPort <= Number(end),
     );
-    if (!isOwn) return err(`the host port ${hostPort} is not among the task's \`ports\``);
+    if (!isOwn)
+      return err(
+        `the host port ${hostPort} is not among the task's \`ports\`; add it to the task's resources`,
+      );
     if (containerPort < 1 || containerPort > PORT_MAX) {
       return err(`the container port ${containerPort} is not between 1 and ${PORT_MAX}`);
     }
@@ -234,7 +237,7 @@ function sourceOf(
     if (source.sandbox_path.type !== "PARENT") {
       return ok({ type: "SANDBOX", path: source.sandbox_path.path });
     }
-    return err("a Docker task has no parent sandbox; use SELF");
+    return err("a Docker task has no parent sandbox; set the volume's `sandbox_path.type` to SELF");
   }
   const named = source?.type === "DOCKER_VOLUME" ? source.docker_volume : undefined;
   if (named === undefined) {

@@ -223,7 +223,8 @@ export function launchObstacle(
 function executorObstacle(executor: mesos.ExecutorInfo): string | undefined {
   const { executor_id, type, command, container } = executor;
   const id = executor_id.value;
-  if (!isFolderName(id)) return `the ID '${id}' is not valid as a sandbox directory name`;
+  if (!isFolderName(id))
+    return `the ID '${id}' is not valid as a sandbox directory name; it must not be empty, '.' or '..', or contain '/'`;
   if (type !== "DEFAULT" && command?.value === undefined && !hasImage(container)) {
     return "the executor's `command` has no `value`; set it to the command to run";
   }
@@ -239,7 +240,7 @@ function idObstacle(
 ): string | undefined {
   const badId = [framework.id?.value ?? "", task_id.value].find((id) => !isFolderName(id));
   if (badId === undefined) return undefined;
-  return `the ID '${badId}' is not valid as a sandbox directory name`;
+  return `the ID '${badId}' is not valid as a sandbox directory name; it must not be empty, '.' or '..', or contain '/'`;
 }
 
 /** The shell checks a reference once it has fetched the value. */

@@ -27,7 +27,8 @@ export function imageObstacle({ type, docker }: mesos.Image): string | undefined
   if (type !== "DOCKER") {
     return "images of type APPC are not supported; use type DOCKER, which also covers OCI images";
   }
-  if (docker === undefined) return "an image of type DOCKER needs `docker`";
+  if (docker === undefined)
+    return "an image of type DOCKER needs `docker`, the field with the image's name";
   if (!imageName(docker.name).ok) {
     return `'${docker.name}' is not a valid image name; use the form registry.example.com/team/image:tag`;
   }

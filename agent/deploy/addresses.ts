@@ -45,7 +45,9 @@ export function checkAddresses(
     );
   }
   if (subdomain && options.subdomain && subdomain !== options.subdomain) {
-    fail(`All Workers of the account use ${subdomain}.workers.dev. Remove --subdomain.`);
+    fail(
+      `The account already has the address ${subdomain}.workers.dev, which all its Workers share. Remove --subdomain.`,
+    );
   }
   if (deployed?.hasWorkersDev && !configuration.hasWorkersDev) {
     fail(

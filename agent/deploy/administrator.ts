@@ -26,7 +26,9 @@ export function saveToken(ports: Ports, urls: readonly string[], token: Secret):
       });
       ports.say(`Saved the token as the CLI context ${saved.name} in ${saved.path}`);
     } catch (error) {
-      ports.warn(`The token was NOT saved: ${messageOf(error)}\nCopy it from above.`);
+      ports.warn(
+        `The token was NOT saved: ${messageOf(error)}\nCopy the admin token from above, and log in with: npx rimrock login URL`,
+      );
     }
   }
 }

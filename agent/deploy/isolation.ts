@@ -34,7 +34,9 @@ export async function isolationSteps(
         if (attempt === ATTEMPTS) {
           const next = `npx rimrock isolation set ${mode}`;
           return ports.warn(
-            `The tenant isolation mode was NOT set: ${messageOf(error)}\nRun this later: ${next}`,
+            `The control plane is deployed, but setting its isolation mode to ${mode} failed: ${messageOf(error)}\n` +
+              `Until a mode is set, anyone with a framework token can run tasks as root. ` +
+              `To set it (safe to repeat), run: ${next}`,
           );
         }
         await ports.sleep(PAUSE_MS);

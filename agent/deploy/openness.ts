@@ -16,14 +16,16 @@ export function decideOpenness(survey: Survey): Openness {
   const configured = configuration.variables.RIMROCK_OPEN?.toString();
   const stored = deployed?.bindings.get("RIMROCK_OPEN");
   if (asked !== undefined && configured !== undefined && asked !== configured) {
-    fail("Remove RIMROCK_OPEN from wrangler.toml: the next upgrade would undo this flag.");
+    fail(
+      "Remove RIMROCK_OPEN from wrangler.toml: it conflicts with --open or --close, and would override that choice at the next upgrade.",
+    );
   }
   const text = asked ?? configured ?? stored?.text;
   const remedy = `To require authentication: ${deployCommand(survey, "--close")}`;
   if (text === undefined) {
     if (stored)
       return {
-        warning: `RIMROCK_OPEN cannot be read, so authentication may be DISABLED.\n${remedy}`,
+        warning: `The Worker's RIMROCK_OPEN setting cannot be read, so authentication may be DISABLED.\n${remedy}`,
       };
     const isBeforeCredentials =
       deployed && (deployed.rootSecrets.length === 0 || !deployed.bindings.has("DIRECTORY"));

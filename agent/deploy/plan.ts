@@ -60,7 +60,7 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
   steps.push(uploadStep({ survey, upload, root }, ports));
   if (newDomains(survey).length > 0) {
     steps.push({
-      what: `attach ${newDomains(survey).join(", ")}, unless in use`,
+      what: `attach ${newDomains(survey).join(", ")} to the Worker, unless already in use`,
       run: async (account) => {
         await attachDomains(account, survey);
         if (root) saveToken(ports, urlsOf(survey).slice(0, 1), root.adminToken);

@@ -42,7 +42,8 @@ export async function newRoot(survey: Survey): Promise<NewRoot | undefined> {
     fail(`'${survey.name}' has no root secret to rotate. Check --name, or deploy first.`);
   if (older) {
     fail(
-      `Only two root secrets can exist, and the previous one (${older}) may still be needed.\nFirst run: ${deployCommand(survey, "--retire-secret")}`,
+      `Only two root secrets can exist, and tokens or stored secrets may still depend on the previous one (${older}).\n` +
+        `Remove it before you rotate again: ${deployCommand(survey, "--retire-secret")}`,
     );
   }
   const name = newest ? `RIMROCK_SECRET_${generationOf(newest) + 1}` : "RIMROCK_SECRET";
@@ -85,16 +86,19 @@ export function retirementSteps(survey: Survey, ports: Ports): readonly Step[] {
   const { name, options, deployed } = survey;
   const [, ...older] = deployed?.rootSecrets ?? [];
   if (older.length === 0)
-    fail(`'${name}' has no older root secret. --rotate-secret adds a newer one.`);
+    fail(
+      `'${name}' has no older root secret to retire. To replace its only root secret, run --rotate-secret first.`,
+    );
   const check = async (): Promise<void> => {
     const needs = await remainingNeeds(survey, ports).catch((error) => [
-      `Unknown: the check failed (it requires logging in as admin): ${messageOf(error)}`,
+      `Possibly any token or stored secret: they could not be checked (log in with the admin token first): ${messageOf(error)}`,
     ]);
     if (needs.length === 0) return;
     ports.warn(
-      [`These will stop working without ${older.join(", ")}:`, ...needs.map(printable)].join(
-        "\n  ",
-      ),
+      [
+        `These will stop working if the old root secret ${older.join(", ")} is removed:`,
+        ...needs.map(printable),
+      ].join("\n  "),
     );
     if (!options.force)
       fail(
@@ -141,7 +145,7 @@ async function remainingNeeds(survey: Survey, ports: Ports): Promise<readonly st
     for (const { id, kind, principal, form, created, expires, uses_left } of tokens) {
       const isSpent = uses_left === 0 || (expires !== undefined && expires * 1_000 <= Date.now());
       if (form !== "token" || isSpent || created >= rotatedSeconds) continue;
-      needs.push(`The ${kind} token ${id} of ${principal} in the cluster ${cluster}.`);
+      needs.push(`The ${kind} token ${id} of '${principal}' in the cluster '${cluster}'.`);
     }
   }
   return needs;
@@ -161,10 +165,12 @@ async function reseal({ say, warn }: Ports, clusters: Clusters): Promise<string[
   const lost: string[] = [];
   for (const [cluster, operator] of clusters) {
     const { resealed, unopened = [] } = await operator.secrets.reseal();
-    say(`${cluster}: ${counted(resealed, "secret")} resealed`);
+    say(`Cluster '${cluster}': ${counted(resealed, "secret")} re-encrypted`);
     lost.push(
       ...unopened.map(
-        (name) => `The secret ${name} in the cluster ${cluster} cannot be decrypted. Set it again.`,
+        (name) =>
+          `The secret '${name}' in the cluster '${cluster}' cannot be decrypted with any valid root secret. ` +
+          `Store it again with: npx rimrock secret set ${name} --cluster ${cluster}`,
       ),
     );
   }

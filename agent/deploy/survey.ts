@@ -77,7 +77,7 @@ async function readDeployed(
   const tag = scripts.find(({ id }) => id === name)?.migration_tag;
   if (tag && !configuration.migrationTags.includes(tag)) {
     fail(
-      `'${name}' is newer than this checkout, which lacks its migration '${tag}'. Update the checkout.`,
+      `The deployed Worker '${name}' is newer than this checkout, which lacks its migration '${tag}'. Update the checkout, and deploy again.`,
     );
   }
   return {

@@ -45,7 +45,9 @@ async function send(
     (await readBindings(account, upload.name))?.has(name) === true;
   // The question may have waited for hours.
   if (root && (await has(root)))
-    fail(`A concurrent deploy has just set ${root.name}. Run this again.`);
+    fail(
+      `A concurrent deploy has just set the root secret ${root.name}, so this one uploaded nothing. Run this command again.`,
+    );
   const sent = await ports.wrangler.deploy(upload, account.id);
   if (root) {
     // Wrangler can fail after the upload, and nobody can sign this token again.
@@ -68,7 +70,7 @@ async function send(
   if (!sent.error.includes(FREE_PLAN))
     fail("Wrangler did not finish: see above. It is safe to run this again.");
   fail(
-    "The account is on the free plan, which would stop a cluster after about 14 hours each day.\n" +
+    "The Cloudflare account is on the free plan, whose daily limits would stop a cluster after about 14 hours each day.\n" +
       `Choose Workers Paid ($5 a month) at https://dash.cloudflare.com/${account.id}/workers/plans and run this again.`,
   );
 }

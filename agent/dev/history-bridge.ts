@@ -11,7 +11,9 @@ export async function bridgeHistory(
   if (!url) return undefined;
   // The name is common, and a shell may have it set for another program.
   if (!url.includes("postgres")) {
-    report("DATABASE_URL is not a PostgreSQL URL, so history is stored in the master instead.");
+    report(
+      "DATABASE_URL is not a PostgreSQL URL, so it is ignored, and the cluster keeps only recent history in its own storage.",
+    );
     return undefined;
   }
   delete environment.DATABASE_URL;

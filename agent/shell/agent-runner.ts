@@ -169,7 +169,8 @@ export class AgentRunner {
     if (fetched === undefined) return;
     if (!fetched.ok)
       log(
-        `cannot load a secret for the health checks of task ${launch.task.task_id.value}: ${fetched.error}`,
+        `cannot reload the secrets of task ${launch.task.task_id.value} after the agent's restart, ` +
+          `so health check commands that need them may fail: ${fetched.error}`,
       );
     specs.launch(this.#secrets.resolved(launch));
   }
@@ -295,7 +296,7 @@ export class AgentRunner {
     // A container that has ended needs no limits.
     if (updated.ok || updated.error.code === "CONTAINER_NOT_RUNNING") return;
     log(
-      `cannot update the resource limits of container ${containerId}: ${describeLaunchError(updated.error)}`,
+      `cannot update the resource limits of container ${containerId}, which keeps running without the new limits: ${describeLaunchError(updated.error)}`,
     );
   }
 

@@ -148,7 +148,9 @@ export class Launcher {
     if (files.length === 0) return ok(files);
     const replaced = files.find((file) => isSecretReplaced(sandbox, file));
     if (replaced)
-      return err(`a downloaded file overwrote the secret at '${replaced.containerPath}'`);
+      return err(
+        `a downloaded file overwrote the secret at '${replaced.containerPath}'; give the secret or the download another path`,
+      );
     const reader = hasImage(launch.task.container) ? ok("IMAGE" as const) : this.#ownerOf(launch);
     if (!reader.ok) return err(describeLaunchError(reader.error));
     const written = this.#options.secretFiles.write(launch.containerId, files, reader.value);

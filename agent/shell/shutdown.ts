@@ -50,7 +50,7 @@ export function handleSignals(
     host.submit({ type: "SHUTDOWN", reason: "ASKED" });
     setTimeout(() => {
       log(
-        "timed out reporting final task statuses; the next agent with this work directory will report them",
+        "timed out reporting final task statuses to the master; the agent will report them when it next starts with this work directory",
       );
       host.leave({ type: "ASKED" });
     }, REPORTED_DEADLINE_MS);
@@ -67,7 +67,7 @@ export function exit(reason: LeaveReason, log: Log): never {
   switch (reason.type) {
     case "SIGNAL":
       log(
-        "the agent is exiting; its tasks keep running, and the next agent with this work directory will recover them",
+        "the agent is exiting; its tasks keep running, and the agent will recover them when it next starts with this work directory",
       );
       return process.exit(0);
     case "ASKED":

@@ -201,6 +201,9 @@ function volumePath(
 ): Result<string, string> {
   const folder = role.replaceAll("/", " ");
   const bad = [folder, persistenceId].find((name) => !isFolderName(name));
-  if (bad !== undefined) return err(`'${bad}' is not valid as a volume directory name`);
+  if (bad !== undefined)
+    return err(
+      `'${bad}' is not valid as a volume directory name; it must not be empty, '.' or '..', or contain '/'`,
+    );
   return ok(join(workDirectory, "volumes", area, folder, persistenceId));
 }

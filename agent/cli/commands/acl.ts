@@ -44,7 +44,7 @@ for one of its roles is disconnected. To remove all lists, use a file that conta
       if (permissive || lists[list]?.length) continue;
       warn(
         context,
-        `"permissive" is false and the list ${list} has no entries, so that action is denied to everyone`,
+        `the access list ${list} has no entries and "permissive" is false, so this action is denied to everyone except the administrator`,
       );
     }
     const names = Object.keys(lists);

@@ -1,5 +1,7 @@
 import { isBuiltIn } from "../../../worker/protocol/built-in-principal.ts";
 import { idPrefix, shortId } from "../../../worker/protocol/ids.ts";
+import { JOBS_FRAMEWORK } from "../../../worker/protocol/jobs/framework.ts";
+import { SERVICES_FRAMEWORK } from "../../../worker/protocol/services/framework.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -25,13 +27,20 @@ import {
 import { shownName } from "../toolkit/task-aliases.ts";
 import { allTasks, uniqueName } from "../toolkit/task-place.ts";
 
+const BUILT_IN_FOR = new Map([
+  [SERVICES_FRAMEWORK, "for services"],
+  [JOBS_FRAMEWORK, "for jobs"],
+  ["runs", "for detached runs"],
+]);
+
 const frameworkList = defineList({
   name: "framework list",
   changedBy: ["framework", "task"],
   summary: "List the frameworks (schedulers) and their resources",
-  description: `A framework is a scheduler that runs tasks on the cluster. Services, jobs and detached runs each
-have a built-in framework; your own programs can register as frameworks too. Besides a framework
-state, --state accepts live, away (disconnected) and ended.`,
+  description: `A framework is a scheduler that runs tasks on the cluster. The built-in frameworks are
+marathon (services), chronos (jobs) and runs (detached runs); your own programs can
+register as frameworks too. Besides a framework state, --state accepts live, away (disconnected)
+and ended.`,
   flags: {
     all: { kind: "switch", short: "a", help: "include completed frameworks" },
     ...searchFlags.frameworks,
@@ -60,6 +69,8 @@ state, --state accepts live, away (disconnected) and ended.`,
         ROLES: ({ roles }) => roles.join(","),
         CPUS: ({ allocated }) => String(scalarIn(allocated, "cpus")),
         "MEM MB": ({ allocated }) => String(scalarIn(allocated, "mem")),
+        "BUILT-IN": (framework) =>
+          (isBuiltIn(framework) && BUILT_IN_FOR.get(framework.name)) || "-",
       },
       short: { ID: (framework) => (isBuiltIn(framework) ? idPrefix(framework.id) : framework.id) },
       wide: {

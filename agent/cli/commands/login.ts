@@ -78,7 +78,11 @@ you. --context sets the name of the new context.`,
     const overriding = ["RIMROCK_MASTER", "RIMROCK_CONTEXT"].find(
       (variable) => ![url, name].includes(environment[variable] || name),
     );
-    if (overriding) warn(context, `${overriding} is set, and overrides the current context`);
+    if (overriding)
+      warn(
+        context,
+        `the environment variable ${overriding} overrides the login that was just saved; unset it to use this login`,
+      );
     const sentence = `logged in to ${url} as ${callerText(caller)}; saved context "${name}" in ${path}`;
     return printDone(context, printable(sentence), { context: name, url, ...caller });
   },

@@ -112,7 +112,7 @@ For a machine without an agent, use HOSTNAME/IP.`,
     for (const machine of unknown) {
       warn(
         context,
-        `there is no agent on ${machineText(machine)}; check the hostname and IP address`,
+        `there is no agent on ${machineText(machine)}; scheduling maintenance anyway, but check the hostname and IP address`,
       );
     }
     await scheduleMachines(operator, machines, {

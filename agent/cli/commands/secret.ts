@@ -165,7 +165,8 @@ keys, and before you retire the old one. Exits with 1 if a secret cannot be decr
     return unopened.length === 0
       ? 0
       : fail(
-          `no current root secret can decrypt these secrets; store them again with "rimrock secret set": ${unopened.join(", ")}`,
+          `these secrets cannot be decrypted, because the root secret (master key) ` +
+            `that encrypted them is no longer valid; store them again with "rimrock secret set": ${unopened.join(", ")}`,
         );
   },
 });

@@ -62,7 +62,8 @@ const list = defineList({
   run: async ({ service, agent }, context) => {
     const { operator } = context;
     // A script with an unset variable would otherwise act on every volume.
-    if (service === "" || agent === "") failUsage("a filter flag has an empty value");
+    if (service === "" || agent === "")
+      failUsage("a filter flag has an empty value; give it a value, or remove the flag");
     const { NAME, ...others } = volumeColumns;
     return printListing(context, {
       items: await allPages<"volumes", Volume>("volumes", (page) =>

@@ -9,7 +9,7 @@ import { defined } from "../../../worker/std/assert.ts";
 import { adviseOn, expandAliases } from "./aliases.ts";
 import type { Command, CommandContext, Terminal } from "./command.ts";
 import { CommandExit, type Environment, EXIT_FAILED, EXIT_USAGE } from "./command.ts";
-import { errorLine } from "./error-line.ts";
+import { errorLine, withFlagNames } from "./error-line.ts";
 import { helpAbout } from "./help.ts";
 import { parseCommandLine } from "./parse.ts";
 import { printable, warn } from "./print.ts";
@@ -81,7 +81,7 @@ export async function runCli(
     const advice = login
       ? ` (The credentials came from the saved context "${login}". Run "rimrock login URL" again, or "rimrock logout".)`
       : "";
-    terminal.err(`${errorLine(error)}${advice}\n`);
+    terminal.err(`${withFlagNames(errorLine(error), Object.keys(command.flags))}${advice}\n`);
     // Print a stack trace for bugs, but not for expected failures.
     const isBug =
       error instanceof TypeError || (error instanceof Error && error.name === "AssertionError");

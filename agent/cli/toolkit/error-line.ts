@@ -46,6 +46,13 @@ export function errorLine(error: unknown): string {
   return `rimrock: ${errorText(error)}${hint && `: ${hint}`}${request}`;
 }
 
+/** The master rejects a query parameter, but the user typed the flag of the same name. */
+export function withFlagNames(line: string, flags: readonly string[]): string {
+  return line.replace(/\bfor the parameter '(\w+)':/, (text, name: string) =>
+    flags.includes(name) ? `for --${name}:` : text,
+  );
+}
+
 /** What went wrong, in one line, to be quoted in a longer message. */
 export function errorText(error: unknown): string {
   const message = SchedulerError.is(error) ? masterMessage(error) : undefined;

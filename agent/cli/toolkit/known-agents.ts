@@ -45,10 +45,7 @@ export async function knownAgents(
   ]);
   // Warn only now: if the master does not answer at all, that is the only error to print.
   problems.forEach(report);
-  if (more > 0)
-    report(
-      `${more} more agents are not listed; they have been unreachable longer than the listed ones`,
-    );
+  if (more > 0) report(`this list omits the ${more} agents that have been unreachable the longest`);
   const outages = new Map(unavailable.map((agent) => [agent.id, agent]));
   const listed = (get_agents?.agents ?? []).map((agent) => {
     const id = agent.agent_info.id?.value ?? "";

@@ -363,7 +363,8 @@ export class DockerContainerizer implements Containerizer {
     const started = await startDockerWatchdog({ marker, socketPath, dockerId, killAfterMs });
     if (!started.ok)
       this.#log(
-        `cannot start the watchdog that kills container ${containerId} if the agent stays down: ${describeLaunchError(started.error)}`,
+        `cannot start the watchdog of container ${containerId}, so its time limit is enforced ` +
+          `only while the agent is running: ${describeLaunchError(started.error)}`,
       );
   }
 
@@ -372,7 +373,9 @@ export class DockerContainerizer implements Containerizer {
     const added = this.#disk?.add(spec);
     if (added?.ok !== false) return;
     const { errno } = added.error;
-    this.#log(`cannot monitor the disk usage of container ${spec.containerId}: ${errno}`);
+    this.#log(
+      `cannot monitor the disk usage of container ${spec.containerId}: ${errno}; the container keeps running, but its disk limit is not enforced`,
+    );
   }
 
   /** The sandbox plus the container's writable layer. Mesos limits neither. */

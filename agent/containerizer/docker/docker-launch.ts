@@ -270,7 +270,9 @@ export async function recoverContainer(
   }
   if (stage.state === "INSIDE") {
     await execs.endStray(containerId);
-    return ended(lost("The command was stopped because the agent that was attached to it exited"));
+    return ended(
+      lost("The command was stopped because the agent, which relayed its input and output, exited"),
+    );
   }
   const found = await settled(calls, stage.dockerId);
   if (found === undefined) {

@@ -117,7 +117,7 @@ export function openEscape(versions: EngineVersion): string | undefined {
   const found = escapesOf(versions).find(({ isFixable }) => !isFixable);
   if (found === undefined) return undefined;
   return (
-    `${found.what} has a container escape vulnerability (${found.id}), and its distribution has no fix: ` +
+    `${found.what} has a container escape vulnerability (${found.id}), and this machine's Linux distribution has no fix: ` +
     `run only images that you trust, or install ${found.fixed} from another source`
   );
 }

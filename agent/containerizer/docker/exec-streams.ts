@@ -131,7 +131,10 @@ export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<r
     }
     rest = rest.subarray(at);
     if (frames.length > 0) yield frames;
-    if (isStray) throw new Error("Docker's output stream is not in the multiplexed format");
+    if (isStray)
+      throw new Error(
+        "Docker sent the command's output in an unexpected format (stdout and stderr are not multiplexed)",
+      );
   }
   if (rest.length > 0) throw new Error("Docker's output stream was truncated");
 }

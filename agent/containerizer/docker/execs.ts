@@ -50,7 +50,8 @@ const OUTER_END_TRIES = 8;
 
 /** Refuses settings that the Engine cannot apply to a single exec. */
 function refusalOf({ capabilities, processLimits }: ContainerSpec): LaunchError | undefined {
-  const why = "a command in a Docker container inherits them from the container";
+  const why =
+    "a command that is run in an existing Docker container always inherits them from the container";
   if (capabilities !== undefined) return { code: "NOT_SUPPORTED", what: "capabilities", why };
   if (processLimits === undefined) return undefined;
   return { code: "NOT_SUPPORTED", what: "rlimits", why };

@@ -228,7 +228,7 @@ export class LogPump {
         if (this.#stop.signal.aborted || (this.#hasEnded && isLate)) {
           const { containerId, log } = this.#options;
           log(
-            `container ${containerId}: ${data.length - at} bytes of ${stream} are lost: ${errnoOf(cause)}`,
+            `container ${containerId}: ${data.length - at} bytes of ${stream} are lost, because the log file cannot be written: ${errnoOf(cause)}`,
           );
           return;
         }
@@ -256,7 +256,7 @@ export class LogPump {
       closeSync(file);
       log(`container ${containerId}: its output is lost: ${path} is not a regular file`);
     } catch (cause) {
-      log(`container ${containerId}: its output is lost: ${path}: ${errnoOf(cause)}`);
+      log(`container ${containerId}: its output is lost: cannot open ${path}: ${errnoOf(cause)}`);
     }
     return undefined;
   }

@@ -43,7 +43,10 @@ export function accountIn({ user, imageUser, tree }: AccountSource): Result<Imag
     const { userId, groupId } = machine.value ?? ROOT;
     return ok({ userId, groupId, supplementaryGroupIds: [] });
   }
-  if (found.userId === 0) return err(`the image's /etc/passwd maps user '${user}' to root (UID 0)`);
+  if (found.userId === 0)
+    return err(
+      `the image's /etc/passwd maps user '${user}' to root (UID 0), which is not allowed; choose another user`,
+    );
   return ok(withGroups(tree, found, user));
 }
 

@@ -109,7 +109,10 @@ function commandInRoot(plan: CommandPlan, root: RootFileSystem): Result<CommandL
   const shell = isOtherName || handed.length > 0 ? tools.bash : tools.sh;
   if (shell === undefined) {
     const what = isOtherName ? `arguments[0] '${name}'` : `the variable '${handed[0]?.[0]}'`;
-    return err({ code: "COMMAND_INVALID", why: `${what} needs bash on the agent` });
+    return err({
+      code: "COMMAND_INVALID",
+      why: `passing ${what} to the command needs bash; install bash on the agent's machine`,
+    });
   }
   const argv = [...(isOtherName ? ["-a", name] : []), file, ...rest];
   const gate = throughGate(root, { become: [String(exported.length), ...argv], shell });
@@ -157,7 +160,7 @@ function commandArgv({ spec, tools }: CommandPlan): Result<readonly string[], st
   if (tools.bash !== undefined) {
     return ok([tools.bash, "-c", 'exec -a "$@"', "bash", name, command.value, ...rest]);
   }
-  const why = `arguments[0] '${name}' differs from the file '${command.value}', which needs bash on the agent`;
+  const why = `arguments[0] '${name}' differs from the file '${command.value}', which needs bash on the agent; install bash there`;
   return err(why);
 }
 

@@ -42,6 +42,10 @@ export function unrecordedEnd(
   return { kind: "NOT_STARTED", message: `${why}, before it started the command${cause}` };
 }
 
+export function supervisorExited(how: string): string {
+  return `The container's supervisor process exited (${how}) without recording an exit status`;
+}
+
 export function lost(message: string): ContainerTermination {
   return { kind: "LOST", message };
 }

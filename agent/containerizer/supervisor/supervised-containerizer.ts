@@ -46,6 +46,7 @@ import {
   lost,
   recordedEnd,
   retryIfExhausted,
+  supervisorExited,
   unrecordedEnd,
   whyGone,
 } from "./ends.ts";
@@ -313,7 +314,7 @@ export class SupervisedContainerizer implements Containerizer {
     this.#containers.set(spec.containerId, container);
     void ended.then((how) => {
       container.supervisorPid = undefined;
-      return this.#finish(container, `Its supervisor ended (${how}) without a word`);
+      return this.#finish(container, supervisorExited(how));
     });
   }
 
@@ -416,7 +417,7 @@ export class SupervisedContainerizer implements Containerizer {
       return;
     }
     container.supervisorPid = undefined;
-    void this.#finish(container, "Its supervisor was killed while the agent was not its parent");
+    void this.#finish(container, supervisorExited("killed"));
   }
 
   #killSupervisor(container: Container): void {

@@ -106,7 +106,10 @@ async function fetchOne(fetch: Fetch): Promise<Result<void, string>> {
   );
   // Mesos does not unpack these, so a failure is not fatal: the task may unpack them itself.
   if (plan.archive === "TAR_ZSTD" && !signal.aborted) {
-    if (!extracted.ok) request.say(`'${plan.uri}' was not extracted: ${extracted.error}`);
+    if (!extracted.ok)
+      request.say(
+        `'${plan.uri}' was not extracted: ${extracted.error}; the task starts anyway, with the archive in its sandbox`,
+      );
     return ok(undefined);
   }
   // As in Mesos, an archive from the cache does not stay in the sandbox.

@@ -74,7 +74,9 @@ export class Fallback {
 
   #recovered(): void {
     if (this.#pauseMs !== undefined)
-      this.#runtime.log(`the WebSocket to ${this.#address} works now`);
+      this.#runtime.log(
+        `the WebSocket to ${this.#address} works now, so the agent has stopped long polling`,
+      );
     this.#pauseMs = undefined;
     this.#cuts = 0;
   }

@@ -54,7 +54,9 @@ export class LongPolls {
     if (cutMs !== undefined && Math.abs(cutMs - this.#limitMs) <= SAME_AGE_MS) {
       const cuts = `long polls to ${this.#http.address} are being disconnected after ${Math.round(cutMs / 1_000)} s`;
       if (this.#shortUntilMs === 0)
-        this.#runtime.log(`${cuts}; switching to shorter polls, which use more requests`);
+        this.#runtime.log(
+          `${cuts}; this is probably a proxy's timeout, so the agent is switching to shorter polls, which use more requests`,
+        );
       this.#shortUntilMs = this.#runtime.nowMs() + SHORT_FOR_MS;
     } else if (cutMs !== undefined || ageMs > this.#limitMs) {
       this.#limitMs = cutMs ?? Number.POSITIVE_INFINITY;

@@ -59,6 +59,8 @@ export function linkError(error: PostError): LinkError {
     };
   }
   const isPage = (status === 401 || status === 403) && /^\s*</.test(body);
-  const reason = isPage ? "got a web page, probably from an access proxy; see --header" : message;
+  const reason = isPage
+    ? "got a web page, probably the login page of an access proxy; pass the proxy's credentials with --header"
+    : message;
   return { code: "REFUSED", why: `this agent was rejected with HTTP ${status}: ${reason}` };
 }

@@ -84,7 +84,13 @@ export class Session {
       this.#send("register", message, (answer) => {
         if (answer.ok) this.#registered(message, answer.value);
         const isAbsurd = !answer.ok && answer.error.code === "REGISTER_AGAIN";
-        done(isAbsurd ? failed("unexpected REGISTER_AGAIN response to a registration") : answer);
+        done(
+          isAbsurd
+            ? failed(
+                "the master asked the agent to register again instead of accepting its registration",
+              )
+            : answer,
+        );
       });
     });
   }

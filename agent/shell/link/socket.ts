@@ -177,7 +177,8 @@ export class LinkSocket {
     this.#pending.delete(id);
     pending?.cancelTimeout?.();
     pending?.done(posted);
-    if (this.state === "RETIRING" && this.#pending.size === 0) this.close("it has retired");
+    if (this.state === "RETIRING" && this.#pending.size === 0)
+      this.close("the WebSocket is no longer needed");
   }
 
   #setDeadline(delayMs: number, then: () => void): void {

@@ -87,7 +87,10 @@ export class OutputUploader {
       const attempts = this.flush().then(() => this.flush());
       await endsWithin(isForGood ? LEAVING_MS.forGood : LEAVING_MS.afterSignal, attempts);
       const left = this.#pending.size;
-      if (left > 0) log(`the logs of ${left} tasks have not been uploaded to the bucket`);
+      if (left > 0)
+        log(
+          `the agent is exiting, but the logs of ${left} tasks have not been uploaded to the bucket; they remain in the tasks' sandboxes`,
+        );
     }
     exit();
   }
@@ -124,7 +127,7 @@ export class OutputUploader {
   #prune(): void {
     const ownId = this.#options.state.agent.get("agent")?.id;
     const foreign = this.#pending.list().filter(({ agentId }) => agentId !== ownId);
-    this.#giveUp(foreign, "the agent has a new ID");
+    this.#giveUp(foreign, "the agent has a new ID, and these tasks ran under the old one");
     const overdue = this.#pending
       .list()
       .sort((a, b) => b.endedMs - a.endedMs)

@@ -107,7 +107,9 @@ export class SecretFiles {
       rmSync(folder, { recursive: true, force: true });
       return ok(undefined);
     } catch (cause) {
-      return err(`cannot remove the secrets in ${folder}: ${errnoOf(cause)}`);
+      return err(
+        `cannot remove the secrets in ${folder}: ${errnoOf(cause)}; delete the directory manually`,
+      );
     }
   }
 }

@@ -106,7 +106,7 @@ export class LaunchWatch {
     const { log, report } = this.#options;
     log(
       obstacle === undefined
-        ? "tasks can be started again"
+        ? "tasks can be started again, so this agent accepts new tasks"
         : `cannot start tasks: ${obstacle}; no new tasks are scheduled on this agent until this is fixed`,
     );
     report(obstacle);

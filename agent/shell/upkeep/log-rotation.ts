@@ -59,7 +59,9 @@ async function eachTooLarge(
       await withLog(path, (log) => work(log, options));
       forgetTimes(path);
     } catch (cause) {
-      options.log(`cannot rotate ${path}: ${errnoOf(cause)}`);
+      options.log(
+        `cannot rotate ${path}: ${errnoOf(cause)}; this task log may grow beyond its size limit`,
+      );
     }
   }
 }

@@ -83,7 +83,9 @@ export class LogTimes {
       appendMarks(timesPathOf(path), marks, facts);
     } catch (cause) {
       if (!this.#failing.has(path))
-        this.#log(`cannot record timestamps for ${path}: ${errnoOf(cause)}`);
+        this.#log(
+          `cannot record timestamps for ${path}: ${errnoOf(cause)}; the log is kept, but \`rimrock logs --since\` and --timestamps may be inaccurate`,
+        );
       this.#failing.add(path);
     }
   }

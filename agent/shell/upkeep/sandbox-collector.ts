@@ -134,7 +134,9 @@ export class SandboxCollector {
       if (removed === undefined) this.succeeded++;
       else {
         this.failed++;
-        this.#options.log(`cannot remove the sandbox ${path}: ${removed}`);
+        this.#options.log(
+          `cannot remove the sandbox ${path}: ${removed}; this directory of a finished task still uses disk space`,
+        );
       }
       // Each removal frees space, which may spare the next sandbox.
       await this.#updateMaxAge();

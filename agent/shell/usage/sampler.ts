@@ -127,7 +127,11 @@ export class Sampler implements UsageSource {
           !meter.used ||
           (isYoung(meter) && nowMs - meter.readMs > YOUNG_READING_MS / 2),
       )
-      .catch((cause) => runtime.log(`cannot measure the resource usage of tasks: ${cause}`));
+      .catch((cause) =>
+        runtime.log(
+          `cannot measure the resource usage of tasks: ${cause}; the tasks are not affected, and the agent will try again`,
+        ),
+      );
     this.#isReading = false;
     if (this.#isClosed) return;
     const meters = this.#meters.running().map(({ meter }) => meter);

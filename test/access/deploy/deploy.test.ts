@@ -192,7 +192,7 @@ describe("an upgrade", () => {
     await checkout.run("--close");
     expect(checkout.platform.environment().RIMROCK_OPEN).toBe("no");
     checkout.configuration.variables = { RIMROCK_OPEN: "yes" };
-    expect(await checkout.unchanged("--close")).toContain("would undo");
+    expect(await checkout.unchanged("--close")).toContain("would override that choice");
   });
 });
 

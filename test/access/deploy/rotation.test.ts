@@ -36,7 +36,7 @@ test("a rotation reseals every cluster, and the older secret works until it is r
   const old = { as: deployment.admin };
   expect(await checkout.unchanged("--retire-secret")).toContain("no older root secret");
   await checkout.unchanged("--rotate-secret --dry-run", 0);
-  expect(await checkout.run("--rotate-secret")).toMatch(/default: 1 secret.*blue: 1 secret/s);
+  expect(await checkout.run("--rotate-secret")).toMatch(/'default': 1 secret.*'blue': 1 secret/s);
   expect(await deployment.status("/clusters", old)).toBe(200);
   expect(await checkout.unchanged("--rotate-secret")).toContain(
     "the previous one (RIMROCK_SECRET)",
@@ -79,7 +79,7 @@ test("only live tokens from before the rotation hold up the retirement", async (
   await passMinute(checkout);
   await deployment.token({ kind: "framework", principal: "marathon" }, "/c/blue");
   expect(await checkout.unchanged("--retire-secret")).toContain(
-    `${id} of marathon in the cluster blue`,
+    `${id} of 'marathon' in the cluster 'blue'`,
   );
   await deployment.json(`/c/blue/tokens/${id}`, { method: "DELETE" });
   checkout.environment.RIMROCK_TOKEN = oldAdmin;
@@ -94,7 +94,9 @@ test("a lost token is replaced, even with two root secrets", async () => {
   loseToken();
   await checkout.run("--rotate-secret");
   loseToken();
-  expect(await checkout.unchanged("--retire-secret")).toContain("logging in as admin");
+  expect(await checkout.unchanged("--retire-secret")).toContain(
+    "log in with the admin token first",
+  );
   await checkout.run("--retire-secret --force");
   await checkout.run("--rotate-secret");
   expect(await unopenedIn(checkout)).toEqual([]);

@@ -146,12 +146,15 @@ describe("frames", () => {
     await assert.rejects(async () => {
       for await (const frames of framesOf(source))
         seen.push(...frames.map(({ data }) => `${data}`));
-    }, /not in the multiplexed format/);
+    }, /stdout and stderr are not multiplexed/);
     assert.deepEqual(seen, ["one"]);
   });
 
   test("invalid bytes and a truncated frame are reported", async () => {
-    await assert.rejects(read([Buffer.from("HTTP/1.1 200 OK")]), /not in the multiplexed format/);
+    await assert.rejects(
+      read([Buffer.from("HTTP/1.1 200 OK")]),
+      /stdout and stderr are not multiplexed/,
+    );
     await assert.rejects(read([frame(1, "one").subarray(0, 9)]), /was truncated/);
   });
 

@@ -179,7 +179,10 @@ test("features of MESOS containers are refused by name", () => {
   assert.match(refusal(taskOf({}, { tty_info: {} })), /cannot have a terminal/);
   assert.match(refusal(taskOf({}, { mesos: {} })), /not support `mesos`/);
   const part = dockerPart({ container: { type: "DOCKER" } });
-  assert.deepEqual(part, { ok: false, error: "a container of type DOCKER needs `docker`" });
+  assert.deepEqual(part, {
+    ok: false,
+    error: "a container of type DOCKER needs `docker`, the field that names its image",
+  });
 });
 
 test("Docker's stop timeout is the grace of a task that has no kill policy", () => {

@@ -26,7 +26,7 @@ test.for(["crash", "sick"])(
     await deploy(web(cmd));
     expect(await deploy(web("good"), "--plan")).toMatchObject({
       code: 0,
-      out: expect.stringContaining("which is failing"),
+      out: expect.stringContaining("which is in progress and failing"),
     });
     expect((await deploy(web("good"))).code).toBe(0);
     expect(running()).toEqual(["web:good"]);

@@ -88,7 +88,7 @@ test("the system form names users, and @reboot leaves a job to run by hand", () 
 });
 
 test.each<[string, string, CrontabOptions["form"]?]>([
-  ["* * * * backup", "five fields"],
+  ["* * * * backup", "five time fields"],
   ["export A=1", "NAME=VALUE"],
   ["0 0 2 * * * backup", "more than the five"],
   ["0 0 2 * * MON-FRI backup", "more than the five"],

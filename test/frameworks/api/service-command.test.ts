@@ -6,6 +6,20 @@ const limitOf = (role: string, cpus: number) => ({
   update_quota: { quota_configs: [{ role, limits: { cpus: { value: cpus } } }] },
 });
 
+test("the text explains canaries, tells updates from restarts, and names flags", async () => {
+  const { deploy, run } = await openShell();
+  const web = app("web", { instances: 2, rimrock: { canaries: 1 } });
+  await deploy(web, "--wait");
+  await deploy({ ...web, cmd: "new" }, "--wait");
+  expect((await run("list")).out).toMatch(/ 3\/2 .*old and new instances \(2 old\)/);
+  await run("promote web --wait");
+  await run("restart web");
+  const { out } = await run("show web");
+  expect(out).toMatch(/^service \/web is /);
+  expect(out).toMatch(/Z +restart .*\n.*Z +update .*\n.*Z +create /);
+  expect((await run("list --state asleep")).err).toContain("Invalid value 'asleep' for --state:");
+});
+
 describe("a plan", () => {
   test("says what restarts, what does not and what goes, and changes nothing", async () => {
     const { cluster, deploy } = await openShell();

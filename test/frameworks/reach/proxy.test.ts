@@ -56,7 +56,9 @@ test.each(Object.entries({ haproxy, nginx, caddy }))(
     const { text, problems } = proxyConfiguration(program, [misplaced, ...bad], options);
     expect(text).toBe(good.text);
     expect(problems).toHaveLength(bad.length + 1);
-    expect(problems.at(-1)).toBe("/bad, port 0: web.example is already used by /web");
+    expect(problems.at(-1)).toBe(
+      "service /bad: the proxy configuration omits web.example, because /web already uses it",
+    );
   },
 );
 
@@ -76,19 +78,27 @@ test("a disabled port is not served, and a label without effect is reported", ()
   expect(configured({ HAPROXY_0_ENABLED: "False" }).text).not.toContain("web_0");
   expect(configured({ HAPROXY_0_ENABLED: "true" })).toEqual(configured({}));
   expect(configured({}, ["HAPROXY_0_STICKY"]).problems).toEqual([
-    "/web: the label HAPROXY_0_STICKY is not supported",
+    "service /web: the proxy ignores the unsupported label HAPROXY_0_STICKY",
   ]);
 });
 
 test.each([
-  ["/a;", undefined, '"/a;" is not a valid path'],
-  ["/login", "other", "web.example is already used by /web, which is in another role"],
+  [
+    "/a;",
+    undefined,
+    'the path "/a;", because a path must start with /, followed by at most 200 letters, digits and . _ ~ - /',
+  ],
+  [
+    "/login",
+    "other",
+    'the hostname "web.example", because /web already uses it, and only services in the same role can share a hostname',
+  ],
 ])("the path %s of the role %s gets no requests", (path, role, why) => {
   const own = { HAPROXY_0_VHOST: "web.example", HAPROXY_0_PATH: path };
   const services = [web, sample("/api", [address], { labels: own, role })];
   expect(proxyConfiguration(nginx, services, options)).toEqual({
     text: proxyConfiguration(nginx, [web], options).text,
-    problems: [`/api, port 0: ${why}`],
+    problems: [`service /api: the proxy configuration omits ${why}`],
   });
 });
 
@@ -101,7 +111,7 @@ test("the file keeps its mode and its links, and its content if the reload fails
   const file = { path, reload: `grep -q good ${path}` };
   expect(await install(file, "good")).toEqual(ok(undefined));
   expect(await install(file, "bad")).toEqual(
-    err(`the reload command exited with 1; restored the previous ${path}`),
+    err(`the reload command exited with code 1; restored the previous ${path}`),
   );
   expect(readFileSync(real, "utf8")).toBe("good");
   expect(statSync(real).mode & 0o777).toBe(0o640);

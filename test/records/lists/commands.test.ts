@@ -40,6 +40,7 @@ test("lists take filters and forms, and shorten ids only on a terminal", async (
   expect(await out("agent list", terminal())).toMatch(/^S0 /m);
   expect(await out("agent list -o wide", terminal())).toContain(yard.agentId);
   expect(await yard.refusal("task list -o name --agent=")).toContain("--agent must not be empty");
+  expect(await yard.refusal("task list --state asleep")).toContain("'asleep' for --state:");
   expect(await yard.refusal("task list -o yaml")).toContain("wide, json, name");
   expect(await yard.refusal("task list -o {{.nam}}")).toContain("unknown field .nam");
 });
@@ -52,6 +53,7 @@ test("a short id names the same framework everywhere, though built-in ones also 
   expect([first.id, runs.id]).toEqual([yard.frameworkId, expect.stringMatching(/-0000$/)]);
   const shown = (await out("framework list", terminal())).match(/^\w+/gm).slice(1);
   expect(shown).toEqual(["0000", runs.id.slice(0, 8)]);
+  expect(await out("framework list")).toMatch(/BUILT-IN\n.* -\n.* for detached runs\n$/);
   expect(await out("task list --name web", terminal())).toMatch(
     new RegExp(` node-10 \\(S0\\) +${first.name}$`, "m"),
   );

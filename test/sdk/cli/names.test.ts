@@ -138,7 +138,7 @@ describe("agent list", () => {
         ? new Response(JSON.stringify({ agents: [away], left_out: 7 }))
         : take(request);
     expect(await cli.run("agent", "list")).toBe(0);
-    expect(cli.err).toContain("7 more agents are not listed");
+    expect(cli.err).toContain("this list omits the 7 agents");
   });
 
   test.each([
@@ -180,7 +180,7 @@ describe("a machine", () => {
   test("that is unknown is accepted by its whole name, with a word of warning", async () => {
     expect(await cli.run("maintenance", "schedule", "new/10.9.9.9")).toBe(0);
     expect(cli.err).toBe(
-      "rimrock: there is no agent on new/10.9.9.9; check the hostname and IP address\n",
+      "rimrock: there is no agent on new/10.9.9.9; scheduling maintenance anyway, but check the hostname and IP address\n",
     );
     expect(changes).toHaveLength(1);
   });

@@ -29,7 +29,7 @@ ${AGENT_HELP}`,
     const place = { agentId, path: AGENT_LOG_PATH };
     if (!(await exists(operator, place))) {
       fail(
-        `agent ${agentLabel(agent)} has no log: its disk is full, or it is too old (see: rimrock agent upgrade)`,
+        `agent ${agentLabel(agent)} has no log: its disk is full, or its version is too old to keep one (see: rimrock agent upgrade)`,
       );
     }
     const sink = json
@@ -38,7 +38,10 @@ ${AGENT_HELP}`,
         )
       : textSink(terminal, "stdout", undefined);
     const onGap = (): void =>
-      warn(context, "some lines are missing: the agent deleted them before they were read");
+      warn(
+        context,
+        "some log lines are missing: the agent rotated its log before this command could read them",
+      );
     return await untilInterrupted(context, async (signal) => {
       const view = { sink, signal, onGap, ended: new Promise<void>(() => {}) };
       await printLog(operator, place, { ...view, follow, tail });

@@ -103,5 +103,8 @@ async function awaitVerdict(
     return { result: "FAILED", why: `${why}; the previous version is still running` };
   }
   const advice = "on its machine, see: journalctl -eu rimrock-agent";
-  return { result: "FAILED", why: `the agent did not reconnect; ${advice}` };
+  return {
+    result: "FAILED",
+    why: `the agent did not reconnect after the upgrade began; ${advice}`,
+  };
 }

@@ -57,7 +57,11 @@ with a passphrase.`,
       ),
     );
     for (const name of unopened)
-      warn(context, `secret ${name} is not in the backup: no current root secret can decrypt it`);
+      warn(
+        context,
+        `secret ${name} is not in the backup: it was encrypted with a root secret ` +
+          `(the master key) that is no longer valid; store it again with: rimrock secret set ${name}`,
+      );
     const sentence = `exported ${counted(records, "record")} to ${file}, ${secrets ? "with" : "without"} secrets`;
     return printDone(context, sentence, { file, records, secrets, unopened });
   },

@@ -15,6 +15,7 @@ import {
   printPage,
 } from "../../toolkit/print.ts";
 import { findTask } from "../../toolkit/task-lookup.ts";
+import { surplusText } from "../service/list.ts";
 import { nextSteps } from "../service/show.ts";
 import { type Found, runOn } from "./find.ts";
 import { instancesNamed, type Kind, servicesOf } from "./kinds.ts";
@@ -115,7 +116,10 @@ const DIAGNOSERS: {
       healthy: state === "succeeded",
       reason: why,
       facts: { started: author ? `${started} by ${author}` : started, finished: ended },
-      rows: { title: "services", rows: services.map((it) => [it.id, it.action]) },
+      rows: {
+        title: "services",
+        rows: services.map((it) => [it.id, it.action === "restart" ? "update" : it.action]),
+      },
       next: applicable([
         [!ended, `service wait ${id}`, "follow the deployment"],
         [services[0], `why service ${services[0]?.id}`, "explain this service"],
@@ -207,7 +211,7 @@ const VOLUME_STATES = {
   "in-use": "An instance of SERVICE has the volume mounted.",
   idle: "The instance of SERVICE that owns the volume is stopped or pending.",
   kept: "SERVICE was removed. It gets the volume back when it is deployed again.",
-  detached: "The volume belongs to no instance of SERVICE.",
+  detached: "The volume is detached: it keeps its data, but no instance of SERVICE uses it.",
   creating: "The volume has not been created on its agent yet.",
 } as const;
 
@@ -222,6 +226,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
     reason: why ?? (state === "suspended" ? "The service is scaled to 0 instances." : ready),
     facts: {
       ready: why && `${counts.ready} of ${counts.wanted} instances`,
+      note: surplusText(counts),
       warning: warnings.join(" "),
       "last deployment": setback,
       "last failure":

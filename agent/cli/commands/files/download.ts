@@ -27,7 +27,7 @@ function localStat(path: string): fs.Stats | undefined {
 export function pathIn(folder: string, name: string): Result<string, string> {
   if (name === "" || name === "." || name === ".." || /[/\0]/.test(name)) {
     return err(
-      `skipped the file "${name}" listed by the agent: it would be written outside ${folder}`,
+      `did not download "${name}": a file with that name would be written outside ${folder}`,
     );
   }
   return ok(join(folder, name));

@@ -161,7 +161,11 @@ export const remove = defineCommand({
       (it) => !names.includes(it),
     );
     if (orphans.length > 0)
-      warn(context, `these dependent jobs will lose a parent job: ${lastOf(orphans, NAMED)}`);
+      warn(
+        context,
+        `these jobs run after a job that you are deleting: ${lastOf(orphans, NAMED)}. ` +
+          `They will run after that job's parent jobs instead, or only manually if no parent job is left`,
+      );
     const killed = running > 0 ? `, and kill ${formatCount(running, "run")}` : "";
     if (!yes)
       await confirmOrFail(context, `Delete ${lastOf(names, NAMED)} with all history${killed}?`);

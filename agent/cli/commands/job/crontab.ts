@@ -79,7 +79,7 @@ function entryOf(
   { form, prefix, zone, users }: CrontabOptions,
 ): Result<Omit<Entry, "line">, string> {
   const [, times, rest = ""] = ENTRY.exec(written) ?? [];
-  if (times === undefined) return err("is neither NAME=VALUE nor five fields and a command");
+  if (times === undefined) return err("is neither NAME=VALUE nor five time fields and a command");
   if (SIXTH_FIELD.test(rest)) return err("has more than the five time fields of a crontab");
   const [, user = "", afterUser] = WITH_USER.exec(rest) ?? [];
   if (form === undefined && users.has(user))
@@ -110,10 +110,10 @@ function entryOf(
       MAILTO,
       "MAILTO becomes the job's owner, but no email is sent; for notifications, see rimrock hook add",
     ],
-    [RANDOM_DELAY, "RANDOM_DELAY is ignored"],
+    [RANDOM_DELAY, "RANDOM_DELAY is ignored, so the job starts without a random delay"],
     [
       env.TZ && env.TZ !== zone && !CRON_TZ,
-      "TZ does not affect the schedule; CRON_TZ and --zone do",
+      "TZ does not affect the schedule; to set its time zone, use CRON_TZ or --zone",
     ],
   ];
   const job: JobDefinition = {

@@ -104,7 +104,8 @@ async function readCrontabs(
   values: FlagValues<typeof flags>,
 ): Promise<readonly Imported[]> {
   const paths = someOperands(context, "crontab, or - for standard input");
-  if (values.prefix === "") failUsage("--prefix is empty");
+  if (values.prefix === "")
+    failUsage("--prefix is empty; give it a value, or omit it to use the file name");
   const zone =
     values.zone ??
     Intl.DateTimeFormat().resolvedOptions().timeZone ??

@@ -43,7 +43,8 @@ export const list = defineList({
   run: async ({ state, text, role }, context) => {
     const given = [state, text ?? [], role ?? []].flat();
     // A script with an unset variable would otherwise act on every job.
-    if (given.includes("")) failUsage("a filter flag has an empty value");
+    if (given.includes(""))
+      failUsage("a filter flag has an empty value; give it a value, or remove the flag");
     return printListing(context, {
       items: await allPages<"jobs", ListedJob>("jobs", (page) =>
         context.operator.jobs.list({ state, text, role, ...page }),

@@ -34,7 +34,7 @@ With -f, follows the run until it finishes, including retries.`,
       const attempt =
         run.attempts.findLast(({ number }) => number === (values.attempt ?? number)) ??
         fail(
-          `the run has no attempt ${values.attempt}; its attempts are: ${run.attempts.map(({ number }) => number).join(", ")}`,
+          `the run has no attempt ${values.attempt}; set --attempt to one of: ${run.attempts.map(({ number }) => number).join(", ")}`,
         );
       const hasFailed = attempt.ended !== undefined && attempt.state !== "TASK_FINISHED";
       if (hasFailed) warn(context, failureOf(run, attempt));

@@ -45,7 +45,7 @@ export function runPrinter(
     const path = outputPath(frameworkId, executorId, stream);
     const onGap = () =>
       note(
-        `part of the ${stream} of task ${taskId} is missing: the agent deleted it before it was read`,
+        `part of the ${stream} of task ${taskId} is missing: the agent rotated the log file before this command could read it`,
       );
     const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, onGap, ...until };
     try {
@@ -69,7 +69,7 @@ export function runPrinter(
     left: (isTornDown) => {
       if (isTornDown) return;
       note(
-        `the master is not responding; it kills the remaining tasks ${FAILOVER_SECONDS} s after this command disconnects`,
+        `the master is not responding, so the tasks may still be running; the master will kill them ${FAILOVER_SECONDS} s after this command disconnects`,
       );
     },
     disconnected: (error) =>

@@ -61,7 +61,7 @@ function judgePlan({ services, locked_by }: Plan, { force, anyway }: Values): nu
   const unfit = services.find(({ misfit }) => misfit?.impossible);
   if (unfit && !anyway)
     fail(
-      `this change would be rejected because ${unfit.id} cannot run; use --anyway to deploy it and leave it pending`,
+      `this change would be rejected because ${unfit.id} cannot run on this cluster; use --anyway to deploy it and leave it pending`,
     );
   if (!force && locked_by.length > 0)
     fail(

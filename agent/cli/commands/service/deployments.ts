@@ -58,7 +58,7 @@ export const cancel = defineCommand({
     if (lost && !yes)
       await confirmOrFail(
         context,
-        `Canceling deletes ${lost}. Persistent volumes are kept. Continue?`,
+        `Canceling deletes ${lost}, which this deployment created. Persistent volumes are kept. Continue?`,
       );
     const cancelled = await services.cancel(running.id, { keep });
     if (!context.json)

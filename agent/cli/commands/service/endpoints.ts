@@ -75,6 +75,10 @@ function printTable(context: CommandContext, services: readonly ServiceEndpoints
     ),
   );
   const heads = ["SERVICE", "PORT", "SERVICE PORT", "ADDRESS", "AGENT"];
-  if (rows.length === 0) warn(context, "no ready instance has a port");
+  if (rows.length === 0)
+    warn(
+      context,
+      "there are no endpoints: no service instance is both ready and has a port; see: rimrock service list",
+    );
   else context.terminal.out(`${tableLines(context.terminal, heads, rows).join("\n")}\n`);
 }

@@ -1,4 +1,5 @@
 import {
+  type InstanceCounts,
   type ListedService,
   type ServiceInstance,
   type ServiceState,
@@ -47,11 +48,15 @@ export const list = defineList({
     const filter = { state, group, text, role, label, secret };
     const given = Object.values(filter).flatMap((value) => value ?? []);
     // A script with an unset variable would otherwise act on every service.
-    if (given.includes("")) failUsage("a filter flag has an empty value");
+    if (given.includes(""))
+      failUsage("a filter flag has an empty value; give it a value, or remove the flag");
     const items = await allPages<"services", ListedService>("services", async (page) => {
       const found = await context.operator.services.list({ ...filter, ...page });
       if (found.strays && !found.next)
-        warn(context, "found orphaned tasks or volumes; see: rimrock service orphans");
+        warn(
+          context,
+          "found orphaned tasks or volumes, which belong to no known service instance; see: rimrock service orphans",
+        );
       return found;
     });
     return printListing(context, {
@@ -63,7 +68,8 @@ export const list = defineList({
         CPUS: ({ resources }) => String(resources.cpus),
         MEM: ({ resources }) => String(resources.mem),
         CHANGED: ({ version }) => version,
-        REASON: ({ why, warnings = [] }) => [why ?? [], warnings].flat().join(" "),
+        REASON: ({ why, counts, warnings = [] }) =>
+          [why, surplusText(counts), ...warnings].filter(Boolean).join(" "),
       },
       wide: {
         KIND: ({ kind }) => kind,
@@ -77,6 +83,14 @@ export const list = defineList({
     });
   },
 });
+
+/** Explains a ready count such as 4/3. Undefined if no more are ready than desired. */
+export function surplusText({ ready, wanted, outdated }: InstanceCounts): string | undefined {
+  if (ready <= wanted) return undefined;
+  return outdated > 0
+    ? `The ready count includes old and new instances (${outdated} old).`
+    : "The ready count includes extra instances that will be stopped.";
+}
 
 export const instanceColumns: Columns<ServiceInstance> = {
   NAME: instanceName,

@@ -13,7 +13,8 @@ export function printPlan(terminal: Terminal, { services, replaces = [], uncheck
   const shown = unchanged > UNCHANGED_SHOWN ? changed : services;
   const lines = shown.flatMap((service) => serviceLines(terminal, service));
   if (shown === changed) lines.push(`= No changes to ${counted(unchanged, "service")}`);
-  for (const id of replaces) lines.push(`Supersedes deployment ${id}, which is failing.`);
+  for (const id of replaces)
+    lines.push(`This change replaces deployment ${id}, which is in progress and failing.`);
   if (unchecked !== undefined) lines.push(printable(unchecked));
   terminal.out(`${lines.join("\n") || "No service changes."}\n`);
 }

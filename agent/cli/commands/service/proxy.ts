@@ -104,8 +104,7 @@ function renderer(values: FlagValues<typeof flags>, context: CommandContext): Re
   let known = new Set<string>();
   return (services) => {
     const { text, problems } = proxyConfiguration(program, services, options);
-    for (const problem of problems)
-      if (!known.has(problem)) warn(context, `skipped: ${printable(problem)}`);
+    for (const problem of problems) if (!known.has(problem)) warn(context, printable(problem));
     known = new Set(problems);
     return text;
   };

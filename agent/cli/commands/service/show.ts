@@ -2,6 +2,7 @@ import type {
   Deployment,
   Obstacle,
   Service,
+  ServiceVersion,
 } from "../../../../worker/protocol/services/answers.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import { formatAmounts } from "../../../../worker/std/readable.ts";
@@ -9,7 +10,7 @@ import { defineCommand } from "../../toolkit/command.ts";
 import type { Columns } from "../../toolkit/list/listing.ts";
 import { applicable, firstRows, type Next, printJson, printPage } from "../../toolkit/print.ts";
 import { volumeColumns } from "../volume.ts";
-import { instanceColumns } from "./list.ts";
+import { instanceColumns, surplusText } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { versionColumns } from "./versions.ts";
 
@@ -51,7 +52,7 @@ export const show = defineCommand({
       instances: tableOf(instanceColumns, instances, firstRows),
       volumes: tableOf(volumeColumns, service.volumes ?? [], firstRows),
       "placement failures": tableOf(obstacleColumns, service.obstacles),
-      deployments: tableOf(deploymentColumns(service.id), deployments),
+      deployments: tableOf(deploymentColumns(service.id, versions), deployments),
       versions: tableOf(versionColumns, versions),
     }).map(([title, rows]) => ({ title, rows }));
     const title = `${service.kind === "pod" ? "pod" : "service"} ${service.id} is ${service.state}`;
@@ -66,7 +67,7 @@ export const show = defineCommand({
 function factsOf(service: Service): Record<string, string | undefined> {
   const { why, counts, resources, role, labels, last_failure: failure } = service;
   return {
-    reason: why,
+    reason: [why, surplusText(counts)].filter(Boolean).join(" "),
     warning: service.warnings?.join(" "),
     version: service.version_number
       ?.toString()
@@ -104,11 +105,19 @@ const obstacleColumns: Columns<Obstacle> = {
   HOSTS: ({ hostnames }) => hostnames.join(", "),
 };
 
-function deploymentColumns(serviceId: string): Columns<Deployment> {
+function deploymentColumns(
+  serviceId: string,
+  versions: readonly ServiceVersion[],
+): Columns<Deployment> {
   return {
     STARTED: ({ started }) => started,
-    ACTION: ({ services, rolls_back }) =>
-      rolls_back ? "rollback" : (services.find(({ id }) => id === serviceId)?.action ?? ""),
+    ACTION: ({ services, rolls_back, version }) => {
+      if (rolls_back) return "rollback";
+      const action = services.find(({ id }) => id === serviceId)?.action ?? "";
+      // The API says "restart" whenever instances are replaced, also for a new definition.
+      const isUnchanged = versions.find((it) => it.version === version)?.changed.length === 0;
+      return action === "restart" && !isUnchanged ? "update" : action;
+    },
     STATE: ({ state }) => state,
     REASON: ({ state, why = "" }) => (state === "running" ? "" : why),
   };

@@ -87,7 +87,7 @@ async function agentsPrincipal(operator: Operator): Promise<string> {
   return (
     admitted ??
     fail(
-      `the access lists do not allow any agent to register: add a principal to ${list}, or use --agents 0`,
+      `the access lists do not allow any agent to register: allow a principal (user name) in the list ${list}, or use --agents 0`,
     )
   );
 }

@@ -85,7 +85,8 @@ function readProfile(profile: Parsed): Profile {
   }
   // TSYNC changes nothing here: the filter is loaded while there is only one thread.
   const flag = list(profile.flags, "`flags`").find((one) => one !== "SECCOMP_FILTER_FLAG_TSYNC");
-  if (flag !== undefined) throw new Error(`setpriv(1) cannot set the flag ${String(flag)}`);
+  if (flag !== undefined)
+    throw new Error(`setpriv(1) cannot set the flag ${String(flag)}; remove it from the profile`);
   const defaultAction = readAction("`defaultAction`", {
     word: profile.defaultAction,
     errno: profile.defaultErrnoRet,

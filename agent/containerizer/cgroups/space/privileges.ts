@@ -48,7 +48,9 @@ export function capabilityOptions(facts: PrivilegeFacts): Result<readonly string
   const beyond = effective?.find((name) => !bounding.includes(name));
   if (beyond !== undefined) {
     if (!allowed.includes(beyond)) return err(notAllowed(beyond));
-    return err(`${beyond} is in the effective capabilities, but not in the bounding capabilities`);
+    return err(
+      `${beyond} is in the effective capabilities, but not in the bounding capabilities; add it to \`bounding_capabilities\` too`,
+    );
   }
   const kept = possibleCapabilities(facts);
   const dropped = Array.from({ length: lastNumber + 1 }, (_, number) => number).filter(

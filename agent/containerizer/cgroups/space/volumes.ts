@@ -213,7 +213,9 @@ function throughTrustedLinks(path: string): string {
       continue;
     }
     if (stat.uid !== 0 && stat.uid !== process.geteuid?.())
-      throw new Error("the path contains a symlink owned by an unprivileged user");
+      throw new Error(
+        "the path contains a symlink owned by an unprivileged user, which the agent does not follow; use the real path",
+      );
     if (++links > LINKS_MAX) throw new Error("too many levels of symlinks");
     const target = resolve(at, readlinkSync(next));
     [at, rest] = ["/", [...target.split("/").filter(Boolean), ...further]];

@@ -168,7 +168,10 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
       const nobody = await run(lab, "id", shell({ user: "nobody" }));
       expect(nobody.stdout).toMatch(/^uid=65534 gid=6553\d\n$/);
       expect(await refusedLaunch(lab, shell({ user: "sly" }))).toMatchObject({
-        ...{ code: "IMAGE_FAILED", why: "the image's /etc/passwd maps user 'sly' to root (UID 0)" },
+        ...{
+          code: "IMAGE_FAILED",
+          why: "the image's /etc/passwd maps user 'sly' to root (UID 0), which is not allowed; choose another user",
+        },
       });
       expect(await refusedLaunch(lab, shell({ user: "who" }))).toMatchObject({
         ...{ code: "IMAGE_FAILED", why: expect.stringContaining("user 'who' was not found") },

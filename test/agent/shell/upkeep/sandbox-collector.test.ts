@@ -185,7 +185,7 @@ describe("what stays", () => {
     expect(existsSync(join(volume, "precious"))).toBe(true);
     expect(collector.failed).toBe(1);
     expect(said[0]).toMatch(
-      /cannot remove the sandbox .*: .*\/in here is still mounted inside it$/,
+      /cannot remove the sandbox .*: .*\/in here is still mounted inside it; .* still uses disk space$/,
     );
   });
 });

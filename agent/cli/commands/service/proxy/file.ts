@@ -48,7 +48,7 @@ async function reloadFailure(command: string): Promise<string | undefined> {
   });
   const [code, signal] = await once(child, "exit").catch((cause) => [errnoOf(cause)]);
   if (child.killed) return `the reload command took more than ${RELOAD_TIMEOUT_MS / 1_000} s`;
-  return code === 0 ? undefined : `the reload command exited with ${signal ?? code}`;
+  return code === 0 ? undefined : `the reload command exited with ${signal ?? `code ${code}`}`;
 }
 
 interface KeeperPorts {

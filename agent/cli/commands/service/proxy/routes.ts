@@ -73,7 +73,7 @@ export function proxyConfiguration(
   services: readonly ServiceEndpoints[],
   options: ProxyOptions,
 ): { readonly text: string; readonly problems: readonly string[] } {
-  const owners = new Map([[options.httpPort, "the virtual hosts"]]);
+  const owners = new Map([[options.httpPort, "the proxy's --http-port"]]);
   const routing: Routing = {
     ...options,
     passesTcp: program.passesTcp,
@@ -84,7 +84,9 @@ export function proxyConfiguration(
   const routes = services.flatMap((service) => {
     const served = service.ports.flatMap((_, index) => routeOf(service, index, routing) ?? []);
     for (const name of served.length > 0 ? (service.ignoredLabels ?? []) : [])
-      routing.problems.push(`${service.id}: the label ${name} is not supported`);
+      routing.problems.push(
+        `service ${service.id}: the proxy ignores the unsupported label ${name}`,
+      );
     return served;
   });
   const lines = ["# Written by rimrock service proxy.", ...program.lines(routes, options), ""];
@@ -108,6 +110,9 @@ export function prefixPattern(path: string): string {
   return `^${path.replaceAll(".", "[.]")}`;
 }
 
+/** Reports what the configuration leaves out, and why. */
+type Omitter = (what: string, why: string) => undefined;
+
 function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Route | undefined {
   const { id, labels } = service;
   const { protocols = [], servicePort, isHttp } = service.ports[index] ?? {};
@@ -116,28 +121,43 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   if (!protocols.includes("tcp") || (routing.group && !groups.includes(routing.group)))
     return undefined;
   if (!TRUE.test(label("ENABLED")?.trim() ?? "true")) return undefined;
-  const omit = (why: string): undefined =>
-    void routing.problems.push(`${id}, port ${index}: ${why}`);
+  const omit: Omitter = (what, why) =>
+    void routing.problems.push(
+      `service ${id}: the proxy configuration omits ${what}, because ${why}`,
+    );
+  const named = (name: string) => `the label HAPROXY_${index}_${name}`;
+  const whole = `the service's port at index ${index}`;
   const claim = (what: number | string): boolean => {
     const owner = routing.owners.get(what);
     if (owner === undefined) routing.owners.set(what, id);
-    else omit(`${what} is already used by ${owner}`);
+    else
+      omit(typeof what === "number" ? `the proxy port ${what}` : what, `${owner} already uses it`);
     return owner === undefined;
   };
   const names = listOf(label("VHOST")?.toLowerCase());
   const mode = label("MODE") ?? (isHttp || names.length > 0 || !routing.passesTcp ? "http" : "tcp");
   if (mode !== "http" && mode !== "tcp")
-    return omit(`the mode ${quoted(mode)} is neither http nor tcp`);
-  if (mode === "tcp" && !routing.passesTcp) return omit("the mode tcp needs --haproxy");
+    return omit(whole, `${named("MODE")} must be http or tcp, not ${quoted(mode)}`);
+  if (mode === "tcp" && !routing.passesTcp)
+    return omit(whole, `${named("MODE")} is tcp, which only --haproxy supports`);
   const paths = pathsOf(label("PATH"), omit);
-  if (label("PATH") && names.length === 0) omit(`a path needs the label HAPROXY_${index}_VHOST`);
+  if (label("PATH") && names.length === 0)
+    omit(`the paths in ${named("PATH")}`, `they need a hostname in ${named("VHOST")}`);
   const addresses = names.flatMap((host) => {
-    if (mode === "tcp") return omit("a virtual host needs the mode http") ?? [];
-    if (!VIRTUAL_HOST.test(host)) return omit(`${quoted(host)} is not a valid hostname`) ?? [];
+    const what = `the hostname ${quoted(host)}`;
+    if (mode === "tcp")
+      return omit(what, `routing by hostname needs ${named("MODE")} to be http`) ?? [];
+    if (!VIRTUAL_HOST.test(host))
+      return omit(what, `it is not a valid hostname; correct ${named("VHOST")}`) ?? [];
     const first = routing.firstUsers.get(host) ?? service;
     // Otherwise another team could take over /login of an existing site.
     if (first.role !== service.role)
-      return omit(`${host} is already used by ${first.id}, which is in another role`) ?? [];
+      return (
+        omit(
+          what,
+          `${first.id} already uses it, and only services in the same role can share a hostname`,
+        ) ?? []
+      );
     routing.firstUsers.set(host, first);
     return paths
       .filter((path) => claim(path === "/" ? host : host + path))
@@ -146,26 +166,27 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   const asked = label("PORT") ?? servicePort?.toString();
   const { from, to } = routing.ports;
   const isAllowed = /^\d+$/.test(asked ?? "") && Number(asked) >= from && Number(asked) <= to;
-  if (asked !== undefined && !isAllowed) omit(`${quoted(asked)} is outside --ports ${from}-${to}`);
+  if (asked !== undefined && !isAllowed)
+    omit(`the proxy port ${quoted(asked)}`, `it is outside --ports ${from}-${to}`);
   if (asked === undefined && names.length === 0)
-    omit(`the port needs the label HAPROXY_${index}_PORT`);
+    omit(whole, `it has no proxy port or hostname; set ${named("PORT")} or ${named("VHOST")}`);
   const port = isAllowed && claim(Number(asked)) ? Number(asked) : undefined;
   if (port === undefined && addresses.length === 0) return undefined;
   const name = PLAIN_ID.test(id) ? id.slice(1).replaceAll("/", "_") : `service__${service.number}`;
-  return {
-    name: `${name}_${index}`,
-    mode,
-    port,
-    addresses,
-    servers: serversOf(service, index, omit),
-  };
+  const servers = serversOf(service, index, omit);
+  return { name: `${name}_${index}`, mode, port, addresses, servers };
 }
 
 /** As in marathon-lb, blanks separate several paths. */
-function pathsOf(text: string | undefined, omit: (why: string) => undefined): readonly string[] {
+function pathsOf(text: string | undefined, omit: Omitter): readonly string[] {
   const paths = new Set((text?.trim() || "/").split(/\s+/));
   return [...paths].filter(
-    (path) => PATH.test(path) || omit(`${quoted(path)} is not a valid path`),
+    (path) =>
+      PATH.test(path) ||
+      omit(
+        `the path ${quoted(path)}`,
+        "a path must start with /, followed by at most 200 letters, digits and . _ ~ - /",
+      ),
   );
 }
 
@@ -173,14 +194,20 @@ function pathsOf(text: string | undefined, omit: (why: string) => undefined): re
 function serversOf(
   { instances }: ServiceEndpoints,
   index: number,
-  omit: (why: string) => undefined,
+  omit: Omitter,
 ): readonly string[] {
   const addresses = instances
     .flatMap((instance) => instance.addresses[index] ?? [])
     .filter((address) => {
       const { ip, port } = address;
       const isValid = isIP(ip) !== 0 && !ip.includes("%") && port >= 1 && port <= 65_535;
-      return isValid || omit(`${quoted(addressText(address))} is not a valid address`);
+      return (
+        isValid ||
+        omit(
+          `the instance at ${quoted(addressText(address))}`,
+          "that is not a valid IP address and port",
+        )
+      );
     });
   return [...new Set(addresses.map(addressText))].sort();
 }
