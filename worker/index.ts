@@ -35,9 +35,13 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
   const bucket = config.value.bucket && new Bucket(config.value.bucket);
   if (secrets.length === 0 && !openRealms.includes("access")) return edgeErrors.NO_ROOT_SECRET();
   if (openRealms.length > 0) {
-    writeLog("warn", `RIMROCK_OPEN=${env.RIMROCK_OPEN}: callers without credentials are served`, {
-      component: "edge",
-    });
+    writeLog(
+      "warn",
+      `RIMROCK_OPEN=${env.RIMROCK_OPEN}: authentication is disabled for the selected APIs, so anyone who can reach this deployment can use them`,
+      {
+        component: "edge",
+      },
+    );
   }
   const deployment: Deployment = {
     directory: directoryOf(env),

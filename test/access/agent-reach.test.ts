@@ -90,7 +90,7 @@ test("a machine without its checkpoint gets a new id, but never has two live age
     machine.restart();
     machine.agentId = undefined;
     expect(await machine.register(withTask("t"))).toContain(
-      "cannot report existing tasks or executors",
+      "an agent that reports existing tasks or executors must send the ID",
     );
     expect(await machine.register()).toBe("ok");
     ids.push(machine.agentId);

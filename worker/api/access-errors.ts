@@ -18,7 +18,7 @@ export const admissionErrors = {
     503,
     {
       ISSUER_CHANGED: () =>
-        "The identity provider's login rules changed during this request. Try again.",
+        "The login rules for your identity provider changed during this request, so it was not executed. Try again.",
     },
     { "Retry-After": "5" },
   ),

@@ -1,4 +1,5 @@
 /** Why an agent refuses a request: one table per family, with code, status and sentence. */
+import { agentLabel, shortId } from "../protocol/ids.ts";
 import { describeRecordError } from "../protocol/wire/record-io.ts";
 import { failure, withStatus } from "./answer.ts";
 
@@ -215,7 +216,7 @@ export const volumeErrors = {
     VOLUME_FAILED: (why: string) => `The volume transfer failed on the agent: ${why}.`,
   }),
   ...withStatus(501, {
-    VOLUME_CALL_UNKNOWN: (agent: string) =>
-      `Agent ${agent} is too old to transfer volumes. Run: rimrock agent upgrade ${agent}`,
+    VOLUME_CALL_UNKNOWN: (agent: { id: string; hostname?: string }) =>
+      `Agent ${agentLabel(agent)} is too old to transfer volumes. Run: rimrock agent upgrade ${shortId(agent.id)}`,
   }),
 };

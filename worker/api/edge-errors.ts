@@ -129,7 +129,8 @@ export const linkErrors = {
     REGISTER_AGAIN: () => "This agent session is no longer valid. Register again.",
   }),
   ...withStatus(410, {
-    CALL_UNKNOWN: () => "The client is no longer waiting for this response. Discard it.",
+    CALL_UNKNOWN: () =>
+      "The client that sent this request to the agent is no longer waiting, so the agent can discard its response.",
   }),
   ...withStatus(426, {
     UPGRADE_REQUIRED: () =>

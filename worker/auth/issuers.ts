@@ -56,9 +56,13 @@ export class IssuerVerifier {
         return err(entranceErrors.ISSUER_TOKEN_REFUSED(error.message));
       }
       if (!(error instanceof KeysUnavailable)) return err(admissionErrors.CREDENTIALS_WRONG());
-      writeLog("error", `the keys of ${issuer.issuer} could not be fetched: ${error.message}`, {
-        component: "edge",
-      });
+      writeLog(
+        "error",
+        `could not fetch the signing keys of the identity provider ${issuer.issuer}, so a login with its token failed: ${error.message}`,
+        {
+          component: "edge",
+        },
+      );
       return err(entranceErrors.ISSUER_UNREACHED(issuer.issuer));
     }
   }

@@ -169,7 +169,7 @@ class Link {
     while (this.#isWanted && !this.#isClosed) {
       const collected = await this.#exchange().catch((error: unknown) => {
         this.#ports.runtime.log(
-          `the built-in ${this.#name} framework did not respond: ${String(error)}`,
+          `the built-in ${this.#name} scheduler did not respond to the master; running tasks are not affected, and the master will retry: ${String(error)}`,
         );
         return undefined;
       });
@@ -299,7 +299,7 @@ class Link {
     }
     if (reply?.type !== "REFUSED") return true;
     this.#ports.runtime.log(
-      `the master rejected a call from the built-in ${this.#name} framework: ` +
+      `the master rejected an API call from the built-in ${this.#name} scheduler, so the call had no effect: ` +
         `${refusedCall(reply.error).body}`,
     );
     return false;

@@ -121,7 +121,8 @@ export class MasterHost implements Served<MasterRpc> {
         this.#relays.flush();
         this.#proceed(this.#current());
       },
-      fail: (error) => this.#abort(`could not send outgoing messages: ${stackOf(error)}`),
+      fail: (error) =>
+        this.#abort(`could not send messages to agents and frameworks: ${stackOf(error)}`),
     });
     const isOwing = (): boolean => this.#relays.isOwing || this.#outbox.waiting.effects > 0;
     this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }), isOwing);
@@ -286,7 +287,7 @@ export class MasterHost implements Served<MasterRpc> {
     } catch (error) {
       if (!(error instanceof Unfinished)) throw error;
       this.#runtime.logError(
-        `${call.type} failed: ${stackOf(error.cause)}`,
+        `internal error while handling a ${call.type} request; the request fails, and the master reloads its saved state: ${stackOf(error.cause)}`,
         traceFields(principal),
       );
       this.#beginAgain();
@@ -413,7 +414,10 @@ export class MasterHost implements Served<MasterRpc> {
         });
       } catch (error) {
         this.#isShared = false;
-        this.#runtime.logError(`a database commit failed and was rolled back: ${stackOf(error)}`);
+        this.#runtime.logError(
+          `the master could not save a batch of changes to its database; it discards them, ` +
+            `reloads its saved state and closes all client streams: ${stackOf(error)}`,
+        );
         this.#beginAgain();
         return false;
       }

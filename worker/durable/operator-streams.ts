@@ -140,7 +140,7 @@ export class OperatorStreams {
     if (stream === undefined) return;
     // A clean end would hide from the reader that it has missed something.
     if (stream.opening === undefined && stream.next === this.#logEnd) stream.reader.close();
-    else stream.reader.fail("this event stream ended early; subscribe again");
+    else stream.reader.fail("the master closed this event stream; subscribe again");
   }
 
   hungUp(streamId: StreamId): void {
@@ -189,7 +189,7 @@ export class OperatorStreams {
       return stream && slices.takeSlice(pieces);
     } catch (error) {
       runtime.logError(
-        `could not build the initial state for an event subscriber: ${String(error)}`,
+        `could not send the current cluster state to a new event subscriber, so its stream was closed and it must subscribe again: ${String(error)}`,
       );
       stream?.reader.cut();
       return undefined;

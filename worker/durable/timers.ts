@@ -77,7 +77,11 @@ export class Timers {
       if (dueMs !== undefined) return this.#setAlarm(dueMs);
       alarm
         .deleteAlarm()
-        .catch((error) => runtime.logError(`could not clear the wake-up alarm: ${String(error)}`));
+        .catch((error) =>
+          runtime.logError(
+            `could not cancel the master's wake-up timer (Durable Object alarm); the only effect is one unnecessary wake-up: ${String(error)}`,
+          ),
+        );
     });
   }
 
@@ -91,7 +95,7 @@ export class Timers {
     alarm.setAlarm(wantedMs).catch((error: unknown) => {
       this.#alarmMs = undefined;
       runtime.logError(
-        `could not set the wake-up alarm; retrying with the next request: ${String(error)}`,
+        `could not set the master's wake-up timer (Durable Object alarm), so timeouts may fire late; retrying at the next request: ${String(error)}`,
       );
     });
   }

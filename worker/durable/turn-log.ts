@@ -25,7 +25,8 @@ export function logTurn(runtime: Runtime, level: number, { stamped, outcome }: T
 export function logFault(runtime: Runtime, { stamped, thrown }: TurnFault): void {
   const fields = turnFields(stamped);
   runtime.logError(
-    `processing a request failed, and its changes were rolled back: ${stackOf(thrown)}`,
+    `internal error while the master processed a request or timer; its changes were rolled back, ` +
+      `and the next log line has the input for a bug report: ${stackOf(thrown)}`,
     fields,
   );
   runtime.logError(formatReproduction(stamped), fields);

@@ -5,6 +5,7 @@ import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
 import type { Explained, Finding, NamedClient } from "../core/operator/rimrock/why/finding.ts";
 import { HIDDEN_NAME } from "../core/operator/rimrock/why/hidden.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
+import { shortId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
 import { formatAmount } from "../std/readable.ts";
@@ -38,10 +39,10 @@ interface Words {
   readonly help: string;
 }
 
-/** The agent's hostname for a suggested command, or a placeholder if there are several. */
+/** The agent's short ID for a suggested command, or a placeholder if there are several. */
 function agentName({ agents = [], agent_count }: Explained): string {
   const [agent] = agents;
-  return agent !== undefined && agent_count === 1 ? shellLine([agent.hostname]) : "AGENT";
+  return agent !== undefined && agent_count === 1 ? shellLine([shortId(agent.id)]) : "AGENT";
 }
 
 function wordsOf(finding: Finding, agent: string, latest: rimrock.WhyGroup): Words {

@@ -21,13 +21,13 @@ const operationErrors = {
     "The resources belong to different resource providers; use one operation for each provider",
   ALLOCATED_TO_OTHER_ROLE: (e: { named: string; role: string }) =>
     `A resource's allocation_info has the role '${e.named}', but the accepted offers are for ` +
-    `role '${e.role}'`,
+    `role '${e.role}'; set it to '${e.role}'`,
   /** Only offered resources are allocated; operators convert free ones. */
   ALLOCATION_NAMED: "Operators must not set 'allocation_info'; leave it out of every resource",
   FRAMEWORK_LACKS: (e: { capability: mesos.FrameworkInfoCapabilityType }) =>
     `This operation requires the framework capability ${e.capability}; add it when subscribing`,
   AGENT_LACKS: (e: { capability: mesos.AgentInfoCapabilityType }) =>
-    `The agent lacks the capability ${e.capability}, which this operation needs`,
+    `The agent does not support this operation (it lacks the capability ${e.capability}); upgrade the agent, or use another agent`,
   PRINCIPAL_DIFFERS: (e: { principal: string; named?: string }) => {
     const named = e.named === undefined ? "no principal" : `'${e.named}'`;
     const who = `The operation was requested by principal '${e.principal}'`;
@@ -46,7 +46,8 @@ const operationErrors = {
   ROLE_NOT_SUBSCRIBED: (e: { role: string }) =>
     `The framework is not subscribed to role '${e.role}'`,
   SOURCE_NOT_FOR_FRAMEWORKS: "Only operators may set 'reserve.source'; leave it out",
-  SOURCE_DIFFERS: "'source' and 'resources' must be identical except for their reservations",
+  SOURCE_DIFFERS:
+    "To change a reservation, 'source' and 'resources' must be identical except for their reservations",
   IS_VOLUME: (e: { id: string }) =>
     `Persistent volume '${e.id}' cannot be unreserved; destroy it first`,
   NOT_VOLUME: (e: { resource: Resource }) =>
@@ -56,7 +57,7 @@ const operationErrors = {
     `Persistent volume '${e.id}' is read-only (mode RO); use RW`,
   PERSISTENCE_ID_IN_USE: (e: { id: string; role: string }) =>
     `Persistence ID '${e.id}' is not unique: the agent has a volume of that name for ` +
-    `role '${e.role}'`,
+    `role '${e.role}'; choose another ID`,
   VOLUME_NOT_FOUND: (e: { id: string }) =>
     `Persistent volumes not found: the agent has no volume '${e.id}' that matches the request`,
   VOLUME_IN_USE: (e: { id: string }) =>
@@ -66,22 +67,23 @@ const operationErrors = {
   VOLUME_ON_MOUNT: (e: { id: string }) =>
     `Persistent volume '${e.id}' is a mounted disk, whose size cannot be changed`,
   OF_PROVIDER: "The volume is managed by a resource provider, so its size cannot be changed",
-  ADDITION_EMPTY: "'addition' has no amount; it must be above 0",
+  ADDITION_EMPTY: "Cannot grow the volume: 'addition' (the disk space to add) must be above 0",
   ADDITION_DIFFERS:
-    "'addition' must be plain disk with the same reservations and source as 'volume'",
+    "Cannot grow the volume: 'addition' must be disk space that is not itself a volume, with the same reservations and source as 'volume'",
   /** `size`: the volume's, in MB. */
   SUBTRACT_OUT_OF_RANGE: (e: { value: number; size: number }) =>
-    `'subtract' is ${e.value}, but must be above 0 and below the volume's size of ` + `${e.size}`,
+    `Cannot shrink the volume: 'subtract' is ${e.value} MB, but must be above 0 and below the ` +
+    `volume's size of ${e.size} MB`,
   PROVIDER_MISSING:
-    "'source' is not managed by a resource provider; use the disk directly, without this " +
+    "The 'source' disk is not managed by a resource provider (storage plugin); use the disk directly, without this " +
     "operation",
   DISK_SOURCE_UNFIT: (e: { type: string; wanted: string }) =>
     `'source' is a disk of type ${e.type}; it must be ${e.wanted}`,
   TARGET_UNFIT: (e: { type: string }) => `'target_type' is ${e.type}; it must be MOUNT or BLOCK`,
   PROFILE_UNFIT: (e: { sourceHasProfile: boolean }) =>
     e.sourceHasProfile
-      ? "'target_profile' must not be set, since 'source' has a profile"
-      : "'target_profile' must be set, since 'source' has no profile",
+      ? "'target_profile' must not be set, because the 'source' disk already has a storage profile"
+      : "'target_profile' must be set, because the 'source' disk has no storage profile",
   PROVIDER_NOT_FOUND: (e: { providerId: string }) =>
-    `Resource provider '${e.providerId}' does not exist; the agent has no resource providers`,
+    `Resource provider '${e.providerId}' does not exist; the agent has no resource providers (storage plugins)`,
 };

@@ -42,10 +42,12 @@ export type Ability = AgentFeature | "any_image";
 const PHRASES: { readonly [A in Ability]: string } = {
   secrets: "too old to support secrets (see rimrock agent upgrade)",
   several_checks: "too old to support these health checks (see rimrock agent upgrade)",
-  mesos: "limited to Docker containers (see --containerizers)",
+  mesos:
+    "limited to Docker containers (use a Docker image, or add mesos to the agent's --containerizers)",
   cgroups: "unable to mount volumes or isolate tasks (needs --containerizer cgroups)",
   images: "unable to run images without Docker (needs --containerizer cgroups)",
-  docker: "unable to run Docker containers",
+  docker:
+    "unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker)",
   any_image: "unable to run container images (needs Docker, or --containerizer cgroups)",
   privileged: "not allowed to run privileged containers (needs --docker-allow-privileged)",
   relative_uris: "unable to fetch relative URIs (needs --frameworks-home)",

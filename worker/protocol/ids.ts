@@ -29,3 +29,8 @@ export function idPrefix(id: string): string {
 export function shortId(id: string): string {
   return id.replace(/^.*-(?=(?:S\d+|\d{4,})$)/, "");
 }
+
+/** How messages name an agent. Several agents can share a hostname, so the short id follows. */
+export function agentLabel({ id, hostname }: { id: string; hostname?: string }): string {
+  return hostname ? `${hostname} (${shortId(id)})` : shortId(id);
+}

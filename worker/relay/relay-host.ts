@@ -274,7 +274,7 @@ export class RelayHost implements Served<RelayRpc> {
       const heardMs = (requestId: number): number => this.#sockets.heardMs(requestId);
       return stepRelay(this.#state, { nowMs: this.#nowMs, heardMs, input });
     } catch (thrown) {
-      const reason = `a relay failed to process ${input.type} and is restarting`;
+      const reason = `internal error in a relay (which holds agents' connections) while processing ${input.type}; it restarts, and its agents reconnect`;
       this.#ports.runtime.logError(`${reason}: ${stackOf(thrown)}`);
       this.#ports.abort(reason);
       return [];

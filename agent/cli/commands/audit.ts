@@ -1,3 +1,4 @@
+import { shownChange } from "../../../worker/protocol/records/event-text.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
@@ -76,7 +77,7 @@ function lines(entry: ReturnType<typeof plainEntry>) {
     call,
   };
   const rest = { time: "", who: "", source: "", credential: "", call: "" };
-  const rows = changes.map(({ subject, field, before = "-", after = "-" }) => {
+  const rows = changes.map(shownChange).map(({ subject, field, before = "-", after = "-" }) => {
     return { what: `${subject}: ${field}`, before, after };
   });
   if (refusal !== null) rows.push({ what: `denied: ${refusal}`, before: "", after: "" });

@@ -1,6 +1,6 @@
 /** Lists and looks up a cluster's agents, including those that Mesos' lists omit. */
 
-import { shortId } from "../../../worker/protocol/ids.ts";
+import { agentLabel, shortId } from "../../../worker/protocol/ids.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -166,11 +166,6 @@ export async function namedAgent(operator: Operator, word: string): Promise<Name
 
 export async function agentIdOf(operator: Operator, word: string): Promise<string> {
   return (await namedAgent(operator, word)).id;
-}
-
-/** How messages name an agent. Several agents can share a hostname, so the short id follows. */
-export function agentLabel({ id, hostname }: { id: string; hostname?: string }): string {
-  return hostname ? `${hostname} (${shortId(id)})` : shortId(id);
 }
 
 /** The label for an id. It lacks the hostname if the master cannot search its agents. */

@@ -1,8 +1,8 @@
 /** Formats the reasons why resources are or are not offered, with counts and advice. */
 
+import { agentLabel } from "../../../worker/protocol/ids.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type { Terminal } from "./command.ts";
-import { agentLabel } from "./known-agents.ts";
 import { alignColumns, counted, paint } from "./print.ts";
 
 /** `namesClients`: name each reason's client, because they differ. */

@@ -59,7 +59,10 @@ test("pods and runs with an image go to the agent that supports images", async (
 
 test.for([
   [image(), "Agent process is unable to run container images"],
-  [BRIDGED, "Agent process is unable to run Docker containers."],
+  [
+    BRIDGED,
+    "Agent process is unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker).",
+  ],
   [{ fetch: [{ uri: "app.tgz" }] }, "unable to fetch relative URIs (needs --frameworks-home)"],
 ] as const)("a plan reports that no agent can run %j", async ([fields, why]) => {
   const { cluster, deploy } = await openShell({ agents: [PROCESS] });
@@ -107,7 +110,7 @@ test("a pending service starts once its agent returns with Docker", async () => 
   const { cluster, deploy, operator } = await openShell({ agents: [PROCESS] });
   await deploy(app("web", BRIDGED), "--anyway");
   expect((await operator.services.list()).services[0]?.why).toContain(
-    "unable to run Docker containers",
+    "unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker)",
   );
   const [agent] = cluster.agents;
   Object.assign(agent, { limits: {} }).reconnect();

@@ -14,12 +14,15 @@ test.each<[object, string]>([
   [{ env: { DB: "db.marathon.l4lb.thisdcos.directory:5432" } }, "thisdcos.directory do not"],
   [
     { labels: { HAPROXY_0_STICKY: "true", HAPROXY_0_PATH: "/" } },
-    "ignores these labels: HAPROXY_0_STICKY.",
+    "load balancer labels, so they have no effect: HAPROXY_0_STICKY.",
   ],
-  [{ labels: { HAPROXY_1_VHOST: "a.example" } }, "ignores these labels: HAPROXY_1_VHOST."],
+  [
+    { labels: { HAPROXY_1_VHOST: "a.example" } },
+    "load balancer labels, so they have no effect: HAPROXY_1_VHOST.",
+  ],
   [{ container: { docker: docker({ restart: "always" }) } }, "'restart' is ignored"],
   [{ healthChecks: [{ intervalSecs: 1 }] }, "'healthChecks[0].intervalSecs' is unknown"],
-  [{ container: { type: "MESOS", portMappings: [{}] } }, "port mappings are ignored"],
+  [{ container: { type: "MESOS", portMappings: [{}] } }, "container.portMappings is ignored"],
 ])("/v2 and import accept %j with a warning", async (fields, warning) => {
   const { cluster, services } = await openShell();
   const sent = { id: "/web", cmd: "serve", instances: 0, ...fields };

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { shortId } from "../../../worker/protocol/ids.ts";
 import { app, openShell } from "./shell.ts";
 
 function withVolumes(sizes: Record<string, number>) {
@@ -346,10 +347,10 @@ test.each(["", " --now"])(
   async (flag) => {
     const { cluster, ...shell } = await setUp();
     const before = await shell.inUse();
-    const { hostname } = cluster.tasks()[0].agent;
+    const { id, hostname } = cluster.tasks()[0].agent;
     await shell.start(`agent drain ${hostname}${flag}`).end();
     await cluster.advance(10_000);
-    const hint = `agent reactivate ${hostname}`;
+    const hint = `agent reactivate ${shortId(id)}`;
     expect((await shell.run("list")).out).toContain(`agent is drained. Run: rimrock ${hint}`);
     await shell.start(hint).end();
     await cluster.advance(10_000);

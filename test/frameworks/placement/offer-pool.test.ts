@@ -26,7 +26,7 @@ test("fixed ports are set aside before others are chosen, and no port is given t
   const { placements, rejections } = place([having("ports:[80-82]")], { parts }, { instances: 2 });
   expect(placements).toMatchObject([{ parts: [{ ports: [80, 82] }, { ports: [81] }] }]);
   expect(rejections.sentence()).toBe(
-    "Agent h is unable to provide host port 81 (in use, or outside the agent's port range).",
+    "Agent h is unable to provide host port 81 (in use, or outside the agent's port range; use a named port such as `ports: [http]` to get any free port, or extend the agent's `--resources 'ports:[…]'`).",
   );
   const any = place([offer("h")], { parts: [{ scalars: {}, ports: [0] }] }, { instances: 11 });
   const ports = any.placements.flatMap((it) => it.parts[0]?.ports);

@@ -33,7 +33,7 @@ export const journeys: Journeys = {
     await editor.fill('{"id": "/store/cart", "id": "/other"}');
     await dialog.getByRole("alert").getByText('repeats the key "id"').waitFor();
     await editor.fill("id: /store/cart\ncmd: w\ncpus: 0.01\nlabels: {HAPROXY_0_STICKY: true}");
-    await dialog.getByText("ignores these labels: HAPROXY_0_STICKY").waitFor();
+    await dialog.getByText("so they have no effect: HAPROXY_0_STICKY").waitFor();
     await inspect("service-warning");
     await editor.fill(version("first"));
     await page.reload();

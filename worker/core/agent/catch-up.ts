@@ -58,7 +58,8 @@ function keyOfTask({ framework_id, task_id }: link.AgentTask["task"]): string {
  * framework launch a finished task again, so none is sent.
  */
 function forgetTask(turn: Turn, task: TaskRow): void {
-  const message = "The cluster was restored to an earlier time, and the task had exited since then";
+  const message =
+    "The task is no longer running: it exited after the time to which the cluster was restored, so its result is unknown";
   const gone = withStatus(turn, task, {
     state: "TASK_GONE",
     reason: "REASON_RECONCILIATION",
@@ -68,7 +69,8 @@ function forgetTask(turn: Turn, task: TaskRow): void {
 }
 
 function dropTask(turn: Turn, task: TaskRow): void {
-  const message = "The cluster was restored before the agent received the task";
+  const message =
+    "The task never started: the cluster state was restored before the agent received the task";
   const dropped = withStatus(turn, task, {
     state: "TASK_DROPPED",
     reason: "REASON_RECONCILIATION",

@@ -40,7 +40,8 @@ export function checkKey(
   const { name: allowed, attributes: fixed } = key.machine;
   if (info.hostname !== allowed) return err({ code: "NAME_FIXED", name: info.hostname, allowed });
   if (agentId === undefined && (request.tasks?.length || request.executors?.length)) {
-    const message = "is missing; a new agent cannot report existing tasks or executors";
+    const message =
+      "is missing; an agent that reports existing tasks or executors must send the ID that it registered with";
     return err({ code: "AGENT_INVALID", field: "agent_info.id", message });
   }
   const attributes = withFixedAttributes(info.attributes, fixed);

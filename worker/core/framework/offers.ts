@@ -191,7 +191,9 @@ export function takeOffers(
   const mismatch = offers.find((o) => o.agentId !== first?.agentId || o.role !== first?.role);
   if (ids.length === 0) failures.push("No offers specified");
   if (mismatch !== undefined) {
-    failures.push(`Offer ${mismatch.id} is for a different agent or role than offer ${first?.id}`);
+    failures.push(
+      `Offer ${mismatch.id} is for a different agent or role than offer ${first?.id}; accept them in separate calls`,
+    );
   }
   for (const offer of offers) {
     tables.offer.delete(offer.id);

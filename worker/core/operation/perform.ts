@@ -31,8 +31,8 @@ export function malformedOperation(
   const capability = needed.find((name) => !agent.capabilities.includes(name));
   if (capability === undefined) return undefined;
   return (
-    `${describeOperationError({ code: "AGENT_LACKS", capability })} because it sets an ` +
-    "operation ID"
+    `The operation sets an ID to receive status updates, but the agent lacks the capability ${capability}; ` +
+    "omit the operation ID, or upgrade the agent"
   );
 }
 

@@ -12,7 +12,10 @@ export function confinementRefusal(
   group?: mesos.ExecutorInfo,
 ): string | undefined {
   if (!agent.enforcesStrictIsolation) {
-    return `Agent ${agent.hostname} cannot enforce strict isolation; see 'rimrock isolation show'`;
+    return (
+      `Agent ${agent.hostname} cannot enforce the strict tenant isolation that this cluster requires, ` +
+      `so the task was not launched; see 'rimrock isolation show'`
+    );
   }
   const executor = group ?? task.executor;
   // A custom executor is the only container: its tasks and their checks run inside it.

@@ -101,7 +101,8 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
   return { ...pool, resources: afterUse(pool.resources, neededBy(valid.value)) };
 }
 
-const CHECKS_NEED_AGENT = "has checks in its 'rimrock' field, which a custom executor does not run";
+const CHECKS_NEED_AGENT =
+  "has health or readiness checks in its 'rimrock' field, which a custom executor does not run; remove that field or the custom executor";
 
 interface ValidTask {
   readonly resources: Resources;
@@ -387,7 +388,8 @@ function problemInGroup(
   role: string,
 ): string | undefined {
   // Only the default executor needs a command.
-  if (task.command === undefined && executor.type === "DEFAULT") return "has no command";
+  if (task.command === undefined && executor.type === "DEFAULT")
+    return "has no command; set its 'command' field";
   if (task.rimrock && executor.type !== "DEFAULT") return CHECKS_NEED_AGENT;
   if (task.container?.type === "DOCKER") {
     return "has a container of type DOCKER, which cannot be in a group; use MESOS";
@@ -396,7 +398,8 @@ function problemInGroup(
     return "has its own network, so it cannot use an HTTP or TCP check; use a check of type COMMAND";
   }
   // A group shares its executor's cgroup, which has no per-task limits.
-  if (task.limits !== undefined) return "has limits, which need 'linux_info.share_cgroups' false";
+  if (task.limits !== undefined)
+    return "sets resource limits, which tasks in a group cannot have because they share one cgroup; remove 'limits'";
   if (task.executor === undefined) return undefined;
   const own = encodeJson("mesos.v1.ExecutorInfo", withRole(task.executor, role));
   if (own === encodeJson("mesos.v1.ExecutorInfo", executor)) return undefined;
@@ -441,10 +444,12 @@ export function taskExecutor(
   const known = decodeStored("mesos.v1.ExecutorInfo", running.info);
   if (confinementOf(info) && !confinementOf(known))
     return err(
-      `Executor '${id}' was started before strict isolation applied; use another executor ID`,
+      `Executor '${id}' was started before strict tenant isolation applied to it, so it cannot run new tasks; use another executor ID`,
     );
   if (sameExecutor(running, known, info, resources)) return ok({ info, resources, isNew: false });
-  return err(`Executor '${id}' is already running on the agent with a different ExecutorInfo`);
+  return err(
+    `Executor '${id}' is already running on the agent with a different ExecutorInfo; send identical settings, or use another executor ID`,
+  );
 }
 
 /** The resources that the launch needs in addition to those of its tasks. */

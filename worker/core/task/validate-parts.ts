@@ -30,7 +30,8 @@ function problemOf(variable: mesos.EnvironmentVariable): string | undefined {
     case "UNKNOWN":
       return "is of an unknown type; use VALUE or SECRET";
     case "VALUE":
-      if (secret !== undefined) return "is of type VALUE and has a secret; make it a SECRET";
+      if (secret !== undefined)
+        return "is of type VALUE but has a 'secret' field; change its type to SECRET";
       if (value === undefined) return "has no value";
       break;
     case "SECRET":
@@ -49,9 +50,11 @@ function problemOf(variable: mesos.EnvironmentVariable): string | undefined {
 function secretMistake({ type, reference, value }: mesos.Secret): string | undefined {
   if (reference && value)
     return "has a secret with both a reference and a value; remove one of them";
-  if (type === "VALUE") return value ? undefined : "has a secret without a value";
+  if (type === "VALUE")
+    return value ? undefined : "has a secret of type VALUE without a 'value' field";
   if (type !== "REFERENCE") return "has a secret of an unknown type; use REFERENCE or VALUE";
-  if (reference === undefined) return "has a secret without a reference";
+  if (reference === undefined)
+    return "has a secret of type REFERENCE without a 'reference' field to name the stored secret";
   return SECRET_NAME.test(reference.name) ? undefined : "refers to an invalid secret name";
 }
 
@@ -72,7 +75,7 @@ function whyInvalid(container: mesos.ContainerInfo): string | undefined {
   }
   const image = container.mesos?.image;
   if (image?.type === "DOCKER" && image.docker === undefined) {
-    return "an image of type DOCKER needs 'docker'";
+    return "an image of type DOCKER needs the 'docker' field, with the image's name";
   }
   const config = image?.docker?.config;
   const mistake = config?.reference && secretMistake(config);
@@ -136,17 +139,22 @@ function validateSeveralChecks(task: mesos.TaskInfo): string | undefined {
   }
   const owner = "Task's rimrock";
   const stray = ignoring_http_1xx.find((index) => all[index]?.type !== "HTTP");
-  if (stray !== undefined)
-    return `${owner}.ignoring_http_1xx has ${stray}, which is not the index of an HTTP check`;
+  if (stray !== undefined) return wrongCheck(`${owner}.ignoring_http_1xx`, stray, "HTTP");
   const local = task.rimrock.at_address?.find((index) => !(all[index]?.http ?? all[index]?.tcp));
-  if (local !== undefined)
-    return `${owner}.at_address has ${local}, which is not the index of an HTTP or TCP check`;
+  if (local !== undefined) return wrongCheck(`${owner}.at_address`, local, "HTTP or TCP");
   return [
     ...health_checks.map((each, at) => validateHealthCheck(`${owner}.health_checks[${at}]`, each)),
     ...readiness_checks.map((each, at) =>
       validateReadiness(`${owner}.readiness_checks[${at}]`, each),
     ),
   ].find((problem) => problem !== undefined);
+}
+
+function wrongCheck(field: string, index: number, types: string): string {
+  return (
+    `${field} selects health checks by position (counting from 0), but the task has no ${types} ` +
+    `health check at position ${index}; correct or remove that entry`
+  );
 }
 
 function validateReadiness(owner: string, check: ReadinessCheck): string | undefined {
@@ -206,7 +214,7 @@ function validateShellCommand(
   owner: string,
   command: mesos.CommandInfo | undefined,
 ): string | undefined {
-  if (command === undefined) return `${owner} is of type COMMAND and has no command`;
+  if (command === undefined) return `${owner} is of type COMMAND but has no 'command' field`;
   if (command.value === undefined)
     return `${owner}'s command has no 'value'; set it to the command to run`;
   const texts = [command.value, ...(command.arguments ?? [])];

@@ -56,7 +56,7 @@ export function validateTaskItself(
 function validateAgentRunsChecks(task: mesos.TaskInfo, { agent }: Pool): string | undefined {
   if (task.rimrock === undefined || agent.runsSeveralChecks) return undefined;
   return (
-    `Agent ${agent.hostname} is too old to run the checks in the task's 'rimrock' field; ` +
+    `Agent ${agent.hostname} is too old to run the health and readiness checks in the task's 'rimrock' field; ` +
     "upgrade and restart it"
   );
 }
@@ -102,7 +102,7 @@ function validateLimits(
     const requested = quantityOf(quantitiesOf(resources), name);
     // Accepts Infinity and refuses NaN.
     if (!(value * 1_000 >= requested)) {
-      return `Task's limit of ${value} ${name} is below the ${requested / 1_000} that it requests`;
+      return `Task's limit of ${value} ${name} is below the ${requested / 1_000} that it requests; raise the limit or request less`;
     }
     if (!agent.capabilities.includes("TASK_RESOURCE_LIMITS")) {
       return (

@@ -61,7 +61,10 @@ export class Keeper implements KeeperPort {
         const left = await leaveLife(this.#ports, { principal, name, renewal });
         if (!left.ok) return left;
       } catch (error) {
-        runtime.logError(`${renewal.type} was interrupted: ${stackOf(error)}`);
+        runtime.logError(
+          `an import or restore (${renewal.type}) was interrupted, and the master is restarting; ` +
+            `run the command again if it reports a failure: ${stackOf(error)}`,
+        );
       }
       abort("the master is restarting for an import or a restore");
       return ok(undefined);
@@ -109,7 +112,9 @@ export class Keeper implements KeeperPort {
       } catch (error) {
         this.#starting = undefined;
         if (!String(error).includes(CLUSTER_DELETED))
-          runtime.logError(`the master cannot start: ${stackOf(error)}`);
+          runtime.logError(
+            `the master could not start, and tries again at the next request: ${stackOf(error)}`,
+          );
         return err(error);
       }
     });

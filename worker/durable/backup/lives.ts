@@ -93,7 +93,13 @@ export async function leaveLife(
     return ok(undefined);
   }
   // This may be the first call after an upgrade. A store that cannot migrate must still go back.
-  await store.migrate().catch((error) => runtime.logError(`migration failed: ${stackOf(error)}`));
+  await store
+    .migrate()
+    .catch((error) =>
+      runtime.logError(
+        `could not upgrade the master's database schema before a restore; the restore continues anyway: ${stackOf(error)}`,
+      ),
+    );
   const carried = isCurrent
     ? await sendCarried(store, (part, text) => directory.carry(clusterId, part, text))
     : (old.carried ?? { tables: [], parts: 0 });
@@ -146,7 +152,9 @@ async function goOn(
       store.values.put("life", { name } satisfies Note);
     });
   } catch (error) {
-    runtime.logError(`the import failed and was rolled back: ${stackOf(error)}`);
+    runtime.logError(
+      `the master could not load the imported backup, so the import was rolled back and the cluster keeps its previous state: ${stackOf(error)}`,
+    );
     store.values.put("life", { name, failure: "BAD_RECORDS" } satisfies Note);
   }
 }

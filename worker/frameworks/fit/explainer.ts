@@ -121,6 +121,7 @@ function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): FailureGroup 
   const counted = {
     agents: agent_count - (agents.length - others.length),
     hostnames: others.map(({ hostname }) => hostname),
+    agentIds: others.map(({ id }) => id),
   };
   const isTotal = reason === "TOO_SMALL" || undefined;
   if (kind !== undefined && free < wanted && (isTotal || reason === "IN_USE")) {
@@ -138,6 +139,6 @@ function clauseOf(sentence: string): string {
     .replace(/ \([0-9a-f-]{41,}\)|(?<=\()[0-9a-f-]{41,}, |\.$/g, "");
 }
 
-function obstacleOf({ phrase, agents, hostnames }: FailureGroup): Obstacle {
-  return { reason: phrase, agents, hostnames };
+function obstacleOf({ phrase, agents, hostnames, agentIds = [] }: FailureGroup): Obstacle {
+  return { reason: phrase, agents, hostnames, agent_ids: agentIds };
 }

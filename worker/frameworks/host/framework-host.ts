@@ -23,6 +23,7 @@ import { type ObjectPorts, stackOf } from "../../runtime/runtime.ts";
 import { Operator } from "../../sdk/operator.ts";
 import { inProcessTransport } from "../../sdk/transport.ts";
 import { least } from "../../std/least.ts";
+import type { LogFields } from "../../std/log-line.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import type { Kinds } from "../core/contract.ts";
 import { exportStore } from "./export.ts";
@@ -36,6 +37,16 @@ import { WakeUp } from "./wake-up.ts";
 /** After a request for an exchange that has not come, and after a step that threw. */
 const RETRY_MS = 3_000;
 const LINE_FEED = 10;
+
+/** For the log: what the framework was doing when it threw, and the consequence. */
+const FAULTS = {
+  exchange: "processing offers and task updates; the master will retry",
+  checkImport: "checking a backup before its import; the backup is rejected, and nothing changes",
+  renew: "disconnecting from the master after an import or restore; it reloads its saved state",
+  load: "loading its saved state before an import; the import will replace that state",
+  endStream: "cleaning up after a closed event stream; running tasks are not affected",
+  timer: `handling a scheduled time or deadline; it retries in ${RETRY_MS / 1_000} s`,
+};
 
 export interface FrameworkPorts<K extends Kinds = Kinds> extends ObjectPorts, LifePorts<K> {
   readonly name: BuiltInName;
@@ -73,7 +84,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
     // The master calls again by itself if the answer leaves something to hand over.
     this.#requestAgainMs = this.#ports.runtime.nowMs() + RETRY_MS;
     return (
-      this.#logged("an exchange", () => this.#use((life) => life.exchange(delivered))) ?? {
+      this.#logged("exchange", () => this.#use((life) => life.exchange(delivered))) ?? {
         type: "FAILED",
       }
     );
@@ -104,7 +115,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
       if (this.#takesImport()) rehearseImport(this.#ports.texts, () => this.#loadImported());
       return true;
     };
-    return this.#logged("the check of an import", rehearse) ?? false;
+    return this.#logged("checkImport", rehearse) ?? false;
   }
 
   renewed(cause: "IMPORT" | "RESTORE"): void {
@@ -113,16 +124,13 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
       this.#store.watchers.clear();
       importStaged(this.#ports.texts, () => this.#loadImported());
     } else this.stage();
-    this.#logged("a renewal", () => this.#use((life) => life.unsubscribe()));
+    this.#logged("renew", () => this.#use((life) => life.unsubscribe()));
   }
 
   /** With older rows, a framework in use would take its running tasks and volumes for strays. */
   #takesImport(): boolean {
     if (!hasStaged(this.#ports.texts)) return false;
-    const roles = this.#logged(
-      "loading",
-      () => this.#builtIn.core.demand(this.#loaded().state).roles,
-    );
+    const roles = this.#logged("load", () => this.#builtIn.core.demand(this.#loaded().state).roles);
     return roles === undefined || roles.length === 0;
   }
 
@@ -138,7 +146,11 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
       const request = new Request(new URL(clusterUrl).origin + path, { method, headers, body });
       return await this.#builtIn.serve(request, this.#visit(visited));
     } catch (error) {
-      this.#ports.runtime.logError(`a request failed: ${stackOf(error)}`, traceFields(caller));
+      this.#logFault(
+        "handling an API request; the client gets HTTP 500",
+        error,
+        traceFields(caller),
+      );
       const message = "Internal error. The master's log has the details. Please report this bug.";
       return Response.json({ message }, { status: 500 });
     }
@@ -162,13 +174,13 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
           : this.#streams.open(first, {
               caller,
               textOf,
-              onEnd: () => this.#logged("the end of a stream", onEnd),
+              onEnd: () => this.#logged("endStream", onEnd),
             }),
     };
   }
 
   #wake(): void {
-    this.#logged("a timer", () =>
+    this.#logged("timer", () =>
       this.#use((life) => {
         const dueMs = life.nextDueMs();
         if (dueMs !== undefined && dueMs <= this.#ports.runtime.nowMs())
@@ -196,15 +208,21 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   }
 
   #proceed(life: Life<K>): void {
-    const { runtime, texts, requestExchange, abort } = this.#ports;
+    const { name, runtime, texts, requestExchange, abort } = this.#ports;
     this.#streams
       .publish(life.notices.splice(0), () => texts.sync())
-      .catch((error: unknown) => abort(`a state change could not be stored: ${String(error)}`));
+      .catch((error: unknown) =>
+        abort(
+          `the built-in ${name} scheduler could not save a change to disk, and is restarting: ${String(error)}`,
+        ),
+      );
     if (!life.needsExchange) this.#requestAgainMs = undefined;
     else if ((this.#requestAgainMs ?? 0) <= runtime.nowMs()) {
       this.#requestAgainMs = runtime.nowMs() + RETRY_MS;
       requestExchange().catch((error: unknown) =>
-        runtime.log(`the master did not respond: ${String(error)}`),
+        runtime.log(
+          `the built-in ${name} scheduler could not reach the master, and retries in ${RETRY_MS / 1_000} s: ${String(error)}`,
+        ),
       );
     }
     this.#wakeUp.set(least([life.nextDueMs(), this.#requestAgainMs]));
@@ -216,12 +234,20 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   }
 
   /** Undefined if the work throws. */
-  #logged<T>(what: string, work: () => T): T | undefined {
+  #logged<T>(what: keyof typeof FAULTS, work: () => T): T | undefined {
     try {
       return work();
     } catch (error) {
-      this.#ports.runtime.logError(`${what} failed and was undone: ${stackOf(error)}`);
+      this.#logFault(FAULTS[what], error);
       return undefined;
     }
+  }
+
+  #logFault(doing: string, error: unknown, fields?: LogFields): void {
+    const { runtime, name } = this.#ports;
+    runtime.logError(
+      `internal error in the built-in ${name} scheduler while ${doing}: ${stackOf(error)}`,
+      fields,
+    );
   }
 }

@@ -92,7 +92,9 @@ export class Life<K extends Kinds> {
       }
       const error = events.find(({ type }) => type === "ERROR")?.error?.message;
       if (error !== undefined) {
-        runtime.log(`the subscription has ended: ${error}`);
+        runtime.log(
+          `the master disconnected this built-in scheduler, which will subscribe again: ${error}`,
+        );
         if (error === "Framework has been removed") subscription.frameworkId = undefined;
         this.#disconnect();
         return { type: "FAILED" };
@@ -168,7 +170,9 @@ export class Life<K extends Kinds> {
     }
     const problem = problemOf(call);
     if (problem !== undefined)
-      this.#ports.runtime.logError(`an invalid ${call.type} was not sent: ${problem}`);
+      this.#ports.runtime.logError(
+        `this built-in scheduler discarded an invalid ${call.type} call instead of sending it to the master; please report this bug: ${problem}`,
+      );
     else if (call.type === "REVIVE") this.#subscription.revive(call.revive?.roles ?? []);
     else this.#subscription.send(authored);
     return [];

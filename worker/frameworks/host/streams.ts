@@ -67,7 +67,9 @@ export class Streams<Notice> {
       try {
         for (const notices of steps) queuedBytes += this.#write(stream, stream.textOf(notices));
       } catch (error) {
-        this.#ports.runtime.logError(`an event stream failed: ${stackOf(error)}`);
+        this.#ports.runtime.logError(
+          `could not write an event to a client's stream, so the stream was closed and the client must reconnect: ${stackOf(error)}`,
+        );
         this.#close(stream);
       }
       if (queuedBytes > ALL_QUEUED_BYTES) queuedBytes = this.#cutSlowest();

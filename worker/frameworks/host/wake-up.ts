@@ -35,7 +35,8 @@ export class WakeUp {
     alarm.setAlarm(wantedMs).catch((error: unknown) => {
       this.#alarmMs = 0;
       runtime.logError(
-        `could not set the Durable Object alarm; retrying with the next state change: ${String(error)}`,
+        `could not set this built-in scheduler's wake-up timer (Durable Object alarm), so scheduled work may start late; ` +
+          `retrying at the next state change: ${String(error)}`,
       );
     });
   }

@@ -17,7 +17,9 @@ export function taskWarnings(task: TaskFields): string[] {
   return [
     ...parameterWarnings(task),
     ...hostNameWarnings([cmd, ...args, ...Object.values(env)]),
-    ...(hasLabels ? ["Network labels are ignored."] : []),
+    ...(hasLabels
+      ? ["The labels in 'networks' are ignored: Rimrock does not support network labels."]
+      : []),
   ];
 }
 

@@ -89,5 +89,5 @@ async function transfer(
   if (!(answer instanceof Response)) return relayErrors[answer](agentId);
   if (answer.status !== 501) return answer;
   await answer.body?.cancel();
-  return volumeErrors.VOLUME_CALL_UNKNOWN(volume.hostname ?? agentId);
+  return volumeErrors.VOLUME_CALL_UNKNOWN({ id: agentId, hostname: volume.hostname ?? "" });
 }

@@ -2,6 +2,7 @@
 
 import { formatCount } from "../../std/readable.ts";
 import { isBuiltIn } from "../built-in-principal.ts";
+import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
 import type { EventBody, Quota } from "./events.ts";
@@ -115,7 +116,15 @@ function frameworkName(framework: Pick<FrameworkRef, "name" | "principal">): str
 function describeAudit({ principal, call, refusal, changes }: AuditRecord): string {
   const what = `API call ${call}${principal === undefined ? "" : ` by ${principal}`}`;
   if (refusal !== undefined) return `${what} was denied: ${refusal}`;
-  return explained(what, [...new Set(changes.map(({ subject }) => subject))].join(", "));
+  return explained(what, [...new Set(changes.map((it) => shownChange(it).subject))].join(", "));
+}
+
+/** An audited change as people read it: an agent by its short id, and `service` as its state. */
+export function shownChange<C extends { subject: string; field: string }>(change: C): C {
+  const [kind, id = ""] = change.subject.split(" ");
+  if (kind !== "agent") return change;
+  const field = change.field === "service" ? "state" : change.field;
+  return { ...change, subject: `agent ${shortId(id)}`, field };
 }
 
 function describeValue(value: string | number | Quota): string {

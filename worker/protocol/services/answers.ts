@@ -91,6 +91,8 @@ export interface Obstacle {
   readonly agents: number;
   /** A few of them. */
   readonly hostnames: readonly string[];
+  /** The IDs of those agents, in the order of `hostnames`. */
+  readonly agent_ids?: readonly string[];
 }
 
 export type InstanceState =

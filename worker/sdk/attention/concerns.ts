@@ -1,4 +1,5 @@
 /** Decides what needs an operator's attention. */
+import { agentLabel } from "../../protocol/ids.ts";
 import type { ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
 import type { TaskRecord, Time } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
@@ -78,7 +79,7 @@ export function agentConcerns(agents: readonly ListedAgent[], count: number): Co
       {
         severity: "away",
         what: `${formatCount(count, "agent")} cannot run new tasks`,
-        why: `Including ${agents.map(({ hostname }) => hostname).join(", ")}`,
+        why: `Including ${agents.map(agentLabel).join(", ")}`,
         since: agents[0]?.since,
         next: "List the agents",
         command: ["agent", "list", "--state", "faulty,away"],

@@ -1,5 +1,6 @@
 /** Puts placement failures into sentences, such as "Insufficient CPU on all 3 agents: …". */
 
+import { agentLabel } from "../../protocol/ids.ts";
 import { formatAmount, formatNumber } from "../../std/readable.ts";
 
 const HOSTS_NAMED = 5;
@@ -25,6 +26,8 @@ export interface FailureGroup {
   readonly agents: number;
   /** A few of them. */
   readonly hostnames: readonly string[];
+  /** In the order of `hostnames`. */
+  readonly agentIds?: readonly string[];
   /** With the most that one of them has free. */
   readonly shortage?: Shortage | undefined;
   /** A clause that explains the failure better than `phrase` does. */
@@ -50,6 +53,7 @@ export function mergeFailures(groups: readonly FailureGroup[]): readonly Failure
       ...group,
       agents: (known?.agents ?? 0) + group.agents,
       hostnames: [...(known?.hostnames ?? []), ...group.hostnames].slice(0, HOSTS_NAMED),
+      agentIds: [...(known?.agentIds ?? []), ...(group.agentIds ?? [])].slice(0, HOSTS_NAMED),
       shortage: roomier?.shortage && { ...roomier.shortage, isTotal },
     });
   }
@@ -59,6 +63,17 @@ export function mergeFailures(groups: readonly FailureGroup[]): readonly Failure
 /** A sentence for each group. `total` counts the agents that were examined, if that is known. */
 export function failuresText(groups: readonly FailureGroup[], total?: number): string {
   return groups.map((group) => failureText(group, total)).join(" ");
+}
+
+/** Names the agents of a group. An older master sends no ids. */
+export function hostLabels(group: {
+  hostnames: readonly string[];
+  agent_ids?: readonly string[];
+}): string[] {
+  return group.hostnames.map((hostname, at) => {
+    const id = group.agent_ids?.[at];
+    return id === undefined ? hostname : agentLabel({ id, hostname });
+  });
 }
 
 function failureText(group: FailureGroup, total: number | undefined): string {

@@ -116,6 +116,7 @@ export function failuresOf(verdicts: readonly Verdict[]): readonly FailureGroup[
             shortage: misfit.shortage,
             agents: 1,
             hostnames: [site.hostname],
+            agentIds: [site.agentId],
           }
         : [],
     ),

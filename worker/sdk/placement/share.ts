@@ -211,7 +211,8 @@ function takePorts(
     const phrase =
       port === undefined
         ? `short of free host ports (needs ${formatNumber(wanted.length)})`
-        : `unable to provide host port ${port} (in use, or outside the agent's port range)`;
+        : `unable to provide host port ${port} (in use, or outside the agent's port range; ` +
+          `use a named port such as \`ports: [http]\` to get any free port, or extend the agent's \`--resources 'ports:[…]'\`)`;
     misfits.push({ reason: "InsufficientPorts", phrase });
     return [];
   };

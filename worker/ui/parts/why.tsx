@@ -1,4 +1,5 @@
 /** The master's reasons for offering or not, with the agents grouped by reason. */
+import { agentLabel } from "../../protocol/ids.ts";
 import "./why.css";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { formatAmount, formatCount } from "../../std/readable.ts";
@@ -91,7 +92,7 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
           </summary>
           <p class="controls">
             {agents.map(({ id, hostname }) => (
-              <a href={agentLink(id)}>{hostname}</a>
+              <a href={agentLink(id)}>{agentLabel({ id, hostname })}</a>
             ))}
             {count > agents.length && `and ${count - agents.length} more`}
             <span class="muted">for {clients.length === 1 ? "framework" : "frameworks"}</span>

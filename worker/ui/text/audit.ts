@@ -1,4 +1,5 @@
 /** An audited change in words, and the command that takes it back. */
+import { shortId } from "../../protocol/ids.ts";
 import type { AuditRecord } from "../../protocol/records/records.ts";
 
 export type AuditChange = AuditRecord["changes"][number];
@@ -17,7 +18,7 @@ export function wayBack({ subject, field, before }: AuditChange): readonly strin
   if (field === "weight") return ["weight", "set", `${name}=${before ?? 1}`];
   if (field === "priority") return ["role", "priority", `${name}=${before ?? 0}`];
   if (field === "policy" && before) return ["policy", "set", before];
-  if (field === "service" && before === "ACTIVE") return ["agent", "reactivate", name];
+  if (field === "service" && before === "ACTIVE") return ["agent", "reactivate", shortId(name)];
   if (field !== "quota" || before?.endsWith("…")) return undefined;
   if (!before) return ["quota", "remove", name];
   const flags = [...before.matchAll(/(guarantee|limit)s ([^,]+)/g)].flatMap(

@@ -1,16 +1,10 @@
 import { type AgentFeature, FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
-import { shortId } from "../../../../worker/protocol/ids.ts";
+import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { changeEach, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, oneOperand } from "../../toolkit/command.ts";
-import {
-  AGENT_HELP,
-  agentLabel,
-  findAgent,
-  type KnownAgent,
-  namedAgent,
-} from "../../toolkit/known-agents.ts";
+import { AGENT_HELP, findAgent, type KnownAgent, namedAgent } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";

@@ -5,13 +5,14 @@ import {
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
 } from "../../../../worker/protocol/agent-upgrade.ts";
+import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import {
   type CommandContext,
   defineCommand,
   EXIT_FAILED,
   failUsage,
 } from "../../toolkit/command.ts";
-import { AGENT_HELP, agentAmong, agentLabel, type KnownAgent } from "../../toolkit/known-agents.ts";
+import { AGENT_HELP, agentAmong, type KnownAgent } from "../../toolkit/known-agents.ts";
 import { printable, printJson, warn } from "../../toolkit/print.ts";
 import { type Outcome, rollOut } from "./rollout.ts";
 import { listAgents } from "./search.ts";

@@ -4,6 +4,7 @@ import { shortId } from "../../../../worker/protocol/ids.ts";
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import {
   applicable,
@@ -237,7 +238,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
       rows: obstacles.map((it) => [
         counted(it.agents, "agent"),
         it.reason,
-        it.hostnames.join(", "),
+        hostLabels(it).join(", "),
       ]),
     },
     next: [

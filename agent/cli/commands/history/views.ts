@@ -1,5 +1,6 @@
 /** The columns of `rimrock history`. */
 
+import { shownChange } from "../../../../worker/protocol/records/event-text.ts";
 import type { HistoryEntry, HistoryKind } from "../../../../worker/protocol/records/history.ts";
 import type {
   AgentRef,
@@ -171,6 +172,7 @@ function auditText({ refusal, changes, left_out = 0 }: AuditRecord): string {
   if (refusal !== undefined) return `denied: ${refusal}`;
   const shown = changes
     .slice(0, CHANGES_SHOWN)
+    .map(shownChange)
     .map(
       ({ subject, field, before = "-", after = "-" }) =>
         `${subject}: ${field} ${before} → ${after}`,

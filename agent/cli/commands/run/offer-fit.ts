@@ -3,11 +3,11 @@
  */
 
 import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
+import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { comparedText, hasValue } from "../../../../worker/sdk/placement/site.ts";
 import { takeResources, type Wanted } from "../../../../worker/sdk/resources.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { agentLabel } from "../../toolkit/known-agents.ts";
 import { attributeText } from "../../toolkit/print.ts";
 
 /** What a task asks of the agent that runs it. */

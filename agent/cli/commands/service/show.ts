@@ -5,6 +5,7 @@ import type {
   ServiceVersion,
 } from "../../../../worker/protocol/services/answers.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
+import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { formatAmounts } from "../../../../worker/std/readable.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import type { Columns } from "../../toolkit/list/listing.ts";
@@ -102,7 +103,7 @@ function tableOf<T>(columns: Columns<T>, items: readonly T[], cut = (rows: Rows)
 const obstacleColumns: Columns<Obstacle> = {
   AGENTS: ({ agents }) => String(agents),
   REASON: ({ reason }) => reason,
-  HOSTS: ({ hostnames }) => hostnames.join(", "),
+  HOSTS: (it) => hostLabels(it).join(", "),
 };
 
 function deploymentColumns(

@@ -1,11 +1,10 @@
 /** `rimrock task list` */
 
-import { idPrefix } from "../../../../worker/protocol/ids.ts";
+import { agentLabel, idPrefix } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "../../toolkit/command.ts";
-import { agentLabel } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { isShortForm, printListing } from "../../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";

@@ -1,4 +1,4 @@
-import { shortId } from "../../../../worker/protocol/ids.ts";
+import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -14,7 +14,7 @@ import {
   someOperands,
 } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
-import { agentLabel, agentLabelOf, unavailableAgents } from "../../toolkit/known-agents.ts";
+import { agentLabelOf, unavailableAgents } from "../../toolkit/known-agents.ts";
 import {
   type Next,
   type Page,

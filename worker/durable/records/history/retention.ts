@@ -32,7 +32,10 @@ export class Retention {
     if (this.#isClosed) return;
     this.#restsUntilMs = this.#runtime.nowMs() + INTERVAL_MS;
     const deleted = await this.#port.database.prune(beforeMs);
-    if (!deleted.ok) this.#runtime.logError(`Could not delete expired history. ${deleted.error}`);
+    if (!deleted.ok)
+      this.#runtime.logError(
+        `Could not delete history older than the retention period; retrying in an hour. ${deleted.error}`,
+      );
     else if (deleted.value > 0) {
       this.deletedRows += deleted.value;
       this.#runtime.after(PAUSE_MS, () => void this.#prune(beforeMs));

@@ -45,7 +45,9 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
       if (!verdicts.has(key) && verdicts.size === KINDS_CHECKED)
         return {
           misfits,
-          unchecked: `Cluster capacity was checked only for the jobs before '${job.name}'.`,
+          unchecked:
+            `Cluster capacity was not checked for '${job.name}' and the jobs after it, because the request is too large. ` +
+            `Their runs stay pending if they do not fit.`,
         };
       if (!verdicts.has(key)) {
         if (check.isPartial && check.overCapacity(needs, 1))

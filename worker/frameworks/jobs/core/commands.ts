@@ -176,7 +176,7 @@ function hearTask(turn: JobsTurn, { name }: JobRow, command: TaskCommand): Touch
     if (!state.definitionOf(name).chronos?.dataProcessingJobType)
       return err({
         status: 400,
-        message: `The job '${name}' does not have dataProcessingJobType.`,
+        message: `The job '${name}' cannot report progress, because its Chronos field dataProcessingJobType is not true.`,
       });
     putRun(turn, withAttempt(before, { elements: elements + command.count }));
     return ok([before]);

@@ -121,7 +121,7 @@ function skipStretch(
   const count = 1 + countDue(schedule, dueMs, untilMs);
   const message =
     paused?.message ??
-    "Missed during an outage, and beyond the limit of runs that a job catches up";
+    "Missed during an outage, and not run later because more runs were missed than a job may catch up";
   putEnded(state, {
     ...factsOf(newRun(state, { name, dueMs, trigger: "SCHEDULE", readyMs: dueMs })),
     state: "SKIPPED",

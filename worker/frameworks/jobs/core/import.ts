@@ -6,7 +6,7 @@ import { IMPORT_ASK_MS } from "./limits.ts";
 import { hasBegun } from "./rows.ts";
 
 export const BEFORE_IMPORT =
-  "May already have run between the time a backup was taken and its restore";
+  "Not run again: the cluster was restored from a backup, and this run may already have happened after the backup was taken";
 
 export function distrustImported(turn: JobsTurn): void {
   const { state, nowMs } = turn;

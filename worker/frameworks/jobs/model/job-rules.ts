@@ -107,7 +107,10 @@ function* parameterProblems({ parameters, env, schedule, parents }: Job): Proble
     }
     if (choices?.length === 0) yield [`${path}/choices`, "must not be empty"];
     if (value === undefined && (schedule || parents)) {
-      yield [`${path}/default`, "is required in a job that has a schedule or parents"];
+      yield [
+        `${path}/default`,
+        "is required in a job that has a schedule or parents, because its runs start without input",
+      ];
     } else if (value !== undefined && choices?.includes(value) === false) {
       yield [`${path}/default`, "must be one of the choices"];
     }

@@ -39,7 +39,8 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
   if (mode !== "wipe" && strays.some(({ kind }) => kind === "volume" || mode !== "restart"))
     refuse(
       409,
-      "An orphaned task can only be killed or wiped, and an orphaned volume can only be wiped (--wipe).",
+      "An orphaned task belongs to no service instance, so it can only be killed or wiped. " +
+        "An orphaned volume can only be wiped (--wipe), which deletes its data.",
     );
   const found = { instances: rows.map((row) => shownInstance(state, row)), strays };
   if (plan) return found;

@@ -12,7 +12,7 @@ const ERRORS = {
     "The change affects too many services for one deployment. Deploy them in smaller batches.",
   SERVICE_NOT_FOUND: ({ id }: { id: string }) => `Service '${id}' does not exist.`,
   DEPLOYMENT_NOT_FOUND: ({ id }: { id: string }) => `Deployment '${id}' is not in progress.`,
-  NO_CANARIES: ({ id }: { id: string }) => `Deployment '${id}' has no canaries to promote.`,
+  NO_CANARIES: ({ id }: { id: string }) => `Deployment '${id}' has no canary instances to promote.`,
   CANNOT_SHRINK: ({ id }: { id: string }) =>
     `Service '${id}' cannot be scaled down by removing this instance: a set removes its highest-numbered members first, and ` +
     "an `everyAgent` service always has one instance per agent.",

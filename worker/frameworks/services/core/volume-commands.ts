@@ -61,10 +61,14 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
       `Service '${id}' runs on every agent, so its volumes are created automatically.`,
     );
   if (spec.rimrock.set === undefined && member !== undefined)
-    return conflict(`Service '${id}' is not a set, so it has no member ${member}.`);
+    return conflict(
+      `Service '${id}' has no numbered members (the field 'set'), so it has no member ${member}. Omit --member.`,
+    );
   const members = Math.max(instancesOf(spec), service.stoppedCount ?? 0);
   if (spec.rimrock.set !== undefined && (member ?? Infinity) >= members)
-    return conflict(`Service '${id}' is a set of ${members}. Specify --member N, counting from 0.`);
+    return conflict(
+      `Service '${id}' is a set of ${members}. Specify the volume's member with --member N, counting from 0.`,
+    );
   const waiting = straysOf(turn.state, id).find(({ pending }) => pending);
   if (waiting !== undefined)
     return conflict(

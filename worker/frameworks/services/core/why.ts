@@ -57,7 +57,7 @@ export function whyInstancesWait(
 export function pinnedText(instance: InstanceRow, agentState: string): string {
   const host = instance.site?.hostname;
   const pinned = `${nameOf(instance)} is pinned to agent ${host}${hasVolumes(instance) ? " by its volume" : ""}`;
-  return `${pinned}, and that agent is ${agentState}. Run: rimrock agent reactivate ${host}`;
+  return `${pinned}, and that agent is ${agentState}. Run: rimrock agent reactivate ${shortId(instance.site?.agentId ?? "")}`;
 }
 
 function nameOf(instance: InstanceRow): string {
@@ -83,7 +83,7 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
     if (leftMs < Infinity)
       return `${waits}. The instance is replaced in ${formatSpan(leftMs)} unless the agent returns.`;
     const data = hasVolumes(instance) ? " and has the instance's volumes" : "";
-    return `${waits}${data}. The instance starts when the agent returns. See: rimrock agent show ${host}`;
+    return `${waits}${data}. The instance starts when the agent returns. See: rimrock agent show ${shortId(site?.agentId ?? "")}`;
   }
   if (launch !== undefined)
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;

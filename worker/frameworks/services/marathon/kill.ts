@@ -20,7 +20,10 @@ export async function kill(
   const reply = visit.command({ type: "KILL", instanceIds: instances.map(({ id }) => id), wipe });
   if (!reply.ok) return commandFailure(reply.error);
   if (wipe && !(await endInTime(exchange, instances)))
-    return failure(503, "The tasks have not exited yet. They will be wiped as soon as they exit.");
+    return failure(
+      503,
+      "The tasks have not exited yet. They will be wiped (their persistent volumes deleted) as soon as they exit.",
+    );
   return answer(before);
 }
 

@@ -79,7 +79,11 @@ export function readApp(
     update.container?.portMappings?.length && !networking.value.container?.portMappings;
   reading.dropped?.set(id, [
     ...unknownFieldWarnings(long.value, sent.value, READ_ONLY),
-    ...(isUnmapped ? ["The port mappings are ignored on the host's network."] : []),
+    ...(isUnmapped
+      ? [
+          "container.portMappings is ignored, because the service uses the host's network. To map ports, use a bridge network.",
+        ]
+      : []),
   ]);
   const rimrock = { ...(base?.rimrock ?? defaultOptions(dialect, stored)), ...update.rimrock };
   const volumes = app.container?.volumes ?? [];

@@ -57,7 +57,10 @@ function* roleProblems(spec: RunSpec, tree: Tree): Problems {
     yield ["/role", `got ${role}, expected one of: [${enforced}]`];
   if (role === "*" && isResident(spec)) yield ["/role", `Resident ${kind}s cannot have the role *`];
   else if (role === "*" && spec.rimrock.set)
-    yield ["/role", "A set cannot use the default role '*'; set 'role'"];
+    yield [
+      "/role",
+      "A service with numbered members ('set') cannot use the default role '*'; set 'role'",
+    ];
   const accepted = acceptedRolesOf(spec) ?? [];
   if (accepted.some((each) => each !== "*" && each !== role)) {
     const allowed = [...new Set(["*", role])].join(" and ");

@@ -19,10 +19,13 @@ export function specWarnings(spec: RunSpec): string[] {
   }
   const proxyLabels = ignoredProxyLabels(spec.labels, ports.length);
   if (proxyLabels.length > 0)
-    warnings.push(`'rimrock service proxy' ignores these labels: ${proxyLabels.join(", ")}.`);
+    warnings.push(
+      `'rimrock service proxy' does not support these load balancer labels, so they have no effect: ${proxyLabels.join(", ")}.`,
+    );
   if (spec.labels.DCOS_SERVICE_NAME !== undefined) {
     warnings.push(
-      "The label DCOS_SERVICE_NAME is ignored: Rimrock has no DC/OS Admin Router. Use HAPROXY_0_VHOST with 'rimrock service proxy'.",
+      "The label DCOS_SERVICE_NAME is ignored: Rimrock has no DC/OS Admin Router (reverse proxy). " +
+        "To expose the service under a hostname, use the label HAPROXY_0_VHOST with 'rimrock service proxy'.",
     );
   }
   return warnings;

@@ -1,5 +1,6 @@
 /** Who changed what, and who was refused. */
 
+import { shownChange } from "../../../protocol/records/event-text.ts";
 import {
   type HistoryEntry,
   type HistoryPage,
@@ -94,10 +95,11 @@ function Change({ change }: { readonly change: AuditChange }) {
     ["agent", agentLink],
     ["framework", frameworkLink],
   ]).get(kind)?.(id);
+  const shown = shownChange(change);
   const back = wayBack(change);
   return (
     <div>
-      {href ? <a href={href}>{change.subject}</a> : change.subject}: {changeText(change)}.{" "}
+      {href ? <a href={href}>{shown.subject}</a> : shown.subject}: {changeText(shown)}.{" "}
       {back && (
         <small>
           Undo: <Command words={back} />

@@ -1,4 +1,5 @@
 /** Why a service waits, how far its deployment is, its instances, and its last failure. */
+
 import type {
   DeployedService,
   Deployment,
@@ -6,6 +7,7 @@ import type {
   Obstacle,
   Service,
 } from "../../../protocol/services/answers.ts";
+import { hostLabels } from "../../../sdk/placement/failure-text.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { pageLink, serviceLink, taskLink } from "../../client/links.ts";
@@ -100,10 +102,10 @@ const obstacleColumns: readonly Column<Obstacle>[] = [
   {
     head: "Hosts",
     kind: "text",
-    cell: ({ agents, hostnames }) => (
+    cell: ({ agents, hostnames, agent_ids = [] }) => (
       <span class="words">
-        {hostnames.map((text) => (
-          <a href={pageLink("agents", { text })}>{text}</a>
+        {hostLabels({ hostnames, agent_ids }).map((label, at) => (
+          <a href={pageLink("agents", { text: hostnames[at] ?? "" })}>{label}</a>
         ))}
         {hostnames.length > 0 &&
           agents > hostnames.length &&
