@@ -69,7 +69,7 @@ import {
   subscribeOperator,
 } from "./subscriptions.ts";
 import { Timers } from "./timers.ts";
-import { logFault, logTurn } from "./turn-log.ts";
+import { logFailedCommit, logFault, logTurn } from "./turn-log.ts";
 
 export type MasterPorts = ObjectPorts & LifePorts & RelayCallPorts & BuiltInPorts & ArrivalPorts;
 
@@ -414,10 +414,7 @@ export class MasterHost implements Served<MasterRpc> {
         });
       } catch (error) {
         this.#isShared = false;
-        this.#runtime.logError(
-          `the master could not save a batch of changes to its database; it discards them, ` +
-            `reloads its saved state and closes all client streams: ${stackOf(error)}`,
-        );
+        logFailedCommit(this.#runtime, error);
         this.#beginAgain();
         return false;
       }

@@ -22,6 +22,13 @@ export function logTurn(runtime: Runtime, level: number, { stamped, outcome }: T
   if (level >= 2) runtime.log(formatReproduction(stamped), fields);
 }
 
+export function logFailedCommit(runtime: Runtime, error: unknown): void {
+  runtime.logError(
+    `the master could not save a batch of changes to its database; it discards them, ` +
+      `reloads its saved state and closes all client streams: ${stackOf(error)}`,
+  );
+}
+
 export function logFault(runtime: Runtime, { stamped, thrown }: TurnFault): void {
   const fields = turnFields(stamped);
   runtime.logError(
