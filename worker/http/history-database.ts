@@ -47,7 +47,11 @@ export async function rescueOutbox(context: EdgeContext, clusterId: string): Pro
   };
   const sent = await send().catch((error: unknown) => err(String(error)));
   if (!sent.ok)
-    writeLog("error", `Could not write pending events to the history database. ${sent.error}`, {
-      cluster_id: clusterId,
-    });
+    writeLog(
+      "error",
+      `Could not write pending events to the history database before a restore or deletion, so they will be missing from the history. ${sent.error}`,
+      {
+        cluster_id: clusterId,
+      },
+    );
 }

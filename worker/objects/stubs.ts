@@ -177,7 +177,9 @@ async function ifServed<T>(
     });
   });
   if (response === undefined)
-    throw new ObjectOlder(`master: the running version does not support ${type}`);
+    throw new ObjectOlder(
+      `the master still runs the previous release, which does not support ${type}; the client can retry after the upgrade`,
+    );
   return response;
 }
 

@@ -83,7 +83,7 @@ async function askBuiltIn(
   try {
     const text = await within(systemRuntime, waitMsOf(context) * RELAY_WAIT_FACTOR, read());
     if (text !== undefined) return text;
-    logRequest(context, "warn", `${path} failed or timed out`);
+    logRequest(context, "warn", `this metrics scrape omits ${path}, which failed or timed out`);
   } catch (error) {
     if (!(error instanceof ObjectUnreached)) throw error;
     logRequest(context, "warn", error.message);
@@ -102,7 +102,11 @@ async function askRelay(
     const asked = context.get("cluster").relay(relayId).agentMetrics(relayId, agentIds, waitMs);
     const answers = await within(systemRuntime, waitMs * RELAY_WAIT_FACTOR, asked);
     if (answers !== undefined) return answers;
-    logRequest(context, "warn", `${relayId} did not respond in time`);
+    logRequest(
+      context,
+      "warn",
+      `this metrics scrape reports the agents connected to ${relayId} as down, because that relay did not respond in time`,
+    );
   } catch (error) {
     if (!(error instanceof ObjectUnreached)) throw error;
     logRequest(context, "warn", error.message);
