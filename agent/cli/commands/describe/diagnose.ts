@@ -1,6 +1,7 @@
 /** The output of `rimrock why NAME`: whether an object is healthy, why not, and what to do next. */
 
 import { shortId } from "../../../../worker/protocol/ids.ts";
+import { actionText } from "../../../../worker/protocol/services/action-text.ts";
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -119,7 +120,7 @@ const DIAGNOSERS: {
       facts: { started: author ? `${started} by ${author}` : started, finished: ended },
       rows: {
         title: "services",
-        rows: services.map((it) => [it.id, it.action === "restart" ? "update" : it.action]),
+        rows: services.map((it) => [it.id, actionText(it.action)]),
       },
       next: applicable([
         [!ended, `service wait ${id}`, "follow the deployment"],

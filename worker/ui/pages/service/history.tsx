@@ -1,4 +1,5 @@
 /** A service's deployments and versions, and what each version changed. */
+import { actionText } from "../../../protocol/services/action-text.ts";
 import type { Deployment, Service, ServiceVersion } from "../../../protocol/services/answers.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
@@ -120,7 +121,7 @@ function Deployments({ id }: { readonly id: string }) {
     {
       head: "Change",
       cell: ({ services, rolls_back }) =>
-        rolls_back ? "roll back" : services.find((service) => service.id === id)?.action,
+        rolls_back ? "roll back" : actionText(services.find((each) => each.id === id)?.action),
     },
     { head: "Started", cell: ({ started }) => <Time at={started} /> },
     {

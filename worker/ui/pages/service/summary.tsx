@@ -1,5 +1,6 @@
 /** Why a service waits, how far its deployment is, its instances, and its last failure. */
 
+import { actionText } from "../../../protocol/services/action-text.ts";
 import type {
   DeployedService,
   Deployment,
@@ -119,7 +120,7 @@ const OTHERS_SHOWN = 20;
 
 const progressColumns: readonly Column<DeployedService>[] = [
   { head: "Service", cell: ({ id }) => <a href={serviceLink(id)}>{id}</a> },
-  { head: "Change", cell: ({ action }) => action },
+  { head: "Change", cell: ({ action }) => actionText(action) },
   {
     head: "Ready",
     kind: "number",
