@@ -258,7 +258,7 @@ function containerObstacle(source: DockerSource, place: ContainerPlace): string 
   if (container === undefined) return undefined;
   if (container.type === "DOCKER") {
     if (place.isNested)
-      return "a task in a task group (pod) cannot have a container of type DOCKER; use MESOS";
+      return "a task in a task group (pod) cannot have a container of type DOCKER; use the type MESOS, which runs the same images without Docker";
     const part = dockerPart(source);
     return part.ok ? undefined : part.error;
   }

@@ -50,7 +50,8 @@ const PHRASES: { readonly [A in Ability]: string } = {
     "unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker)",
   any_image: "unable to run container images (needs Docker, or --containerizer cgroups)",
   privileged: "not allowed to run privileged containers (needs --docker-allow-privileged)",
-  relative_uris: "unable to fetch relative URIs (needs --frameworks-home)",
+  relative_uris:
+    "unable to fetch a relative path (use a full URL, or start rimrock-agent with --frameworks-home BASE_DIR)",
   strict_isolation: "unable to enforce strict isolation (see rimrock isolation show)",
 };
 

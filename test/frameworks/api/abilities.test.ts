@@ -63,7 +63,10 @@ test.for([
     BRIDGED,
     "Agent process is unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker).",
   ],
-  [{ fetch: [{ uri: "app.tgz" }] }, "unable to fetch relative URIs (needs --frameworks-home)"],
+  [
+    { fetch: [{ uri: "app.tgz" }] },
+    "unable to fetch a relative path (use a full URL, or start rimrock-agent with --frameworks-home BASE_DIR)",
+  ],
 ] as const)("a plan reports that no agent can run %j", async ([fields, why]) => {
   const { cluster, deploy } = await openShell({ agents: [PROCESS] });
   expect((await deploy(app("web", fields), "--plan")).out).toContain(why);

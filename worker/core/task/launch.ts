@@ -392,7 +392,7 @@ function problemInGroup(
     return "has no command; set its 'command' field";
   if (task.rimrock && executor.type !== "DEFAULT") return CHECKS_NEED_AGENT;
   if (task.container?.type === "DOCKER") {
-    return "has a container of type DOCKER, which cannot be in a group; use MESOS";
+    return "has a container of type DOCKER, which cannot be in a group; use the type MESOS, which runs the same images without Docker";
   }
   if (hasNetworkCheck(task) && (task.container?.network_infos ?? []).length > 0) {
     return "has its own network, so it cannot use an HTTP or TCP check; use a check of type COMMAND";

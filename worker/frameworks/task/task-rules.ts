@@ -34,7 +34,10 @@ export function* taskProblems(task: TaskFields): Problems {
   yield* networkProblems(task.networks, container?.type ?? "MESOS");
   if (container !== undefined) yield* below("/container", containerProblems(container, task));
   if (task.tty && container?.type === "DOCKER") {
-    yield ["/tty", "a terminal is not supported in a container of type DOCKER; use MESOS"];
+    yield [
+      "/tty",
+      "a terminal is not supported in a container of type DOCKER; use the type MESOS, which runs the same images without Docker",
+    ];
   }
 }
 

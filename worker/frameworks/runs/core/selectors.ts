@@ -17,7 +17,8 @@ const PAGE_LENGTH = 100;
 export function findRun(state: State, caller: Identity, id: string): Result<RunRow, RunRefusal> {
   const run = state.runs.get(id);
   if (run !== undefined && maySee(caller, run)) return ok(run);
-  return err({ status: 404, message: `There is no run '${cutText(id, QUOTED_LENGTH)}'.` });
+  const missing = `There is no detached run '${cutText(id, QUOTED_LENGTH)}'.`;
+  return err({ status: 404, message: `${missing} List them with: rimrock runs list --all` });
 }
 
 export function listRuns(state: State, caller: Identity, filter: RunFilter): RunPage {
