@@ -105,10 +105,10 @@ export function nestingObstacle(request: ContainerRequest): string | undefined {
   if (imaged !== undefined) return `${shares}, and its file system; remove 'container.mesos.image'`;
   const own = Object.entries(SHARED).find(([part]) => Object.hasOwn(parts, part));
   if (own !== undefined) return `${shares}; remove '${own[1]}'`;
-  if (resources.length > 0) return `${shares}; leave 'resources' out`;
+  if (resources.length > 0) return `${shares}; remove 'resources'`;
   if (limits !== undefined && Object.keys(limits).length > 0) {
-    return `${shares}; leave 'limits' out`;
+    return `${shares}; remove 'limits'`;
   }
-  if (ownsLimits) return `${shares}; leave 'container.linux_info.share_cgroups' out`;
+  if (ownsLimits) return `${shares}; remove 'container.linux_info.share_cgroups'`;
   return undefined;
 }

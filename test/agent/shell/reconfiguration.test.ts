@@ -54,7 +54,7 @@ describe("what a policy allows", () => {
     expect(reconfigurationObjection(z1, z2, "additive")).toBe(
       "the agent's fault domain changed from r/z1 to r/z2",
     );
-    expect(reconfigurationObjection(z1, before, "additive")).toMatch(/would be none/);
+    expect(reconfigurationObjection(z1, before, "additive")).toMatch(/to none/);
   });
 });
 

@@ -97,7 +97,7 @@ test("groups and executors get secrets too; failures and answers quote none", as
     [using("binary"), "mount it as a file"],
     [using("db", "k"), "is not a JSON object"],
     [using("json", "constructor"), "has no key"],
-    [{ container: files(db, "../db") }, "without '..'"],
+    [{ container: files(db, "../db") }, "does not contain '..'"],
     [{ container: files(db, "./stdout") }, "would replace"],
     [
       {
