@@ -50,6 +50,9 @@ async function start(folder: string, script?: string): Promise<void> {
   });
 }
 
+/** Texts for people that are made for each response, and are not stored. */
+const REWORDED = new Map([["By hand", "Manual (no schedule)"]]);
+
 async function read(path: string) {
   return JSON.parse(await (await fetch(`${url}${path}`)).text());
 }
@@ -57,7 +60,7 @@ async function read(path: string) {
 async function expectOldAnswers(folder: string, except: readonly string[] = []): Promise<void> {
   const answers: Record<string, object> = JSON.parse(
     readFileSync(join(folder, "answers.json"), "utf8"),
-    (key, value) => (VOLATILE.test(key) ? undefined : value),
+    (key, value) => (VOLATILE.test(key) ? undefined : (REWORDED.get(value) ?? value)),
   );
   for (const [path, answer] of Object.entries(answers))
     if (!except.includes(path)) expect(await read(path), path).toMatchObject(answer);

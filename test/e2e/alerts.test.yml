@@ -64,22 +64,22 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, job: rimrock, severity: critical }
-            exp_annotations: { summary: "The scrape of bad fails." }
+            exp_annotations: { summary: "Prometheus cannot scrape the Rimrock master at bad." }
       - alertname: RimrockAgentDown
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, hostname: h, severity: warning }
-            exp_annotations: { summary: "The agent on h does not answer." }
+            exp_annotations: { summary: "The agent on h is not responding." }
       - alertname: RimrockAgentDiskFull
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, hostname: h, severity: warning }
-            exp_annotations: { summary: "The disk of h has less than 5% left." }
+            exp_annotations: { summary: "The disk of h has less than 5% free space." }
       - alertname: RimrockTasksFailing
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, severity: warning }
-            exp_annotations: { summary: "More than a quarter of the tasks that end have failed." }
+            exp_annotations: { summary: "More than 25% of the tasks that terminated in the last 15 minutes failed." }
       - alertname: RimrockLaunchStuck
         eval_time: 40m
         exp_alerts:
@@ -89,7 +89,7 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, resource: gpus, severity: warning }
-            exp_annotations: { summary: "Tasks hold more than 90% of the cluster's gpus." }
+            exp_annotations: { summary: "More than 90% of the cluster's gpus is allocated to tasks." }
       - alertname: RimrockFrameworkDisconnected
         eval_time: 40m
         exp_alerts:
@@ -99,32 +99,32 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, severity: warning }
-            exp_annotations: { summary: "The master is deciding or writing nearly all the time." }
+            exp_annotations: { summary: "The master is busy more than 80% of the time." }
       - alertname: RimrockHistoryFailing
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, severity: warning }
-            exp_annotations: { summary: "History does not reach its database." }
+            exp_annotations: { summary: "Writes to the history database are failing." }
       - alertname: RimrockHooksFailing
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, severity: warning }
-            exp_annotations: { summary: "A webhook does not reach its receiver." }
+            exp_annotations: { summary: "Deliveries to a webhook are failing." }
       - alertname: RimrockAgentsNotScraped
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, kind: agents, severity: warning }
-            exp_annotations: { summary: "The cluster is too large for one scrape; use /metrics/targets." }
+            exp_annotations: { summary: "The cluster is too large for one scrape, so some agents are omitted. Use /metrics/targets for service discovery." }
       - alertname: RimrockStoreFull
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, severity: critical }
-            exp_annotations: { summary: "The master's database nears Cloudflare's limit of 10 GB." }
+            exp_annotations: { summary: "The master's database is above 8 GB, close to Cloudflare's limit of 10 GB." }
       - alertname: RimrockHistoryDropped
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, severity: critical }
-            exp_annotations: { summary: "The outbox was full, and history has lost events." }
+            exp_annotations: { summary: "Events were dropped because the queue for the history database was full." }
       - alertname: RimrockServiceDown
         eval_time: 40m
         exp_alerts:
@@ -134,12 +134,12 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, service: /web, severity: warning }
-            exp_annotations: { summary: "The service /web has too few ready instances." }
+            exp_annotations: { summary: "The service /web has fewer ready instances than desired." }
       - alertname: RimrockJobFailing
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, job_name: backup, severity: warning }
-            exp_annotations: { summary: "The job backup has failed since its last success." }
+            exp_annotations: { summary: "The job backup failed its most recent run." }
       - alertname: RimrockJobBehind
         eval_time: 40m
         exp_alerts:
@@ -154,4 +154,4 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, name: jobs, severity: critical }
-            exp_annotations: { summary: "The scrape lacks the series of jobs, so their alerts cannot fire." }
+            exp_annotations: { summary: "The metrics for jobs are missing from the scrape, so their alerts cannot fire." }

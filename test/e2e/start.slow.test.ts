@@ -43,7 +43,7 @@ describe("startup errors", () => {
     expect(await refused.ended).toBe(1);
     squatter.close();
     expect([...refused.out, ...refused.err]).toEqual([
-      expect.stringMatching(new RegExp(`port ${port} .*taken.*--port`)),
+      expect.stringMatching(new RegExp(`port ${port} .*already in use.*--port`)),
     ]);
   });
 
@@ -85,7 +85,7 @@ describe("startup errors", () => {
   test("an unknown containerizer is refused before anything starts", async () => {
     const refused = rimrock(["start", "--data", newFolder(), "--containerizer", "rkt"]);
     expect(await refused.ended).toBe(2);
-    expect(refused.err.join("\n")).toMatch(/rkt.*process, cgroups/);
+    expect(refused.err.join("\n")).toMatch(/process, cgroups, not "rkt"/);
   });
 });
 
