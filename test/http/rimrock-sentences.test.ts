@@ -27,7 +27,7 @@ test.each<readonly [CallError, string]>([
   [{ code: "TRIAL_TOO_LARGE", what: "rows", count: 30_000, most: 20_000 }, "the limit is 20000"],
   [
     { code: "TRIAL_TOO_LARGE", what: "offers", count: 2_000, most: 1_000 },
-    "outstanding for a what-if simulation: 2000",
+    "have not responded to 2000 resource offers",
   ],
   [{ code: "TRIAL_FRAMEWORK_AWAY", frameworkId: "c1-0001" }, "c1-0001 is disconnected"],
   [

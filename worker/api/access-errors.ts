@@ -80,13 +80,16 @@ export const credentialErrors = {
     TOO_MANY_CREDENTIALS: ({ most }: { most: number }) =>
       `The cluster has reached its limit of ${most} tokens and passwords. Revoke some with ` +
       "`rimrock token revoke`.",
-    NO_SIGNING_KEY: () => "This deployment has no root secret. Set RIMROCK_SECRET first.",
+    NO_SIGNING_KEY: () =>
+      "This control plane has no root secret, which it needs for credentials and encryption. Set " +
+      "RIMROCK_SECRET on the control plane first.",
   }),
   ...withStatus(503, {
     RELAYS_UNREACHED: () =>
       "The change is saved, and new requests with the affected credentials are denied. " +
-      "However, existing connections to agents may still be open, because a relay has not " +
-      "confirmed the change. The master keeps retrying.",
+      "However, existing connections to agents may still be open, because a relay (the part of " +
+      "the control plane that holds them) has not confirmed the change. The master keeps " +
+      "retrying automatically.",
   }),
 };
 
@@ -121,9 +124,9 @@ export const machineErrors = {
 export const directoryErrors = {
   ...withStatus(502, {
     MASTERS_UNINFORMED: (count: number) =>
-      `The change is saved and takes effect within 30 s, but ${count} of the cluster masters ` +
-      "did not respond. Their audit logs may not show the change, and their open streams may " +
-      "continue until the tokens expire.",
+      `The change is saved and takes effect within 30 s, but ${count} of the clusters could ` +
+      "not be notified. Their audit logs may not show the change, and clients that are already " +
+      "streaming from them may stay connected until their tokens expire.",
   }),
   ...withStatus(400, { ENTRY_INVALID: (problem: string) => problem }),
   ...withStatus(404, {

@@ -176,7 +176,9 @@ export const executorErrors = {
     NOT_SUBSCRIBED: (id: string) => `Executor '${id}' is not subscribed; send SUBSCRIBE first.`,
     WRONG_TOKEN: (id: string) => `The token does not belong to executor '${id}'.`,
   }),
-  ...withStatus(501, { TYPE_UNKNOWN: () => "This agent does not support that call type." }),
+  ...withStatus(501, {
+    TYPE_UNKNOWN: () => "This agent does not support the 'type' of the executor's call.",
+  }),
   ...withStatus(503, {
     TOO_MANY_UPDATES: (taskId: string, limit: number) =>
       `Task '${taskId}' has reached the limit of ${limit} status updates that its framework ` +

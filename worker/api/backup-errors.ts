@@ -15,7 +15,8 @@ export const backupErrors = {
     STORE_UNREADABLE: () =>
       "The master cannot load its stored state; see its log for the cause. Restore the " +
       "cluster to another time, undo the last restore, or delete the cluster with --force.",
-    RENEWAL_FAILED: () => "The call was interrupted, and nothing was changed. Try again.",
+    RENEWAL_FAILED: () =>
+      "The import or restore was interrupted, and nothing was changed. Try again.",
     TASKS_RUNNING: (name: string, count: number) =>
       `The cluster '${name}' still has active tasks (${count}). Stop them first, or use ` +
       "--force, which leaves them running on their machines.",

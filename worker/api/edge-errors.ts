@@ -117,7 +117,9 @@ export const linkErrors = {
       "Install the same Rimrock release on both.",
   }),
   ...withStatus(403, {
-    WRONG_KEY: () => "An agent must send the same machine credentials that it registered with.",
+    WRONG_KEY: () =>
+      "The agent's request was denied, because its credentials differ from those that the agent " +
+      "registered with.",
   }),
   ...withStatus(404, {
     NOT_FOUND: (path: string) => `There is nothing at ${path} for agents.`,
@@ -126,7 +128,8 @@ export const linkErrors = {
       "response.",
   }),
   ...withStatus(409, {
-    REGISTER_AGAIN: () => "This agent session is no longer valid. Register again.",
+    REGISTER_AGAIN: () =>
+      "This agent session is no longer valid. The agent registers again automatically.",
   }),
   ...withStatus(410, {
     CALL_UNKNOWN: () =>

@@ -141,14 +141,14 @@ export const maintenanceErrors = withStatus(400, {
     `${machine(error)} is listed twice. List each machine only once.`,
   MACHINE_DOWN_DROPPED: (error: Machine) =>
     `${machine(error)} is down for maintenance, so it cannot be removed from the schedule. ` +
-    "End its maintenance with STOP_MAINTENANCE first.",
+    "End its maintenance first, with 'rimrock maintenance stop' (STOP_MAINTENANCE).",
   MACHINE_NOT_SCHEDULED: (error: Machine) =>
-    `${machine(error)} is not in the maintenance schedule. Add it with ` +
-    "UPDATE_MAINTENANCE_SCHEDULE first.",
+    `${machine(error)} is not in the maintenance schedule. Add it first, with ` +
+    "'rimrock maintenance schedule' (UPDATE_MAINTENANCE_SCHEDULE).",
   MACHINE_IS_DOWN: (error: Machine) => `${machine(error)} is already down for maintenance.`,
   MACHINE_NOT_DOWN: (error: Machine) =>
     `${machine(error)} is not down for maintenance. To list the machines that are down, use ` +
-    "GET_MAINTENANCE_STATUS.",
+    "'rimrock maintenance status' (GET_MAINTENANCE_STATUS).",
   MACHINE_AGENT_DRAINING: (error: Machine & Agent) =>
     `${machine(error)} cannot be scheduled for maintenance while its agent ${error.agentId} ` +
     "is draining. Reactivate the agent first.",
@@ -183,7 +183,7 @@ export const serviceErrors = {
       `Agent ${nameOf(agent)} is already active, so there is nothing to reactivate.`,
     AGENT_STILL_DRAINING: (agent: NamedAgent) =>
       `Agent ${nameOf(agent)} is still draining: it has unfinished tasks or operations. ` +
-      "Reactivate it when GET_AGENTS shows it as DRAINED.",
+      "Reactivate it when 'rimrock agent list' (GET_AGENTS) shows it as DRAINED.",
   }),
   // Only MARK_AGENT_GONE answers 404.
   ...withStatus(404, { AGENT_NOT_FOUND: noSuchAgent }),
@@ -201,7 +201,7 @@ export const registrationErrors = {
       "To join as a new agent, start it with an empty work directory.",
     AGENT_MACHINE_DOWN: ({ hostname, ip }: MachineName) =>
       `The machine ${hostname} / ${ip} is down for maintenance. Its agents can register ` +
-      "again after STOP_MAINTENANCE.",
+      "again after 'rimrock maintenance stop' (STOP_MAINTENANCE).",
   }),
 };
 
@@ -217,7 +217,7 @@ export const operationErrors = {
     RESOURCES_NOT_FREE: (error: NamedAgent & { free: Resources; needed: Resources }) =>
       `Insufficient resources on agent ${nameOf(error)}: the operation needs ` +
       `${formatResources(error.needed)}, but the agent has ${formatResources(error.free)} free, ` +
-      "including outstanding offers. Stop some of its tasks, or request less.",
+      "including resources currently offered to frameworks. Stop some of its tasks, or request less.",
   }),
 };
 
@@ -272,8 +272,8 @@ export const trialErrors = withStatus(400, {
         `The cluster is too large for a what-if simulation: it has ${count} agents, tasks ` +
         `and offers, and the limit is ${most}. Use 'rimrock why' instead.`,
       offers:
-        `Too many offers are outstanding for a what-if simulation: ${count}, and the limit ` +
-        `is ${most}. Try again when there are fewer.`,
+        `Cannot run a what-if simulation while frameworks have not responded to ${count} ` +
+        `resource offers; the limit is ${most}. Try again when there are fewer.`,
     };
     const aboutTrial =
       `Too many ${what} for one what-if simulation: ${count}, and the limit is ${most}. ` +

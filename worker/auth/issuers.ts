@@ -110,7 +110,7 @@ async function discover(issuer: string): Promise<string> {
   const found: { issuer?: unknown; jwks_uri?: unknown } = JSON.parse(text);
   if (found.issuer !== issuer) throw new Error(`${url} belongs to a different issuer`);
   if (typeof found.jwks_uri === "string" && isSafeUrl(found.jwks_uri)) return found.jwks_uri;
-  throw new Error(`${url} has no HTTPS jwks_uri`);
+  throw new Error(`${url} has no HTTPS jwks_uri (the URL of the signing keys)`);
 }
 
 function identityOf(
@@ -141,7 +141,10 @@ function identityOf(
         "name",
     );
   const grant = parseGrant({ ...rule, principal }, ISSUER_KINDS);
-  if (!grant.ok) return refused("its claims do not produce a valid principal name");
+  if (!grant.ok)
+    return refused(
+      "the principal (user name) that the login rule builds from its claims is not valid",
+    );
   const { kind, roles } = grant.value;
   const expiresMs = ((claims.exp ?? 0) + CLOCK_TOLERANCE_SECONDS) * 1_000;
   return ok({

@@ -43,7 +43,7 @@ export async function rescueOutbox(context: EdgeContext, clusterId: string): Pro
       if (!appended.ok || found.last >= cursor.number) return appended;
       after = found.last;
     }
-    return err("Too many events are pending.");
+    return err("There were too many events to write them all.");
   };
   const sent = await send().catch((error: unknown) => err(String(error)));
   if (!sent.ok)

@@ -31,7 +31,10 @@ const KUBERNETES: ReadonlyMap<unknown, string> = new Map([
   ["Deployment", AS_SERVICE],
   ["ReplicaSet", AS_SERVICE],
   ["Pod", AS_SERVICE],
-  ["StatefulSet", `${AS_SERVICE}. Add 'rimrock: {set: {}}' and volumes for stable members`],
+  [
+    "StatefulSet",
+    `${AS_SERVICE}. Add 'rimrock: {set: {}}' and volumes, so that each instance keeps its identity and data`,
+  ],
   ["DaemonSet", `${AS_SERVICE}. Add 'rimrock: {everyAgent: true}' to run on every machine`],
   [
     "CronJob",

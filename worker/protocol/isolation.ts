@@ -141,7 +141,7 @@ function linuxProblem(
   );
   const asked = [
     capability && `the capability ${capability}`,
-    limit && `the limit ${limit.type}`,
+    limit && `setting the ulimit ${limit.type}`,
     info.seccomp?.unconfined && "an unconfined seccomp profile",
     info.share_pid_namespace && !isInGroup && "the host's PID namespace",
     info.ipc_mode === "SHARE_PARENT" && !isInGroup && "the host's IPC namespace",

@@ -29,7 +29,8 @@ function checkComponent(component: string): string | undefined {
     return `must not have '${component}' as a component`;
   }
   if (component.startsWith("-")) return "must not have a component that begins with '-'";
-  if (/[\t\n\v\f\r \x7f]/.test(component)) return "must not contain white space or DEL";
+  if (/[\t\n\v\f\r \x7f]/.test(component))
+    return "must not contain white space or the control character DEL (0x7F)";
   return undefined;
 }
 

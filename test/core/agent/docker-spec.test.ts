@@ -272,7 +272,7 @@ describe("parameters", () => {
       /'name' is not allowed: the agent sets the name, and uses it to find the container/,
     );
     assert.match(clause("memory", "1g"), /is set from the task's resources/);
-    assert.match(clause("restart", "always"), /the task's framework decides/);
+    assert.match(clause("restart", "always"), /restarts tasks, not Docker/);
     assert.match(clause("net", "x"), /use the `network` and `network_infos`/);
     assert.match(clause("privileged", "true"), /use the `privileged` field/);
   });

@@ -72,7 +72,10 @@ function parseEntry(list: ListName, value: unknown, place: string): Result<AclEn
   const objects = parseEntity(entry.value.get(field), `${place}.${field}`);
   if (!objects.ok) return objects;
   if (typeof objects.value !== "string") {
-    if (list in UNNAMED_OBJECTS) return err(`${place}.${field} must have the type ANY or NONE`);
+    if (list in UNNAMED_OBJECTS)
+      return err(
+        `${place}.${field} must have the type ANY or NONE, because this list cannot name individual objects`,
+      );
     if (field === "paths" && !objects.value.every((path) => AUTHORIZABLE_PATHS.includes(path))) {
       return err(`${place}.paths may only name ${AUTHORIZABLE_PATHS.join(", ")}`);
     }

@@ -95,7 +95,7 @@ export function outOfBounds(
   // An agent that raises the numbers to the limit must not lock out those that get the next ones.
   const most = Math.max(Number(COMMAND_NUMBER_MAX), state.next.get("seq") ?? 0);
   if ((request.last_command ?? 0n) > most) {
-    return { field: "last_command", message: `must be at most ${most}` };
+    return tooHigh("last_command", "the number of the last command that the agent received", most);
   }
   const long = (["ip", "version"] as const).find((name) => request[name].length > FACT_LENGTH_MAX);
   if (long !== undefined) {
@@ -131,7 +131,7 @@ function isWithin<N extends MessageName>(name: N, message: Messages[N], most: nu
 
 function checkTask({ task, run_number }: link.AgentTask, most: number): OutOfBounds | undefined {
   if (run_number > most) {
-    return { field: "tasks.run_number", message: `must be at most ${most}` };
+    return tooHigh("tasks.run_number", "the sequence number of a task's launch", most);
   }
   if (utf8Length(task.name) > TASK_INFO_BYTES) return tooLong("tasks.task.name", TASK_INFO_BYTES);
   const executorId = task.executor_id?.value;
@@ -147,6 +147,14 @@ function checkId(field: string, id: string): OutOfBounds | undefined {
   return message === undefined ? undefined : { field, message };
 }
 
+const DAMAGED_STATE =
+  "This is not a setting: the state saved in the agent's work directory is probably corrupt. " +
+  "Stop any tasks left on the machine, then join it as a new agent with an empty --work-dir";
+
+function tooHigh(field: string, meaning: string, most: number): OutOfBounds {
+  return { field, message: `(${meaning}) must be at most ${most}. ${DAMAGED_STATE}` };
+}
+
 function tooLong(field: string, most: number): OutOfBounds {
-  return { field, message: `must have at most ${most} bytes` };
+  return { field, message: `must have at most ${most} bytes. ${DAMAGED_STATE}` };
 }

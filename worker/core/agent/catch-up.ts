@@ -59,7 +59,7 @@ function keyOfTask({ framework_id, task_id }: link.AgentTask["task"]): string {
  */
 function forgetTask(turn: Turn, task: TaskRow): void {
   const message =
-    "The task is no longer running: it exited after the time to which the cluster was restored, so its result is unknown";
+    "The task is no longer running, and its result is unknown: the cluster was restored to a time before the task exited";
   const gone = withStatus(turn, task, {
     state: "TASK_GONE",
     reason: "REASON_RECONCILIATION",

@@ -178,7 +178,7 @@ export class HookFeed {
       type: "hook.gap",
       id: `gap_${life}_${number}_${this.row.seq}`,
       time: timeOf(nowMs),
-      text: `${cause}, so the webhook ${this.row.name} may have missed changes`,
+      text: `${cause}, so the webhook ${this.row.name} may have missed changes. Its receiver should reload the current state from the API`,
     };
     return { message, reached: { life, number, gaps: gaps + 1 } };
   }

@@ -62,9 +62,10 @@ export function readParameters(
 }
 
 const RESOURCES = "it is set from the task's resources; request more resources, or set `limits`";
-const STREAMS = "tasks have no stdin, and their output is written to the sandbox";
+const STREAMS =
+  "tasks have no stdin, and their output is written to files that `rimrock logs` reads";
 const NETWORK = "use the `network` and `network_infos` fields instead";
-const RESTARTS = "the task's framework decides whether to restart it";
+const RESTARTS = "the task's scheduler (framework) restarts tasks, not Docker";
 const CHECKS = "use the `health_check` field instead";
 
 /** The parameters that a task may not set, each with the reason. */

@@ -205,7 +205,11 @@ export class Placer {
 function roleMisfit(lot: Lot, needs: Needs, holder: Holder | undefined): Misfit | undefined {
   const reason = "UnfulfilledRole";
   if (holder?.role === ANY_ROLE) {
-    return { reason, phrase: "unable to reserve a volume for the default role '*' (set 'role')" };
+    return {
+      reason,
+      phrase:
+        "unable to create a persistent volume for the default role '*' (set 'role' to a name, so that disk space can be reserved for it)",
+    };
   }
   if (lot.placed > 0 || usableResources(lot.resources, needs, holder).length > 0) return undefined;
   const roles = (needs.acceptedRoles ?? [needs.role]).map((role) => `'${role}'`).join(" or ");

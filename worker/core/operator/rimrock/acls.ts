@@ -128,7 +128,7 @@ function verdictOn(caller: Identity, question: Question): rimrock.AccessVerdict 
   const { list, entry, isAllowed: allowed } = ruling;
   const reason =
     entry < 0
-      ? `no entry of ${list} matches, so the default applies (permissive is ${allowed})`
+      ? `no entry of ${list} matches, so it is ${allowed ? "allowed" : "denied"} by default ('permissive' is ${allowed})`
       : `${list}[${entry}] ${allowed ? "allows" : "denies"} it`;
   return { allowed, reason };
 }
