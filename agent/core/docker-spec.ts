@@ -84,7 +84,9 @@ export function dockerPart(task: DockerSource): Result<DockerPart, string> {
   if (!read.ok) return read;
   const isAddressed = Object.keys(read.value.overrides.endpoint).length > 0;
   if (isAddressed && network.value.mode !== "user") {
-    return err("the Docker parameters 'ip', 'ip6' and 'network-alias' need the network USER");
+    return err(
+      "the Docker parameters 'ip', 'ip6' and 'network-alias' need the network USER (a user-defined Docker network)",
+    );
   }
   const privileged = docker.privileged === true;
   const secretNames = secretVariables({ command: task.command }).map(({ name }) => name);
@@ -171,7 +173,7 @@ function portMappingsOf(
   const mappings = task.container?.docker?.port_mappings ?? [];
   if (mappings.length === 0) return ok([]);
   if (network.mode === "host" || network.mode === "none") {
-    return err("`port_mappings` need the network BRIDGE or USER");
+    return err("`port_mappings` need the network BRIDGE or USER (a user-defined Docker network)");
   }
   const ranges = (task.resources ?? []).flatMap((resource) =>
     resource.name === "ports" ? (resource.ranges?.range ?? []) : [],

@@ -91,7 +91,7 @@ export function retirementSteps(survey: Survey, ports: Ports): readonly Step[] {
     );
   const check = async (): Promise<void> => {
     const needs = await remainingNeeds(survey, ports).catch((error) => [
-      `Possibly any token or stored secret: they could not be checked (log in with the admin token first): ${messageOf(error)}`,
+      `Unknown: any token or stored secret may be affected, because the check failed (log in with the admin token first): ${messageOf(error)}`,
     ]);
     if (needs.length === 0) return;
     ports.warn(

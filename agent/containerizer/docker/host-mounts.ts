@@ -98,7 +98,10 @@ function sourceOf(
   const inSandbox = { containerPath, readOnly, source: { kind: "SANDBOX", ...source } } as const;
   const found = sandboxSource({ spec, account: undefined }, inSandbox);
   if (!found.ok) return found;
-  if (found.value.isReadOnly && !readOnly) return err("the persistent volume is read-only");
+  if (found.value.isReadOnly && !readOnly)
+    return err(
+      "the persistent volume is read-only, so it cannot be mounted read-write; use the mode RO",
+    );
   // A task that shares the volume could swap a part of it for a symlink.
   const isPart = agentFolders.some((it) => isWithin(dirname(found.value.path), it.path));
   return isPart

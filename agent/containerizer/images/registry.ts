@@ -336,7 +336,7 @@ function whyFailed(cause: unknown): string {
   const errno = errnoOf(cause);
   if (errno === "ABORT_ERR") return "the pull was canceled";
   if (errno === "ENOSPC")
-    return "ENOSPC: no space left on the disk; free up space, or prune unused images";
+    return "ENOSPC: no space left on the disk; free up space, or have the agent remove unused images with --image-gc-config";
   return describeTransferError(cause);
 }
 

@@ -115,6 +115,8 @@ export const runImageTool: typeof runProgram = async (...call) => {
   const ran = await runProgram(...call);
   if (ran.ok) return ran;
   if (/no space left/i.test(ran.error))
-    return err(`${ran.error}; free up disk space, or prune unused images`);
+    return err(
+      `${ran.error}; free up disk space, or have the agent remove unused images with --image-gc-config`,
+    );
   return /unrecognized option/i.test(ran.error) ? err(`${ran.error}; install GNU tar`) : ran;
 };

@@ -71,7 +71,7 @@ test("instances that cannot move leave the endpoints and stop after the others",
   ]);
   const { err } = await agent("drain agent-1");
   expect(err).toMatch(
-    /\/db: .* pinned to this agent by its volume.*\n.*\/single: .* may not run two/,
+    /\/db: .* pinned to this agent by its volume.*\n.*\/single: .* must not run two/,
   );
   await cluster.advance(30_000);
   expect([await states("/db"), await states("/single")]).toEqual([["running"], ["running"]]);
@@ -142,7 +142,7 @@ test("--plan says what happens to each service and task, and changes nothing", a
     [
       "SERVICE INSTANCES ACTION DETAILS",
       "/db 1 stop The instance is pinned to this agent by its volume, so it is stopped until the agent is reactivated. Ready instances on other agents: 0.",
-      "/single 1 restart The service may not run two instances at once, so it is down until it has restarted on another agent.",
+      "/single 1 restart The service must not run two instances at once, so it is down until it has restarted on another agent.",
       "/unique 1 move The other agents have capacity for 0 of 1 instance. Instances that have not moved are stopped at the drain deadline.",
       "/web 2 move Replacements start on other agents before these instances stop.",
       "",

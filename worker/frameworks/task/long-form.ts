@@ -185,7 +185,10 @@ function* hostProblems(ports: readonly short.Port[], kind: Kind): Problems {
   // `requirePorts` holds for all ports of a service or for none.
   const fixed = ports.filter(({ port }) => port !== 0).length;
   if (kind === "service" && fixed > 0 && fixed < ports.length)
-    yield ["", "on the agent's network, a service's ports must all have numbers, or all be names"];
+    yield [
+      "",
+      "on the host network, a service cannot mix fixed and automatically assigned ports: its ports must all have numbers, or all be names",
+    ];
 }
 
 /** A reference that `secrets` does not declare names a stored secret. */

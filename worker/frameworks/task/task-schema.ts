@@ -126,7 +126,9 @@ export const persistentDisk = fields({
 
 const externalDisk = v.lazy((given) =>
   isObject(given) && given.provider === "csi"
-    ? v.never("CSI volumes are not supported; use a persistent volume, or dvdi with Docker")
+    ? v.never(
+        "CSI volumes are not supported; use a persistent volume, or a Docker volume driver (provider 'dvdi')",
+      )
     : fields({
         name: filledText,
         provider: oneOf("dvdi"),

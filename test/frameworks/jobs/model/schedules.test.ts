@@ -220,7 +220,7 @@ test("previews read a schedule back, with its rate and its traps", () => {
       "Every minute (UTC): 60",
       "Every 30 seconds (UTC): 120, frequent",
       "Every 7 minutes (UTC): 9",
-      "  The cron step (*/N) restarts at 0 every minute, hour or day, so runs are unevenly spaced. For even spacing, use an interval like R//PT7M.",
+      "  The cron step (*/N) restarts at 0 every minute, hour or day, so runs are unevenly spaced. For even spacing, use an interval like R//PT7M (every 7 minutes).",
       "At 00:00, on day 31 of the month (UTC): 1",
       "  The schedule skips months that have no day 31. Use L for the last day of the month.",
       "At 00:00, on day 13 of the month, and on Friday (UTC): 1",

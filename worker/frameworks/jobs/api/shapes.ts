@@ -149,7 +149,7 @@ function whyOf(state: State, run: Run): string | undefined {
   if (run.state === "WAITING") return whyWaiting(state, run);
   if (run.state !== "RUNNING") return run.message;
   if (last?.state === "TASK_UNREACHABLE")
-    return `Agent ${last.site.hostname} is unreachable. The run counts as running until the agent returns or is marked gone.`;
+    return `Agent ${last.site.hostname} is unreachable. The run counts as running until the agent returns or is permanently removed with 'rimrock agent gone'.`;
   if (last?.state === "TASK_UNKNOWN")
     return `Agent ${last.site.hostname} is no longer known to the master, so the result is unknown. To continue, run: rimrock job kill ${run.name}`;
   if (last?.state === "TASK_FINISHED")

@@ -108,11 +108,15 @@ function whyBehind(state: State, name: string): string {
   if (task?.state === "TASK_UNREACHABLE" && earlier?.state === "RUNNING" && earlier.timeLimitMs)
     return `An earlier run is on agent ${task.site.hostname}, which is unreachable. This run is pending until that run's time limit has passed.`;
   if (task?.state === "TASK_UNREACHABLE")
-    return `An earlier run is on agent ${task.site.hostname}, which is unreachable. This run is pending until that agent returns or is marked gone.`;
+    return (
+      `An earlier run is on agent ${task.site.hostname}, which is unreachable. ` +
+      "This run is pending until that agent returns or is permanently removed with 'rimrock agent gone'."
+    );
   if (task?.state === "TASK_UNKNOWN")
     return (
       `An earlier run was on agent ${task.site.hostname}, which the master no longer knows. ` +
-      `To continue, kill that run with: rimrock job kill ${name} TIME`
+      `To continue, find that run's scheduled time with 'rimrock job history ${name}', ` +
+      `and kill the run with: rimrock job kill ${name} TIME`
     );
   return "Waiting for an earlier run of this job to finish.";
 }

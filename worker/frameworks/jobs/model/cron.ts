@@ -133,7 +133,9 @@ function parseRange(item: string, field: Field): Result<readonly number[], strin
   if (first > last) return err(`is a descending range; write ${first}-${most},${least}-${last}`);
   const [step, size] = [Number(every ?? 1), most - least + 1];
   if (step < 1 || step > size) {
-    return err(`needs a step of 1 to ${size}; for longer periods, use an interval like R//PT90M`);
+    return err(
+      `needs a step of 1 to ${size}; for longer periods, use an interval like R//PT90M (every 90 minutes)`,
+    );
   }
   const values: number[] = [];
   for (let value = first; value <= last; value += step) {

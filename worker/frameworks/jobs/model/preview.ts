@@ -121,7 +121,8 @@ function* cronWarnings({ text, matchesEitherDay, days, months }: Cron): Iterable
   const [hour = "", ...others] = text.split(" ").slice(0, -3).reverse();
   const isUneven = (field: string, size: number) => size % Number(field.split("*/")[1] ?? 1) > 0;
   if (isUneven(hour, 24) || others.some((field) => isUneven(field, 60))) {
-    yield "The cron step (*/N) restarts at 0 every minute, hour or day, so runs are unevenly spaced. For even spacing, use an interval like R//PT7M.";
+    yield "The cron step (*/N) restarts at 0 every minute, hour or day, so runs are unevenly spaced. " +
+      "For even spacing, use an interval like R//PT7M (every 7 minutes).";
   }
 }
 

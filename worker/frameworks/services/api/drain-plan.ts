@@ -55,7 +55,7 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
     return { ...subject, action: "stop", ...pinned(spec, { here, elsewhere }) };
   const shortage = takeRoom(planning, spec, { here, elsewhere });
   if (!canMove(spec, target.count)) {
-    const message = `The service may not run two instances at once, so it is down until it has restarted on another agent.${shortage ? ` ${shortage}` : ""}`;
+    const message = `The service must not run two instances at once, so it is down until it has restarted on another agent.${shortage ? ` ${shortage}` : ""}`;
     return { ...subject, action: "restart", disrupted: true, message };
   }
   const isStopFirst = forbidsOverlap(spec, target.count);
@@ -79,7 +79,9 @@ function pinned(
       message:
         "The service runs on every agent. Its instance here stops after the other services have moved.",
     };
-  const cause = isResident(spec) ? "by its volume" : "as a member of a set";
+  const cause = isResident(spec)
+    ? "by its volume"
+    : "as a numbered member of its service (the field 'rimrock.set')";
   const left = formatNumber(elsewhere.filter(isServing).length);
   const wait =
     instancesOf(spec) > 1

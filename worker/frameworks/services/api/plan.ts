@@ -113,7 +113,7 @@ function volumeEffects(
   const volumes = formatCount(length, "persistent volume");
   if (spec === undefined)
     return keepsVolumes
-      ? { ...none, notes: [`Keeps ${volumes} until the service is deployed again`] }
+      ? { ...none, notes: [`Keeps ${volumes}, for reuse if the service is deployed again`] }
       : { ...none, notes: [`Destroys ${volumes}`], destroys: true };
   if (takesVolumesOf(spec, definitionOf(state, first).spec))
     return { ...none, notes: [`Reattaches ${volumes}`] };

@@ -46,7 +46,9 @@ export function loseAgent(turn: Turn, agentId: string): void {
     const { launch, lostSinceMs = nowMs, member, goal } = instance;
     if (launch === undefined) putInstance(turn, { ...instance, lostSinceMs, isDrained: undefined });
     if (member === undefined || goal !== "RUNNING") continue;
-    const message = `Member ${member} stays assigned to agent ${agent.hostname}, which is unreachable.`;
+    const message =
+      `Member ${member} (a numbered instance) stays assigned to agent ${agent.hostname}, which is unreachable. ` +
+      "It does not start elsewhere until it is replaced, manually or after rimrock.set.replaceAfterSeconds.";
     announce(turn, definitionOf(state, instance), "service.member_held", message);
   }
   forgetLostAgent(turn, agentId);

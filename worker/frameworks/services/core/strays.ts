@@ -61,8 +61,8 @@ export function noteStray(turn: Turn, stray: Omit<StrayRow, "seq" | "sinceMs">):
   state.strays.put({ ...stray, seq: state.tables.newSeq(), sinceMs: turn.nowMs });
   const message =
     stray.kind === "TASK"
-      ? `Found the orphaned task ${stray.id}, which belongs to no known instance. The task is left running.`
-      : `Found orphaned volumes of the unknown instance ${stray.id}. The volumes are kept.`;
+      ? `Found the orphaned task ${stray.id}, which belongs to no known instance. The task is left running. See: rimrock service orphans`
+      : `Found orphaned volumes of the unknown instance ${stray.id}. The volumes are kept. See: rimrock service orphans`;
   const about = { id: stray.serviceId, message, ...ownedOfStray(state, stray) };
   turn.effects.push({ type: "ANNOUNCE", announcement: { type: "service.stray_found", ...about } });
 }

@@ -115,7 +115,10 @@ function* policyProblems(spec: RunSpec): Problems {
       `unreachableStrategy must be disabled for ${isPod(spec) ? "pods with persistent volumes" : "resident tasks"}`,
     ];
   } else if (unreachableStrategy !== "disabled" && set) {
-    yield ["", "unreachableStrategy must be disabled for a set; use its replaceAfterSeconds"];
+    yield [
+      "",
+      "unreachableStrategy must be disabled for a service with numbered members ('rimrock.set'); use rimrock.set.replaceAfterSeconds instead",
+    ];
   }
 }
 
@@ -147,7 +150,7 @@ function* updateProblems(before: RunSpec, after: RunSpec, dialect: Reading["dial
     if (resizes)
       yield [
         "",
-        "Only the size of a persistent volume can be changed, and volumes on mount disks cannot be resized",
+        "Only the size of a persistent volume can be changed, and volumes of type 'mount' (a whole dedicated disk) cannot be resized",
       ];
     return;
   }
