@@ -1,6 +1,6 @@
 /** Runs in words, for the command and the web UI. */
 
-import { shellLine } from "../std/shell-words.ts";
+import { shellText } from "../std/shell-words.ts";
 import type { ListedRun, RunTask } from "./runs.ts";
 
 /** "2 waiting, 1 running" */
@@ -12,5 +12,5 @@ export function countsText({ counts }: ListedRun): string {
 
 export function commandText({ command, image }: RunTask): string {
   if (command.length === 0) return `the default command of ${image}`;
-  return typeof command === "string" ? command : shellLine(command);
+  return typeof command === "string" ? command : shellText(command);
 }

@@ -24,7 +24,14 @@ import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { untilInterrupted } from "../toolkit/log-view.ts";
 import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
-import { type Next, printable, printPage, warn } from "../toolkit/print.ts";
+import {
+  labeledRows,
+  type Next,
+  printable,
+  printPage,
+  scriptLines,
+  warn,
+} from "../toolkit/print.ts";
 
 /** The pauses while a new run gets the chance to start, so that its log can be read at once. */
 const START_PAUSES_MS = [20, 50, 100, 200, 400, 700];
@@ -167,10 +174,9 @@ most recent one.`,
       ),
     );
     const { state, why, message, role, owner, created, deadline, ended, definition } = run;
-    const commands = (definition ? tasksOf(definition) : []).map((task) => [
-      nameOf(task),
-      commandText(task),
-    ]);
+    const commands = (definition ? tasksOf(definition) : []).flatMap((task) =>
+      labeledRows(nameOf(task), scriptLines(commandText(task))),
+    );
     const facts = {
       state,
       why,

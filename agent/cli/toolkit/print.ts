@@ -19,8 +19,8 @@ type Rows = readonly (readonly string[])[];
 
 export interface Page {
   readonly title: string;
-  /** Label → text. Undefined and empty texts are omitted. */
-  readonly facts: Readonly<Record<string, string | undefined>>;
+  /** Label → text, or its lines. Undefined and empty texts are omitted. */
+  readonly facts: Readonly<Record<string, string | readonly string[] | undefined>>;
   /** Tables below the facts; those without rows are left out. */
   readonly tables: readonly { readonly title: string; readonly rows: Rows }[];
   readonly next: readonly Next[];
@@ -36,7 +36,7 @@ export function printPage(page: Page, { terminal, json }: CommandContext): numbe
   }
   const dim = (text: string): string => paint(terminal, "dim", text);
   const facts = Object.entries(page.facts).flatMap(([label, text]) =>
-    text ? [[dim(`  ${label}`), printable(text)]] : [],
+    text ? labeledRows(dim(`  ${label}`), [text].flat().map(printable)) : [],
   );
   const lines = [printable(page.title), ...alignColumns(facts)];
   for (const { title, rows } of page.tables) {
@@ -48,6 +48,17 @@ export function printPage(page: Page, { terminal, json }: CommandContext): numbe
   if (next.length > 0) lines.push("", "next", ...alignColumns(next));
   terminal.out(`${lines.join("\n")}\n`);
   return 0;
+}
+
+/** Splits a script for display. Tabs become spaces, which have a known width. */
+export function scriptLines(script = ""): string[] {
+  const text = script.trimEnd().replaceAll("\t", "    ");
+  return text === "" ? [] : text.split(/\r?\n/);
+}
+
+/** One row per line, with the label in the first row only. */
+export function labeledRows(label: string, lines: readonly string[]): string[][] {
+  return lines.map((line, index) => [index === 0 ? label : "", line]);
 }
 
 /** "cpus 2, mem 512" */

@@ -173,3 +173,21 @@ test("names are completed", async () => {
   expect(await completed("why a")).toBe("agent\napp\n");
   expect(await completed("why agent no")).toBe("node-1\n");
 });
+
+test("a multi-line command is shown line by line, without other control characters", async () => {
+  const { cluster, deploy, operator, start } = await openShell({
+    agents: [{ hostname: "node-1" }],
+  });
+  const script = "if true; then\n\techo \x1b[8m\nfi\n";
+  await deploy(app("script", { cpus: 0.1, cmd: script }));
+  await operator.jobs.save({ name: "line", cmd: script });
+  await operator.jobs.save({ name: "list", args: ["sh", "-c", script] });
+  await operator.runs.create({ name: "line", command: script, cpus: 0.1 });
+  await operator.runs.create({ name: "list", command: ["sh", "-c", script], cpus: 0.1 });
+  await cluster.advance(5_000);
+  const names = ["service script", "task script", "job line", "job list", "run line", "run list"];
+  for (const name of names) {
+    const { out } = await start(`describe ${name}`).end();
+    expect(out, name).toMatch(/if true; then\n( +) {4}echo \?\[8m\n\1fi\n/);
+  }
+});

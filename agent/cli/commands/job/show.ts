@@ -1,9 +1,16 @@
 import type { ShownJob } from "../../../../worker/protocol/jobs/answers.ts";
 import { formatAmounts, formatSpan } from "../../../../worker/std/readable.ts";
-import { shellLine } from "../../../../worker/std/shell-words.ts";
+import { shellText } from "../../../../worker/std/shell-words.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import { lastOf } from "../../toolkit/names.ts";
-import { applicable, type Next, printJson, printPage } from "../../toolkit/print.ts";
+import {
+  applicable,
+  type Next,
+  type Page,
+  printJson,
+  printPage,
+  scriptLines,
+} from "../../toolkit/print.ts";
 import { runColumns } from "./list.ts";
 import { jobIn, jobOperand } from "./operands.ts";
 import { previewLines } from "./save.ts";
@@ -43,11 +50,7 @@ export const show = defineCommand({
   },
 });
 
-function factsOf({
-  definition: job,
-  counts,
-  ...shown
-}: ShownJob): Record<string, string | undefined> {
+function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"] {
   const { cpus, mem, disk, gpus, allowedHours: hours } = job;
   const spanOf = (seconds: number | undefined) => (seconds ? formatSpan(seconds * 1_000) : "");
   const joined = (...parts: readonly (string | undefined)[]) => parts.filter(Boolean).join(" ");
@@ -56,7 +59,7 @@ function factsOf({
     description: job.description,
     schedule: shown.words + (shown.paused ? "; paused" : ""),
     "allowed hours": hours && joined(`${hours.from}-${hours.to}`, hours.days, hours.zone),
-    command: joined(job.container?.docker?.image, job.cmd, shellLine(job.args)),
+    command: scriptLines(joined(job.container?.docker?.image, job.cmd, shellText(job.args))),
     resources: formatAmounts({ cpus, mem, ...(disk && { disk }), ...(gpus && { gpus }) }),
     constraints: job.constraints.map((parts) => parts.join(" ")).join(", "),
     role: job.role,

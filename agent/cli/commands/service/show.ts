@@ -9,7 +9,15 @@ import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { formatAmounts } from "../../../../worker/std/readable.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import type { Columns } from "../../toolkit/list/listing.ts";
-import { applicable, firstRows, type Next, printJson, printPage } from "../../toolkit/print.ts";
+import {
+  applicable,
+  firstRows,
+  type Next,
+  type Page,
+  printJson,
+  printPage,
+  scriptLines,
+} from "../../toolkit/print.ts";
 import { volumeColumns } from "../volume.ts";
 import { instanceColumns, surplusText } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
@@ -65,7 +73,7 @@ export const show = defineCommand({
   },
 });
 
-function factsOf(service: Service): Record<string, string | undefined> {
+function factsOf(service: Service): Page["facts"] {
   const { why, counts, resources, role, labels, last_failure: failure } = service;
   return {
     reason: [why, surplusText(counts)].filter(Boolean).join(" "),
@@ -74,7 +82,7 @@ function factsOf(service: Service): Record<string, string | undefined> {
       ?.toString()
       .concat(service.author ? `, saved by ${service.author}` : ""),
     ready: `${counts.ready} of ${counts.wanted}`,
-    command: programOf(service.definition),
+    command: scriptLines(programOf(service.definition)),
     "per instance": formatAmounts(
       Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0)),
     ),

@@ -21,6 +21,7 @@ import {
   plainResources,
   printPage,
   resourcesText,
+  scriptLines,
   span,
   timeOf,
 } from "../../toolkit/print.ts";
@@ -110,6 +111,7 @@ function pageOf(
       agent,
       resources: resourcesText(resources),
       ...facts,
+      command: scriptLines(command),
     },
     tables: [
       {
