@@ -52,9 +52,11 @@ and .json files are read, except hidden files, package.json and tsconfig.json; s
 are not read.
 
 All definitions are checked before anything is changed. Each replaces the stored definition of
-the same name. Services and jobs that no file mentions are left alone, except that a group
-loses the services that it no longer lists. If no field shows whether a definition is a service
-or a job, add "kind: service" or "kind: job" to it.
+the same name. Services and jobs that no file mentions are left alone, with one exception:
+applying a group (a list of services under one path, such as /shop) removes the services that
+the group no longer lists. Their persistent volumes are kept.
+
+If no field shows whether a definition is a service or a job, add "kind: service" or "kind: job".
 
 ${WAIT_HELP}`,
   flags,

@@ -115,13 +115,14 @@ function plainFramework(known: KnownFramework) {
 const frameworkTeardown = defineCommand({
   name: "framework teardown",
   summary: "Permanently remove a framework and kill all its tasks",
-  description: `Kills the framework's tasks and executors. This cannot be undone: the framework ID is rejected
-from then on, so the scheduler must register as a new framework.
+  description: `Kills the framework's tasks and executors (its helper processes on the agents). This cannot be
+undone: the framework ID is rejected from then on, so the scheduler must register as a new
+framework.
 
 FRAMEWORK is a framework name, ID, short ID (0003) or ID prefix.`,
   flags: yesFlag,
   operands: { kind: "words", placeholder: "FRAMEWORK" },
-  examples: ["rimrock framework teardown marathon", "rimrock framework teardown 0003 --yes"],
+  examples: ["rimrock framework teardown my-scheduler", "rimrock framework teardown 0003 --yes"],
   run: async ({ yes }, context) => {
     const word = oneOperand(
       context,

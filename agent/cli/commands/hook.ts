@@ -21,8 +21,10 @@ const operands = { kind: "words", placeholder: "NAME" } as const;
 const add = defineCommand({
   name: "hook add",
   summary: "Add a webhook that sends cluster events to a URL",
-  description: `Each event is sent as a signed POST request, and retried until the receiver accepts it. The
-signing secret is printed only once. If the URL itself is secret, pass "-" to read it from a
+  description: `Each event is sent as a signed POST request, and retried if delivery fails. After three days of
+failures, the webhook is disabled.
+
+The signing secret is printed only once. If the URL itself is secret, pass "-" to read it from a
 prompt or standard input. The webhook receives only the events that you have permission to see,
 and stops when your credential expires or is revoked.`,
   flags: {
@@ -141,6 +143,8 @@ become the owner, and the webhook receives the events that you have permission t
 const disable = defineCommand({
   name: "hook disable",
   summary: "Pause a webhook's deliveries",
+  description: `"rimrock hook enable" resumes with the first undelivered event. Events that the cluster drops
+from its event log in the meantime are never delivered.`,
   operands,
   examples: ["rimrock hook disable chat"],
   run: async (_values, context) => {

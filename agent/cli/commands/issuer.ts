@@ -157,6 +157,8 @@ const list = defineList({
 const remove = defineCommand({
   name: "issuer remove",
   summary: "Stop trusting an OIDC identity provider",
+  description: `The provider's tokens are no longer accepted. Services and jobs that its users saved can no
+longer start new tasks.`,
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock issuer remove ci"],
   run: async (_values, context) => {

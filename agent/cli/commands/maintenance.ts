@@ -79,8 +79,9 @@ function plainMachines(window: maintenance.Window, status: maintenance.ClusterSt
 const maintenanceSchedule = defineCommand({
   name: "maintenance schedule",
   summary: "Schedule machine maintenance, and ask frameworks to move their tasks",
-  description: `Replaces any existing maintenance window of these machines. The machines stay up until you run
-"rimrock maintenance start".
+  description: `Replaces any existing maintenance window of these machines. Five minutes before the window,
+service instances start moving to other machines, if they can. The machines stay up, even during
+the window, until you run "rimrock maintenance start".
 
 ${MACHINE_HELP}
 For a machine without an agent, use HOSTNAME/IP.`,

@@ -204,7 +204,9 @@ const revoke = defineCommand({
   name: "token revoke",
   summary: "Revoke tokens, passwords or machine keys",
   description: `ID is a credential ID from "rimrock token list", or the name of a principal or machine that has
-exactly one credential. Open connections that use a revoked credential are closed.
+exactly one credential. Open connections that use a revoked credential are closed, but running
+tasks are not stopped. An agent whose machine key is revoked becomes unreachable. A framework has
+at least 10 minutes to reconnect with another credential before it is removed with its tasks.
 
 Credentials that were created with the revoked one, directly or indirectly, stay valid, and the
 command lists them. Use --recursive and --machines to revoke them at the same time.`,

@@ -188,7 +188,7 @@ volume, and attach the new volume.`,
     member: {
       kind: "integer",
       placeholder: "N",
-      help: "member number, if the service is a set",
+      help: "instance number, if the service is a set (like a StatefulSet)",
       minimum: 0,
     },
   },

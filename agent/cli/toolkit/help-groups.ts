@@ -52,7 +52,7 @@ export const NOUN_MEANINGS: Readonly<Record<string, string>> = {
   token: "A token authenticates a user, a framework or a machine to the cluster.",
   acl: "Access control lists (ACLs) decide which users and programs may take which actions.",
   issuer: "An issuer is an OpenID Connect provider whose tokens are accepted for logging in.",
-  isolation: "The isolation mode limits what the tasks of non-administrators may do on a machine.",
+  isolation: "The isolation mode limits what the tasks of non-operators may do on a machine.",
   cluster: "One Rimrock installation can host several independent clusters.",
   database: "An optional PostgreSQL database stores the cluster's long-term history.",
 };

@@ -31,7 +31,7 @@ const agentList = defineList({
   description: `The CPU and memory columns show each agent's total, with the amount allocated to tasks in
 parentheses. Unreachable agents are listed too: their tasks may still be running, and reappear
 when the agent reconnects. Besides an agent state, --state accepts live, away (unreachable or
-stopped), ended and faulty.`,
+stopped), ended (permanently removed) and faulty (unreachable, or unable to start tasks).`,
   flags: searchFlags.agents,
   examples: [
     "rimrock agent list --watch",
@@ -211,6 +211,9 @@ const agentGone = defineCommand({
 frameworks can replace them. A connected agent shuts down, and an agent that reconnects later is
 rejected. This cannot be undone.
 
+Service instances with persistent volumes start elsewhere with empty volumes; the old data stays
+on the machine's disk. To use the machine again, start an agent with a new --work-dir.
+
 ${AGENT_HELP}`,
   flags: yesFlag,
   operands: { kind: "words", placeholder: "AGENT..." },
@@ -221,7 +224,7 @@ ${AGENT_HELP}`,
       resolve: namedAgent,
       done: "is marked as gone and cannot rejoin the cluster",
       question: (names) =>
-        `Permanently remove ${names.join(", ")}, and mark the tasks there as gone?`,
+        `Permanently remove ${names.join(", ")}? Tasks there may be restarted on other agents, without their volumes' data.`,
       call: (value) => ({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value } } }),
       yes,
     }),

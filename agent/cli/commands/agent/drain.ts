@@ -66,7 +66,7 @@ cancels the moves, or puts a drained agent back in service.
 
 In a terminal, the command asks for confirmation in two cases: if moving the instances would
 disrupt a service, and with --mark-gone. -y skips that prompt. --now does not check for
-disruption. In a script, the command never asks.
+disruption. In a script, the command drains without asking.
 
 With --wait or --timeout, exits with 0 when all agents are drained, 1 if a drain is canceled,
 and ${EXIT_TIMEOUT} after the timeout or Ctrl-C. In that last case the drain continues.

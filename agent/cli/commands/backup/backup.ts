@@ -72,7 +72,7 @@ const importFile = defineCommand({
   summary: "Replace the cluster's state with a backup file",
   description: `Requires the administrator token. The file can be an export of any cluster, even from another
 Rimrock installation. Running tasks keep running, and valid credentials stay valid. Agents and
-frameworks are disconnected and must register again.`,
+frameworks (schedulers) are disconnected and must register again; agents do so automatically.`,
   flags: {
     check: { kind: "switch", help: "verify the file without importing it" },
     ...passphraseFlag,
@@ -116,7 +116,7 @@ const restore = defineCommand({
   summary: "Restore the cluster's state to a time in the last 30 days",
   description: `Requires the administrator token, and works only on Cloudflare, not with "rimrock start".
 Running tasks, valid credentials and the audit log are kept. Agents and frameworks are
-disconnected and must register again.`,
+disconnected and must register again; agents do so automatically.`,
   flags: {
     to: {
       kind: "text",

@@ -56,7 +56,7 @@ instance is restarted and keeps its persistent volumes.`,
       if (instances.some(({ volumes }) => volumes.length > 0))
         await confirmOrFail(
           context,
-          `Start ${id} on another agent with empty volumes? The old volumes are kept.`,
+          `Replace these instances of ${id} with new ones on other agents, with empty volumes? The old volumes are kept.`,
         );
     }
     const killed = await services.kill(id, names, { mode, force: values.force });

@@ -90,7 +90,7 @@ function Gone({ id, hostname }: Agent) {
       <p>
         This permanently removes the agent from the cluster and cannot be undone. The agent shuts
         down and cannot reconnect. The cluster deletes its records of the agent's reservations and
-        persistent volumes.
+        persistent volumes. The volumes' files stay on the machine's disk.
       </p>
       <EvictionPreview read={read} />
     </Confirm>

@@ -94,8 +94,9 @@ function Standing(framework: ListedFramework) {
   const offering = {
     "Outstanding offers": offers > 0 ? `${offers}: ${formatAmounts(offered)}` : "none",
     "Last offer": last_offer ? <Time at={last_offer} exact /> : "none since the master started",
-    "Declined agents": refused > 0 ? `${refused} (temporarily not offered)` : "none",
-    "Offers suppressed for roles": suppressed_roles.join(", "),
+    "Agents whose offers it declined":
+      refused > 0 ? `${refused} (temporarily not offered)` : "none",
+    "Roles in which it paused offers": suppressed_roles.join(", "),
   };
   const holding = {
     Roles: (

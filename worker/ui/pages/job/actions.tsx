@@ -71,7 +71,10 @@ function confirmDelete({ name, counts, children }: ShownJob): void {
     <Confirm label="Delete" isDestructive typed={name} command={["job", "delete", name]} act={act}>
       <p>{`This deletes the job and its history${live > 0 ? `, and kills ${formatCount(live, "run")}` : ""}.`}</p>
       {children.length > 0 && (
-        <p class="warning">{`These jobs depend on it, and will lose it as a parent: ${children.join(", ")}`}</p>
+        <p class="warning">
+          These jobs run after {name}: {children.join(", ")}. They will run after its parent jobs
+          instead, or only manually if no parent job is left.
+        </p>
       )}
     </Confirm>,
   );

@@ -129,7 +129,8 @@ function Revoke({
       {tokens.length > 0 && (
         <div>
           <p>
-            It was used to create these credentials:{" "}
+            The following credentials were created with this one, and stay valid unless you choose
+            to revoke them too:{" "}
             {tokens
               .slice(0, NAMED)
               .map((it) => `${it.principal} (${it.kind})`)
@@ -147,7 +148,8 @@ function Revoke({
       )}
       {keys > 0 && (
         <p>
-          The keys of {formatCount(keys, "machine")} that joined with this credential stay valid.
+          The keys of {formatCount(keys, "machine")} that joined with this credential stay valid. To
+          revoke them too, run <code>rimrock token revoke --machines {id}</code> instead.
         </p>
       )}
     </Confirm>
