@@ -102,7 +102,7 @@ For a machine without an agent, use HOSTNAME/IP.`,
     },
     force: {
       kind: "switch",
-      help: "allow a HOSTNAME/IP that matches a known machine only in part",
+      help: "accept HOSTNAME/IP if only the name or the IP matches a known machine",
     },
   },
   operands: { kind: "words", placeholder: "MACHINE..." },

@@ -54,7 +54,7 @@ use this one.`,
   },
   operands,
   examples: [
-    "rimrock secret set db-password --principal marathon",
+    "rimrock secret set db-password --principal alice",
     "rimrock secret set tls-key --from-file key.pem --role web",
   ],
   run: async (values, context) => {
@@ -106,7 +106,7 @@ function grantCommand(verb: "allow" | "deny", summary: string) {
     summary,
     flags: userFlags,
     operands,
-    examples: [`rimrock secret ${verb} db-password --role web --principal marathon`],
+    examples: [`rimrock secret ${verb} db-password --role web --principal alice`],
     run: async (values, context) => {
       const name = nameIn(context);
       const users = usersIn(values) ?? failUsage("specify at least one --role or --principal");

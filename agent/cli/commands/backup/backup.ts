@@ -152,7 +152,7 @@ and OIDC issuer rules. If the command is interrupted, run it again to finish.`,
   flags: {
     force: {
       kind: "switch",
-      help: "delete even if tasks are running; they are left on their machines",
+      help: "delete even with running tasks; you must stop them on their machines",
     },
     ...yesFlag,
   },

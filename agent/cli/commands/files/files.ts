@@ -22,9 +22,9 @@ const filesLs = defineList({
   name: "files ls",
   changedBy: [],
   summary: "List the files in a task's sandbox",
-  description: `A sandbox is a task's working directory on its agent, and remains for a while after the task
-exits. PATH is relative to the sandbox. With AGENT instead of TASK, the path starts with a
-slash, such as /frameworks/F/executors/E/runs/latest.
+  description: `A sandbox is a task's working directory on its agent, and by default remains for up to a week
+after the task exits. PATH is relative to the sandbox. With AGENT instead of TASK, the path starts
+with a slash, such as /frameworks/F/executors/E/runs/latest.
 
 ${TASK_HELP}`,
   operands: { kind: "words", placeholder: "TASK [PATH] | AGENT /PATH" },

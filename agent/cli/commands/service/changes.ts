@@ -28,7 +28,10 @@ export const changeFlags = {
     kind: "switch",
     help: "only show the plan; exit with 1 if it would be rejected",
   },
-  force: { kind: "switch", help: "override a deployment that is in progress" },
+  force: {
+    kind: "switch",
+    help: "end a deployment in progress, and continue from the running instances",
+  },
   ...waitFlags,
 } as const satisfies Flags;
 
