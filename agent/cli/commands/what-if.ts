@@ -212,7 +212,7 @@ function tasksLines(tasks: rimrock.WhatIfPlaced, terminal: Terminal): string[] {
   if (where.length > 0) lines.push(`  ${where.join(", ")}`);
   if (more > 0)
     lines.push(
-      `  ${more} more would run if other frameworks declined the resources offered to them`,
+      `  ${more} more would run if other schedulers leave the free resources that they are now offered unused`,
     );
   return [...lines, ...reasonLines(groups, { terminal, namesClients: false }), ""];
 }

@@ -19,7 +19,7 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
   expect(printed(asked)).toMatchInlineSnapshot(`
     "4 of 6 tasks (cpus:1;mem:128 each) would run in role ops
       4 on what-if-1 (S2)
-      2 more would run if other frameworks declined the resources offered to them
+      2 more would run if other schedulers leave the free resources that they are now offered unused
     1 agent  LOWER_SHARE  Offered to framework 'f2' (f2, role 'batch') just now, because its share of the cluster was lower by 33.33 % (0 % vs. 33.33 %).
              a1 (S0)
              → Wait until that offer is declined or times out. To give a role a larger fair share, raise its weight: rimrock weight set ROLE=2

@@ -206,7 +206,7 @@ function validateIdentity(
   const named = executor.framework_id?.value;
   if (named === undefined) return "Executor's framework_id must be set";
   if (named !== framework.id) {
-    return `Executor's framework_id is ${named}, but the framework is ${framework.id}`;
+    return `The field executor.framework_id is ${named}; set it to ${framework.id}, the ID of the framework that launches the task`;
   }
   const grace = executor.shutdown_grace_period?.nanoseconds ?? 0n;
   return grace < 0n ? "Executor's shutdown_grace_period must not be negative" : undefined;

@@ -70,7 +70,7 @@ function Answer({
           <p>
             <strong>{`${placed} of ${formatCount(count, "task")} would start`}</strong>
             {if_declined > 0 &&
-              `, and ${if_declined} more if other frameworks declined the resources offered to them`}
+              `, and ${if_declined} more if other schedulers leave the free resources that they are now offered unused`}
           </p>
           <Reasons
             groups={groups}
