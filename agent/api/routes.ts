@@ -41,7 +41,8 @@ type Route = (view: AgentView, request: HttpRequest) => HttpAnswer | Promise<Htt
 const actorRoutes = {
   "/api/v1": answerCall,
   "/api/v1/executor": (_view, request) => answerExecutor(request.executors, request),
-  "/api/v1/resource_provider": () => agentErrors.NOT_SERVED("the resource provider API"),
+  "/api/v1/resource_provider": () =>
+    agentErrors.NOT_SERVED("the resource provider API (for CSI storage plugins)"),
   // The containerizer has no queue.
   "/containerizer/debug": document(() => '{"pending":[]}'),
   "/containers": document(documents.containersDocument),
