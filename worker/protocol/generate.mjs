@@ -25,6 +25,7 @@ const MODULES = {
   "rimrock.checks": "rimrock/checks",
   "rimrock.link": "link/messages",
   "rimrock.operator": "rimrock/operator",
+  "rimrock.sharing": "rimrock/sharing",
 };
 const SCALARS = {
   string: "string",

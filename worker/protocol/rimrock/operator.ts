@@ -380,6 +380,8 @@ export interface SafeDrain {
 /** `rimrock.operator.InverseOfferCause` */
 export interface InverseOfferCause {
   readonly is_drain?: boolean;
+  readonly claim_id?: string;
+  readonly task_ids?: readonly string[];
 }
 
 /** `rimrock.operator.GetTaskCommand` */

@@ -2,6 +2,7 @@
 
 import type * as checks from "../rimrock/checks.ts";
 import type * as operator from "../rimrock/operator.ts";
+import type * as sharing from "../rimrock/sharing.ts";
 
 /** `mesos.v1.Status` */
 export type Status = "DRIVER_NOT_STARTED" | "DRIVER_RUNNING" | "DRIVER_ABORTED" | "DRIVER_STOPPED";
@@ -841,6 +842,7 @@ export interface Offer {
   readonly unavailability?: Unavailability;
   readonly allocation_info?: ResourceAllocationInfo;
   readonly rimrock?: checks.AgentLimits;
+  readonly rimrock_terms?: sharing.OfferTerms;
 }
 
 /** `mesos.v1.Offer.Operation` */
@@ -958,6 +960,7 @@ export interface TaskInfo {
   readonly max_completion_time?: DurationInfo;
   readonly limits?: Readonly<Record<string, ValueScalar>>;
   readonly rimrock?: checks.TaskChecks;
+  readonly rimrock_terms?: sharing.TaskTerms;
 }
 
 /** `mesos.v1.TaskGroupInfo` */
@@ -1059,6 +1062,7 @@ export interface TaskStatus {
   readonly unreachable_time?: TimeInfo;
   readonly limitation?: TaskResourceLimitation;
   readonly rimrock?: checks.CheckResults;
+  readonly rimrock_preempted_by?: string;
 }
 
 /** `mesos.v1.TaskStatus.Source` */
