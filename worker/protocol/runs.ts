@@ -4,7 +4,13 @@ import type { HostPort } from "./services/task-fields.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as const;
-export const RUN_INSTANCES_MAX = 1_000;
+export const RUN_INSTANCES_MAX = 100_000;
+export const GANG_MEMBERS_MAX = 1_000;
+export const RUN_RETRIES_MAX = 100;
+export const PRIORITY_MAX = 1_000_000;
+/** For one entry of `each`, and for all of them. */
+export const RUN_PARAMETER_BYTES = 4 * 1024;
+export const RUN_PARAMETERS_BYTES = 6 * 1024 ** 2;
 /** Total for all files. Base64 adds a third, and the rest of the task needs room too. */
 export const RUN_FILES_BYTES = 1024 ** 2;
 
@@ -67,20 +73,61 @@ export interface RunSettings {
   /** The Unix user that runs the task. Default: the agent's user. */
   readonly user?: string;
   /**
-   * 1 to 1,000. They spread over zones and hosts, and run one after another if they do not all fit.
-   * Pending instances try other agents before one on which an instance has failed. Default: 1.
+   * 1 to 100,000. They run one after another if they do not all fit. Pending instances try other
+   * agents before one on which an instance has failed. Default: 1, or the length of `each`.
    */
   readonly instances?: number;
+  /**
+   * One parameter for each instance, which gets it as `RIMROCK_RUN_PARAMETER`. Up to 4 KB each and
+   * 6 MB in total. It is left out of responses.
+   */
+  readonly each?: readonly string[];
+  /** The most instances that run at the same time. Default: as many as fit. */
+  readonly parallel?: number;
+  /**
+   * Within a role, runs with a higher priority start first, and then older ones. It never stops a
+   * running task. -1,000,000 to 1,000,000. Default: 0.
+   */
+  readonly priority?: number;
+  /** How often an instance that fails is started again, up to 100. Default: 0. */
+  readonly retries?: number;
+  /**
+   * The time limit of each attempt, from its start. An attempt that exceeds it fails. With a limit,
+   * a run can use resources that are held for a larger one (backfill). Default: no limit.
+   */
+  readonly timeLimitSeconds?: number;
+  /**
+   * Whether a preempted instance returns to the queue, without using a retry. With `false`, it
+   * fails instead. Default: true.
+   */
+  readonly requeue?: boolean;
+  /** Starts all instances together or none, up to 1,000. If one fails, all are stopped. */
+  readonly gang?: Gang;
+  /**
+   * `spread` distributes instances over zones and hosts. `pack` fills the busiest agents first, so
+   * that whole agents stay free. Default: `spread`.
+   */
+  readonly placement?: "spread" | "pack";
   /**
    * Uses only agents with these attributes, such as `{rack: r1}`. `hostname`, `@zone` and `@region`
    * work too. Without `@region`, a run stays in the master's region.
    */
   readonly attributes?: Readonly<Record<string, string>>;
   /**
-   * The time limit. It counts from the run's creation, so it includes time spent pending. If the
+   * The time limit of the whole run, from its creation, so it includes time spent pending. If the
    * agent is unreachable then, the run still times out, and the agent stops the task 10 s later.
    */
   readonly timeoutSeconds?: number;
+}
+
+export interface Gang {
+  /** The most members on one agent. Default: as many as fit. */
+  readonly perAgent?: number;
+  /**
+   * Only the first member runs the command, which starts processes on the others, as `mpirun`
+   * does. Default: false.
+   */
+  readonly launcher?: boolean;
 }
 
 /** The `tasks` of a group start together on one agent, and end when one of them fails. */

@@ -3,8 +3,12 @@
 import * as v from "valibot";
 import { imageName } from "../../protocol/docker/image-name.ts";
 import {
+  GANG_MEMBERS_MAX,
   RUN_FILES_BYTES,
   RUN_INSTANCES_MAX,
+  RUN_PARAMETER_BYTES,
+  RUN_PARAMETERS_BYTES,
+  RUN_RETRIES_MAX,
   type RunDefinition,
   type RunTask,
 } from "../../protocol/runs.ts";
@@ -22,8 +26,9 @@ import {
   tasksOf,
 } from "../../sdk/run-task.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
-import { formatBytes } from "../../std/readable.ts";
+import { formatBytes, formatNumber } from "../../std/readable.ts";
 import type { Result } from "../../std/result.ts";
+import { placement, priority, requeue } from "../task/queue-fields.ts";
 import {
   below,
   checked,
@@ -45,6 +50,7 @@ import {
   spelled,
   text,
   textThat,
+  textUpTo,
   whole,
 } from "../task/schema.ts";
 import * as short from "../task/short-fields.ts";
@@ -102,6 +108,16 @@ const settings = {
     v.pipe(filledText, v.maxBytes(USER_BYTES, `must not exceed ${USER_BYTES} bytes`)),
   ),
   instances: v.optional(whole(1, RUN_INSTANCES_MAX)),
+  each: v.optional(listOf(spelled(textUpTo(RUN_PARAMETER_BYTES)), RUN_INSTANCES_MAX)),
+  parallel: v.optional(whole(1, RUN_INSTANCES_MAX)),
+  priority,
+  retries: v.optional(whole(0, RUN_RETRIES_MAX)),
+  timeLimitSeconds: v.optional(duration(amount(0.001))),
+  requeue,
+  gang: v.optional(
+    fields({ perAgent: v.optional(whole(1, GANG_MEMBERS_MAX)), launcher: v.optional(flag) }),
+  ),
+  placement,
   attributes: v.optional(mapOf(text)),
   timeoutSeconds: v.optional(duration(amount(0.001))),
 };
@@ -127,7 +143,10 @@ export function parseRun(written: unknown): Result<RunDefinition, Refusal> {
   if (!document.ok) return document;
   const isGroup = isObject(document.value) && "tasks" in document.value;
   const parsed = isGroup ? parseGroup(document.value) : parseSingle(document.value);
-  return parsed.ok ? checked(parsed.value, runProblems(parsed.value)) : parsed;
+  if (!parsed.ok) return parsed;
+  const { each, instances = each?.length } = parsed.value;
+  const definition = each === undefined ? parsed.value : { ...parsed.value, instances };
+  return checked(definition, runProblems(definition));
 }
 
 function parseSingle(document: unknown): Result<RunDefinition, Refusal> {
@@ -203,12 +222,28 @@ function* runProblems(definition: RunDefinition): Problems {
   }
   if (hasDuplicates(tasks.flatMap(({ ports = [] }) => ports.map(({ port }) => port))))
     yield ["/tasks", "share the agent's network, so they must not use the same port number"];
+  yield* arrayProblems(definition);
   if (tasks.length === 0) yield ["/tasks", "must not be empty"];
   if (hasDuplicates(tasks.map((each) => idPart(nameOf(each)))))
     yield ["/tasks", "must have different names"];
   yield* "tasks" in definition
     ? eachBelow("/tasks", tasks, taskProblems)
     : taskProblems(definition);
+}
+
+function* arrayProblems({ each, instances = 1, gang, parallel }: RunDefinition): Problems {
+  const count = formatNumber(instances);
+  if (each?.length === 0) yield ["/each", "must not be empty"];
+  else if (each && each.length !== instances) {
+    const given = formatNumber(each.length);
+    yield ["/instances", `is ${count}, but 'each' has ${given}; leave 'instances' out`];
+  }
+  if (each && utf8Length(each.join("")) > RUN_PARAMETERS_BYTES)
+    yield ["/each", `must not exceed ${formatBytes(RUN_PARAMETERS_BYTES)} in total`];
+  if (gang && instances > GANG_MEMBERS_MAX)
+    yield ["/instances", `is ${count}, but a gang has at most ${formatNumber(GANG_MEMBERS_MAX)}`];
+  if (gang && parallel !== undefined)
+    yield ["/parallel", "conflicts with 'gang', whose members all run at the same time"];
 }
 
 function* taskProblems(given: RunTask): Problems {

@@ -46,9 +46,8 @@ export function withoutContents(definition: RunDefinition): RunDefinition {
     ...task,
     files: task.files?.map(({ name, executable }) => ({ name, executable })),
   });
-  return "tasks" in definition
-    ? { ...definition, tasks: definition.tasks.map(strip) }
-    : strip(definition);
+  const { each: _, ...rest } = definition;
+  return "tasks" in rest ? { ...rest, tasks: rest.tasks.map(strip) } : strip(rest);
 }
 
 export function needsOf(definition: RunDefinition): Needs {
