@@ -43,6 +43,7 @@ export { checkConstraint } from "./placement/constraints.ts";
 export { type FailedLaunch, type Failures, withFailure } from "./placement/failures.ts";
 export type { Constraint, Needs, PartNeeds, VolumeNeeds } from "./placement/needs.ts";
 export { type Holding, OfferPool } from "./placement/offer-pool.ts";
+export { Leftovers } from "./placement/packing.ts";
 export type { Circumstances, Claim, Placement, Placer, Wish } from "./placement/placer.ts";
 export { type FunnelStep, type RejectionReason, Rejections } from "./placement/reasons.ts";
 export { type Site, siteOf } from "./placement/site.ts";

@@ -38,6 +38,8 @@ export interface LaunchRequest {
   /** The item's own instances, to spread over. Without it, items of equal needs spread together. */
   readonly peers?: Peers;
   readonly failures?: Omit<Failures, "agents"> | undefined;
+  /** When it began to wait. A packed item waits briefly for the offer of a fuller agent. */
+  readonly sinceMs?: number | undefined;
   /** Stores the launch of the next instance. */
   launch(placement: Placement, frameworkId: string): PreparedLaunch;
 }
@@ -107,7 +109,7 @@ function newSearch(
   needs: Needs,
   request: LaunchRequest,
 ): Search {
-  const { peers } = request;
+  const { peers, sinceMs } = request;
   const failures = request.failures && { ...request.failures, agents: session.recentAgents() };
   const record = ({ misfit }: Verdict) => {
     if (misfit?.isMomentary) search.hasPostponed = true;
@@ -115,7 +117,8 @@ function newSearch(
       search.reason = `No suitable agent yet: the last agent checked is ${misfit.phrase}.`;
   };
   const { instances, spread } = peers ?? { instances: 1, spread: new Spread() };
-  const placer = pool.placer({ needs, instances, spread, failures, rejections: { record } });
+  const rejections = { record };
+  const placer = pool.placer({ needs, instances, spread, failures, sinceMs, rejections });
   const search: Search = {
     placer,
     isShared: !peers && !failures,

@@ -5,6 +5,7 @@
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
+import { Leftovers } from "../../sdk/placement/packing.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import { TaskLedger } from "../../sdk/task-ledger.ts";
 import type { Row, Table } from "../../std/table.ts";
@@ -33,6 +34,7 @@ export class Session {
   readonly #reviving = new Set<string>();
   /** By id, the latest last. */
   readonly #agents = new Map<string, Site>();
+  readonly #leftovers = new Leftovers();
   #frameworkId: string | undefined;
   #homeRegion: string | undefined;
 
@@ -86,6 +88,7 @@ export class Session {
       random: random.next,
       principal: this.#principal,
       homeRegion: this.#homeRegion,
+      leftovers: this.#leftovers,
     });
     for (const site of pool.roles().flatMap((role) => pool.sites(role).slice(0, AGENTS_KEPT))) {
       this.#agents.delete(site.agentId);

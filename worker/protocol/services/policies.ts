@@ -22,6 +22,11 @@ export interface RimrockOptions {
   /** Runs one instance on every agent where it fits. `instances` is then 1, or 0 to stop it. */
   readonly everyAgent: boolean;
   /**
+   * `pack` puts each instance on the fullest agent that fits, so that whole machines stay free.
+   * Default: `spread`, over zones and hosts.
+   */
+  readonly placement?: "spread" | "pack" | undefined;
+  /**
    * `{}` makes the instances numbered members that keep their names, agents, ports and volumes,
    * like a StatefulSet. It cannot be added or removed later.
    */

@@ -1,7 +1,8 @@
 /**
  * Orders agents so that instances spread: first over the values of GROUP_BY, then over zones, then
  * over hosts and agents. Agents on which launches have failed come last, and each failure weighs
- * as much as an instance. Taking one costs a look at each group, not at each agent.
+ * as much as an instance. Taking one costs a look at each group, not at each agent. To pack,
+ * it orders them by their room instead.
  */
 
 import { TimerQueue } from "../../std/timer-queue.ts";
@@ -23,6 +24,7 @@ export class Candidates<C extends Candidate> {
   readonly #spread: Spread;
   /** By agent id. */
   readonly #failures: ReadonlyMap<string, number>;
+  readonly #roomOf: ((candidate: C) => number) | undefined;
   /** Agents that agree in all fields and failures. Queues hold priorities in place of times. */
   readonly #groups = new Map<string, { readonly site: Site; readonly queue: TimerQueue<C> }>();
 
@@ -31,8 +33,10 @@ export class Candidates<C extends Candidate> {
     constraints: readonly Constraint[],
     spread: Spread,
     failures: ReadonlyMap<string, number>,
+    roomOf?: (candidate: C) => number,
   ) {
-    this.#fields = spreadFields(constraints);
+    this.#fields = roomOf ? [] : spreadFields(constraints);
+    this.#roomOf = roomOf;
     this.#failures = failures;
     this.#spread = spread;
     for (const candidate of candidates) this.add(candidate);
@@ -80,7 +84,11 @@ export class Candidates<C extends Candidate> {
     return this.#failures.get(agentId) ?? 0;
   }
 
-  #priority({ site, placed }: C): number {
+  #priority(candidate: C): number {
+    const { site, placed } = candidate;
+    // Of two agents with equal room, the one with more instances is preferred.
+    if (this.#roomOf)
+      return this.#roomOf(candidate) - this.#spread.onAgent(site.agentId) / RADIX ** 2;
     const onHost = this.#spread.beside(site, "hostname") + this.#failuresOn(site);
     return (onHost * RADIX + this.#spread.onAgent(site.agentId)) * RADIX + placed;
   }

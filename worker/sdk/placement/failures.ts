@@ -41,7 +41,7 @@ export function withFailure(
   return [...launches, { agentId, ...(busyPorts && { busyPorts }) }].slice(-FAILURES_KEPT);
 }
 
-export function patienceEndMs({ sinceMs }: Failures): number {
+export function patienceEndMs({ sinceMs }: Pick<Failures, "sinceMs">): number {
   return sinceMs + OTHER_OFFERS_MS;
 }
 

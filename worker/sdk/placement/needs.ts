@@ -24,6 +24,13 @@ export interface Needs {
    * framework has the label that adds agents' limits to offers.
    */
   readonly abilities?: readonly Ability[] | undefined;
+  /**
+   * "pack" prefers the agent with the least room that fits, so that whole machines stay free.
+   * Default: "spread", over zones and hosts.
+   */
+  readonly placement?: "spread" | "pack" | undefined;
+  /** The most instances that one agent may run. Default: no limit. */
+  readonly perAgent?: number | undefined;
 }
 
 /** The resources of one task or executor. */

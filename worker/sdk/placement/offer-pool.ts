@@ -146,6 +146,7 @@ export class OfferPool<Author = void> {
     const declined = new Map<number, mesos.OfferID[]>();
     for (const lot of [...this.#lots.values()].flatMap((lots) => [...lots.values()])) {
       const { offerIds: offer_ids, operations, authors } = lot;
+      this.#circumstances.leftovers?.record(lot);
       const leftMs = longestRefusalMs(lot, this.#circumstances.nowMs);
       const refuse_seconds = Math.min(refuseSeconds, Math.ceil(leftMs / 1_000));
       if (operations.length > 0) {

@@ -10,6 +10,7 @@ import { Candidates } from "./candidates.ts";
 import { admits, meets, type Peers } from "./constraints.ts";
 import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./failures.ts";
 import { type Constraint, constraintText, type Needs } from "./needs.ts";
+import { type Leftovers, roomFor } from "./packing.ts";
 import type { Misfit, Rejections } from "./reasons.ts";
 import type { Holder } from "./reservations.ts";
 import { findVolume, type Share, takeShare, usableResources } from "./share.ts";
@@ -25,6 +26,8 @@ export interface Circumstances {
   readonly principal?: string | undefined;
   /** The master's region. Instances stay in it unless they have a constraint on `@region`. */
   readonly homeRegion?: string | undefined;
+  /** Pass the same object with every batch, so that packing can look beyond one batch. */
+  readonly leftovers?: Leftovers | undefined;
 }
 
 /**
@@ -43,6 +46,11 @@ export interface Wish extends Peers {
   readonly awaited?: readonly Site[] | undefined;
   /** Recent failed launches. Their agents are used only if no other agent fits. */
   readonly failures?: Failures | undefined;
+  /**
+   * When the instances began to wait for offers. For 2 s from then, packed instances wait for a
+   * fuller agent of `Circumstances.leftovers` that is not in this batch.
+   */
+  readonly sinceMs?: number | undefined;
 }
 
 /** The requirements of one specific instance, in addition to its service's `Needs`. */
@@ -98,7 +106,11 @@ export class Placer {
   readonly #failures: ReadonlyMap<string, number>;
   /** The fewest failures of an agent whose offer may still come. */
   readonly #awaitedFailures: number;
+  /** The least room of an agent whose offer packed instances still wait for, and until when. */
+  readonly #fuller: { readonly room: number; readonly untilMs: number } | undefined;
   #candidates: Candidates<Lot> | undefined;
+  /** While `all` runs: the lots that it has used, as they were before. */
+  #undo: Map<Lot, Pick<Lot, "resources" | "placed" | "room">> | undefined;
 
   /** `lots`: by agent id. */
   constructor(lots: ReadonlyMap<string, Lot>, wish: Wish, circumstances: Circumstances) {
@@ -112,6 +124,7 @@ export class Placer {
     this.#awaitedFailures = (isPatient ? failures.agents : [])
       .filter((site) => !lots.has(site.agentId) && this.#constraintMisfit(site) === undefined)
       .reduce((least, site) => Math.min(least, this.#failures.get(site.agentId) ?? 0), Infinity);
+    this.#fuller = needs.placement === "pack" ? this.#awaitedRoom() : undefined;
   }
 
   /** Places one instance and takes its resources from the offers. Undefined if no agent fits. */
@@ -129,6 +142,7 @@ export class Placer {
       needs.constraints ?? [],
       spread,
       this.#failures,
+      needs.placement === "pack" ? (lot) => roomFor(needs, lot.resources) : undefined,
     );
     for (let lot = this.#candidates.take(); lot !== undefined; lot = this.#candidates.take()) {
       const placement = this.#placeOn(lot, claim);
@@ -136,6 +150,27 @@ export class Placer {
       this.#candidates.add(lot);
       return placement;
     }
+    return undefined;
+  }
+
+  /**
+   * Places `count` instances, or none: if they do not all fit, the offers stay as they were. It
+   * does not wait for better agents, since the offers may not come together again.
+   */
+  all(count: number): readonly Placement[] | undefined {
+    this.#undo = new Map();
+    const placements: Placement[] = [];
+    while (placements.length < count) {
+      const placement = this.next();
+      if (placement === undefined) break;
+      placements.push(placement);
+    }
+    const used = this.#undo;
+    this.#undo = undefined;
+    if (placements.length === count) return placements;
+    for (const [lot, before] of used) Object.assign(lot, before);
+    for (const { site } of placements) this.#wish.spread.remove(site);
+    this.#candidates = undefined;
     return undefined;
   }
 
@@ -155,10 +190,13 @@ export class Placer {
     const taken = obstacle
       ? err(obstacle)
       : takeShare(resources, needs, { holder, random, busyPorts });
-    const postponed = taken.ok && agentId === undefined ? this.#postpone(lot) : undefined;
+    const mayWait = taken.ok && agentId === undefined && this.#undo === undefined;
+    const postponed = mayWait ? (this.#postpone(lot) ?? this.#awaitFuller(lot)) : undefined;
     const misfit = taken.ok ? postponed : taken.error;
     rejections?.record({ site, offerId: offerIds[0]?.value ?? "", atMs: nowMs, misfit });
     if (!taken.ok || postponed) return undefined;
+    if (this.#undo?.has(lot) === false)
+      this.#undo.set(lot, { resources, placed: lot.placed, room: lot.room });
     lot.resources = taken.value.rest;
     lot.placed++;
     lot.room--;
@@ -176,9 +214,34 @@ export class Placer {
     return { reason: "UnfulfilledConstraint", phrase, isMomentary: true };
   }
 
+  /** Passes over an agent that fits, if a fuller one may be about to make an offer. */
+  #awaitFuller(lot: Lot): Misfit | undefined {
+    const fuller = this.#fuller;
+    if (fuller === undefined || roomFor(this.#wish.needs, lot.resources) <= fuller.room)
+      return undefined;
+    lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, fuller.untilMs);
+    const phrase = "briefly avoided because a fuller agent may have room (placement: pack)";
+    return { reason: "UnfulfilledConstraint", phrase, isMomentary: true };
+  }
+
+  #awaitedRoom(): { readonly room: number; readonly untilMs: number } | undefined {
+    const { needs, sinceMs = -Infinity } = this.#wish;
+    const { nowMs, leftovers } = this.#circumstances;
+    const untilMs = patienceEndMs({ sinceMs });
+    if (leftovers === undefined || nowMs >= untilMs) return undefined;
+    const rooms = leftovers
+      .all()
+      .filter(({ site }) => !this.#lots.has(site.agentId) && !this.#failures.has(site.agentId))
+      .filter(({ site }) => this.#constraintMisfit(site) === undefined)
+      .map(({ resources }) => roomFor(needs, resources));
+    return { room: Math.min(...rooms.filter((room) => room >= 1)), untilMs };
+  }
+
   #constraintMisfit(site: Site): Misfit | undefined {
     const reason = "UnfulfilledConstraint";
-    const { constraints = [] } = this.#wish.needs;
+    const { constraints = [], perAgent = Infinity } = this.#wish.needs;
+    if (this.#wish.spread.onAgent(site.agentId) >= perAgent)
+      return { reason, phrase: `at the limit of ${perAgent} per agent` };
     const { homeRegion = site.region } = this.#circumstances;
     const isRemote = site.region !== undefined && site.region !== homeRegion;
     if (isRemote && !constraints.some(({ field }) => field === "@region")) {

@@ -2,7 +2,7 @@
 
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { precedes, spreadFields } from "./candidates.ts";
-import type { Constraint } from "./needs.ts";
+import type { Constraint, Needs } from "./needs.ts";
 import { fieldOf, type Site } from "./site.ts";
 import { Spread } from "./spread.ts";
 
@@ -16,17 +16,20 @@ interface Entry<Instance> {
  * Chooses `count` instances to stop when scaling down, so that the rest stay evenly spread.
  *
  * Instances without an agent are chosen first. Each further one comes from the fullest GROUP_BY
- * group, then zone, then host. Ties go to the earlier entry of `instances`.
+ * group, then zone, then host. Ties go to the earlier entry of `instances`. With the `placement`
+ * "pack", each comes from the host with the fewest instances instead, which empties machines.
  */
 export function chooseVictims<Instance>(
   instances: readonly Instance[],
   options: {
     readonly count: number;
     readonly constraints: readonly Constraint[];
+    readonly placement?: Needs["placement"];
     readonly siteOf: (instance: Instance) => Site | undefined;
   },
 ): readonly Instance[] {
-  const fields = spreadFields(options.constraints);
+  const isPacked = options.placement === "pack";
+  const fields = isPacked ? [] : spreadFields(options.constraints);
   const spread = new Spread();
   const victims: Instance[] = [];
   const entries: Entry<Instance>[] = [];
@@ -40,7 +43,8 @@ export function chooseVictims<Instance>(
   // The queues hold priorities in place of times, and each host once, with its last entry next.
   const groups = new Map<string, { site: Site; queue: TimerQueue<Entry<Instance>[]> }>();
   const priorityOf = (host: readonly Entry<Instance>[]): number =>
-    (instances.length - host.length) * instances.length + (host.at(-1)?.order ?? 0);
+    (isPacked ? host.length : instances.length - host.length) * instances.length +
+    (host.at(-1)?.order ?? 0);
   const keyOf = (site: Site): string => fields.map((field) => fieldOf(site, field)).join("\0");
   const hosts = new Map<string, Entry<Instance>[]>();
   for (const entry of entries.reverse()) {

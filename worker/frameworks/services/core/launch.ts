@@ -115,7 +115,9 @@ function roamingPlacer(
 ): Pick<Placer, "next"> {
   const { pool, definition } = placing;
   const { replaced, isGathering, ...peers } = peersOf(turn, placing);
-  const wish = { ...peers, ...given, needs: needsFor(definition.author, needsOf(definition.spec)) };
+  const needs = needsFor(definition.author, needsOf(definition.spec));
+  const sinceMs = needs.placement === "pack" ? waitingSinceMs(placing, turn.nowMs) : undefined;
+  const wish = { ...peers, ...given, needs, sinceMs };
   const apart = pool.placer({ ...wish, replaced });
   if (isGathering || replaced === undefined) return apart;
   let beside: Placer | undefined;
@@ -136,6 +138,8 @@ function roamingPlacer(
 function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
   const { pool, fleet, definition } = placing;
   if (!fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
+  // Any agent that this batch lacks may be fuller.
+  if (definition.spec.rimrock.placement === "pack") return true;
   const { spread } = peersOf(turn, placing);
   const crowdOf = (site: Site) => [spread.beside(site, "@zone"), spread.beside(site, "hostname")];
   const offered = pool.sites(definition.spec.role).map(crowdOf);
@@ -143,13 +147,18 @@ function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
   return turn.state.agents.rows().some((agent) => !agent.isLost && isBetter(agent));
 }
 
-function failuresOf({ state, nowMs }: Turn, { fleet, definition }: Placing): Failures | undefined {
+function failuresOf({ state, nowMs }: Turn, placing: Placing): Failures | undefined {
+  const { fleet, definition } = placing;
   const { target } = fleet;
   const launches = failedLaunches(target, definition.revision, nowMs);
   if (launches.length === 0) return undefined;
-  const times = placeableOf(fleet, nowMs).map((it) => Math.max(it.sinceMs, launchMsOf(fleet, it)));
   const agents = state.agents.rows().filter(({ isLost }) => !isLost);
-  return { launches, sinceMs: Math.min(...times), agents };
+  return { launches, sinceMs: waitingSinceMs(placing, nowMs), agents };
+}
+
+function waitingSinceMs({ fleet }: Placing, nowMs: number): number {
+  const times = placeableOf(fleet, nowMs).map((it) => Math.max(it.sinceMs, launchMsOf(fleet, it)));
+  return Math.min(...times);
 }
 
 /** During an update, constraints always hold among the instances of each revision. */

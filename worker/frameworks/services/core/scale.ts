@@ -52,6 +52,7 @@ export function retireSurplus(
   const victims = chooseVictims(inKillOrder(state, fleet, instances), {
     count: instances.length - kept,
     constraints: needsOf(fleet.definition.spec).constraints ?? [],
+    placement: fleet.definition.spec.rimrock.placement,
     siteOf: (instance) => (goesFirst(instance) ? undefined : agentOf(state, instance)),
   });
   for (const victim of victims) retire(turn, victim);

@@ -53,6 +53,7 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
       }),
     ),
     abilities,
+    ...(spec.rimrock.placement && { placement: spec.rimrock.placement }),
   };
 }
 

@@ -2,6 +2,7 @@
 
 import {
   acceptedRolesOf,
+  constraintsOf,
   instancesOf,
   isPod,
   isResident,
@@ -11,7 +12,10 @@ import {
   schedulingOf,
   sizesOf,
 } from "../../../protocol/services/run-spec.ts";
+import { constraintText } from "../../../sdk/placement/needs.ts";
+import { spreadingConstraint } from "../../../sdk/placement/packing.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
+import { placementConstraints } from "../../task/constraints.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { decimal } from "../../task/schema.ts";
 import { appProblems, marathonAppProblems } from "./app-rules.ts";
@@ -36,6 +40,7 @@ export function* specProblems(spec: RunSpec, { dialect, tree }: Reading): Proble
   yield* roleProblems(spec, tree);
   yield* countProblems(spec);
   yield* policyProblems(spec);
+  if (spec.rimrock.placement === "pack") yield* packingProblems(spec);
   if (stored !== undefined) yield* updateProblems(stored, spec, dialect);
 }
 
@@ -120,6 +125,17 @@ function* policyProblems(spec: RunSpec): Problems {
       "unreachableStrategy must be disabled for a service with numbered members ('rimrock.set'); use rimrock.set.replaceAfterSeconds instead",
     ];
   }
+}
+
+function* packingProblems(spec: RunSpec): Problems {
+  const path = "/rimrock/placement";
+  if (spec.rimrock.everyAgent) yield [path, "cannot be 'pack' for a service on every agent"];
+  const spreading = spreadingConstraint(placementConstraints(constraintsOf(spec)));
+  if (spreading === undefined) return;
+  yield [
+    path,
+    `cannot be 'pack' with the constraint ${constraintText(spreading)}, which spreads instances. Remove one of them, or limit packing with MAX_PER`,
+  ];
 }
 
 const NEW_SERVICE = "If you need to make this change, please create a new service.";
