@@ -3,10 +3,12 @@
 export type { BodyOf, ParametersOf, ResponseOf, RouteName } from "../protocol/http/contract.ts";
 export type * as jobs from "../protocol/jobs/answers.ts";
 export type { Job, JobDefinition } from "../protocol/jobs/job.ts";
+export type { ClaimList, ListedClaim } from "../protocol/records/claims.ts";
 export type { ClusterEvent } from "../protocol/records/events.ts";
 export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";
 export type * as rimrock from "../protocol/rimrock/operator.ts";
+export type * as sharing from "../protocol/rimrock/sharing.ts";
 export type * as runs from "../protocol/runs.ts";
 export type * as services from "../protocol/services/answers.ts";
 export type { App, AppFile } from "../protocol/services/app.ts";
@@ -22,6 +24,15 @@ export type * as master from "../protocol/v1/master.ts";
 export type * as mesos from "../protocol/v1/mesos.ts";
 export type * as scheduler from "../protocol/v1/scheduler.ts";
 export type { BackOffOptions } from "../std/back-off.ts";
+export {
+  type ClaimDelivery,
+  ClaimOffers,
+  type CollectedOffers,
+  fitsOffer,
+  type TaskTermsOptions,
+  taskTerms,
+} from "./claim-offers.ts";
+export type { ClaimOptions, ResourceClaim } from "./claims.ts";
 export { type AccessOptions, type Credentials, credentialsFromEnvironment } from "./credentials.ts";
 export {
   type DelayDecision,

@@ -10,7 +10,7 @@
  *
  * What it does by itself:
  * 1. Subscribes again when the stream is lost, with jittered back-off, the same framework id,
- *    suppressed roles and offer constraints; a DISCONNECTED event says so. Offers that were
+ *    suppressed roles, offer constraints and claims; a DISCONNECTED event says so. Offers that were
  *    withdrawn, or are of a lost stream, before the author's code saw them are thrown away.
  * 2. Then asks about every task and operation it believes alive (reconciliation), again with
  *    back-off until each is answered; the answers are ordinary events. A scheduler that starts with
@@ -29,6 +29,7 @@
 import type { FrameworkId } from "../protocol/ids.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
+import { type ClaimOptions, Claims, type ResourceClaim } from "./claims.ts";
 import { Connection } from "./connection.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
@@ -71,6 +72,7 @@ export class Scheduler {
   readonly #client: MasterClient;
   readonly #connection: Connection;
   readonly #reconciliation: Reconciliation;
+  readonly #claims: Claims;
   readonly #updates = new RecentUpdates();
   readonly #suppressedRoles = new Set<string>();
   readonly #acknowledging = new Set<Promise<void>>();
@@ -78,8 +80,8 @@ export class Scheduler {
   #offerConstraints: wire.OfferConstraints | undefined;
   #session: Session | undefined;
   #tearingDown = false;
-  /** A refused acknowledgement, thrown when the caller asks for the next event. */
-  #acknowledgementError: SchedulerError | undefined;
+  /** A refused acknowledgement or claim, thrown when the caller asks for the next event. */
+  #backgroundError: SchedulerError | undefined;
 
   /** Creates a scheduler. It connects when you call `subscribe` or `run`. */
   constructor(options: SchedulerOptions) {
@@ -93,6 +95,7 @@ export class Scheduler {
       client: this.#client,
       subscribeCall: (frameworkId) => this.#subscribeCall(frameworkId),
     });
+    this.#claims = new Claims(this.#connection);
     const { reconcileBackOff: backOff, random, reportsReconciled: findsEnd } = this.#options;
     this.#reconciliation = new Reconciliation({
       connection: this.#connection,
@@ -216,6 +219,17 @@ export class Scheduler {
   suppress(suppress: wire.CallSuppress = {}, options: CallOptions = {}): Promise<void> {
     for (const role of suppress.roles ?? this.#roles()) this.#suppressedRoles.add(role);
     return this.#connection.repeated({ type: "SUPPRESS", suppress }, options);
+  }
+
+  /**
+   * Replaces the list of what the framework is waiting for. The master queues the first claim of
+   * each role, holds resources for it as they become free, and then offers them; `ClaimOffers`
+   * collects those offers. After launching, lower the claim's `count` or remove the claim.
+   *
+   * The list is sent again after each reconnection. Mesos ignores it and makes ordinary offers.
+   */
+  claim(claims: readonly ResourceClaim[], options: ClaimOptions = {}): Promise<void> {
+    return this.#claims.replace(claims, options);
   }
 
   /** Kills a task. Resolves when the master accepts the call; an UPDATE event reports the exit. */
@@ -369,6 +383,7 @@ export class Scheduler {
       case "SUBSCRIBED": {
         const takesOver = !event.resumed && this.#framework.id !== undefined;
         this.#reconciliation.start(takesOver, abort.signal);
+        this.#inBackground(() => this.#claims.repeat(() => this.#roles()));
         return true;
       }
       case "RESCIND":
@@ -389,7 +404,7 @@ export class Scheduler {
   #isNew(uuid: Uint8Array | undefined, acknowledge: () => Promise<void>): boolean {
     if (uuid === undefined || this.#options.acknowledge === "EXPLICIT") return true;
     const arrival = this.#updates.arrival(uuid);
-    if (arrival === "HANDLED") this.#sendAcknowledgement(acknowledge);
+    if (arrival === "HANDLED") this.#inBackground(acknowledge);
     return arrival === "NEW";
   }
 
@@ -407,21 +422,21 @@ export class Scheduler {
     while (this.#acknowledging.size >= most) {
       await Promise.race(this.#acknowledging);
     }
-    if (this.#acknowledgementError !== undefined) throw this.#acknowledgementError;
+    if (this.#backgroundError !== undefined) throw this.#backgroundError;
   }
 
   #handled(uuid: Uint8Array | undefined, acknowledge: () => Promise<void>): void {
     if (uuid === undefined) return;
     this.#updates.handled(uuid);
-    this.#sendAcknowledgement(acknowledge);
+    this.#inBackground(acknowledge);
   }
 
   /** Not awaited. A lost acknowledgement is sent again when its update is repeated. */
-  #sendAcknowledgement(acknowledge: () => Promise<void>): void {
-    const sent = acknowledge()
+  #inBackground(send: () => Promise<void>): void {
+    const sent = send()
       .catch((error: unknown) => {
         if (!SchedulerError.is(error)) throw error;
-        if (!error.retryable) this.#acknowledgementError = error;
+        if (!error.retryable) this.#backgroundError = error;
       })
       .finally(() => this.#acknowledging.delete(sent));
     this.#acknowledging.add(sent);

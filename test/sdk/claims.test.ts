@@ -1,0 +1,115 @@
+import { expect, test } from "vitest";
+import { ClaimOffers, fitsOffer, taskTerms } from "../../worker/sdk/claim-offers.ts";
+import type { ResourceClaim } from "../../worker/sdk/claims.ts";
+import { anOffer, FakeMaster } from "./fake-master.ts";
+import { start } from "./start-scheduler.ts";
+
+const JOB: ResourceClaim = { id: "job-7", role: "lab", count: 4, resources: { cpus: 8 } };
+
+async function subscribed() {
+  const master = new FakeMaster();
+  const started = start(master, { framework: { user: "", name: "t", roles: ["lab", "web"] } });
+  await master.until(() => started.seen("SUBSCRIBED").length === 1);
+  const sent = () => master.callsOf("REQUEST").map((call) => call.request?.rimrock);
+  return { master, sent, ...started };
+}
+
+test("claims go out in order, and omitted settings keep their values", async () => {
+  const { scheduler, sent } = await subscribed();
+  const gang = { ...JOB, perAgent: 1, together: true, avoidedAgents: ["A9"], limitSeconds: 60 };
+  const budgets = [{ key: "web", keep: 2 }];
+  await Promise.all([
+    scheduler.claim([gang], { budgets, backfillRoles: ["lab"], wantsNotice: true }),
+    scheduler.claim([], { wantsNotice: false }),
+  ]);
+  const wire = { ...JOB, per_agent: 1, together: true, avoided_agents: ["A9"], limit_seconds: 60 };
+  expect(sent()).toEqual([
+    { claims: [wire], budgets, backfill_roles: ["lab"], wants_notice: true },
+    { budgets, backfill_roles: ["lab"], wants_notice: false },
+  ]);
+});
+
+test("a reconnection repeats the last list that the master took, for the current roles", async () => {
+  const { master, scheduler, sent } = await subscribed();
+  await scheduler.claim([JOB, { ...JOB, id: "shop", role: "web" }]);
+  master.refusals.push({ type: "REQUEST", answer: () => new Response("no", { status: 400 }) });
+  await expect(scheduler.claim([{ ...JOB, id: "bad" }])).rejects.toThrow("no");
+  await scheduler.updateFramework({ user: "", name: "t", roles: ["lab"] });
+  const before = sent().length;
+  master.cut();
+  await master.until(() => sent().length > before);
+  expect(sent().at(-1)).toEqual({ claims: [JOB] });
+});
+
+test("a scheduler that never claims sends no REQUEST", async () => {
+  const { master, scheduler, sent, seen } = await subscribed();
+  master.cut();
+  await master.until(() => seen("SUBSCRIBED").length === 2);
+  await scheduler.revive();
+  expect(sent()).toEqual([]);
+});
+
+test.each<[readonly ResourceClaim[], string]>([
+  [[JOB, JOB], "claim 'job-7' is invalid: the ID is used twice"],
+  [[{ ...JOB, id: "" }], "every claim needs an 'id'"],
+  [[{ ...JOB, count: 0 }], "'count' must be a whole number from 1, not 0"],
+  [[{ ...JOB, perAgent: 1.5 }], "'perAgent' must be a whole number from 1, not 1.5"],
+  [[{ ...JOB, limitSeconds: Number.NaN }], "'limitSeconds' must be a number above 0, not NaN"],
+  [[{ ...JOB, resources: { mem: -1 } }], "'resources.mem' must be a number from 0, not -1"],
+  [[{ ...JOB, resources: {} }], "'resources' needs an amount above 0"],
+  [[{ ...JOB, agents: ["A1"], avoidedAgents: ["A1"] }], "agent A1 is in both"],
+])("an invalid claim is rejected before it is sent (%#)", async (claims, message) => {
+  const { scheduler, sent } = await subscribed();
+  await expect(scheduler.claim(claims)).rejects.toThrow(message);
+  expect(sent()).toEqual([]);
+});
+
+const part = (id: string) => anOffer(id, { rimrock_terms: { claim_id: "job-7", claim_offers: 3 } });
+const NOTHING = { deliveries: [], others: [] };
+
+test("the offers of a claim are handed over only when all have arrived", () => {
+  const offers = new ClaimOffers();
+  expect(
+    offers.collect({ type: "OFFERS", offers: [part("O1"), anOffer("X"), part("O2")] }),
+  ).toEqual({
+    deliveries: [],
+    others: [anOffer("X")],
+  });
+  expect(offers.collect({ type: "OFFERS", offers: [part("O3")] }).deliveries).toEqual([
+    { claimId: "job-7", offers: ["O1", "O2", "O3"].map(part) },
+  ]);
+});
+
+test("a withdrawn offer releases the rest of its delivery, and a reconnection forgets it", () => {
+  const offers = new ClaimOffers();
+  offers.collect({ type: "OFFERS", offers: [part("O1"), part("O2")] });
+  expect(offers.collect({ type: "RESCIND", offer_id: { value: "X" } })).toEqual(NOTHING);
+  expect(offers.collect({ type: "RESCIND", offer_id: { value: "O1" } }).others).toEqual([
+    part("O2"),
+  ]);
+  expect(offers.collect({ type: "OFFERS", offers: [part("O4"), part("O5")] })).toEqual(NOTHING);
+  const framework_id = { value: "F1" };
+  offers.collect({
+    type: "SUBSCRIBED",
+    framework_id,
+    heartbeat_interval_seconds: 1,
+    resumed: true,
+  });
+  expect(offers.collect({ type: "OFFERS", offers: [part("O6")] })).toEqual(NOTHING);
+});
+
+test("only a task that ends in time fits a backfill offer", () => {
+  const backfill = anOffer("O1", { rimrock_terms: { until_seconds: 160 } });
+  const limits = [60, 61, undefined];
+  expect(limits.map((limit) => fitsOffer(backfill, limit, 100_000))).toEqual([true, false, false]);
+  expect(fitsOffer(anOffer("O2"), undefined)).toBe(true);
+});
+
+test("a task's time limit is Mesos' own field, and contradicts 'endless'", () => {
+  expect(taskTerms({ limitSeconds: 1.5, unit: "gang" })).toEqual({
+    max_completion_time: { nanoseconds: 1_500_000_000n },
+    rimrock_terms: { unit: "gang" },
+  });
+  expect(() => taskTerms({ limitSeconds: 0 })).toThrow("must be a number above 0");
+  expect(() => taskTerms({ limitSeconds: 5, endless: true })).toThrow("cannot have");
+});
