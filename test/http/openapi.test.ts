@@ -231,6 +231,8 @@ async function administration(checker: OpenApiChecker) {
   await allocation.setPolicy("priority");
   await allocation.setPriorities([{ role: "web", priority: 2 }]);
   await Promise.all([allocation.policy(), allocation.priorities()]);
+  await allocation.setPreemptible([{ role: "web", notice_seconds: 30 }]);
+  await allocation.preemptible();
   await hooks.add({ name: "h", url: "https://receiver.example", types: ["task"] });
   await hooks.test("h");
   await hooks.disable("h");

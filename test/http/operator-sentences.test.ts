@@ -24,6 +24,11 @@ const samples: {
     { code: "PRIORITY_INVALID", role, priority: 0.5, most: 1_000_000 },
     [role, "0.5", "-1000000 to 1000000"],
   ],
+  NOTICE_INVALID: [
+    { code: "NOTICE_INVALID", role, seconds: -1, most: 86_400 },
+    [role, "-1 seconds", "0 to 86400"],
+  ],
+  QUOTA_NOTHING_TO_LEND: [{ code: "QUOTA_NOTHING_TO_LEND", role }, [role, "no guarantee"]],
   POLICY_UNKNOWN: [
     { code: "POLICY_UNKNOWN", policy: "dfr", known: ["drf", "random"], meant: "drf" },
     ["'dfr'", "mean 'drf'", "drf, random"],

@@ -243,7 +243,7 @@ export const mutants = [
   {
     name: "a guarantee takes what others are guaranteed",
     file: inAllocator("quota.ts"),
-    from: "needed, this.surplusOf(kind))",
+    from: "needed, this.surplusOf(kind, role))",
     to: "needed)",
   },
   {
@@ -267,7 +267,7 @@ export const mutants = [
   {
     name: "what is required is counted once for ever",
     file: inAllocator("quota.ts"),
-    from: "if (change !== 0) this.#headroom[kind] = this.headroomOf(kind) + change;",
+    from: "if (change !== 0) this.#addHeadroom(account, kind, change);",
     to: "",
   },
   {

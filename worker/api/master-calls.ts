@@ -124,6 +124,8 @@ export const rimrockCalls = {
   SET_POLICY: change("set_policy", may("UPDATE_POLICY"), policyErrors),
   GET_PRIORITIES: { kind: "READ", permission: sees("VIEW_ROLE") },
   SET_PRIORITIES: change("set_priorities", mayWith("UPDATE_PRIORITIES"), roleErrors),
+  GET_PREEMPTIBLE: { kind: "READ", permission: sees("VIEW_ROLE") },
+  SET_PREEMPTIBLE: change("set_preemptible", mayWith("UPDATE_PRIORITIES"), roleErrors),
   GET_AUDIT: read("get_audit", may("READ_AUDIT")),
   GET_UNAVAILABLE_AGENTS: { kind: "READ", permission: sees("VIEW_AGENT", "VIEW_ROLE") },
   GET_TASK_COMMAND: read("get_task_command", sees("VIEW_FRAMEWORK", "VIEW_TASK"), taskErrors),

@@ -62,6 +62,8 @@ export const roleErrors = withStatus(400, {
   PRIORITY_INVALID: ({ role, priority, most }: Role & { priority: number; most: number }) =>
     `The priority of role '${role}' is ${priority}; set a whole number from ${-most} to ` +
     `${most}. Roles with a higher priority get resources first.`,
+  NOTICE_INVALID: ({ role, seconds, most }: Role & { seconds: number; most: number }) =>
+    `The preemption notice of role '${role}' is ${seconds} seconds; set 0 to ${most} seconds.`,
 });
 
 export const policyErrors = withStatus(400, {
@@ -95,6 +97,8 @@ export const quotaErrors = {
     QUOTA_ROLE_NESTED: ({ role }: Role) =>
       `Quotas can be set only on top-level roles, and '${role}' is a subrole. Set the quota ` +
       "on its top-level role; all subroles share it.",
+    QUOTA_NOTHING_TO_LEND: ({ role }: Role) =>
+      `Role '${role}' has no guarantee to lend. Set a guarantee too, or do not lend.`,
     QUOTA_ROLE_TWICE: ({ role }: Role) =>
       `The role '${role}' is listed twice. List each role only once.`,
     QUOTA_VALUE_INVALID: ({ role, part, kind, value, most }: QuotaValue & { most?: number }) =>

@@ -8,6 +8,7 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { explainAccess, getAcls } from "./operator/rimrock/acls.ts";
 import { getTokens, whoami } from "./operator/rimrock/credentials.ts";
 import { getIsolation } from "./operator/rimrock/isolation.ts";
+import { getPreemptible } from "./operator/rimrock/preemptible.ts";
 import * as reads from "./operator/rimrock/reads.ts";
 import { getSealedSecrets, getSecrets } from "./operator/rimrock/secrets.ts";
 import { whatIfCall } from "./operator/rimrock/what-if/what-if.ts";
@@ -32,6 +33,7 @@ export const questions: Partial<Record<rimrock.CallType, Question>> = {
   GET_ISOLATION: getIsolation,
   GET_POLICY: reads.getPolicy,
   GET_PRIORITIES: reads.getPriorities,
+  GET_PREEMPTIBLE: getPreemptible,
   GET_SECRETS: getSecrets,
   GET_SEALED_SECRETS: getSealedSecrets,
   GET_AUDIT: reads.getAudit,

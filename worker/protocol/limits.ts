@@ -127,3 +127,5 @@ export const ALWAYS_FITTING_LENGTH = 600_000;
 /** How long a safe drain waits for services to move, unless its request says otherwise. */
 export const DRAIN_DEADLINE_SECONDS = 600;
 export const DRAIN_SECONDS_MAX = 7 * 86_400;
+/** The longest notice of a preemptible role. */
+export const NOTICE_SECONDS_MAX = 86_400;

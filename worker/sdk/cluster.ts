@@ -38,6 +38,22 @@ export class Allocation extends RouteGroup {
   ): Promise<void> {
     return this.routes.call("PUT /priorities", options, { priorities });
   }
+
+  /** Lists the roles that an operator has made preemptible, with their notice periods. */
+  preemptible(options: CallOptions = {}): Promise<rimrock.PreemptibleRoles> {
+    return this.routes.call("GET /preemptible", options);
+  }
+
+  /**
+   * Makes the given roles and their subroles preemptible. A role without `notice_seconds` loses its
+   * setting. Other roles keep theirs.
+   */
+  setPreemptible(
+    roles: readonly rimrock.PreemptibleRole[],
+    options: CallOptions = {},
+  ): Promise<void> {
+    return this.routes.call("PUT /preemptible", options, { roles });
+  }
 }
 
 /** `operator.clusters`: manages the clusters of a deployment. For the administrator only. */

@@ -1,8 +1,11 @@
-/** What operators set for roles: quota, weight, priority, and the policy that compares them. */
+/** What operators set for roles: quota, weight, priority, preemption, and the allocation policy. */
 
+import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { parseAmount } from "../../../worker/resources/amount.ts";
+import { parseDurationMs } from "../../../worker/std/duration.ts";
+import { formatSpan } from "../../../worker/std/readable.ts";
 import { changeEach, printDone } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -29,8 +32,9 @@ const roleList = defineList({
   description: `A role is a group that resources are allocated to, such as a team. SHARE is the largest fraction
 of any one cluster resource that the role and its subroles hold, divided by the role's weight.
 Under the drf (dominant resource fairness) policy, the role with the smallest share is offered
-free resources first. --json also separates allocated from offered resources, and breaks them
-down by framework.`,
+free resources first. PREEMPTIBLE is the notice that the role's tasks get before they are
+preempted. --json also separates allocated from offered resources, and breaks them down by
+framework.`,
   examples: ["rimrock role list", "rimrock role list --json"],
   run: async (_values, context) => {
     const { get_roles } = await context.operator.ask({ type: "GET_ROLES" });
@@ -44,8 +48,10 @@ down by framework.`,
         SHARE: shareText,
         CPUS: ({ resources }) => String(scalarIn(resources, "cpus")),
         "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
-        GUARANTEED: ({ guarantees }) => amountsText(guarantees),
+        GUARANTEED: guaranteesText,
         LIMIT: ({ limits }) => amountsText(limits),
+        PREEMPTIBLE: ({ notice_seconds: notice }) =>
+          notice === undefined ? "-" : formatSpan(notice * 1_000),
       },
       empty: "no roles are in use; a role appears when a framework registers with it",
     });
@@ -68,6 +74,8 @@ function plainRole({ name, weight, frameworks, resources, rimrock }: Roles[numbe
       dominant: dominant ?? null,
       guarantees: rimrock.guarantees ?? {},
       limits: rimrock.limits ?? {},
+      lends: rimrock.lends,
+      notice_seconds: rimrock.notice_seconds,
       consumed: rimrock.consumed ?? {},
       allocated: rimrock.allocated ?? {},
       offered: rimrock.offered ?? {},
@@ -86,6 +94,10 @@ function plainRole({ name, weight, frameworks, resources, rimrock }: Roles[numbe
 
 type PlainRole = ReturnType<typeof plainRole>;
 
+function guaranteesText(role: { guarantees?: Amounts; lends?: boolean | undefined }): string {
+  return `${amountsText(role.guarantees)}${role.lends ? " (lent when unused)" : ""}`;
+}
+
 /** "37.5% of cpus" */
 function shareText({ share, dominant }: PlainRole): string {
   if (share === undefined) return "-";
@@ -98,7 +110,8 @@ const rolePriority = defineCommand({
   summary: 'Set role priorities, which the "priority" policy uses',
   description: `Under the "priority" allocation policy, a role is offered only the resources that its
 higher-priority sibling roles decline. The default priority is 0. Under other policies,
-priorities are stored but have no effect; see "rimrock policy show".`,
+priorities do not affect offers; see "rimrock policy show". Under every policy, a role's pending
+work may preempt the tasks of a preemptible role with a lower priority.`,
   operands: { kind: "words", placeholder: "ROLE=PRIORITY..." },
   examples: ["rimrock role priority prod=10", "rimrock role priority prod=10 batch=-5"],
   run: async (_values, context) => {
@@ -118,6 +131,42 @@ priorities are stored but have no effect; see "rimrock policy show".`,
   },
 });
 
+const rolePreemptible = defineCommand({
+  name: "role preemptible",
+  summary: "Let more important work preempt the tasks of roles",
+  description: `Tasks of a preemptible role and its subroles are stopped when pending work needs their resources,
+if that work is within its own role's quota guarantee or its role has a higher priority. A role
+keeps its own guarantee. NOTICE is how long a task has to exit before it is killed, from 0s to
+24h; "off" removes the setting. Services, jobs and runs start their preempted tasks again.
+Preemptible roles may also use guarantees that are set with "rimrock quota set --lend".`,
+  operands: { kind: "words", placeholder: "ROLE=NOTICE..." },
+  examples: ["rimrock role preemptible batch=30s", "rimrock role preemptible batch=off"],
+  run: async (_values, context) => {
+    const { allocation } = context.operator;
+    const roles = someOperands(context, "ROLE=NOTICE").map(roleNotice);
+    await allocation.setPreemptible(roles);
+    const { roles: set = [] } = await allocation.preemptible();
+    const lines = roles.map(({ role, notice_seconds: notice }) => {
+      if (notice !== undefined)
+        return `role ${role} is now preemptible, with a notice of ${formatSpan(notice * 1_000)}`;
+      const parent = set.find((other) => role.startsWith(`${other.role}/`))?.role;
+      return parent === undefined
+        ? `role ${role} is no longer preemptible`
+        : `role ${role} is still preemptible, because its parent role ${parent} is`;
+    });
+    return printDone(context, lines.join("\n"), roles);
+  },
+});
+
+/** Parses `batch=30s` or `batch=off`. */
+function roleNotice(word: string): rimrock.PreemptibleRole {
+  const [, role = "", text = ""] = /^(.+)=(.+)$/.exec(word) ?? [];
+  if (text === "off") return { role };
+  const ms = parseDurationMs(text, { bareUnit: "secs" });
+  if (ms.ok) return { role, notice_seconds: ms.value / 1_000 };
+  return failUsage(`expected ROLE=NOTICE, such as batch=30s or batch=off, not "${word}"`);
+}
+
 const quotaList = defineList({
   name: "quota list",
   changedBy: ["quota"],
@@ -127,14 +176,15 @@ const quotaList = defineList({
     const { get_quota } = await context.operator.ask({ type: "GET_QUOTA" });
     const configs = get_quota?.status.configs ?? [];
     return printListing(context, {
-      items: configs.map(({ role, guarantees, limits }) => ({
+      items: configs.map(({ role, guarantees, limits, rimrock_lend }) => ({
         role,
         guarantees: plainAmounts(guarantees),
         limits: plainAmounts(limits),
+        ...(rimrock_lend && { lends: true }),
       })),
       columns: {
         ROLE: ({ role }) => role,
-        GUARANTEES: ({ guarantees }) => amountsText(guarantees),
+        GUARANTEES: guaranteesText,
         LIMITS: ({ limits }) => amountsText(limits),
       },
       empty: "no role has a quota; set one with: rimrock quota set ROLE --limit cpus=4",
@@ -228,7 +278,11 @@ const quotaSet = defineCommand({
   name: "quota set",
   summary: "Set the guarantees and limits of a role, including its subroles",
   description: `Replaces the role's entire quota: a resource that you omit has no guarantee and no limit. KIND
-is a resource such as cpus, mem, disk or gpus. For mem and disk, a plain number means MB.`,
+is a resource such as cpus, mem, disk or gpus. For mem and disk, a plain number means MB.
+
+An unused guarantee is kept free. With --lend, preemptible roles may use it, and their tasks are
+preempted when the role needs it back. Services, jobs and runs ask for it back; another framework
+must send claims. See "rimrock role preemptible --help".`,
   flags: {
     guarantee: {
       kind: "texts",
@@ -240,14 +294,16 @@ is a resource such as cpus, mem, disk or gpus. For mem and disk, a plain number 
       placeholder: "KIND=AMOUNT",
       help: "maximum amount that the role may use",
     },
+    lend: { kind: "switch", help: "let preemptible roles use the guarantee while it is unused" },
     force: { kind: "switch", help: "set the quota even if the cluster cannot meet it now" },
   },
   operands: { kind: "words", placeholder: "ROLE" },
   examples: [
     "rimrock quota set eng --guarantee cpus=2 --limit cpus=8 --limit mem=4096",
+    "rimrock quota set prod --guarantee cpus=40 --lend",
     "rimrock quota set batch --limit cpus=0 --force",
   ],
-  run: async ({ guarantee, limit, force }, context) => {
+  run: async ({ guarantee, limit, lend, force }, context) => {
     const [, extra] = context.operands.words;
     if (extra?.includes("=")) failUsage(`did you mean --limit ${extra}?`);
     const role = oneOperand(context, "specify one role");
@@ -258,9 +314,16 @@ is a resource such as cpus, mem, disk or gpus. For mem and disk, a plain number 
         "specify at least one --guarantee or --limit; to remove a quota, use: rimrock quota remove ROLE",
       );
     }
-    const config = { role, guarantees, limits };
+    if (lend && guarantee.length === 0) failUsage("--lend needs a --guarantee to lend");
+    const config = { role, guarantees, limits, rimrock_lend: lend };
     const update_quota = { force, quota_configs: [config] };
     await context.operator.change({ type: "UPDATE_QUOTA", update_quota });
+    // A master that cannot lend ignores the field, but fails this request.
+    if (lend && !(await context.operator.allocation.preemptible()).roles?.length) {
+      context.terminal.err(
+        "no role can borrow the guarantee yet; run: rimrock role preemptible ROLE=NOTICE\n",
+      );
+    }
     return printDone(context, `set the quota of role ${role}`, config);
   },
 });
@@ -296,6 +359,7 @@ function roleNumbers(context: CommandContext, what: "weight" | "priority"): [str
 export const roleCommands = [
   roleList,
   rolePriority,
+  rolePreemptible,
   quotaList,
   quotaSet,
   quotaRemove,

@@ -83,7 +83,7 @@ function hintFor(error: SchedulerError): string {
   const { code, status, message, url = "" } = error;
   const missing = status === 404 || status === 501 ? url : "";
   const isOurs =
-    /\/(kill-task|policy|priorities|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b/.test(
+    /\/(kill-task|policy|priorities|preemptible|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b/.test(
       missing,
     );
   if (/\/drain-agent\b/.test(missing))

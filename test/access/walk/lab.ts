@@ -132,6 +132,10 @@ export class Lab {
       method: "PUT",
       body: { priorities: [{ role: ROLE, priority: 2 }] },
     });
+    await this.json("/preemptible", {
+      method: "PUT",
+      body: { roles: [{ role: ROLE, notice_seconds: 30 }] },
+    });
     this.framework = await this.subscribe(this.tokens.framework, infoOf(`${MARK}-name`, ROLE));
     const executor = {
       executor_id: { value: `${MARK}-executor` },

@@ -186,6 +186,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/what-if": [post({ tasks: [{ resources: "cpus:4" }, { resources: "cpus:8" }] })],
     "/policy": [get(), put({ policy: "random" })],
     "/priorities": [get(), put({ priorities: [{ role, priority: 3 }] })],
+    "/preemptible": [get(), put({ roles: [{ role, notice_seconds: 30 }] })],
     "/task-command": [get(`?framework=${frameworkId}&task=${TASK}`)],
     "/task-output": [get(`?agent=${slaveId}&framework=${frameworkId}&task=${TASK}`)],
     "/drain-agent": [post({ agent_id: slaveId })],

@@ -45,6 +45,33 @@ export function happen(history: History, random: Prng): Decision | undefined {
   return drawn?.[1](history, random);
 }
 
+/** Like `happen`, in a cluster where roles lend their guarantees and others are preemptible. */
+export function happenWithLending(history: History, random: Prng): Decision | undefined {
+  const way = random.below(12);
+  if (way > 1) return happen(history, random);
+  if (way === 0) {
+    const guarantees = { cpus: { value: 1 + random.below(12) } };
+    const role = some(TOP_ROLES, random) ?? "eng";
+    const quota_configs = [{ role, guarantees, rimrock_lend: random.below(4) > 0 }];
+    return operate(history, { type: "UPDATE_QUOTA", update_quota: { force: true, quota_configs } });
+  }
+  const chosen = subset(ROLES, random);
+  const roles = ROLES.map((role) => ({
+    role,
+    ...(chosen.includes(role) && { notice_seconds: 5 }),
+  }));
+  const call = { type: "SET_PREEMPTIBLE", set_preemptible: { roles } } as const;
+  return history.apply({ type: "OWN_CALL", call });
+}
+
+/** The policies that a search tries, each with what happens under it. */
+export const searches = [
+  ["drf", "drf", happen],
+  ["priority", "priority", happen],
+  ["random", "random", happen],
+  ["drf with lending", "drf", happenWithLending],
+] as const;
+
 function some<T>(items: Iterable<T>, random: Prng): T | undefined {
   const all = [...items];
   return all[random.below(Math.max(1, all.length))];

@@ -37,7 +37,7 @@ export function cutToQuota(books: Books, role: string, wanted: Resources, stage:
     const owed = stage === "REST" ? 0 : Math.min(there, lackOf(books, top, name));
     if (owed > 0) isOwedSomething = true;
     const room = limitOf(books, top, name) - consumed(books, top, name) - owed;
-    budgets.set(name, owed + Math.max(0, Math.min(room, spare(books, name))));
+    budgets.set(name, owed + Math.max(0, Math.min(room, spare(books, role, name))));
   }
   if (stage === "GUARANTEED" && !isOwedSomething) return [];
   return wanted.flatMap((resource) => cut(resource, { budgets, role, stage }));
@@ -98,9 +98,13 @@ function lackOf(books: Books, top: string, kind: string): number {
 }
 
 /** Free of agents in service beyond what all roles together lack; any amount if they lack none. */
-function spare(books: Books, kind: string): number {
-  let required = 0;
-  for (const { name } of books.roles) required += lackOf(books, name, kind);
+function spare(books: Books, role: string, kind: string): number {
+  let [required, lent] = [0, 0];
+  for (const { name, lends } of books.roles) {
+    required += lackOf(books, name, kind);
+    if (lends) lent += lackOf(books, name, kind);
+  }
+  required -= isPreemptible(books, role) ? lent : Math.min(lent, reclaimable(books, kind));
   if (required === 0) return Number.POSITIVE_INFINITY;
   let free = 0;
   for (const { id, total, service } of agentsIn(books)) {
@@ -110,6 +114,22 @@ function spare(books: Books, kind: string): number {
     free += Math.max(0, all - measuredOf(held, kind));
   }
   return free - required;
+}
+
+function isPreemptible({ roles }: Books, role: string): boolean {
+  return roles.some((it) => it.noticeMs !== undefined && `${role}/`.startsWith(`${it.name}/`));
+}
+
+/** What preemptible roles hold above their own guarantees. */
+function reclaimable(books: Books, kind: string): number {
+  const holds = books.holds.filter(({ role }) => isPreemptible(books, role));
+  let all = 0;
+  for (const top of new Set(holds.map(({ role }) => topOf(role)))) {
+    const own = holds.filter(({ role }) => topOf(role) === top);
+    const above = consumed(books, top, kind) - guaranteeOf(books, top, kind);
+    all += Math.max(0, Math.min(measuredOf(own, kind), above));
+  }
+  return all;
 }
 
 function measuredOf(holds: readonly Given[], kind: string): number {

@@ -6,16 +6,16 @@ import { expect, test } from "vitest";
 import { prng } from "../../../worker/std/prng.ts";
 import { auditAllocation } from "../../support/audit-allocation.ts";
 import { demandsCoverage, seeds } from "../../support/search.ts";
-import { happen } from "./happenings.ts";
+import { searches } from "./happenings.ts";
 import { History, isSame } from "./history.ts";
 
 const HISTORIES = seeds(20);
 const STEPS = 60;
 
-test.each(["drf", "priority", "random"])(
+test.each(searches)(
   "the policy %s, over random histories",
   { timeout: 3_600_000 },
-  (policy) => {
+  (_, policy, happen) => {
     let offers = 0;
     for (const seed of HISTORIES) {
       const random = prng(seed);

@@ -6,7 +6,7 @@ import type { MasterState } from "../../../worker/core/state/state.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { demandsCoverage, seeds } from "../../support/search.ts";
-import { happen } from "./happenings.ts";
+import { searches } from "./happenings.ts";
 import { History } from "./history.ts";
 
 const HISTORIES = seeds(10);
@@ -27,7 +27,7 @@ function offersByRules(state: MasterState, stamped: StampedInput) {
   }
 }
 
-test.each(["drf", "priority", "random"])("the policy %s", { timeout: 3_600_000 }, (policy) => {
+test.each(searches)("the policy %s", { timeout: 3_600_000 }, (_, policy, happen) => {
   let offers = 0;
   for (const seed of HISTORIES) {
     const random = prng(seed);

@@ -256,8 +256,8 @@ test("role list shows shares, priorities and quotas, and dashes of a master that
   expect(await cli.run("role", "list")).toBe(0);
   const rows = cli.out.split("\n").map((line) => line.trim().split(/ {2,}/));
   expect(rows.slice(1, 3)).toEqual([
-    ["eng", "2", "5", "1", "37.5% of cpus", "3", "0", "-", "cpus=4 mem=64"],
-    ["old", "1", "0", "0", "-", "0", "0", "-", "-"],
+    ["eng", "2", "5", "1", "37.5% of cpus", "3", "0", "-", "cpus=4 mem=64", "-"],
+    ["old", "1", "0", "0", "-", "0", "0", "-", "-", "-"],
   ]);
 });
 

@@ -84,6 +84,7 @@ test.each<readonly [string, master.Call, string]>([
             role: "eng",
             guarantees: { cpus: { value: 2 } },
             limits: { cpus: { value: 8 }, mem: { value: 64.5 } },
+            rimrock_lend: false,
           },
         ],
       },
@@ -295,8 +296,8 @@ test("quota list, weight list and role list are tables, and JSON with --json", a
     "eng   -           cpus=8 mem=64",
     "ROLE  WEIGHT",
     "eng   2",
-    "ROLE  WEIGHT  PRIORITY  FRAMEWORKS  SHARE  CPUS  MEM MB  GUARANTEED  LIMIT",
-    "eng   2       0         1           -      0     0       -           -",
+    "ROLE  WEIGHT  PRIORITY  FRAMEWORKS  SHARE  CPUS  MEM MB  GUARANTEED  LIMIT  PREEMPTIBLE",
+    "eng   2       0         1           -      0     0       -           -      -",
     "",
   ]);
   cli.out = "";

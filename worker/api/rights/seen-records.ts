@@ -95,6 +95,7 @@ function isSeen(
       return sees({ type: "GET_QUOTA", role: event.role });
     case "weight.changed":
     case "priority.changed":
+    case "preemptible.changed":
       return isRoleSeen(sees, event.role);
     case "policy.changed":
     case "master.started":

@@ -1,12 +1,17 @@
 /**
  * The quota ledger: what each top-level role with a quota consumes, and how much more a role may be
  * offered (allocator/rules.ts). Amounts are thousandths, and kinds are numbers from `Kinds`.
+ *
+ * Preemptible roles may use the headroom of a lent guarantee. For the other roles, what those hold
+ * counts towards that headroom, since the lender can take it back. Else borrowers would starve
+ * them.
  */
 import { reservedRole } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
 import { isMetered, meteredIn } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { noticeOf } from "../facts/role.ts";
 import type { AgentRow, RoleRow } from "../state/rows.ts";
 import type { AgentTable } from "./agent-table.ts";
 import { COLUMNS_MAX, CPUS, type Kinds, MEM } from "./arrays.ts";
@@ -29,6 +34,7 @@ interface Account {
   readonly limits: ReadonlyMap<number, number>;
   /** Reservations, tasks, executors and outstanding offers. */
   readonly consumed: number[];
+  readonly lends: boolean;
   bits: QuotaBits;
 }
 
@@ -38,6 +44,14 @@ export class QuotaLedger {
   readonly #accounts = new Map<string, Account>();
   /** The sum of all unmet guarantees, by kind. */
   readonly #headroom: number[] = [];
+  /** The part of the headroom that is lent. */
+  readonly #lent: number[] = [];
+  /** The roles with a notice; empty unless a role lends. */
+  readonly #borrowers = new Map<string, RoleRow>();
+  /** What preemptible roles hold, by top-level role and kind. */
+  readonly #preemptible = new Map<string, number[]>();
+  /** The sum of that, as far as it lies above the holders' own guarantees. */
+  readonly #reclaimable: number[] = [];
   #rolesLacking = 0;
   #mayBeOverLimit = true;
   onBitsChanged: (top: string) => void = () => undefined;
@@ -48,14 +62,16 @@ export class QuotaLedger {
     this.#agents = agents;
     const numbered = (quantities: Quantities) =>
       Object.entries(quantities).map(([kind, amount]) => [kinds.numberOf(kind), amount] as const);
-    for (const { name, quota } of roles) {
+    const rows = [...roles];
+    if (rows.some(({ lends }) => lends))
+      for (const row of rows) if (row.noticeMs !== undefined) this.#borrowers.set(row.name, row);
+    for (const { name, quota, lends = false } of rows) {
       if (quota === undefined) continue;
       const guarantees = numbered(quota.guarantees);
       const limits = new Map(numbered(quota.limits));
-      const account = { guarantees, limits, consumed: [], bits: NO_QUOTA };
+      const account = { guarantees, limits, consumed: [], lends, bits: NO_QUOTA };
       this.#accounts.set(name, account);
-      for (const [kind, amount] of guarantees)
-        this.#headroom[kind] = this.headroomOf(kind) + amount;
+      for (const [kind, amount] of guarantees) this.#addHeadroom(account, kind, amount);
       this.#updateBits(name, account);
     }
   }
@@ -72,15 +88,26 @@ export class QuotaLedger {
   countHeld(role: string, resources: Resources, sign: 1 | -1): void {
     const top = topRole(role);
     for (const resource of resources) if (isMetered(resource)) this.#count(top, resource, sign);
+    if (!this.#borrows(role)) return;
+    const held = this.#preemptible.get(top) ?? [];
+    this.#preemptible.set(top, held);
+    for (const [name, thousandths] of Object.entries(meteredIn(resources))) {
+      const kind = this.kinds.numberOf(name);
+      this.#countReclaimable(top, kind, -1);
+      held[kind] = (held[kind] ?? 0) + sign * thousandths;
+      this.#countReclaimable(top, kind, 1);
+    }
   }
 
   consume(top: string, kind: number, thousandths: number): void {
     const account = this.#accounts.get(top);
     if (account === undefined || thousandths === 0) return;
     const before = unmetOf(account, kind);
+    this.#countReclaimable(top, kind, -1);
     account.consumed[kind] = (account.consumed[kind] ?? 0) + thousandths;
+    this.#countReclaimable(top, kind, 1);
     const change = unmetOf(account, kind) - before;
-    if (change !== 0) this.#headroom[kind] = this.headroomOf(kind) + change;
+    if (change !== 0) this.#addHeadroom(account, kind, change);
     if (thousandths > 0) this.#mayBeOverLimit = true;
     this.#updateBits(top, account);
   }
@@ -89,10 +116,10 @@ export class QuotaLedger {
    * How much of `free` the role may be offered: in the first stage its unmet guarantee, and in both
    * stages whatever its limit and the headroom allow beyond that.
    */
-  allowance(top: string, kind: number, free: number, stage: QuotaStage): number {
+  allowance(top: string, kind: number, free: number, stage: QuotaStage, role = top): number {
     const account = this.#accounts.get(top);
     const needed = stage === "REST" ? 0 : Math.min(free, unmetOf(account, kind));
-    const more = Math.min(leftOf(account, kind) - needed, this.surplusOf(kind));
+    const more = Math.min(leftOf(account, kind) - needed, this.surplusOf(kind, role));
     return Math.min(free, needed + Math.max(0, more));
   }
 
@@ -104,7 +131,7 @@ export class QuotaLedger {
     for (const [name, free] of Object.entries(meteredIn(resources))) {
       const kind = this.kinds.numberOf(name);
       isNeeded ||= this.unmetOf(top, kind) > 0;
-      left.set(name, this.allowance(top, kind, free, stage));
+      left.set(name, this.allowance(top, kind, free, stage, role));
     }
     if (!isNeeded) return [];
     const cut = resources.map((resource) => {
@@ -140,10 +167,26 @@ export class QuotaLedger {
     return this.#headroom[kind] ?? 0;
   }
 
-  /** What is free beyond the headroom. */
-  surplusOf(kind: number): number {
-    const headroom = this.headroomOf(kind);
-    return headroom === 0 ? UNLIMITED : this.#agents.totalFree(kind) - headroom;
+  freeOf(kind: number): number {
+    return this.#agents.totalFree(kind);
+  }
+
+  /** What is free beyond the headroom that the role must leave. Default: it cannot borrow. */
+  surplusOf(kind: number, role?: string): number {
+    if (role !== undefined && this.#borrows(role)) return this.widestSurplusOf(kind);
+    const covered = Math.min(this.#lent[kind] ?? 0, this.#reclaimable[kind] ?? 0);
+    return this.#freeBeyond(kind, this.headroomOf(kind) - covered);
+  }
+
+  /** The surplus of a role that borrows, if there is any such role. No role has more. */
+  widestSurplusOf(kind: number): number {
+    const lent = this.#borrowers.size === 0 ? 0 : (this.#lent[kind] ?? 0);
+    return this.#freeBeyond(kind, this.headroomOf(kind) - lent);
+  }
+
+  /** Whether `role` may use the headroom of the top-level role `lender`. */
+  lendsTo(lender: string, role: string): boolean {
+    return this.#accounts.get(lender)?.lends === true && this.#borrows(role);
   }
 
   hasUnmetGuarantees(): boolean {
@@ -168,6 +211,28 @@ export class QuotaLedger {
 
   isShortOfHeadroom(): boolean {
     return this.#headroom.some((_, kind) => this.surplusOf(kind) < 0);
+  }
+
+  #freeBeyond(kind: number, headroom: number): number {
+    return headroom === 0 ? UNLIMITED : this.#agents.totalFree(kind) - headroom;
+  }
+
+  #borrows(role: string): boolean {
+    return this.#borrowers.size > 0 && noticeOf(this.#borrowers, role) !== undefined;
+  }
+
+  #addHeadroom({ lends }: Account, kind: number, thousandths: number): void {
+    this.#headroom[kind] = this.headroomOf(kind) + thousandths;
+    if (lends) this.#lent[kind] = (this.#lent[kind] ?? 0) + thousandths;
+  }
+
+  #countReclaimable(top: string, kind: number, sign: 1 | -1): void {
+    const held = this.#borrowers.size === 0 ? undefined : this.#preemptible.get(top)?.[kind];
+    if (!held) return;
+    const account = this.#accounts.get(top);
+    const above = account ? this.consumedBy(top, kind) - guaranteeOf(account, kind) : held;
+    const part = Math.max(0, Math.min(held, above));
+    this.#reclaimable[kind] = (this.#reclaimable[kind] ?? 0) + sign * part;
   }
 
   #count(top: string, resource: Resource, sign: 1 | -1): void {

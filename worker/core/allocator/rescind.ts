@@ -20,16 +20,23 @@ export function rescindOverLimits(turn: Turn): void {
 export function rescindForGuarantees(turn: Turn): void {
   const quota = allocationOf(turn.state).quota();
   if (!quota?.isShortOfHeadroom()) return;
-  rescindWhere(turn, (top, kind) => quota.surplusOf(kind) < 0 && quota.isAboveGuarantee(top, kind));
+  rescindWhere(
+    turn,
+    (top, kind, role) => quota.surplusOf(kind, role) < 0 && quota.isAboveGuarantee(top, kind),
+  );
 }
 
 /** Rescinds, newest first, the offers with a kind of which their top-level role has too much. */
-function rescindWhere(turn: Turn, isExcess: (top: string, kind: number) => boolean): void {
+function rescindWhere(
+  turn: Turn,
+  isExcess: (top: string, kind: number, role: string) => boolean,
+): void {
   const { kinds } = allocationOf(turn.state).agents;
   for (const offer of turn.state.tables.offer.rows().toReversed()) {
     const top = topRole(offer.role);
     const names = Object.keys(meteredIn(offer.resources));
-    if (names.some((name) => isExcess(top, kinds.numberOf(name)))) rescindOffer(turn, offer);
+    if (names.some((name) => isExcess(top, kinds.numberOf(name), offer.role)))
+      rescindOffer(turn, offer);
   }
 }
 

@@ -120,7 +120,7 @@ const quotaRule: Rule = {
     const exempt = resources.filter((resource) => !isMetered(resource));
     for (const [kind, least] of minimumOf(framework, role).flatMap((set) => Object.entries(set))) {
       const wanted = least - amountIn(exempt, kind);
-      const shortage = wanted > 0 && quotaShortage(quota, topRole(role), kind, wanted);
+      const shortage = wanted > 0 && quotaShortage(quota, role, kind, wanted);
       if (shortage) return shortage;
     }
     return { reason: "BELOW_MINIMUM" };
@@ -195,13 +195,14 @@ function filterOf(
 
 const GUARANTEES_NAMED = 5;
 
-/** Why the top-level role cannot have `wanted` more thousandths of the kind, if it cannot. */
+/** Why the role cannot have `wanted` more thousandths of the kind, if it cannot. */
 function quotaShortage(
   quota: QuotaLedger,
-  top: string,
+  asker: string,
   kind: string,
   wanted: number,
 ): Rejection | undefined {
+  const top = topRole(asker);
   const number = quota.kinds.numberOf(kind);
   const facts = { kind, wanted: wanted / 1_000 };
   const left = quota.leftOf(top, number);
@@ -210,12 +211,12 @@ function quotaShortage(
     const limit = (left + consumed) / 1_000;
     return { reason: "QUOTA_LIMIT", role: top, ...facts, limit, consumed: consumed / 1_000 };
   }
-  const surplus = quota.surplusOf(number);
+  const surplus = quota.surplusOf(number, asker);
   if (Math.max(surplus, quota.unmetOf(top, number)) >= wanted) return undefined;
   const guaranteed = [...quota.names()]
     .map((role) => ({ role, kind, lacking: quota.unmetOf(role, number) / 1_000 }))
-    .filter(({ role, lacking }) => lacking > 0 && role !== top)
+    .filter(({ role, lacking }) => lacking > 0 && role !== top && !quota.lendsTo(role, asker))
     .slice(0, GUARANTEES_NAMED);
-  const free = (surplus + quota.headroomOf(number)) / 1_000;
+  const free = quota.freeOf(number) / 1_000;
   return { reason: "QUOTA_HEADROOM", ...facts, free, guaranteed };
 }

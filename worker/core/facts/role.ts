@@ -1,11 +1,26 @@
-/** A role's quota consumption (semantics.md#quota) and dominant share. */
+/** A role's quota consumption (semantics.md#quota), dominant share and preemption notice. */
 
 import { reservedRole } from "../../resources/algebra.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import type { RoleRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { holdsResources } from "./task.ts";
+
+/** The settings of roles by name, such as their table. */
+export interface RoleRows {
+  get(name: string): RoleRow | undefined;
+}
+
+/** The role's own notice, or else its nearest ancestor's. Undefined if it is not preemptible. */
+export function noticeOf(roles: RoleRows, role: string): number | undefined {
+  for (let end = role.length; end > 0; end = role.lastIndexOf("/", end - 1)) {
+    const noticeMs = roles.get(role.slice(0, end))?.noticeMs;
+    if (noticeMs !== undefined) return noticeMs;
+  }
+  return undefined;
+}
 
 /** The reservations of a top-level role and its descendants. */
 export function reservedInTree(total: Resources, top: string): Quantities {

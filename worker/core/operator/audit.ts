@@ -81,10 +81,12 @@ const auditedTables: {
   },
   role: {
     subject: ({ name }) => `role ${name}`,
-    facts: ({ weight, priority, quota }) => ({
+    facts: ({ weight, priority, quota, lends, noticeMs }) => ({
       weight: weight?.toString(),
       priority: priority?.toString(),
       quota: quota && quotaText(quota),
+      lends: lends?.toString(),
+      "preemption notice": noticeMs === undefined ? undefined : `${noticeMs / 1_000}secs`,
     }),
     whenDeleted: true,
   },

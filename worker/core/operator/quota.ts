@@ -18,8 +18,11 @@ import { putRole } from "./weights.ts";
 
 export type Quota = NonNullable<RoleRow["quota"]>;
 
+/** Without `lends` the role keeps that setting, which Mesos' clients do not know. */
+type NewQuota = Quota & { readonly lends?: boolean };
+
 /** New quotas by role; undefined removes the quota. */
-export type QuotaUpdate = ReadonlyMap<string, Quota | undefined>;
+export type QuotaUpdate = ReadonlyMap<string, NewQuota | undefined>;
 
 type Part = "guarantees" | "limits";
 
@@ -31,7 +34,7 @@ const OTHER_AMOUNT_MAX = 10 ** 12;
 export function parseQuotaConfigs(
   configs: readonly quota.QuotaConfig[],
 ): Result<QuotaUpdate, QuotaError | RoleError> {
-  const update = new Map<string, Quota | undefined>();
+  const update = new Map<string, NewQuota | undefined>();
   for (const config of configs) {
     const { role } = config;
     const problem = checkRole(role);
@@ -50,7 +53,8 @@ function parseQuota({
   role,
   guarantees = {},
   limits = {},
-}: quota.QuotaConfig): Result<Quota | undefined, QuotaError> {
+  rimrock_lend: lends,
+}: quota.QuotaConfig): Result<NewQuota | undefined, QuotaError> {
   const guaranteed = parseAmounts(role, "guarantees", guarantees);
   if (!guaranteed.ok) return guaranteed;
   const limited = parseAmounts(role, "limits", limits);
@@ -65,9 +69,10 @@ function parseQuota({
   // A guarantee of 0 is dropped, but a limit of 0 is a real limit.
   const some = Object.entries(guaranteed.value).filter(([, thousandths]) => thousandths > 0);
   const isDefault = some.length === 0 && Object.keys(limited.value).length === 0;
-  return ok(
-    isDefault ? undefined : { guarantees: Object.fromEntries(some), limits: limited.value },
-  );
+  if (lends && some.length === 0) return err({ code: "QUOTA_NOTHING_TO_LEND", role });
+  if (isDefault) return ok(undefined);
+  const set = { guarantees: Object.fromEntries(some), limits: limited.value };
+  return ok(lends === undefined ? set : { ...set, lends });
 }
 
 function parseAmounts(
@@ -124,7 +129,12 @@ function guaranteedWith({ tables }: MasterState, update: QuotaUpdate): Quantitie
 
 /** Sets the quotas and rescinds conflicting offers. */
 export function setQuotas(turn: Turn, update: QuotaUpdate): void {
-  for (const [name, quota] of update) putRole(turn.state, name, { quota });
+  for (const [name, set] of update) {
+    const quota = set && { guarantees: set.guarantees, limits: set.limits };
+    const isLent = set?.lends ?? turn.state.tables.role.get(name)?.lends;
+    const hasGuarantee = Object.keys(quota?.guarantees ?? {}).length > 0;
+    putRole(turn.state, name, { quota, lends: (isLent && hasGuarantee) || undefined });
+  }
   // Limits first: rescinding for them may free all that the guarantees need.
   rescindOverLimits(turn);
   rescindForGuarantees(turn);
@@ -134,14 +144,15 @@ export function setQuotas(turn: Turn, update: QuotaUpdate): void {
 export function getQuota(state: MasterState): master.Response {
   const infos: quota.QuotaInfo[] = [];
   const configs: quota.QuotaConfig[] = [];
-  for (const { name: role, quota: set } of state.tables.role.values()) {
+  for (const { name: role, quota: set, lends } of state.tables.role.values()) {
     if (set === undefined) continue;
     const guarantees = amountMessages(set.guarantees);
     const guarantee = Object.entries(guarantees).map(
       ([name, scalar]): mesos.Resource => ({ name, type: "SCALAR", scalar }),
     );
     infos.push({ role, guarantee });
-    configs.push({ role, guarantees, limits: amountMessages(set.limits) });
+    const limits = amountMessages(set.limits);
+    configs.push({ role, guarantees, limits, ...(lends && { rimrock_lend: lends }) });
   }
   // Mesos omits empty lists.
   const status = infos.length === 0 ? {} : { infos, configs };

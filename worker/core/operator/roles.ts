@@ -14,7 +14,7 @@ import type { Quantities, Resource, Resources } from "../../resources/resource.t
 import { ANY_ROLE, isStrictlyBelow } from "../../resources/roles.ts";
 import { unreachable } from "../../std/assert.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../allocator/policy.ts";
-import { type DominantShare, dominantShare } from "../facts/role.ts";
+import { type DominantShare, dominantShare, noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { increment } from "../state/counters.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -33,6 +33,9 @@ export interface RoleOverview {
   readonly name: string;
   readonly weight: number;
   readonly priority: number;
+  /** Its own, or that of its nearest preemptible ancestor; undefined if it is not preemptible. */
+  readonly noticeMs: number | undefined;
+  readonly lends: boolean;
   /** The weighted share of allocated and offered resources. */
   readonly share: DominantShare;
   /** In the order of `frameworkIds`: scalars of exactly this role, shares of the whole cluster. */
@@ -73,6 +76,8 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
       name,
       weight,
       priority,
+      noticeMs: noticeOf(known, name),
+      lends: known.get(name)?.lends === true,
       share: dominantShare(has, total, weight),
       frameworkIds: holders.map(([id]) => id),
       frameworks: holders.map(([id, holding]) => frameworkStanding(id, holding, total)),
@@ -257,5 +262,7 @@ export function roleStanding(role: RoleOverview): rimrock.RoleStanding {
     offered,
     reserved,
     frameworks: role.frameworks,
+    ...(role.noticeMs !== undefined && { notice_seconds: role.noticeMs / 1_000 }),
+    ...(role.lends && { lends: true }),
   };
 }

@@ -85,14 +85,14 @@ export function setPriorities(turn: Turn, update: PriorityUpdate): void {
 export function putRole(
   state: MasterState,
   name: string,
-  settings: Partial<Pick<RoleRow, "weight" | "priority" | "quota">>,
+  settings: Partial<Omit<RoleRow, "seq" | "name">>,
 ): void {
   const { role } = state.tables;
   const known = role.get(name);
-  const { weight, priority, quota } = { ...known, ...settings };
-  const isDefault = weight === undefined && priority === undefined && quota === undefined;
-  if (!isDefault) {
-    role.put({ seq: known?.seq ?? newSeq(state), name, weight, priority, quota });
+  const { weight, priority, quota, lends, noticeMs } = { ...known, ...settings };
+  const merged = { weight, priority, quota, lends, noticeMs };
+  if (Object.values(merged).some((value) => value !== undefined)) {
+    role.put({ seq: known?.seq ?? newSeq(state), name, ...merged });
   } else if (known !== undefined) role.delete(name);
 }
 

@@ -9,6 +9,7 @@ import {
   type Announcer,
   type EventBody,
   eventBody,
+  type Preemptible,
   type Quota,
   type TypeOf,
 } from "../../protocol/records/events.ts";
@@ -156,11 +157,15 @@ function roleEvents({ before, after }: TableChange<"role">): readonly EventBody[
   const quotaOf = (row: RoleRow | undefined): Quota => ({
     guarantees: amountsOf(row?.quota?.guarantees ?? {}),
     limits: amountsOf(row?.quota?.limits ?? {}),
+    ...(row?.lends && { lends: true }),
   });
-  const events: EventBody<"quota" | "weight" | "priority">[] = [
+  const noticeOf = (row: RoleRow | undefined): Preemptible =>
+    row?.noticeMs === undefined ? {} : { notice_seconds: row.noticeMs / 1_000 };
+  const events: EventBody<"quota" | "weight" | "priority" | "preemptible">[] = [
     { type: "quota.changed", role, before: quotaOf(before), after: quotaOf(after) },
     { type: "weight.changed", role, before: before?.weight ?? 1, after: after?.weight ?? 1 },
     { type: "priority.changed", role, before: before?.priority ?? 0, after: after?.priority ?? 0 },
+    { type: "preemptible.changed", role, before: noticeOf(before), after: noticeOf(after) },
   ];
   return events.filter((event) => JSON.stringify(event.before) !== JSON.stringify(event.after));
 }

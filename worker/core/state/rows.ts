@@ -334,6 +334,10 @@ export interface RoleRow extends Row {
   readonly priority?: number;
   /** Top-level roles only. A resource that `limits` omits is unlimited. */
   readonly quota?: { readonly guarantees: Quantities; readonly limits: Quantities };
+  /** Preemptible roles may use what it leaves unused of its guarantees. */
+  readonly lends?: true;
+  /** Makes the role preemptible, and its subroles unless they have a notice of their own. */
+  readonly noticeMs?: number;
 }
 
 /** The changes made by one operator call; see `operator/audit.ts`. */

@@ -44,6 +44,12 @@ export const callRoutes = {
   "PUT /priorities": withBody((context, set_priorities) =>
     changeRimrock(context, { type: "SET_PRIORITIES", set_priorities }),
   ),
+  "GET /preemptible": withQuery({}, (context) =>
+    replyToRead(context, { type: "GET_PREEMPTIBLE" }, ({ preemptible }) => preemptible),
+  ),
+  "PUT /preemptible": withBody((context, set_preemptible) =>
+    changeRimrock(context, { type: "SET_PREEMPTIBLE", set_preemptible }),
+  ),
   "GET /unavailable-agents": withQuery({}, (context) =>
     replyToRead(context, { type: "GET_UNAVAILABLE_AGENTS" }, (read) => read.unavailable_agents),
   ),

@@ -36,6 +36,10 @@ export interface ClusterRoutes {
   "GET /priorities": { response: rimrock.Priorities };
   /** Set the priorities of roles */
   "PUT /priorities": { body: rimrock.Priorities };
+  /** List the preemptible roles and their notice periods */
+  "GET /preemptible": { response: rimrock.PreemptibleRoles };
+  /** Make roles preemptible; a role without `notice_seconds` stops being preemptible */
+  "PUT /preemptible": { body: rimrock.PreemptibleRoles };
   /** Get the command of an active task */
   "GET /task-command": { query: OfTask; response: rimrock.TaskCommand };
   /** Get the stored end of a terminated task's stdout or stderr */

@@ -11,6 +11,8 @@ export const routeMessages = {
   "PUT /policy": {"body":"rimrock.operator.SetPolicy"},
   "GET /priorities": {"response":"rimrock.operator.Priorities"},
   "PUT /priorities": {"body":"rimrock.operator.Priorities"},
+  "GET /preemptible": {"response":"rimrock.operator.PreemptibleRoles"},
+  "PUT /preemptible": {"body":"rimrock.operator.PreemptibleRoles"},
   "GET /task-command": {"response":"rimrock.operator.TaskCommand"},
   "POST /kill-task": {"body":"rimrock.operator.KillTask"},
   "POST /drain-agent": {"body":"rimrock.operator.SafeDrain"},

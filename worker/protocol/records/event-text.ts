@@ -1,6 +1,6 @@
 /** An event in one line, for people. It contains users' text as they wrote it. */
 
-import { formatCount } from "../../std/readable.ts";
+import { formatCount, formatSpan } from "../../std/readable.ts";
 import { isBuiltIn } from "../built-in-principal.ts";
 import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
@@ -85,6 +85,12 @@ export function describeEvent(event: EventBody): string {
     const { type, agent, message } = event.operation;
     return explained(`Resource operation ${type} on ${nameOf(agent)} ${phrase}`, message);
   }
+  if (event.type === "preemptible.changed") {
+    const { notice_seconds: seconds } = event.after;
+    return seconds === undefined
+      ? `Role ${event.role} is no longer set to be preemptible`
+      : `Role ${event.role} is preemptible, with a notice of ${formatSpan(seconds * 1_000)}`;
+  }
   if (!("after" in event)) return `The ${subject} ${phrase}`;
   const owner = "role" in event ? ` of role ${event.role}` : "";
   return `The ${subject}${owner} changed from ${describeValue(event.before)} to ${describeValue(event.after)}`;
@@ -129,7 +135,8 @@ export function shownChange<C extends { subject: string; field: string }>(change
 
 function describeValue(value: string | number | Quota): string {
   if (typeof value !== "object") return String(value);
-  return `(guarantees ${describeAmounts(value.guarantees)}; limits ${describeAmounts(value.limits)})`;
+  const lent = value.lends ? ", lent when unused" : "";
+  return `(guarantees ${describeAmounts(value.guarantees)}${lent}; limits ${describeAmounts(value.limits)})`;
 }
 
 function describeAmounts(amounts: Amounts): string {

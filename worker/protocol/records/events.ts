@@ -59,6 +59,7 @@ const verbs = {
   quota: ["changed"],
   weight: ["changed"],
   priority: ["changed"],
+  preemptible: ["changed"],
   policy: ["changed"],
   hook: ["added", "disabled", "enabled", "removed"],
   maintenance: ["scheduled", "started", "ended"],
@@ -109,6 +110,13 @@ export const newsTypes = eventTypes.filter(
 export interface Quota {
   readonly guarantees: Amounts;
   readonly limits: Amounts;
+  /** Preemptible roles may use the unused part of the guarantees. */
+  readonly lends?: boolean;
+}
+
+export interface Preemptible {
+  /** Absent if the role has no such setting. */
+  readonly notice_seconds?: number;
 }
 
 interface Changed<T> {
@@ -169,6 +177,7 @@ interface Bodies {
   quota: { readonly role: string } & Changed<Quota>;
   weight: { readonly role: string } & Changed<number>;
   priority: { readonly role: string } & Changed<number>;
+  preemptible: { readonly role: string } & Changed<Preemptible>;
   policy: Changed<string>;
   hook: { readonly hook: HookRecord };
   maintenance: {

@@ -10,6 +10,7 @@ export interface Call {
   readonly set_policy?: SetPolicy;
   readonly set_priorities?: Priorities;
   readonly get_audit?: GetAudit;
+  readonly set_preemptible?: PreemptibleRoles;
   readonly kill_task?: KillTask;
   readonly get_task_command?: GetTaskCommand;
   readonly safe_drain?: SafeDrain;
@@ -50,6 +51,8 @@ export type CallType =
   | "CHECK_ACCESS"
   | "GET_ISOLATION"
   | "SET_ISOLATION"
+  | "GET_PREEMPTIBLE"
+  | "SET_PREEMPTIBLE"
   | "GET_SECRETS"
   | "SET_SECRET"
   | "REMOVE_SECRET"
@@ -68,6 +71,7 @@ export interface Answer {
   readonly what_if?: WhatIfAnswer;
   readonly policy?: Policy;
   readonly priorities?: Priorities;
+  readonly preemptible?: PreemptibleRoles;
   readonly audit?: Audit;
   readonly unavailable_agents?: UnavailableAgents;
   readonly task_command?: TaskCommand;
@@ -329,6 +333,17 @@ export interface RolePriority {
   readonly priority: number;
 }
 
+/** `rimrock.operator.PreemptibleRoles` */
+export interface PreemptibleRoles {
+  readonly roles?: readonly PreemptibleRole[];
+}
+
+/** `rimrock.operator.PreemptibleRole` */
+export interface PreemptibleRole {
+  readonly role: string;
+  readonly notice_seconds?: number;
+}
+
 /** `rimrock.operator.GetAudit` */
 export interface GetAudit {
   readonly limit?: number;
@@ -434,6 +449,8 @@ export interface RoleStanding {
   readonly offered?: Readonly<Record<string, number>>;
   readonly reserved?: Readonly<Record<string, number>>;
   readonly frameworks?: readonly FrameworkStanding[];
+  readonly notice_seconds?: number;
+  readonly lends?: boolean;
 }
 
 /** `rimrock.operator.FrameworkStanding` */

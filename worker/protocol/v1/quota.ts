@@ -21,6 +21,7 @@ export interface QuotaConfig {
   readonly role: string;
   readonly guarantees?: Readonly<Record<string, mesos.ValueScalar>>;
   readonly limits?: Readonly<Record<string, mesos.ValueScalar>>;
+  readonly rimrock_lend?: boolean;
 }
 
 /** `mesos.v1.quota.QuotaStatus` */

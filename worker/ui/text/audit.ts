@@ -17,6 +17,7 @@ export function wayBack({ subject, field, before }: AuditChange): readonly strin
   const [, name = ""] = subject.split(" ");
   if (field === "weight") return ["weight", "set", `${name}=${before ?? 1}`];
   if (field === "priority") return ["role", "priority", `${name}=${before ?? 0}`];
+  if (field === "preemption notice") return ["role", "preemptible", `${name}=${before ?? "off"}`];
   if (field === "policy" && before) return ["policy", "set", before];
   if (field === "service" && before === "ACTIVE") return ["agent", "reactivate", shortId(name)];
   if (field !== "quota" || before?.endsWith("…")) return undefined;

@@ -328,10 +328,11 @@ export class Engine {
 
   #cutGrant(quota: QuotaLedger, client: number, stage: QuotaStage): void {
     const { thousandths } = this.#grant;
+    const { role } = this.sorter.clientAt(client);
     for (let kind = 0; kind < thousandths.length; kind++) {
       const free = thousandths[kind] ?? 0;
       if (free === 0) continue;
-      const allowed = quota.allowance(this.#tops[client] ?? "", kind, free, stage);
+      const allowed = quota.allowance(this.#tops[client] ?? "", kind, free, stage, role);
       if (allowed < free) this.#grant.isWhole = false;
       thousandths[kind] = allowed;
     }
@@ -356,9 +357,9 @@ export class Engine {
   }
 }
 
-/** The bits of the second stage that the headroom leaves open. */
+/** The bits of the second stage that the headroom leaves open to some role. */
 function surplusBits(quota: QuotaLedger): number {
-  return minimumBits(quota.surplusOf(CPUS), quota.surplusOf(MEM)) | NEEDS_RULES;
+  return minimumBits(quota.widestSurplusOf(CPUS), quota.widestSurplusOf(MEM)) | NEEDS_RULES;
 }
 
 function reachesMinimum(thousandths: Float64Array, at: number): boolean {

@@ -23,6 +23,7 @@ import { setAcls } from "./acls.ts";
 import { createToken, revokeToken, setPasswords } from "./credentials.ts";
 import { addHook, disableHook, enableHook, removeHook } from "./hooks.ts";
 import { setIsolation } from "./isolation.ts";
+import { setPreemptible } from "./preemptible.ts";
 import type { CallsOfKind } from "./reads.ts";
 import { removeSecret, resealSecrets, setSecret } from "./secrets.ts";
 
@@ -31,6 +32,7 @@ type Handler = (turn: Turn, call: rimrock.Call) => void;
 const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_POLICY: setPolicy,
   SET_PRIORITIES: setPrioritiesCall,
+  SET_PREEMPTIBLE: setPreemptible,
   SET_ACLS: setAcls,
   SET_ISOLATION: setIsolation,
   KILL_TASK: killTask,
