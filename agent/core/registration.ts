@@ -35,6 +35,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     version: facts.version,
     resolves_secrets: true,
     runs_several_checks: true,
+    runs_launcher: true,
     ...(facts.enforcesStrictIsolation && { enforces_strict_isolation: true }),
     ...(facts.limits && { limits: facts.limits }),
     ...(resources === undefined ? {} : { resources }),

@@ -58,6 +58,7 @@ export async function addAgent(site: TestDeployment, more = {}) {
       agent_info: { hostname: machine.hostname, resources: resources(100) },
       resolves_secrets: true,
       runs_several_checks: true,
+      runs_launcher: true,
       ...more,
     }),
   ).toBe("ok");

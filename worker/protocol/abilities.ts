@@ -18,6 +18,7 @@ export const AGENT_FEATURES = [
   "privileged",
   "relative_uris",
   "strict_isolation",
+  "launcher",
 ] as const;
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
@@ -33,6 +34,7 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   privileged: "privileged containers",
   relative_uris: "relative URIs",
   strict_isolation: "strict isolation",
+  launcher: "gangs with a launcher",
 };
 
 /** `any_image` is met by `docker` as well as by `images`. */
@@ -53,6 +55,7 @@ const PHRASES: { readonly [A in Ability]: string } = {
   relative_uris:
     "unable to fetch a relative path (use a full URL, or start rimrock-agent with --frameworks-home BASE_DIR)",
   strict_isolation: "unable to enforce strict isolation (see rimrock isolation show)",
+  launcher: "too old to run a gang with a launcher (see rimrock agent upgrade)",
 };
 
 const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;

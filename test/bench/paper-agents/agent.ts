@@ -58,6 +58,7 @@ export class PaperAgent {
         version: "1.12.0",
         capabilities: [{ type: "MULTI_ROLE" }],
         runs_several_checks: true,
+        runs_launcher: true,
         last_command: this.#acknowledged,
         resources: this.#resources,
         ...this.#tasks.inventory(),

@@ -127,6 +127,7 @@ export class TestAgent {
       capabilities: agentCapabilities.map((type) => ({ type })),
       resolves_secrets: true,
       runs_several_checks: true,
+      runs_launcher: true,
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,

@@ -206,6 +206,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     version: request.version,
     resolvesSecrets: request.resolves_secrets,
     runsSeveralChecks: request.runs_several_checks,
+    runsLauncher: request.runs_launcher,
     enforcesStrictIsolation: request.enforces_strict_isolation,
     lacks: request.limits && lackedFeatures({ ...request.limits, lacks_strict_isolation: false }),
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],

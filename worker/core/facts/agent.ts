@@ -106,11 +106,16 @@ export function registeredAgents({ tables }: MasterState): readonly AgentRow[] {
 export function lacksOf({
   resolvesSecrets,
   runsSeveralChecks,
+  runsLauncher,
   lacks = [],
-}: Pick<AgentRow, "resolvesSecrets" | "runsSeveralChecks" | "lacks">): readonly AgentFeature[] {
+}: Pick<
+  AgentRow,
+  "resolvesSecrets" | "runsSeveralChecks" | "runsLauncher" | "lacks"
+>): readonly AgentFeature[] {
   return [
     ...(resolvesSecrets ? [] : (["secrets"] as const)),
     ...(runsSeveralChecks ? [] : (["several_checks"] as const)),
     ...lacks,
+    ...(runsLauncher ? [] : (["launcher"] as const)),
   ];
 }

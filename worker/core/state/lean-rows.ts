@@ -38,6 +38,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     capabilities: shared.json(row.capabilities),
     resolvesSecrets: row.resolvesSecrets,
     runsSeveralChecks: row.runsSeveralChecks,
+    runsLauncher: row.runsLauncher,
     enforcesStrictIsolation: row.enforcesStrictIsolation,
     lacks: row.lacks && shared.json(row.lacks),
     total: sharedResources(row.total, before?.total, shared),

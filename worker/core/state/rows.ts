@@ -133,6 +133,8 @@ export interface AgentRow extends Row {
   readonly resolvesSecrets?: boolean | undefined;
   /** It runs the checks in a task's `rimrock` field; agents of older releases do not. */
   readonly runsSeveralChecks?: boolean | undefined;
+  /** It starts the launcher for the members of a gang; agents of older releases do not. */
+  readonly runsLauncher?: boolean | undefined;
   readonly enforcesStrictIsolation?: boolean | undefined;
   /** What else it cannot run; agents of older releases do not say. */
   readonly lacks?: readonly AgentFeature[] | undefined;

@@ -7,12 +7,18 @@ export interface Turn<K extends Kinds> {
   readonly state: K["state"];
   readonly nowMs: number;
   readonly random: Prng;
+  /** For passwords, which must not come from `random`. */
+  readonly newSecret: () => string;
   readonly effects: Effect<K>[];
 }
 
 export function beginTurn<K extends Kinds>(
   state: K["state"],
-  { nowMs, seed }: StampedInput<K>,
+  { nowMs, seed, newSecret = noSecret }: StampedInput<K>,
 ): Turn<K> {
-  return { state, nowMs, random: prng(seed), effects: [] };
+  return { state, nowMs, random: prng(seed), newSecret, effects: [] };
+}
+
+function noSecret(): never {
+  throw new Error("the host stamps an input with a source of secrets");
 }

@@ -139,7 +139,7 @@ export class Life<K extends Kinds> {
   #step(input: Input<K>): K["reply"] {
     const { runtime, observe } = this.#ports;
     this.#nowMs = Math.max(this.#nowMs, runtime.nowMs());
-    const stamped = { nowMs: this.#nowMs, seed: runtime.seed(), input };
+    const stamped = { nowMs: this.#nowMs, seed: runtime.seed(), newSecret: runtime.uuid, input };
     const onSaved = observe?.(this.state, stamped);
     const outcome = this.#core.step(this.state, stamped);
     this.#store.save(outcome.changes);

@@ -20,6 +20,7 @@ export interface RegisterRequest {
   readonly standing?: Standing;
   readonly resolves_secrets?: boolean;
   readonly runs_several_checks?: boolean;
+  readonly runs_launcher?: boolean;
   readonly enforces_strict_isolation?: boolean;
   readonly limits?: checks.AgentLimits;
 }

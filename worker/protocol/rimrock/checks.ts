@@ -67,4 +67,5 @@ export interface AgentLimits {
   readonly lacks_privileged?: boolean;
   readonly lacks_relative_uris?: boolean;
   readonly lacks_strict_isolation?: boolean;
+  readonly lacks_launcher?: boolean;
 }
