@@ -37,7 +37,7 @@ export interface RunTask {
   readonly ports?: readonly HostPort[];
   readonly volumes?: readonly RunVolume[];
   /**
-   * Files to create in the sandbox, 1 MB in total. Their content is deleted when the run finishes.
+   * Files to create in the sandbox, 1 MB in total. Their content is deleted when the run succeeds.
    */
   readonly files?: readonly RunFile[];
   /** The working directory. Default: the sandbox, or the image's own. */
@@ -161,12 +161,19 @@ export interface ListedRun {
   readonly ended?: string;
   /** Why it has failed or is killed. */
   readonly message?: string;
+  /** Absent if it is 0. */
+  readonly priority?: number;
 }
 
 export interface Run extends ListedRun {
   readonly frameworkId?: string;
-  /** Those that have been launched. */
+  /**
+   * The latest attempt of each instance that has been launched. Of more than 1,000 instances, only
+   * up to 100 are included: the unsuccessful ones first, then running ones, then finished ones.
+   */
   readonly tasks: readonly LaunchedTask[];
+  /** Set if it has `each`, which `definition` leaves out. */
+  readonly hasParameters?: boolean;
   /** One sentence, while it waits. */
   readonly why?: string;
   /** Only for callers who may kill the run: its variables may be confidential. */
@@ -179,6 +186,39 @@ export interface LaunchedTask {
   readonly agent: { readonly id: string; readonly hostname: string };
   readonly message?: string;
   readonly exitCode?: number;
+  /** The number of its instance, from 1. Earlier releases leave it out. */
+  readonly instance?: number;
+  /** Set if the task was stopped at `timeLimitSeconds`, or preempted. */
+  readonly reason?: "TIME_LIMIT" | "PREEMPTED";
+}
+
+export interface RunInstance {
+  /** From 1. */
+  readonly number: number;
+  readonly state: InstanceState;
+  /** Its entry of `each`. Only for callers who may kill the run. */
+  readonly parameter?: string;
+  /** The tasks of its latest attempt. Empty until that is launched. */
+  readonly tasks: readonly LaunchedTask[];
+  /** The tasks of up to 10 earlier attempts, oldest first. */
+  readonly earlierTasks: readonly LaunchedTask[];
+}
+
+export const instanceFilters = ["RUNNING", "FINISHED", "unsuccessful"] as const;
+
+export interface InstanceFilter {
+  /** `unsuccessful`: those that failed, or were killed after a launch. */
+  readonly state?: (typeof instanceFilters)[number];
+  readonly limit?: number;
+  /** The `next` of a page, which is the number of the instance to continue after. */
+  readonly cursor?: string;
+}
+
+/** In the order of their numbers. */
+export interface InstancePage {
+  readonly instances: readonly RunInstance[];
+  readonly frameworkId?: string;
+  readonly next?: string;
 }
 
 export interface RunFilter {

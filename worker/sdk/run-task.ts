@@ -52,9 +52,19 @@ export function isFromOldAgent(message: string): boolean {
 /** The task's own variables win. `number` is the instance's, from 1. */
 export function runVariables(
   { env }: RunTask,
-  { runId, number }: { readonly runId: string; readonly number: number },
+  instance: {
+    readonly runId: string;
+    readonly number: number;
+    readonly parameter?: string | undefined;
+  },
 ): Readonly<Record<string, string>> {
-  return { RIMROCK_RUN_ID: runId, RIMROCK_RUN_INSTANCE: String(number), ...env };
+  const { runId, number, parameter } = instance;
+  return {
+    RIMROCK_RUN_ID: runId,
+    RIMROCK_RUN_INSTANCE: String(number),
+    ...(parameter !== undefined && { RIMROCK_RUN_PARAMETER: parameter }),
+    ...env,
+  };
 }
 
 export function commandInfo(task: RunTask, user: string | undefined): mesos.CommandInfo {

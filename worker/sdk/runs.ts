@@ -1,6 +1,8 @@
 /** Commands that the cluster runs once, with nobody attached. Use it as `operator.runs`. */
 
 import type {
+  InstanceFilter,
+  InstancePage,
   ListedRun,
   Run,
   RunDefinition,
@@ -38,6 +40,16 @@ export class Runs extends RouteGroup {
   /** Returns a run with the status of its instances. */
   get(id: string, { signal }: CallOptions = {}): Promise<Run> {
     return this.routes.call("GET /runs/:id", { id, signal });
+  }
+
+  /** Returns one page of a run's instances, in the order of their numbers. */
+  instances(id: string, options: InstanceFilter & CallOptions = {}): Promise<InstancePage> {
+    return this.routes.call("GET /runs/:id/instances", { ...options, id });
+  }
+
+  /** Queues the failed and killed instances of a run that has ended again. */
+  retry(id: string, { signal }: CallOptions = {}): Promise<ListedRun> {
+    return this.routes.call("POST /runs/:id/retry", { id, signal });
   }
 
   /** Cancels a run's pending instances, and kills its running instances. */

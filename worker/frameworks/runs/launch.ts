@@ -41,6 +41,10 @@ export function secretsOf(definition: RunDefinition): readonly string[] {
     .flatMap((text) => referenceTo(text)?.reference?.name ?? []);
 }
 
+export function hasFiles(definition: RunDefinition): boolean {
+  return tasksOf(definition).some(({ files = [] }) => files.length > 0);
+}
+
 export function withoutContents(definition: RunDefinition): RunDefinition {
   const strip = (task: RunTask): RunTask => ({
     ...task,
@@ -81,21 +85,26 @@ interface Attempt {
   readonly launches: number;
   /** Until the run's time limit. */
   readonly leftMs?: number | undefined;
+  readonly parameter?: string | undefined;
 }
 
 /** Task ids are `RUN[.INSTANCE][_tryN][.TASK]`, so a plain run and its task have the same id. */
 export function launchOf(
   definition: RunDefinition,
   { site, parts }: Placement,
-  { frameworkId, runId, number, launches, leftMs }: Attempt,
+  { frameworkId, runId, number, launches, leftMs, parameter }: Attempt,
 ): { readonly operation: mesos.OfferOperation; readonly taskIds: readonly string[] } {
   const isGroup = "tasks" in definition;
   const isAlone = (definition.instances ?? 1) === 1;
   const id = `${runId}${isAlone ? "" : `.${number}`}${launches === 1 ? "" : `_try${launches}`}`;
+  const limitMs = Math.min(
+    (leftMs ?? Infinity) + LIMIT_MARGIN_MS,
+    (definition.timeLimitSeconds ?? Infinity) * 1_000,
+  );
   const tasks = tasksOf(definition).map((task, index): mesos.TaskInfo => {
     const name = nameOf(task);
     const ports = bindPorts(task.ports?.map(portOnHost) ?? [], parts[index]?.ports ?? []);
-    const env = { ...portVariables(ports), ...runVariables(task, { runId, number }) };
+    const env = { ...portVariables(ports), ...runVariables(task, { runId, number, parameter }) };
     return {
       name: isAlone ? name : `${name}-${number}`,
       task_id: { value: isGroup ? `${id}.${idPart(name)}` : id },
@@ -104,10 +113,8 @@ export function launchOf(
       command: commandInfo({ ...task, env }, definition.user),
       container: containerInfo(task),
       labels: { labels: [{ key: "run", value: runId }] },
-      ...(leftMs !== undefined && {
-        max_completion_time: {
-          nanoseconds: BigInt(Math.ceil(leftMs + LIMIT_MARGIN_MS)) * 1_000_000n,
-        },
+      ...(limitMs < Infinity && {
+        max_completion_time: { nanoseconds: BigInt(Math.ceil(limitMs)) * 1_000_000n },
       }),
     };
   });

@@ -3,7 +3,13 @@
 import { anyText, oneOf, pageSize, single } from "../../api/parameters.ts";
 import { pathParameter } from "../../api/router.ts";
 import type { RunRoutes } from "../../protocol/http/workloads.ts";
-import { RUN_DEFAULTS, type RunDefinition, runStates } from "../../protocol/runs.ts";
+import {
+  instanceFilters,
+  RUN_DEFAULTS,
+  type RunDefinition,
+  runStates,
+} from "../../protocol/runs.ts";
+import { formatCount } from "../../std/readable.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import { defaultRoleOf } from "../core/rights.ts";
@@ -28,7 +34,7 @@ import { runRefusal } from "./core/commands.ts";
 import { runsCore } from "./core/core.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import type { RunRow } from "./core/rows.ts";
-import { findRun, listedRun, listRuns, shownRun } from "./core/selectors.ts";
+import { findRun, listedRun, listInstances, listRuns, shownRun } from "./core/selectors.ts";
 import { parseRun } from "./definition.ts";
 import { needsOf, secretsOf } from "./launch.ts";
 
@@ -57,16 +63,29 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const sentence = (await KnownSecrets.read(c.env, names)).missing(names);
     if (sentence !== undefined) return { starts: "NEVER", sentence, agents: [] };
     const needs = needsFor(c.env.caller, needsOf(definition));
-    return fitOf(c.env, needs, definition.instances ?? RUN_DEFAULTS.instances);
+    const { instances = RUN_DEFAULTS.instances, parallel = instances } = definition;
+    return fitOf(c.env, needs, Math.min(instances, parallel));
   },
   "GET /runs/:id": async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));
     const shown = shownRun(c.env.state(), c.env.caller, run);
+    const { WAITING, RUNNING } = shown.counts;
+    if (WAITING === 0) return shown;
     const why =
-      shown.state === "WAITING"
-        ? await new Explainer(c.env).queued(run.needs, run.obstacle)
-        : undefined;
+      RUNNING === run.parallel
+        ? `The run is at its limit of ${formatCount(RUNNING, "parallel instance")}.`
+        : await new Explainer(c.env).queued(run.needs, run.obstacle);
     return { ...shown, why };
+  },
+  "GET /runs/:id/instances": (c) => {
+    const { limit, cursor } = filters;
+    const filter = parametersOf(c, { state: oneOf(instanceFilters), limit, cursor });
+    const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));
+    return listInstances(c.env.state(), c.env.caller, run, filter);
+  },
+  "POST /runs/:id/retry": (c) => {
+    const run = granted(c.env.command({ type: "RETRY", id: pathParameter(c, "id") }));
+    return listedRun(c.env.state(), run);
   },
   "POST /runs/:id/kill": (c) => {
     const run = granted(c.env.command({ type: "KILL", id: pathParameter(c, "id") }));
@@ -79,7 +98,8 @@ export const runs: BuiltIn<RunsKinds> = {
   core: runsCore,
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,
-    notFound: "Use GET or POST /runs, POST /runs/plan, GET /runs/ID or POST /runs/ID/kill.",
+    notFound:
+      "Use GET or POST /runs, POST /runs/plan, GET /runs/ID[/instances], or POST /runs/ID/kill or /retry.",
     servesHead: true,
     masterFailed: ({ status, message }) =>
       new Refused(status === 403 ? 403 : 503, `Could not list the agents: ${message}`),

@@ -214,6 +214,10 @@ export interface RunRoutes {
   "POST /runs/plan": { body: runs.RunDefinition | ShortRun; response: runs.RunFit };
   /** Get a run */
   "GET /runs/:id": { response: runs.Run };
+  /** List a run's instances, with their attempts */
+  "GET /runs/:id/instances": { query: runs.InstanceFilter; response: runs.InstancePage };
+  /** Queue the failed and killed instances of a run that has ended again */
+  "POST /runs/:id/retry": { response: runs.ListedRun };
   /** Kill a run */
   "POST /runs/:id/kill": { response: runs.ListedRun };
 }

@@ -1,4 +1,4 @@
-/** Creating and killing runs, and who may. */
+/** Creating, killing and retrying runs, and who may. */
 
 import type { Author, Identity } from "../../../api/identity.ts";
 import { RUN_DEFAULTS, type RunDefinition } from "../../../protocol/runs.ts";
@@ -11,21 +11,23 @@ import { audit } from "../../core/audit.ts";
 import type { Caller } from "../../core/contract.ts";
 import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts";
 import { isolationRefusal, needsFor } from "../../core/tenants.ts";
-import { idPart, needsOf, runName, secretsOf } from "../launch.ts";
+import { hasFiles, idPart, needsOf, runName, secretsOf } from "../launch.ts";
 import { announce, stopRun } from "./endings.ts";
+import { createInstances, repeatUnsuccessful } from "./instances.ts";
 import type { CreateRun, RunsKinds, RunsTurn } from "./kinds.ts";
-import type { RunRow } from "./rows.ts";
+import { countedInstances, holderOf, type RunRow } from "./rows.ts";
 import { findRun } from "./selectors.ts";
-import { usageOf } from "./state.ts";
+import { type State, usageOf } from "./state.ts";
 
 const SUFFIX_LENGTH = 8;
 
 export function createRun(
   turn: RunsTurn,
   caller: Caller,
-  { definition, request }: CreateRun,
+  { definition: given, request }: CreateRun,
 ): RunsKinds["reply"] {
   const { state } = turn;
+  const { each, ...definition } = given;
   const forbidden = runRefusal(caller, definition);
   if (forbidden !== undefined) return err({ status: 403, message: forbidden });
   const earlier = request && state.runOfRequest(caller.value, request.key);
@@ -38,22 +40,15 @@ export function createRun(
     });
   }
   const author = inTrace(authorOf(caller), caller.traceparent);
-  const run = { ...newRun(turn, author, definition), request };
-  const full =
-    state.live.refusal(run.owner, usageOf(run)) ?? state.liveRoles.refusal(run.owner, [run.role]);
+  const parameterBytes = each && utf8Length(each.join(""));
+  const run = { ...newRun(turn, author, definition), request, parameterBytes };
+  const full = totalsRefusal(state, run);
   if (full !== undefined) return err({ status: 409, message: `${full}.` });
   state.session.revive(run.role);
   state.definitions.put(run.id, definition);
+  state.archive.putParameters(run.id, each ?? []);
   state.runs.put(run);
-  for (let number = 1; number <= run.instances; number++) {
-    state.instances.put({
-      seq: state.tables.newSeq(),
-      runId: run.id,
-      number,
-      state: "WAITING",
-      launches: 0,
-    });
-  }
+  createInstances(state, run);
   announce(turn, run, { type: "run.created", message: formatCount(run.instances, "instance") });
   const created = { subject: `run ${run.id}`, field: "instances", after: String(run.instances) };
   audit(turn, caller, "CREATE_RUN", [created]);
@@ -72,6 +67,53 @@ export function killRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["
   return ok(turn.state.run(id));
 }
 
+/** Opens an ended run again. Its instances keep their numbers, and get their retries anew. */
+export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["reply"] {
+  const { state, nowMs } = turn;
+  const found = findRun(state, caller, id);
+  if (!found.ok) return found;
+  const { endedMs, stop: _, keepsFiles, failedOn: __, obstacle: ___, ...before } = found.value;
+  const definition = state.definitionOf(before);
+  const forbidden = mayChange(caller, before)
+    ? runRefusal(caller, definition)
+    : `Not authorized to retry the run '${id}'.`;
+  if (forbidden !== undefined) return err({ status: 403, message: forbidden });
+  const conflict = (message: string) => err({ status: 409 as const, message });
+  if (endedMs === undefined)
+    return conflict(`Run '${id}' is still in progress. Wait for it with: rimrock runs wait ${id}`);
+  const count = before.instances - state.countsOf(found.value).FINISHED;
+  if (count === 0)
+    return conflict(`Run '${id}' has no failed instances, so there is nothing to retry.`);
+  if (hasFiles(definition) && !keepsFiles)
+    return conflict(`The files of run '${id}' are no longer stored. Start a new run instead.`);
+  // The owner's earlier token may have expired. Anybody else retries with the owner's rights.
+  const isOwner = caller.value === before.owner;
+  const author = isOwner ? inTrace(authorOf(caller), caller.traceparent) : before.author;
+  const needs = needsFor(author, needsOf(definition));
+  const run = { ...before, author, needs, deadlineMs: deadlineOf(definition, nowMs) };
+  const full = totalsRefusal(state, run);
+  if (full !== undefined) return conflict(`${full}.`);
+  state.runs.put(run);
+  repeatUnsuccessful(state, run);
+  state.session.revive(run.role);
+  announce(turn, run, {
+    type: "run.created",
+    message: `Retry of ${formatCount(count, "instance")}`,
+  });
+  audit(turn, caller, "CREATE_RUN", [
+    { subject: `run ${id}`, field: "retried", after: String(count) },
+  ]);
+  return ok(run);
+}
+
+function totalsRefusal({ live, liveRoles }: State, run: RunRow): string | undefined {
+  return live.refusal(holderOf(run), usageOf(run)) ?? liveRoles.refusal(run.owner, [run.role]);
+}
+
+function deadlineOf({ timeoutSeconds }: RunDefinition, nowMs: number): number | undefined {
+  return timeoutSeconds && nowMs + Math.ceil(timeoutSeconds * 1_000);
+}
+
 /** A sentence, if the caller may not create this run. */
 export function runRefusal(caller: Identity, definition: RunDefinition): string | undefined {
   const { role = RUN_DEFAULTS.role, user } = definition;
@@ -88,7 +130,8 @@ function newRun(
   author: Author,
   definition: RunDefinition,
 ): RunRow {
-  const { instances = RUN_DEFAULTS.instances, user, timeoutSeconds } = definition;
+  const { instances = RUN_DEFAULTS.instances, user } = definition;
+  const { priority, parallel, retries, timeLimitSeconds, requeue, gang, placement } = definition;
   const name = runName(definition);
   const needs = needsFor(author, needsOf(definition));
   let id: string;
@@ -104,9 +147,16 @@ function newRun(
     author,
     needs,
     instances,
-    tasks: instances * tasksOf(definition).length,
+    tasks: countedInstances(instances) * tasksOf(definition).length,
     bytes: utf8Length(JSON.stringify(definition)),
     createdMs: nowMs,
-    deadlineMs: timeoutSeconds && nowMs + Math.ceil(timeoutSeconds * 1_000),
+    deadlineMs: deadlineOf(definition, nowMs),
+    priority,
+    parallel,
+    retries,
+    timeLimitSeconds,
+    requeue,
+    gang,
+    placement,
   };
 }

@@ -1,10 +1,11 @@
 /**
- * The pure core of runs. An instance starts at most once: its launch is stored before it is sent,
- * and is repeated only if the master shows that it never reached an agent.
+ * The pure core of runs. An attempt starts at most once: its launch is stored before it is sent, and
+ * is repeated only if the master shows that it never reached an agent. An instance gets another
+ * attempt only after the last one has ended.
  */
 
 import { scheduler } from "../../core/scheduler.ts";
-import { createRun, killRun } from "./commands.ts";
+import { createRun, killRun, retryRun } from "./commands.ts";
 import { killTasks, stopOverdue } from "./endings.ts";
 import type { RunsKinds } from "./kinds.ts";
 import { launchWaiting } from "./offers.ts";
@@ -13,7 +14,11 @@ import { applyUpdate, askAboutUnreachable } from "./updates.ts";
 
 export const runsCore = scheduler<RunsKinds>({
   load: (stored) => new State(stored),
-  dueTimes: ({ deadlines, questions }) => [deadlines.nextDueMs(), questions.nextDueMs()],
+  dueTimes: ({ deadlines, questions, archive }) => [
+    deadlines.nextDueMs(),
+    questions.nextDueMs(),
+    archive.needsSweep ? 0 : undefined,
+  ],
   demand: ({ roles }) => ({
     roles: [...roles.keys()],
     wanting: [...roles].filter(([, { waiting }]) => waiting.size > 0).map(([role]) => role),
@@ -23,11 +28,14 @@ export const runsCore = scheduler<RunsKinds>({
     stopOverdue(turn);
     return turn;
   },
-  onCommand: (turn, caller, command) =>
-    command.type === "CREATE"
-      ? createRun(turn, caller, command)
-      : killRun(turn, caller, command.id),
-  onTimer: askAboutUnreachable,
+  onCommand(turn, caller, command) {
+    if (command.type === "CREATE") return createRun(turn, caller, command);
+    return (command.type === "KILL" ? killRun : retryRun)(turn, caller, command.id);
+  },
+  onTimer(turn) {
+    askAboutUnreachable(turn);
+    turn.state.archive.sweep();
+  },
   onRestart(turn) {
     for (const run of turn.state.runs.values()) if (run.stop) killTasks(turn, run);
   },

@@ -2,9 +2,10 @@
 
 import { formatSpan } from "../../../std/readable.ts";
 import type { Announcement } from "../../core/contract.ts";
-import { withoutContents } from "../launch.ts";
+import { hasFiles, withoutContents } from "../launch.ts";
+import { saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { instanceKey, isOver, type RunRow, type Stop } from "./rows.ts";
+import { holderOf, instanceKey, isOver, type RunRow, type Stop } from "./rows.ts";
 import { listedRun } from "./selectors.ts";
 import type { State } from "./state.ts";
 
@@ -16,7 +17,7 @@ export function stopOverdue(turn: RunsTurn): void {
     const id = turn.state.deadlines.takeDue(turn.nowMs);
     if (id === undefined) return;
     const run = turn.state.run(id);
-    const span = formatSpan((run.deadlineMs ?? turn.nowMs) - run.createdMs);
+    const span = formatSpan(Math.ceil((turn.state.definitionOf(run).timeoutSeconds ?? 0) * 1_000));
     stopRun(turn, run, { state: "TIMED_OUT", message: `Exceeded the time limit of ${span}` });
   }
 }
@@ -25,7 +26,7 @@ export function stopRun(turn: RunsTurn, before: RunRow, stop: Stop): void {
   const { state } = turn;
   const run = state.runs.put({ ...before, stop });
   for (const instance of state.instancesOf(run)) {
-    if (instance.state === "WAITING") state.instances.put({ ...instance, state: "KILLED" });
+    if (instance.state === "WAITING") saveInstance(state, { ...instance, state: "KILLED" });
   }
   killTasks(turn, run);
   endIfDone(turn, run);
@@ -39,11 +40,14 @@ export function killTasks({ state }: RunsTurn, run: RunRow): void {
 
 export function endIfDone(turn: RunsTurn, before: RunRow): void {
   const { state } = turn;
-  const { WAITING, RUNNING } = state.countsOf(before);
+  const { WAITING, RUNNING, FINISHED } = state.countsOf(before);
   if (before.endedMs !== undefined || WAITING + RUNNING > 0) return;
   makeRoomFor(state, before);
-  const run = state.runs.put({ ...before, endedMs: turn.nowMs });
-  state.definitions.put(run.id, withoutContents(state.definitionOf(run)));
+  const definition = state.definitionOf(before);
+  const keepsFiles =
+    FINISHED < before.instances && hasFiles(definition) && makeRoomForFiles(state, before);
+  const run = state.runs.put({ ...before, endedMs: turn.nowMs, ...(keepsFiles && { keepsFiles }) });
+  if (!keepsFiles) state.definitions.put(run.id, withoutContents(definition));
   const { state: outcome, message = "" } = listedRun(state, run);
   const badEnd = outcome === "KILLED" ? "run.killed" : "run.failed";
   announce(turn, run, { type: outcome === "FINISHED" ? "run.finished" : badEnd, message });
@@ -57,17 +61,41 @@ export function announce(
   effects.push({ type: "ANNOUNCE", announcement: { ...what, id, role, owner, user } });
 }
 
-/** The principal that has the most loses the run that ended first. */
-function makeRoomFor(state: State, { tasks }: RunRow): void {
+/** The holder that has the most, counting the new run, loses the run that ended first. */
+function makeRoomFor(state: State, run: RunRow): void {
   const [runs, runTasks] = [state.ended.tally("runs"), state.ended.tally("runTasks")];
-  while (runs.sum >= ENDED_MAX.runs || runTasks.sum + tasks > ENDED_MAX.tasks) {
-    const full = runs.sum >= ENDED_MAX.runs ? runs : runTasks;
-    const [owner] = [...full.entries()].sort(([, a], [, b]) => b - a)[0] ?? [];
-    const id = state.endsOf(owner).takeDue(Infinity);
+  const own = holderOf(run);
+  while (runs.sum >= ENDED_MAX.runs || runTasks.sum + run.tasks > ENDED_MAX.tasks) {
+    const [full, added] = runs.sum >= ENDED_MAX.runs ? [runs, 1] : [runTasks, run.tasks];
+    const others = [...full.entries()].filter(([holder]) => holder !== own);
+    const [largest, most = 0] = others.sort(([, a], [, b]) => b - a)[0] ?? [];
+    // A holder always keeps its latest run. Others pay for that only beyond twice the limit.
+    const isFarOver = full === runs || runTasks.sum + added > 2 * ENDED_MAX.tasks;
+    const isOwn = full.of(own) + added >= most && (full.of(own) > 0 || !isFarOver || most === 0);
+    const id = state.endsOf(isOwn ? own : largest).takeDue(Infinity);
     if (id === undefined) return;
-    const first = state.run(id);
-    for (const instance of state.instancesOf(first)) state.instances.delete(instanceKey(instance));
-    state.runs.delete(first.id);
-    state.definitions.delete(first.id);
+    forget(state, state.run(id));
   }
+}
+
+function forget(state: State, run: RunRow): void {
+  for (const instance of state.instancesOf(run)) state.instances.delete(instanceKey(instance));
+  state.arrays.delete(run.id);
+  state.archive.forget(run.id);
+  state.runs.delete(run.id);
+  state.definitions.delete(run.id);
+}
+
+/** Deletes the files of the holder's oldest runs. False if that does not make room. */
+function makeRoomForFiles(state: State, run: RunRow): boolean {
+  const holder = holderOf(run);
+  const fits = () => state.ended.refusal(holder, { runBytes: run.bytes }) === undefined;
+  if (fits()) return true;
+  for (const { keepsFiles, ...older } of state.runs.rows()) {
+    if (!keepsFiles || holderOf(older) !== holder) continue;
+    state.runs.put(older);
+    state.definitions.put(older.id, withoutContents(state.definitionOf(older)));
+    if (fits()) return true;
+  }
+  return false;
 }

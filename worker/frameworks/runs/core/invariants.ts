@@ -9,13 +9,21 @@ export function checkInvariants(state: State): void {
   for (const run of state.runs.values()) {
     const instances = state.instancesOf(run);
     instanceCount += instances.length;
-    const waits = instances.some((instance) => instance.state === "WAITING");
+    const counts = state.countsOf(run);
+    const waits = counts.WAITING > 0;
+    const sum = Object.values(counts).reduce((a, b) => a + b);
+    assert(sum === run.instances, `each instance of run ${run.id} is counted once`);
+    assert(counts.RUNNING <= (run.parallel ?? Infinity), `run ${run.id} keeps to 'parallel'`);
+    if (state.arrays.has(run.id)) {
+      const areLive = instances.every((it) => it.state === "WAITING" || it.state === "RUNNING");
+      assert(areLive, `the array ${run.id} has no rows of ended instances`);
+    }
     const alive = instances
       .flatMap(({ launch }) => launch?.tasks ?? [])
       .filter((it) => !isOver(it));
     const isQueued = state.roles.get(run.role)?.waiting.has(run.id) ?? false;
     const isLive = waits || alive.length > 0;
-    assert(waits === isQueued, `run ${run.id} is queued while an instance waits`);
+    assert(state.wantedCount(run) > 0 === isQueued, `run ${run.id} is queued while it may launch`);
     assert(!(waits && run.stop), `the stopped run ${run.id} launches nothing`);
     assert(isLive === (run.endedMs === undefined), `run ${run.id} ends with its last task`);
     for (const { id } of alive) assert(state.session.ledger.has(id), `the ledger has task ${id}`);

@@ -20,7 +20,7 @@ export interface RunRefusal {
 
 export interface RunsKinds {
   readonly state: State;
-  readonly command: CreateRun | { readonly type: "KILL"; readonly id: string };
+  readonly command: CreateRun | { readonly type: "KILL" | "RETRY"; readonly id: string };
   readonly reply: Result<RunRow, RunRefusal>;
   readonly notice: never;
 }

@@ -1,6 +1,13 @@
 /** What is stored about runs. Their definitions stay on disk. */
 
-import type { InstanceState } from "../../../protocol/runs.ts";
+import { isTenant } from "../../../api/identity.ts";
+import type { Holder } from "../../../api/totals.ts";
+import {
+  type InstanceState,
+  type LaunchedTask,
+  RUN_DEFAULTS,
+  type RunSettings,
+} from "../../../protocol/runs.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
@@ -10,7 +17,16 @@ import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 
-export interface RunRow extends Row, Owned {
+/** An array is admitted as if it had so many instances, since the others take no memory. */
+const COUNTED_INSTANCES_MAX = 1_000;
+
+/** What the queue needs of the definition. */
+type QueueSettings = Pick<
+  RunSettings,
+  "priority" | "parallel" | "retries" | "timeLimitSeconds" | "requeue" | "gang" | "placement"
+>;
+
+export interface RunRow extends Row, Owned, QueueSettings {
   readonly id: string;
   readonly name: string;
   /** The client's key, and a digest of the definition that came with it. */
@@ -18,10 +34,14 @@ export interface RunRow extends Row, Owned {
   readonly author: Author;
   readonly needs: Needs;
   readonly instances: number;
-  /** Over all instances. */
+  /** Over the instances that count towards the totals. */
   readonly tasks: number;
   /** Of the definition, which each launch carries. */
   readonly bytes: number;
+  /** Set if the run has parameters. */
+  readonly parameterBytes?: number;
+  /** Set while an ended run keeps the content of its files, for a retry. */
+  readonly keepsFiles?: true;
   readonly createdMs: number;
   readonly deadlineMs?: number;
   /** Why an agent was last declined, if the master's list of agents does not show the reason. */
@@ -37,12 +57,28 @@ export interface Stop {
   readonly message: string;
 }
 
-export interface InstanceRow extends Row {
+/** The progress of a run whose instances have rows only from their first launch to their end. */
+export interface ArrayRow extends Row {
+  readonly runId: string;
+  /** The instances with higher numbers have never been launched. */
+  readonly started: number;
+  /** The results in the archive. */
+  readonly ended: Readonly<Record<"FINISHED" | "FAILED" | "KILLED", number>>;
+  /** After a retry: how many of those results, all beyond the number `after`, are pending again. */
+  readonly repeating?: Readonly<Record<"after" | "FAILED" | "KILLED", number>>;
+}
+
+export interface InstanceRow extends Row, Instance {}
+
+export interface Instance {
   readonly runId: string;
   /** From 1. */
   readonly number: number;
   readonly state: InstanceState;
   readonly launches: number;
+  /** How many of them belong to earlier attempts. */
+  readonly earlierLaunches?: number;
+  readonly retriesUsed?: number;
   /** Absent while it waits, and if it was killed before a launch. */
   readonly launch?: Launch;
 }
@@ -63,6 +99,7 @@ export interface TaskEntry {
   readonly id: string;
   readonly state: mesos.TaskState;
   readonly message?: string;
+  readonly reason?: LaunchedTask["reason"];
   /** Unreachable after its run's time limit, which its agent enforces too. */
   readonly isAbandoned?: true;
 }
@@ -76,5 +113,28 @@ export function isOver({ state, isAbandoned }: TaskEntry): boolean {
 }
 
 export function hasFailed(task: TaskEntry): boolean {
+  if (task.reason === "PREEMPTED") return true;
   return isFinal(task.state) && task.state !== "TASK_FINISHED" && task.state !== "TASK_KILLED";
+}
+
+export function countedInstances(instances: number): number {
+  return Math.min(instances, COUNTED_INSTANCES_MAX);
+}
+
+export function tasksPerInstance({ tasks, instances }: RunRow): number {
+  return tasks / countedInstances(instances);
+}
+
+/**
+ * Whose share of the totals a run uses. Without authentication, or under an operator's token, only
+ * roles distinguish teams. A tenant has one share, however many roles it may use.
+ */
+export function holderOf({ owner, author, role }: RunRow): Holder {
+  if (role === RUN_DEFAULTS.role || (owner !== undefined && isTenant(author))) return owner;
+  return `${owner ?? "anonymous"} in the role ${role}`;
+}
+
+/** Within a role: by priority, then by age. */
+export function inQueueOrder(a: RunRow, b: RunRow): number {
+  return (b.priority ?? 0) - (a.priority ?? 0) || a.seq - b.seq;
 }

@@ -2,17 +2,34 @@
 
 import type { Identity } from "../../../api/identity.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
-import type { ListedRun, Run, RunFilter, RunPage, RunState } from "../../../protocol/runs.ts";
+import type {
+  InstanceFilter,
+  InstancePage,
+  LaunchedTask,
+  ListedRun,
+  Run,
+  RunFilter,
+  RunInstance,
+  RunPage,
+  RunState,
+} from "../../../protocol/runs.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { exitCodeOf } from "../../core/launches.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
 import { withoutContents } from "../launch.ts";
 import type { RunRefusal } from "./kinds.ts";
-import { hasFailed, type RunRow } from "./rows.ts";
+import { instancesIn } from "./listing.ts";
+import { hasFailed, type Instance, type Launch, type RunRow, tasksPerInstance } from "./rows.ts";
 import type { State } from "./state.ts";
 
 const PAGE_LENGTH = 100;
+/** A run with more instances shows a page of them. */
+const SHOWN_WHOLE_MAX = 1_000;
+/** In a page of instances. */
+const PAGE_TASKS_MAX = 2_000;
+/** From disk, for the message of an array. */
+const FAILURES_READ = 3;
 
 export function findRun(state: State, caller: Identity, id: string): Result<RunRow, RunRefusal> {
   const run = state.runs.get(id);
@@ -53,23 +70,79 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     deadline: deadlineMs === undefined ? undefined : time(deadlineMs),
     ended: endedMs === undefined ? undefined : time(endedMs),
     message: run.stop?.message ?? firstFailure(state, run),
+    priority: run.priority || undefined,
   };
 }
 
 export function shownRun(state: State, caller: Identity, run: RunRow): Run {
-  const launches = state.instancesOf(run).flatMap(({ launch }) => launch ?? []);
+  const instances = shownInstances(state, run);
   return {
     ...listedRun(state, run),
-    frameworkId: launches.at(-1)?.frameworkId,
-    tasks: launches.flatMap(({ site, tasks }) =>
-      tasks.map(({ isAbandoned: _, ...task }) => ({
-        ...task,
-        agent: { id: site.agentId, hostname: site.hostname },
-        exitCode: exitCodeOf(task),
-      })),
-    ),
+    frameworkId: frameworkIdOf(state, instances),
+    tasks: instances.flatMap(({ number, launch }) => (launch ? tasksOf(number, launch) : [])),
+    hasParameters: run.parameterBytes === undefined ? undefined : true,
     definition: mayChange(caller, run) ? withoutContents(state.definitionOf(run)) : undefined,
   };
+}
+
+function shownInstances(state: State, run: RunRow): readonly Instance[] {
+  if (run.instances <= SHOWN_WHOLE_MAX) {
+    const all = instancesIn(state, run, { limit: SHOWN_WHOLE_MAX });
+    return all.filter((instance) => instance.state !== "WAITING");
+  }
+  const shown: Instance[] = [];
+  for (const wanted of ["unsuccessful", "RUNNING", "FINISHED"] as const)
+    shown.push(...instancesIn(state, run, { state: wanted, limit: PAGE_LENGTH - shown.length }));
+  return shown;
+}
+
+export function listInstances(
+  state: State,
+  caller: Identity,
+  run: RunRow,
+  filter: InstanceFilter,
+): InstancePage {
+  const most = Math.floor(PAGE_TASKS_MAX / tasksPerInstance(run));
+  const limit = Math.min(filter.limit ?? PAGE_LENGTH, most);
+  const after = Math.min(Number(filter.cursor ?? 0), run.instances);
+  const found = instancesIn(state, run, { state: filter.state, after, limit: limit + 1 });
+  const showsParameters = run.parameterBytes !== undefined && mayChange(caller, run);
+  const parameterOf = state.archive.parametersOf(run.id);
+  const instances: RunInstance[] = [];
+  let taskCount = 0;
+  for (const instance of found.slice(0, limit)) {
+    if (taskCount >= PAGE_TASKS_MAX) break;
+    const { number, launch } = instance;
+    const attempts = [...state.archive.attemptsOf(instance), ...(launch ? [launch] : [])];
+    const tasks = attempts.map((attempt) => tasksOf(number, attempt));
+    taskCount += tasks.flat().length;
+    instances.push({
+      number,
+      state: instance.state,
+      parameter: showsParameters ? parameterOf(number) : undefined,
+      tasks: (launch && instance.state !== "WAITING" && tasks.pop()) || [],
+      earlierTasks: tasks.flat(),
+    });
+  }
+  return {
+    instances,
+    frameworkId: frameworkIdOf(state, found),
+    next: found.length > instances.length ? String(instances.at(-1)?.number) : undefined,
+  };
+}
+
+function frameworkIdOf(state: State, instances: readonly Instance[]): string | undefined {
+  const last = instances.findLast(({ launch, earlierLaunches }) => launch ?? earlierLaunches);
+  return last && (last.launch ?? state.archive.attemptsOf(last).at(-1))?.frameworkId;
+}
+
+function tasksOf(instance: number, { site, tasks }: Launch): readonly LaunchedTask[] {
+  return tasks.map(({ isAbandoned: _, ...task }) => ({
+    ...task,
+    instance,
+    agent: { id: site.agentId, hostname: site.hostname },
+    exitCode: exitCodeOf(task),
+  }));
 }
 
 function stateOf(state: State, run: RunRow): RunState {
@@ -82,7 +155,9 @@ function stateOf(state: State, run: RunRow): RunState {
 function firstFailure(state: State, run: RunRow): string | undefined {
   const { FAILED, KILLED } = state.countsOf(run);
   if (FAILED + KILLED === 0) return undefined;
-  const tasks = state.instancesOf(run).flatMap(({ launch }) => launch?.tasks ?? []);
+  const limit = state.arrays.has(run.id) ? FAILURES_READ : run.instances;
+  const instances = instancesIn(state, run, { state: "unsuccessful", limit });
+  const tasks = instances.flatMap(({ launch }) => launch?.tasks ?? []);
   const task = tasks.find(hasFailed) ?? tasks.find((each) => each.state === "TASK_KILLED");
   return task?.message ?? task?.state;
 }

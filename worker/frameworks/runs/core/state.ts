@@ -10,13 +10,28 @@ import type { ColdTable, Stored } from "../../core/contract.ts";
 import { RoleTally } from "../../core/role-tally.ts";
 import { Session } from "../../core/session.ts";
 import { dueTimes, Tables } from "../../core/tables.ts";
-import { type InstanceRow, instanceKey, isOver, type RunRow } from "./rows.ts";
+import { Archive } from "./archive.ts";
+import {
+  type ArrayRow,
+  holderOf,
+  type InstanceRow,
+  instanceKey,
+  isOver,
+  type RunRow,
+  tasksPerInstance,
+} from "./rows.ts";
+
+type Counts = Record<InstanceState, number>;
+
+const NONE: Readonly<Counts> = { WAITING: 0, RUNNING: 0, FINISHED: 0, FAILED: 0, KILLED: 0 };
 
 export class State {
   readonly tables: Tables;
   readonly session: Session;
   readonly runs: Table<RunRow>;
   readonly instances: Table<InstanceRow>;
+  readonly arrays: Table<ArrayRow>;
+  readonly archive: Archive;
   readonly definitions: ColdTable<RunDefinition>;
   /** Run ids by deadline. */
   readonly deadlines = new TimerQueue<string>();
@@ -25,17 +40,26 @@ export class State {
   readonly live = new Holdings();
   readonly liveRoles = new RoleTally("runRoles");
   readonly ended = new Holdings();
-  /** The roles of live runs. */
+  /** The roles of live runs. `waiting`: the runs that want to launch an instance. */
   readonly roles = new Map<string, { runs: number; readonly waiting: Set<string> }>();
   readonly #ends = new Map<Holder, TimerQueue<string>>();
-  readonly #counts = new Map<string, Record<InstanceState, number>>();
+  /** By run, the instances that have rows. */
+  readonly #rows = new Map<string, { readonly counts: Counts; readonly numbers: Set<number> }>();
   readonly #instanceKeyOfTask = new Map<string, string>();
   readonly #runOfRequest = new Map<string, RunRow>();
+  readonly #isLoaded: boolean = false;
 
   constructor(stored: Stored) {
     this.tables = new Tables(stored);
     this.session = new Session(this.tables, principalOfBuiltIn("runs"));
     this.definitions = stored.cold("definition");
+    this.archive = new Archive(this.tables, stored);
+    this.arrays = this.tables.open<ArrayRow>("array", ({ runId }) => runId, [
+      (id, _, after) => {
+        // While loading, the runs follow later.
+        if (after && this.#isLoaded) this.#requeue(this.run(id));
+      },
+    ]);
     this.runs = this.tables.open<RunRow>("run", ({ id }) => id, [
       dueTimes(this.deadlines, (run) =>
         run.stop || run.endedMs !== undefined ? undefined : run.deadlineMs,
@@ -45,11 +69,9 @@ export class State {
     this.instances = this.tables.open<InstanceRow>("instance", instanceKey, [
       dueTimes(this.questions, ({ launch }) => launch?.askAtMs),
       (key, before, after) => this.#followTasks(key, before, after),
-      (_, before, after) => {
-        if (after) this.#countInstance(after, 1);
-        if (before) this.#countInstance(before, -1);
-      },
+      (_, before, after) => this.#countInstance(before, after),
     ]);
+    this.#isLoaded = true;
   }
 
   run(id: string): RunRow {
@@ -60,13 +82,33 @@ export class State {
     return defined(this.definitions.get(id), `run ${id} has a definition`);
   }
 
-  countsOf({ id }: RunRow): Readonly<Record<InstanceState, number>> {
-    return defined(this.#counts.get(id), `run ${id} has instances`);
+  countsOf({ id, instances, stop }: RunRow): Readonly<Counts> {
+    const counts = { ...(this.#rows.get(id)?.counts ?? NONE) };
+    const array = this.arrays.get(id);
+    if (array === undefined) return counts;
+    const { FAILED, KILLED } = (!stop && array.repeating) || NONE;
+    counts.FINISHED += array.ended.FINISHED;
+    counts.FAILED += array.ended.FAILED - FAILED;
+    counts.KILLED += array.ended.KILLED - KILLED;
+    counts[stop ? "KILLED" : "WAITING"] += instances - array.started + FAILED + KILLED;
+    return counts;
   }
 
-  instancesOf({ id: runId, instances: length }: RunRow): readonly InstanceRow[] {
-    const keys = Array.from({ length }, (_, index) => instanceKey({ runId, number: index + 1 }));
-    return keys.map((key) => defined(this.instances.get(key), "a run has all its instances"));
+  /** The pending instances that `parallel` allows to start. */
+  wantedCount(run: RunRow): number {
+    const { WAITING, RUNNING } = this.countsOf(run);
+    return Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
+  }
+
+  rowCountOf({ id }: RunRow): number {
+    return this.#rows.get(id)?.numbers.size ?? 0;
+  }
+
+  /** Those that have rows, in the order of their numbers. Unless the run is an array, all do. */
+  instancesOf({ id: runId }: RunRow): readonly InstanceRow[] {
+    return [...(this.#rows.get(runId)?.numbers ?? [])]
+      .sort((a, b) => a - b)
+      .map((number) => defined(this.instances.get(instanceKey({ runId, number })), "it has a row"));
   }
 
   instanceOfTask(taskId: string): InstanceRow | undefined {
@@ -77,7 +119,7 @@ export class State {
     return this.#runOfRequest.get(requestKey(owner, key));
   }
 
-  /** The ids of a principal's ended runs, by the time of their end. */
+  /** The ids of a holder's ended runs, by the time of their end. */
   endsOf(owner: Holder): TimerQueue<string> {
     const ends = this.#ends.get(owner) ?? new TimerQueue<string>();
     this.#ends.set(owner, ends);
@@ -85,18 +127,19 @@ export class State {
   }
 
   #followRun(before: RunRow | undefined, after: RunRow | undefined): void {
-    if (after?.endedMs !== undefined) this.endsOf(after.owner).set(after.id, after.endedMs);
-    else if (before?.endedMs !== undefined) this.endsOf(before.owner).delete(before.id);
+    if (after?.endedMs !== undefined) this.endsOf(holderOf(after)).set(after.id, after.endedMs);
+    else if (before?.endedMs !== undefined) this.endsOf(holderOf(before)).delete(before.id);
     if (after) this.#countRun(after, 1);
     if (before) this.#countRun(before, -1);
     if (before?.request) this.#runOfRequest.delete(requestKey(before.owner, before.request.key));
     if (after?.request) this.#runOfRequest.set(requestKey(after.owner, after.request.key), after);
-    if (before && !after) this.#counts.delete(before.id);
+    if (before && !after) this.#rows.delete(before.id);
+    if (after) this.#requeue(after);
   }
 
   #countRun(run: RunRow, by: 1 | -1): void {
     const { role, owner, endedMs } = run;
-    (endedMs === undefined ? this.live : this.ended).add(owner, usageOf(run), by);
+    (endedMs === undefined ? this.live : this.ended).add(holderOf(run), usageOf(run), by);
     if (endedMs !== undefined) return;
     this.liveRoles.add(owner, role, by);
     const entry = this.roles.get(role) ?? { runs: 0, waiting: new Set() };
@@ -105,19 +148,26 @@ export class State {
     else this.roles.set(role, entry);
   }
 
-  #countInstance({ runId, state }: InstanceRow, by: 1 | -1): void {
-    const counts = this.#counts.get(runId) ?? {
-      WAITING: 0,
-      RUNNING: 0,
-      FINISHED: 0,
-      FAILED: 0,
-      KILLED: 0,
-    };
-    this.#counts.set(runId, counts);
-    counts[state] += by;
-    const waiting = this.roles.get(this.run(runId).role)?.waiting;
-    if (counts.WAITING > 0) waiting?.add(runId);
-    else waiting?.delete(runId);
+  #countInstance(before: InstanceRow | undefined, after: InstanceRow | undefined): void {
+    const { runId, number } = defined(after ?? before, "a change has a row");
+    const rows = this.#rows.get(runId) ?? { counts: { ...NONE }, numbers: new Set<number>() };
+    this.#rows.set(runId, rows);
+    if (before) rows.counts[before.state]--;
+    if (after) rows.counts[after.state]++;
+    const run = this.run(runId);
+    // An array's rows count once they exceed what it was admitted with.
+    const excess = () => Math.max(0, rows.numbers.size * tasksPerInstance(run) - run.tasks);
+    const excessBefore = excess();
+    if (after) rows.numbers.add(number);
+    else rows.numbers.delete(number);
+    this.live.tally("runTasks").add(holderOf(run), excess() - excessBefore);
+    this.#requeue(run);
+  }
+
+  #requeue(run: RunRow): void {
+    const waiting = this.roles.get(run.role)?.waiting;
+    if (this.wantedCount(run) > 0) waiting?.add(run.id);
+    else waiting?.delete(run.id);
   }
 
   #followTasks(key: string, before: InstanceRow | undefined, after: InstanceRow | undefined): void {
@@ -137,8 +187,11 @@ export class State {
   }
 }
 
-export function usageOf({ tasks, bytes }: RunRow): Usage {
-  return { runs: 1, runTasks: tasks, runBytes: bytes };
+export function usageOf(run: RunRow): Usage {
+  const { tasks, bytes, parameterBytes = 0, endedMs, keepsFiles } = run;
+  // Of an ended run, only the files count: `tasks` bounds the rest.
+  const runBytes = endedMs === undefined ? bytes + parameterBytes : keepsFiles ? bytes : 0;
+  return { runs: 1, runTasks: tasks, runBytes };
 }
 
 function requestKey(owner: string | undefined, key: string): string {

@@ -3,18 +3,22 @@
 import type { InstanceState } from "../../../protocol/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withFailure } from "../../../sdk/placement/failures.ts";
+import { formatSpan } from "../../../std/readable.ts";
 import { askAgainAtMs, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
 import { endIfDone } from "./endings.ts";
+import { requeued, saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import {
   hasFailed,
   type InstanceRow,
-  instanceKey,
   isOver,
   type Launch,
+  type RunRow,
   type TaskEntry,
 } from "./rows.ts";
+import type { State } from "./state.ts";
 
+/** Of one attempt. */
 const LAUNCHES_MAX = 10;
 
 export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
@@ -23,31 +27,64 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
   if (instance?.launch === undefined) {
     // A task that a restored backup does not know is still somebody's work, so it runs on.
     state.session.ledger.forget(status.task_id.value);
+    completeResult(state, status);
     return;
   }
   const run = state.run(instance.runId);
-  if (neverArrived(state.session, instance.launch, status) && instance.launches < LAUNCHES_MAX) {
-    state.instances.put({ ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined });
-    if (!run.stop) state.session.revive(run.role);
-  } else record(turn, instance, instance.launch, status);
-  noteFailure(turn, instance, status);
+  const { launch, launches, earlierLaunches = 0 } = instance;
+  const isRepeated =
+    neverArrived(state.session, launch, status) && launches - earlierLaunches < LAUNCHES_MAX;
+  const after: InstanceRow = isRepeated
+    ? { ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined }
+    : recorded(turn, instance, launch, status);
+  if (after === instance) return;
+  if (instance.state === "RUNNING" && after.state !== "RUNNING") {
+    endAttempt(state, run, after);
+    const isFailure = isRepeated
+      ? status.reason !== "REASON_INVALID_OFFERS"
+      : after.state === "FAILED" && !wasPreempted(after);
+    if (isFailure) noteFailure(turn, run.id, launch);
+  } else saveInstance(state, after);
   endIfDone(turn, state.run(run.id));
 }
 
-/** The run's pending instances try other agents first. A rescinded offer is not a failure. */
-function noteFailure(
-  { state, nowMs }: RunsTurn,
-  before: InstanceRow,
-  status: mesos.TaskStatus,
-): void {
-  const after = state.instances.get(instanceKey(before))?.state;
-  const isFailure =
-    after === "FAILED" || (after === "WAITING" && status.reason !== "REASON_INVALID_OFFERS");
-  if (before.state !== "RUNNING" || before.launch === undefined || !isFailure) return;
-  const run = state.run(before.runId);
-  if (!state.instancesOf(run).some((it) => it.state === "WAITING")) return;
-  const launches = withFailure(run.failedOn?.launches, before.launch.site.agentId);
+/** The instance returns to the queue if it was preempted, or has failed and has a retry left. */
+function endAttempt(state: State, run: RunRow, instance: InstanceRow): void {
+  const { retries = 0, requeue = true } = run;
+  const { retriesUsed = 0 } = instance;
+  const wasHeldBack = state.wantedCount(run) === 0;
+  let next = instance;
+  if (instance.state === "FAILED" && !run.stop) {
+    if (wasPreempted(instance)) next = requeue ? requeued(state, instance) : instance;
+    else if (retriesUsed < retries)
+      next = requeued(state, { ...instance, retriesUsed: retriesUsed + 1 });
+  }
+  saveInstance(state, next);
+  // An offer that was declined meanwhile may suit it.
+  if (next.state === "WAITING" || (wasHeldBack && state.wantedCount(run) > 0))
+    state.session.revive(run.role);
+}
+
+function wasPreempted({ launch }: InstanceRow): boolean {
+  return launch?.tasks.some(({ reason }) => reason === "PREEMPTED") ?? false;
+}
+
+/** The run's pending instances try other agents first. */
+function noteFailure({ state, nowMs }: RunsTurn, runId: string, { site }: Launch): void {
+  const run = state.run(runId);
+  if (state.countsOf(run).WAITING === 0) return;
+  const launches = withFailure(run.failedOn?.launches, site.agentId);
   state.runs.put({ ...run, failedOn: { launches, sinceMs: nowMs } });
+}
+
+/** Adds the exit code to an archived failure, if a reconciliation has overtaken its update. */
+function completeResult(state: State, status: mesos.TaskStatus): void {
+  const [, runId = "", number] = /^([^.]+)\.(\d{1,6})/.exec(status.task_id.value) ?? [];
+  if (!state.arrays.has(runId)) return;
+  const result = state.archive.result({ runId, number: Number(number) }, "UNSUCCESSFUL");
+  if (result?.launch === undefined) return;
+  const tasks = result.launch.tasks.map((task) => updated(state.run(runId), task, status));
+  state.archive.putResult({ ...result, launch: { ...result.launch, tasks } });
 }
 
 export function askAboutUnreachable({ state, nowMs }: RunsTurn): void {
@@ -61,17 +98,15 @@ export function askAboutUnreachable({ state, nowMs }: RunsTurn): void {
   }
 }
 
-function record(
+function recorded(
   { state, nowMs }: RunsTurn,
   instance: InstanceRow,
   before: Launch,
   status: mesos.TaskStatus,
-): void {
-  const isOverdue = state.run(instance.runId).stop?.state === "TIMED_OUT";
-  const tasks = before.tasks.map((task) =>
-    task.id === status.task_id.value ? updated(task, status, { isOverdue }) : task,
-  );
-  if (before.mayHaveRun && tasks.every((task, index) => task === before.tasks[index])) return;
+): InstanceRow {
+  const tasks = before.tasks.map((task) => updated(state.run(instance.runId), task, status));
+  if (before.mayHaveRun && tasks.every((task, index) => task === before.tasks[index]))
+    return instance;
   const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE" && !isOver(task));
   const hasArrived = before.hasArrived || status.state !== "TASK_UNREACHABLE";
   const launch = {
@@ -81,23 +116,25 @@ function record(
     hasArrived,
     askAtMs: isAway ? askAgainAtMs(nowMs, { hasArrived }) : undefined,
   };
-  state.instances.put({ ...instance, state: stateOf(tasks), launch });
+  return { ...instance, state: stateOf(tasks), launch };
 }
 
 /** The master responds to the kill of an unreachable task with TASK_UNREACHABLE. */
-function updated(
-  task: TaskEntry,
-  status: mesos.TaskStatus,
-  { isOverdue }: { readonly isOverdue: boolean },
-): TaskEntry {
-  if (task.isAbandoned) return task;
-  if (isOverdue && status.state === "TASK_UNREACHABLE" && !isOver(task)) {
+function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus): TaskEntry {
+  if (task.isAbandoned || task.id !== status.task_id.value) return task;
+  if (run.stop?.state === "TIMED_OUT" && status.state === "TASK_UNREACHABLE" && !isOver(task)) {
     const message =
       "The task's agent is unreachable; the agent stops the task at the time limit on its own";
     return { id: task.id, state: status.state, message, isAbandoned: true };
   }
   const isNews = wasOvertaken(status, task.state) || (status.state !== task.state && !isOver(task));
-  return isNews ? { id: task.id, state: status.state, message: storedMessage(status) } : task;
+  if (!isNews) return task;
+  const entry = { id: task.id, state: status.state, message: storedMessage(status) };
+  if (status.rimrock_preempted_by !== undefined && isOver(entry) && entry.state !== "TASK_FINISHED")
+    return { ...entry, reason: "PREEMPTED" };
+  if (status.reason !== "REASON_MAX_COMPLETION_TIME_REACHED" || !run.timeLimitSeconds) return entry;
+  const message = `Exceeded the time limit of ${formatSpan(run.timeLimitSeconds * 1_000)}`;
+  return { ...entry, message, reason: "TIME_LIMIT" };
 }
 
 function stateOf(tasks: readonly TaskEntry[]): InstanceState {

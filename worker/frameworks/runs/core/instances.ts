@@ -1,0 +1,112 @@
+/**
+ * How instances leave the queue, return to it, and end. In an array, only the instances between
+ * their first launch and their end have rows; the array's row counts the others.
+ */
+
+import { shareOf } from "../../../api/totals.ts";
+import { defined } from "../../../std/assert.ts";
+import {
+  type ArrayRow,
+  holderOf,
+  type Instance,
+  type InstanceRow,
+  instanceKey,
+  type RunRow,
+  tasksPerInstance,
+} from "./rows.ts";
+import type { State } from "./state.ts";
+
+/** A larger run is stored as an array, unless it is a gang. */
+const ROWS_AT_CREATION_MAX = 100;
+
+export function createInstances(state: State, run: RunRow): void {
+  const runId = run.id;
+  if (run.instances > ROWS_AT_CREATION_MAX && run.gang === undefined) {
+    const ended = { FINISHED: 0, FAILED: 0, KILLED: 0 };
+    state.arrays.put({ seq: state.tables.newSeq(), runId, started: 0, ended });
+    return;
+  }
+  for (let number = 1; number <= run.instances; number++)
+    state.instances.put({ seq: state.tables.newSeq(), ...unstarted(runId, number) });
+}
+
+export function unstarted(runId: string, number: number): Instance {
+  return { runId, number, state: "WAITING", launches: 0 };
+}
+
+/** How many instances may be launched now. */
+export function launchableCount(state: State, run: RunRow): number {
+  const wanted = state.wantedCount(run);
+  if (!state.arrays.has(run.id)) return wanted;
+  // An array grows beyond what it was admitted with, but leaves its owner room for other runs.
+  const tally = state.live.tally("runTasks");
+  const holder = holderOf(run);
+  const spare = Math.max(0, shareOf("runTasks", tally.heldByOthers(holder)) / 2 - tally.of(holder));
+  const size = tasksPerInstance(run);
+  const rows = Math.max(run.tasks / size, state.rowCountOf(run)) + Math.floor(spare / size);
+  return Math.min(wanted, rows - state.countsOf(run).RUNNING);
+}
+
+/** Yields the pending instances in launch order. The caller stores each one that it takes. */
+export function* takePending(state: State, run: RunRow): Generator<InstanceRow, undefined> {
+  yield* state.instancesOf(run).filter((instance) => instance.state === "WAITING");
+  for (let array = state.arrays.get(run.id); array; array = state.arrays.get(run.id)) {
+    const instance = takeRepeated(state, array) ?? takeUnstarted(state, run, array);
+    if (instance === undefined) return;
+    yield { ...instance, seq: state.tables.newSeq() };
+  }
+}
+
+function takeRepeated(state: State, array: ArrayRow): Instance | undefined {
+  const { runId, repeating, ended } = array;
+  if (repeating === undefined || repeating.FAILED + repeating.KILLED === 0) return undefined;
+  const [found] = state.archive.results({ runId, number: repeating.after }, "UNSUCCESSFUL", 1);
+  const result = defined(found, "an instance that is to be repeated has a result");
+  const was = result.state === "FAILED" ? "FAILED" : "KILLED";
+  state.archive.deleteResult(result);
+  state.arrays.put({
+    ...array,
+    ended: { ...ended, [was]: ended[was] - 1 },
+    repeating: { ...repeating, after: result.number, [was]: repeating[was] - 1 },
+  });
+  return requeued(state, { ...result, retriesUsed: undefined });
+}
+
+function takeUnstarted(state: State, run: RunRow, array: ArrayRow): Instance | undefined {
+  if (array.started === run.instances) return undefined;
+  return unstarted(run.id, state.arrays.put({ ...array, started: array.started + 1 }).started);
+}
+
+/** Archives the attempt that has ended, and returns the instance as pending. */
+export function requeued<Given extends Instance>(state: State, instance: Given): Given {
+  if (instance.launch) state.archive.addAttempt(instance, instance.launch);
+  return { ...instance, state: "WAITING", launch: undefined, earlierLaunches: instance.launches };
+}
+
+/** Stores an instance. One of an array leaves memory when it has ended. */
+export function saveInstance(state: State, row: InstanceRow): void {
+  const array = state.arrays.get(row.runId);
+  if (array === undefined || row.state === "WAITING" || row.state === "RUNNING") {
+    state.instances.put(row);
+    return;
+  }
+  const { seq: _, ...instance } = row;
+  state.archive.putResult(instance);
+  state.instances.delete(instanceKey(row));
+  state.arrays.put({
+    ...array,
+    ended: { ...array.ended, [row.state]: array.ended[row.state] + 1 },
+  });
+}
+
+/** Queues every instance of an ended run that has not finished successfully. */
+export function repeatUnsuccessful(state: State, run: RunRow): void {
+  for (const instance of state.instancesOf(run)) {
+    if (instance.state === "FINISHED") continue;
+    state.instances.put(requeued(state, { ...instance, retriesUsed: undefined }));
+  }
+  const array = state.arrays.get(run.id);
+  if (array === undefined) return;
+  const { FAILED, KILLED } = array.ended;
+  state.arrays.put({ ...array, repeating: { after: 0, FAILED, KILLED } });
+}

@@ -1,0 +1,44 @@
+/** A run's instances in the order of their numbers, wherever they are stored. */
+
+import type { InstanceFilter } from "../../../protocol/runs.ts";
+import type { Outcome } from "./archive.ts";
+import { unstarted } from "./instances.ts";
+import type { Instance, RunRow } from "./rows.ts";
+import type { State } from "./state.ts";
+
+interface Range {
+  readonly state?: InstanceFilter["state"];
+  readonly after?: number;
+  readonly limit: number;
+}
+
+/** Leaves out an array's instances that have never been launched, unless `state` is absent. */
+export function instancesIn(state: State, run: RunRow, range: Range): readonly Instance[] {
+  const { state: wanted, after = 0, limit } = range;
+  const found: Instance[] = state.instancesOf(run).filter((instance) => {
+    const isUnsuccessful = instance.state === "FAILED" || instance.state === "KILLED";
+    const matches =
+      wanted === undefined ||
+      (wanted === "unsuccessful" ? isUnsuccessful : instance.state === wanted);
+    return matches && instance.number > after;
+  });
+  const array = state.arrays.get(run.id);
+  if (array === undefined) return found.slice(0, limit);
+  const read = (outcome: Outcome) =>
+    state.archive.results({ runId: run.id, number: after }, outcome, limit);
+  if (wanted === undefined || wanted === "FINISHED") found.push(...read("FINISHED"));
+  if (wanted === undefined || wanted === "unsuccessful") {
+    const { repeating } = array;
+    const isRepeating = repeating && !run.stop && repeating.FAILED + repeating.KILLED > 0;
+    for (const instance of read("UNSUCCESSFUL")) {
+      if (!isRepeating || instance.number <= repeating.after) found.push(instance);
+      else if (wanted === undefined) found.push({ ...instance, state: "WAITING" });
+    }
+  }
+  if (wanted === undefined) {
+    const first = Math.max(after, array.started) + 1;
+    for (let number = first; number < first + limit && number <= run.instances; number++)
+      found.push({ ...unstarted(run.id, number), state: run.stop ? "KILLED" : "WAITING" });
+  }
+  return found.sort((a, b) => a.number - b.number).slice(0, limit);
+}
