@@ -10,6 +10,8 @@ import type { CallOptions } from "./master-client.ts";
 export interface ResourceClaim {
   /** Unique within the framework. A claim keeps its age for as long as its ID stays in the list. */
   readonly id: string;
+  /** What is waiting, for `rimrock claim list` and events. Default: the ID. */
+  readonly name?: string;
   /** One of the framework's roles. */
   readonly role: string;
   /** What each instance needs, such as `{ cpus: 8, mem: 16384 }`. Memory and disk are in MB. */

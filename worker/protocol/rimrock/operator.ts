@@ -230,6 +230,7 @@ export interface WhatIf {
   readonly tasks?: readonly WhatIfTasks[];
   readonly gone?: readonly string[];
   readonly drained?: readonly string[];
+  readonly claims?: readonly WhatIfClaim[];
 }
 
 /** `rimrock.operator.WhatIf.Quota` */
@@ -255,6 +256,14 @@ export interface WhatIfTasks {
   readonly framework?: string;
 }
 
+/** `rimrock.operator.WhatIf.Claim` */
+export interface WhatIfClaim {
+  readonly resources: string;
+  readonly count?: number;
+  readonly role?: string;
+  readonly per_agent?: number;
+}
+
 /** `rimrock.operator.WhatIfAnswer` */
 export interface WhatIfAnswer {
   readonly policy: string;
@@ -266,6 +275,7 @@ export interface WhatIfAnswer {
   readonly tasks_lost: number;
   readonly is_complete: boolean;
   readonly is_one_of_many: boolean;
+  readonly claims?: readonly WhatIfClaimed[];
 }
 
 /** `rimrock.operator.WhatIfRole` */
@@ -309,6 +319,33 @@ export interface WhatIfPlaced {
 export interface WhatIfPlace {
   readonly agent: AgentName;
   readonly count: number;
+}
+
+/** `rimrock.operator.WhatIfClaimed` */
+export interface WhatIfClaimed {
+  readonly resources: string;
+  readonly role: string;
+  readonly count: number;
+  readonly status: string;
+  readonly reason: string;
+  readonly place?: number;
+  readonly expected_start?: string;
+  readonly agent_count: number;
+  readonly agents?: readonly AgentName[];
+  readonly blocker_count: number;
+  readonly blockers?: readonly WhatIfTask[];
+  readonly victim_count: number;
+  readonly victims?: readonly WhatIfTask[];
+}
+
+/** `rimrock.operator.WhatIfTask` */
+export interface WhatIfTask {
+  readonly id: string;
+  readonly name: string;
+  readonly framework_id: string;
+  readonly role: string;
+  readonly hostname: string;
+  readonly ends?: string;
 }
 
 /** `rimrock.operator.SetPolicy` */

@@ -23,6 +23,9 @@ export interface Claim {
   readonly avoided_agents?: readonly string[];
   readonly abilities?: readonly string[];
   readonly limit_seconds?: number;
+  readonly name?: string;
+  readonly author?: string;
+  readonly user?: string;
 }
 
 /** `rimrock.sharing.Budget` */
