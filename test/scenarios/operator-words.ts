@@ -1,5 +1,5 @@
 /** Words about streams of operator events, and about what operators have changed. */
-import type { AuditRow } from "../../worker/core/state/rows.ts";
+import type { AuditRow } from "../../worker/core/state/audit-rows.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
 import { withIds } from "./raw-calls.ts";

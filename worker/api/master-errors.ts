@@ -49,6 +49,8 @@ export const frameworkErrors = {
     STREAM_ID_MISMATCH: ({ frameworkId, streamId }: Framework & { streamId: string }) =>
       `The stream ${streamId} is not the current subscription of framework ${frameworkId}. ` +
       "Subscribe again, or exit if another scheduler instance has taken over.",
+    REQUEST_INVALID: ({ problem }: { problem: string }) =>
+      `The claims and budgets were not changed: ${problem}.`,
     FRAMEWORK_INVALID: ({ problem }: { problem: string }) =>
       `The framework cannot be updated: ${problem}.`,
   }),

@@ -83,6 +83,12 @@ export const TOTALS = {
     1.5 * MB,
     "Send fewer constraints, or filter offers in the framework",
   ),
+  claims: count("claims", 6_000, "Claim only for the work that is next in each role"),
+  claimBytes: size(
+    "claims and disruption budgets",
+    6 * MB,
+    "Send fewer claims and budgets, or list fewer agents in them",
+  ),
   tasks: count("tasks, executors and operations", 75_000, END_TASKS),
   taskBytes: size(
     "stored data of executors, operations, task groups and long statuses",

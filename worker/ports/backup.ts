@@ -1,8 +1,9 @@
 /** What the edge, the directory and a master's object exchange about the store as a whole. */
 
 import type { Checked } from "../api/request.ts";
+import type { AuditRow } from "../core/state/audit-rows.ts";
 import type { Principal } from "../core/state/input.ts";
-import type { AuditRow, TableName } from "../core/state/rows.ts";
+import type { TableName } from "../core/state/rows.ts";
 import type { RelayId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 

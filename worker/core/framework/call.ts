@@ -9,7 +9,8 @@
  *
  * A call that passes gets an empty 202. Later problems arrive as events or go unreported: a REVIVE
  * or SUPPRESS that names a role the framework does not have is ignored as a whole. Only
- * UPDATE_FRAMEWORK answers with its outcome: 200, 400 or 403.
+ * UPDATE_FRAMEWORK answers with its outcome: 200, 400 or 403. A REQUEST with invalid claims, which
+ * Mesos does not have, gets 400.
  */
 
 import { isGranted } from "../../api/authorizer.ts";
@@ -17,6 +18,7 @@ import type { CallError } from "../../api/master-errors.ts";
 import type { ExecutorId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { request } from "../claim/request.ts";
 import { answerInverseOffers } from "../maintenance/inverse-offer.ts";
 import { acknowledgeOperation, reconcileOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
@@ -65,8 +67,7 @@ const handlers: { readonly [T in scheduler.CallType]: Handler | undefined } = {
   RECONCILE_OPERATIONS: (turn, framework, { reconcile_operations: call }) =>
     call && reconcileOperations(turn, framework, call),
   MESSAGE: (turn, framework, { message: call }) => call && messageToExecutor(turn, framework, call),
-  // The allocator ignores requests, as in Mesos.
-  REQUEST: () => {},
+  REQUEST: (turn, framework, { request: call }) => request(turn, framework, call?.rimrock),
   UPDATE_FRAMEWORK: (turn, framework, { update_framework: call }) =>
     call && updateFramework(turn, framework, call),
 };
@@ -101,8 +102,8 @@ export function schedulerCall(
     refuse(turn, { code: "CALL_NOT_SERVED", callType: type });
     return;
   }
-  // UPDATE_FRAMEWORK sends its own reply; other calls report their outcome as events.
-  if (type !== "UPDATE_FRAMEWORK") {
+  // These two send their own reply; other calls report their outcome as events.
+  if (type !== "UPDATE_FRAMEWORK" && type !== "REQUEST") {
     reply(turn, { type: "ACCEPTED" });
     countFor(turn, framework.value.id, "calls", type);
   }

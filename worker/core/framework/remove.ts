@@ -2,6 +2,7 @@
 
 import type { FrameworkId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
+import { dropRequests } from "../claim/request.ts";
 import { withdrawOffers } from "../offer/offer.ts";
 import { dropFilters } from "../offer/refuse.ts";
 import { endOperations } from "../operation/feedback.ts";
@@ -25,6 +26,7 @@ import { completeTask, forgetCompleted, ringOf, withStatus } from "../task/compl
 export function removeFramework(turn: Turn, framework: FrameworkRow): void {
   const { tables } = turn.state;
   withdrawOffers(turn, framework.id);
+  dropRequests(turn.state, framework.id);
   dropFilters(turn, framework.id, framework.roles);
   const portion = nextPortion(turn, framework);
   endTasks(turn, framework, portion);

@@ -18,6 +18,7 @@ import { isTenant } from "../../api/identity.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok } from "../../std/result.ts";
+import { dropClaims } from "../claim/request.ts";
 import {
   type FrameworkRequest,
   frameworkFacts,
@@ -196,6 +197,7 @@ export function replaceFacts(
   const unsuppressed = known.suppressedRoles.filter((role) => !now.suppressedRoles.includes(role));
   const left = known.roles.filter((role) => !roles.has(role));
   dropFilters(turn, known.id, left);
+  if (left.length > 0) dropClaims(state, known.id, now.roles);
   liftFilters(turn, known.id, unsuppressed);
   // New capabilities or looser constraints may allow new offers for the same roles.
   state.allocation.queueAll();

@@ -16,7 +16,8 @@ import { formatResources } from "../../resources/text.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import { appendAudit, auditText, boundedChanges } from "../state/audit-log.ts";
-import type { AuditChange, RoleRow, Rows, TableName } from "../state/rows.ts";
+import type { AuditChange } from "../state/audit-rows.ts";
+import type { RoleRow, Rows, TableName } from "../state/rows.ts";
 import { refuse, type Turn } from "../state/turn.ts";
 import { permissionError } from "./sight.ts";
 

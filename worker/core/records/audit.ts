@@ -1,6 +1,6 @@
 /** An audit entry as a record. */
 import { type AuditRecord, timeOf } from "../../protocol/records/records.ts";
-import type { AuditRow } from "../state/rows.ts";
+import type { AuditRow } from "../state/audit-rows.ts";
 
 export function auditRecord({
   seq: _,

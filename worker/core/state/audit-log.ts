@@ -6,8 +6,8 @@
 import type { CallError } from "../../api/master-errors.ts";
 import type { AuditedCommand } from "../../protocol/records/records.ts";
 import { isWorkloadCall } from "../../protocol/records/workload-calls.ts";
+import type { AuditChange, AuditRow } from "./audit-rows.ts";
 import { AUDIT_ENTRIES_MAX } from "./constants.ts";
-import type { AuditChange, AuditRow } from "./rows.ts";
 import { newSeq } from "./state.ts";
 import type { Turn } from "./turn.ts";
 

@@ -5,7 +5,7 @@ import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS } from "./constants.ts";
 import type { AgentRow, Rows, TableName } from "./rows.ts";
-import { type Tables, taskKey } from "./tables.ts";
+import { claimKey, type Tables, taskKey } from "./tables.ts";
 import { MasterUsage } from "./usage.ts";
 
 export interface DueRow {
@@ -66,6 +66,10 @@ export class Index {
   readonly inverseOffersOfFramework = this.#by("inverseOffer", (row) => row.frameworkId);
   readonly inverseAnswersOfAgent = this.#by("inverseAnswer", (row) => row.agentId);
   readonly inverseAnswersOfFramework = this.#by("inverseAnswer", (row) => row.frameworkId);
+  readonly claimsOfFramework = this.#by("claim", (row) => row.frameworkId);
+  readonly budgetsOfFramework = this.#by("budget", (row) => row.frameworkId);
+  readonly holdsOfAgent = this.#by("hold", (row) => row.agentId);
+  readonly holdsOfClaim = this.#by("hold", (row) => claimKey(row.frameworkId, row.claimId));
   readonly updatesOfTask = this.#by("update", (row) => taskKey(row.frameworkId, row.taskId));
   readonly commandsOfAgent = this.#by("command", (row) => row.agentId);
   readonly streamsOfFramework = this.#by("stream", (row) => row.frameworkId);

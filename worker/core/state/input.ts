@@ -14,7 +14,7 @@ import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type { Traced } from "../../protocol/trace.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import type { AuditChange } from "./rows.ts";
+import type { AuditChange } from "./audit-rows.ts";
 import type { MasterSettings } from "./settings.ts";
 
 /** Who is calling, and how. */

@@ -26,7 +26,9 @@ import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow, IsolationSetting } from "./access-rows.ts";
 import type { AgentConnection } from "./agent-connection.ts";
 import type { AgentService, DrainConfig } from "./agent-service.ts";
+import type { AuditRow } from "./audit-rows.ts";
 import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
+import type { BudgetRow, ClaimRow, Delivery, HoldRow, PlanRow, TaskTerms } from "./claim-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { SecretRow, SecretUse } from "./secret-rows.ts";
@@ -85,6 +87,9 @@ export interface FrameworkRow extends Row {
   readonly connection: FrameworkConnection;
   /** Its removal has begun, and goes on at `removeAtMs`. It cannot subscribe again. */
   readonly isBeingRemoved?: true;
+  /** From its last REQUEST: the roles that take backfill offers, and notices of preemption. */
+  readonly backfillRoles?: readonly string[];
+  readonly wantsNotice?: true;
 }
 
 /** An offer for the role must contain one of these sets. With no sets, any offer will do. */
@@ -168,6 +173,9 @@ export interface OfferRow extends Row {
   readonly createdMs: number;
   /** When the offer is rescinded; absent = never. */
   readonly timeoutAtMs?: number;
+  readonly delivery?: Delivery;
+  /** Marks a backfill offer, whose tasks must end by this time. */
+  readonly untilMs?: number;
 }
 
 /** A task that is not completed: staging, running, unreachable, or ended but not acknowledged. */
@@ -211,6 +219,7 @@ export interface TaskRow extends Row {
   readonly used?: TaskUse;
   /** Absent if it refers to no secret. */
   readonly secretUse?: SecretUse;
+  readonly terms?: TaskTerms;
   /** The latest kill request by an operator; `principal` is absent if anonymous. */
   readonly killedBy?: { readonly principal?: string; readonly atMs: number };
 }
@@ -342,30 +351,6 @@ export interface RoleRow extends Row {
   readonly noticeMs?: number;
 }
 
-/** The changes made by one operator call; see `operator/audit.ts`. */
-export interface AuditRow extends Row {
-  readonly atMs: number;
-  /** Absent for an anonymous caller. */
-  readonly principal?: string;
-  /** The caller's network address and the id of its credential, where known. */
-  readonly source?: string;
-  readonly credential?: string;
-  /** Why the call was refused, if it was. */
-  readonly refusal?: string;
-  /** Name of the call's type. */
-  readonly call: string;
-  readonly changes: readonly AuditChange[];
-  /** How many changes did not fit. */
-  readonly leftOut?: number;
-}
-/** `before` is absent for a new value, `after` for a removed one. */
-export interface AuditChange {
-  readonly subject: string;
-  readonly field: string;
-  readonly before?: string;
-  readonly after?: string;
-}
-
 /** A machine in the maintenance schedule. */
 export interface MachineRow extends Row {
   /** As the operator wrote them; at least one of the two is not empty. */
@@ -441,6 +426,10 @@ export interface Rows {
   hook: HookRow;
   builtIn: BuiltInRow;
   authorLimit: AuthorLimitRow;
+  claim: ClaimRow;
+  budget: BudgetRow;
+  plan: PlanRow;
+  hold: HoldRow;
   inverseOffer: InverseOfferRow;
   inverseAnswer: InverseAnswerRow;
   subscriber: SubscriberRow;
@@ -474,6 +463,10 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   hook: () => true,
   builtIn: () => true,
   authorLimit: () => true,
+  claim: () => true,
+  budget: () => true,
+  plan: () => false,
+  hold: () => false,
   inverseOffer: () => false,
   inverseAnswer: () => true,
   subscriber: () => false,

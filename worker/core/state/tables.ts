@@ -31,6 +31,10 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   operation: (row) => row.uuid,
   update: (row) => String(row.seq),
   command: (row) => String(row.seq),
+  claim: (row) => claimKey(row.frameworkId, row.id),
+  budget: (row) => claimKey(row.frameworkId, row.key),
+  plan: (row) => claimKey(row.frameworkId, row.id),
+  hold: (row) => `${row.agentId}/${claimKey(row.frameworkId, row.claimId)}`,
   offer: (row) => row.id,
   inverseOffer: (row) => row.id,
   inverseAnswer: (row) => inverseKey(row.frameworkId, row.agentId),
@@ -50,6 +54,11 @@ export function taskKey(frameworkId: string, taskId: string): string {
     latestTask.key = [frameworkId, taskId].join("/");
   }
   return latestTask.key;
+}
+
+/** For a claim, its plan, and a budget. The last part may contain "/". */
+export function claimKey(frameworkId: string, id: string): string {
+  return `${frameworkId}/${id}`;
 }
 
 export function executorKey(agentId: string, frameworkId: string, executorId: string): string {

@@ -16,6 +16,8 @@ interface Account {
   holder: Holder;
   tasks: number;
   taskBytes: number;
+  claims: number;
+  claimBytes: number;
 }
 
 export class MasterUsage {
@@ -53,6 +55,16 @@ export class MasterUsage {
           else if (after === undefined) this.#accounts.delete(row.id);
         });
         break;
+      case "claim":
+      case "budget":
+        each<Rows["claim" | "budget"]>((row, sign) => {
+          const usage = { claims: Number(table === "claim"), claimBytes: claimBytesOf(row) };
+          const account = this.#accountOf(row.frameworkId);
+          this.holdings.add(account.holder, usage, sign);
+          account.claims += sign * usage.claims;
+          account.claimBytes += sign * usage.claimBytes;
+        });
+        break;
       case "agent":
         each<Rows["agent"]>(({ total }, sign) => addReservations(this.holdings, total, sign));
         break;
@@ -86,7 +98,7 @@ export class MasterUsage {
   #accountOf(frameworkId: string): Account {
     let account = this.#accounts.get(frameworkId);
     if (account === undefined) {
-      account = { holder: undefined, tasks: 0, taskBytes: 0 };
+      account = { holder: undefined, tasks: 0, taskBytes: 0, claims: 0, claimBytes: 0 };
       this.#accounts.set(frameworkId, account);
     }
     return account;
@@ -104,12 +116,30 @@ export function usageOfFramework(
   };
 }
 
-export function taskBytesOf(task: Pick<TaskRow, "name" | "user" | "group" | "statuses">): number {
-  const { name, user = "", group, statuses } = task;
+/** About what a row takes in memory besides its texts. */
+const ROW_BYTES = 100;
+
+type ClaimParts = Pick<
+  Rows["claim"],
+  "id" | "resources" | "constraints" | "agents" | "avoidedAgents"
+>;
+
+export function claimBytesOf(row: ClaimParts | Pick<Rows["budget"], "key">): number {
+  if ("key" in row) return ROW_BYTES + row.key.length;
+  const { id, resources, constraints = "", agents = [], avoidedAgents = [] } = row;
+  const texts = [id, constraints, ...Object.keys(resources), ...agents, ...avoidedAgents];
+  return texts.reduce((sum, text) => sum + text.length + 16, ROW_BYTES);
+}
+
+export function taskBytesOf(
+  task: Pick<TaskRow, "name" | "user" | "group" | "statuses" | "terms">,
+): number {
+  const { name, user = "", group, statuses, terms } = task;
+  const termsLength = (terms?.unit?.length ?? 0) + (terms?.budget?.length ?? 0);
   // Packed statuses are short.
   const length = Array.isArray(statuses) ? statuses.reduce((sum, it) => sum + it.length, 0) : 0;
   return (
-    Math.max(0, name.length + user.length - PLAIN_NAME_LENGTH) +
+    Math.max(0, name.length + user.length + termsLength - PLAIN_NAME_LENGTH) +
     Math.max(0, length - PLAIN_STATUSES_LENGTH) +
     // After a load, each task of a group has its own list of the others.
     (group === undefined ? 0 : memorySize(group.taskIds))

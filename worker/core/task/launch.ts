@@ -14,6 +14,7 @@ import { describeResourceError, parseResources } from "../../resources/parse.ts"
 import type { Resources } from "../../resources/resource.ts";
 import { covers, notShared } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { termsOf } from "../claim/terms.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import { confinementOfLaunch } from "../facts/isolation.ts";
 import { shownState } from "../facts/task.ts";
@@ -211,6 +212,7 @@ export function addTask(
     readonly resources: Resources;
     readonly executorId: ExecutorId;
     readonly hasOwnExecutor?: boolean;
+    readonly isInCustomGroup?: boolean;
     readonly secretUse?: SecretUse;
     readonly group?: TaskRow["group"] & { readonly run: number };
   },
@@ -222,6 +224,8 @@ export function addTask(
   state.cold.put("taskBody", seq, encodeJson("mesos.v1.TaskInfo", withRole(task, pool.role)));
   const user = task.command?.user || task.executor?.command?.user;
   const { traceparent } = turn.principal;
+  const isLimitEnforced = !hasOwnExecutor && !facts.isInCustomGroup;
+  const terms = termsOf(task, { nowMs: turn.nowMs, isLimitEnforced });
   state.tables.task.put({
     seq,
     frameworkId: framework.id,
@@ -233,6 +237,7 @@ export function addTask(
     executorId,
     ...(hasOwnExecutor === true && { hasOwnExecutor }),
     ...(secretUse && { secretUse }),
+    ...(terms && { terms }),
     group: group && { executorId, taskIds: group.taskIds },
     name: task.name,
     ...(user && { user }),
@@ -412,9 +417,10 @@ function addGroup(turn: Turn, framework: FrameworkRow, group: ValidGroup, pool: 
   addExecutor(turn, framework, executor, pool);
   const taskIds = tasks.map(({ info }) => info.task_id.value as TaskId);
   const run = newSeq(turn.state);
+  const isInCustomGroup = executor.info.type !== "DEFAULT";
+  const common = { pool, executorId, isInCustomGroup, group: { executorId, taskIds, run } };
   for (const { info, resources: own, secretUse } of tasks) {
-    const place = { executorId, taskIds, run };
-    addTask(turn, framework, info, { pool, resources: own, executorId, secretUse, group: place });
+    addTask(turn, framework, info, { ...common, resources: own, secretUse });
   }
   enqueueNumbered(
     turn,

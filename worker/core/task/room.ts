@@ -22,8 +22,11 @@ export function overShares(
   const { holdings } = turn.state.index.usage;
   const holder = authorField(turn).author ?? framework.principal;
   let taskBytes = isGroup ? tasks.length * memorySize(tasks.map((it) => it.task_id.value)) : 0;
-  for (const { name, command, executor: own } of tasks)
-    taskBytes += taskBytesOf({ name, user: command?.user || own?.command?.user, statuses: [] });
+  for (const { name, command, executor: own, rimrock_terms } of tasks) {
+    const terms = rimrock_terms && { unit: rimrock_terms.unit, budget: rimrock_terms.budget };
+    const user = command?.user || own?.command?.user;
+    taskBytes += taskBytesOf({ name, user, statuses: [], terms });
+  }
   const isNew = executor?.isNew === true;
   if (isNew) taskBytes += encodeJson("mesos.v1.ExecutorInfo", executor.info).length;
   return holdings.refusal(holder, { tasks: tasks.length + Number(isNew), taskBytes });

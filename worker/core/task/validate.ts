@@ -18,6 +18,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { formatResources } from "../../resources/text.ts";
 import { describeError, type ErrorOf } from "../../std/error-table.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { validateTerms } from "../claim/terms.ts";
 import type { Pool } from "../offer/offer.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -41,6 +42,7 @@ export function validateTaskItself(
     validateId(state, framework, task) ??
     validateAgent(task, pool) ??
     validateTimes(task) ??
+    validateTerms(task) ??
     validateChecks(task) ??
     validateAgentRunsChecks(task, pool);
   if (failure !== undefined) return err(failure);

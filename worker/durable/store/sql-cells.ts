@@ -12,6 +12,8 @@ const tables: { readonly [T in CellTable]: Table | undefined } = {
   stream: undefined,
   offer: undefined,
   update: undefined,
+  plan: undefined,
+  hold: undefined,
   inverseOffer: undefined,
   subscriber: undefined,
   relayWatch: undefined,

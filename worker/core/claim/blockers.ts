@@ -1,0 +1,27 @@
+/** Which tasks a hold waits for, and when they end. */
+
+import { subtract } from "../../resources/algebra.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { HoldRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+
+/** Later than any time limit, but before `NEVER`. */
+export const UNKNOWN = Number.MAX_SAFE_INTEGER;
+export const NEVER = Number.POSITIVE_INFINITY;
+
+/** When the task frees its resources. The planner learns the end of a task only from here. */
+export function endMsOf({ terms }: TaskRow): number {
+  return terms?.endsMs ?? (terms?.endless ? NEVER : UNKNOWN);
+}
+
+/** The tasks that have something that the hold lacks, soonest end first. Not all need to end. */
+export function blockersOf(state: MasterState, hold: HoldRow): readonly TaskRow[] {
+  const lacking = new Set(subtract(hold.wanted, hold.resources).map(({ name }) => name));
+  const latestMs = hold.readyMs ?? UNKNOWN;
+  return state.index
+    .tasksOfAgent(hold.agentId)
+    .filter((task) => holdsResources(task) && endMsOf(task) <= latestMs)
+    .filter(({ resources }) => resources.some(({ name }) => lacking.has(name)))
+    .sort((a, b) => endMsOf(a) - endMsOf(b));
+}

@@ -1,0 +1,156 @@
+/** Checks a REQUEST. Errors are sentences without a full stop. */
+
+import { type Ability, AGENT_FEATURES } from "../../protocol/abilities.ts";
+import type * as sharing from "../../protocol/rimrock/sharing.ts";
+import { encodeJson } from "../../protocol/wire/json.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { formatNumber } from "../../std/readable.ts";
+import { err, ok, type Result } from "../../std/result.ts";
+import { checkConstraints, describeConstraintsError } from "../facts/offer-constraints.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { FrameworkRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimBytesOf } from "../state/usage.ts";
+
+export type AskedClaim = Omit<
+  ClaimRow,
+  "seq" | "frameworkId" | "position" | "createdMs" | "ticket"
+>;
+
+/** The most agents that one claim holds. */
+export const CLAIM_AGENTS_MAX = 1_000;
+const COUNT_MAX = 100_000;
+const KINDS_MAX = 16;
+const AMOUNT_MAX = 1e9;
+const LIMIT_SECONDS_MAX = 10 * 365 * 86_400;
+/** For ids of claims and agents, keys of budgets, units, and names of resources. */
+export const NAME_LENGTH_MAX = 512;
+const LISTED_AGENTS_MAX = 10_000;
+const CONSTRAINTS_LENGTH_MAX = 16_000;
+const ABILITIES: readonly Ability[] = [...AGENT_FEATURES, "any_image"];
+
+export function validateRequests(
+  state: MasterState,
+  framework: FrameworkRow,
+  { claims = [], budgets = [], backfill_roles = [] }: sharing.Requests,
+): Result<readonly AskedClaim[], string> {
+  const roles = new Set(framework.roles);
+  const foreign = backfill_roles.find((role) => !roles.has(role));
+  if (foreign !== undefined) return err(`backfill_roles has ${notSubscribed(foreign)}`);
+  const ids = claims.map(({ id }) => id);
+  const keys = budgets.map(({ key }) => key);
+  const { holdings } = state.index.usage;
+  const known = state.index.claimsOfFramework(framework.id);
+  const problem =
+    holdings.refusal(framework.principal, { claims: claims.length - known.length }) ??
+    checkNames("claim id", ids) ??
+    checkNames("budget key", keys);
+  if (problem !== undefined) return err(problem);
+  const asked: AskedClaim[] = [];
+  for (const claim of claims) {
+    const read = roles.has(claim.role) ? readClaim(claim) : err(`has ${notSubscribed(claim.role)}`);
+    if (!read.ok) return err(`claim '${claim.id}' ${read.error}`);
+    asked.push(read.value);
+  }
+  const before = [...known, ...state.index.budgetsOfFramework(framework.id)];
+  const claimBytes = bytesOf([...asked, ...budgets]) - bytesOf(before);
+  const full = holdings.refusal(framework.principal, { claimBytes });
+  return full === undefined ? ok(asked) : err(full);
+}
+
+function bytesOf(rows: readonly (AskedClaim | sharing.Budget)[]): number {
+  return rows.reduce((sum, row) => sum + claimBytesOf(row), 0);
+}
+
+function notSubscribed(role: string): string {
+  return `the role '${role.slice(0, NAME_LENGTH_MAX)}', which is not one of the framework's roles; add it with UPDATE_FRAMEWORK first`;
+}
+
+function checkNames(what: string, names: readonly string[]): string | undefined {
+  const seen = new Set<string>();
+  for (const name of names) {
+    if (!isName(name)) return `a ${what} must have 1 to ${NAME_LENGTH_MAX} characters`;
+    if (seen.has(name)) return `the ${what} '${name}' is listed twice`;
+    seen.add(name);
+  }
+  return undefined;
+}
+
+function isName(name: string): boolean {
+  return name.length > 0 && name.length <= NAME_LENGTH_MAX;
+}
+
+/** The error continues "claim 'ID' ". */
+export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
+  const { id, role, count = 1, per_agent, together, limit_seconds } = claim;
+  const { agents = [], avoided_agents = [], abilities = [] } = claim;
+  const problem = checkNumbers(claim) ?? checkAgents(claim);
+  if (problem !== undefined) return err(problem);
+  const unknown = abilities.find((name) => !ABILITIES.some((each) => each === name));
+  if (unknown !== undefined)
+    return err(`has the unknown ability '${unknown.slice(0, 64)}'; use ${ABILITIES.join(", ")}`);
+  const resources = readResources(claim.resources ?? {});
+  if (!resources.ok) return resources;
+  const constraints = readConstraints(claim);
+  if (!constraints.ok) return constraints;
+  return ok({
+    id,
+    role,
+    count,
+    resources: resources.value,
+    ...(per_agent !== undefined && { perAgent: per_agent }),
+    ...(together && { together }),
+    ...(constraints.value !== undefined && { constraints: constraints.value }),
+    ...(agents.length > 0 && { agents }),
+    ...(avoided_agents.length > 0 && { avoidedAgents: avoided_agents }),
+    ...(abilities.length > 0 && { abilities: ABILITIES.filter((it) => abilities.includes(it)) }),
+    ...(limit_seconds !== undefined && { limitMs: Math.ceil(limit_seconds * 1_000) }),
+  });
+}
+
+function checkNumbers(claim: sharing.Claim): string | undefined {
+  const { count = 1, per_agent, together, limit_seconds: limit } = claim;
+  for (const [field, value = 1] of Object.entries({ count, per_agent })) {
+    if (!Number.isInteger(value) || value < 1 || value > COUNT_MAX)
+      return `has ${field} ${value}; use a whole number from 1 to ${formatNumber(COUNT_MAX)}`;
+  }
+  if (limit !== undefined && !(limit > 0 && limit <= LIMIT_SECONDS_MAX))
+    return `has limit_seconds ${limit}; use a number above 0 and up to 10 years, or omit it`;
+  const agents = Math.ceil(count / (per_agent ?? count));
+  if (!together || agents <= CLAIM_AGENTS_MAX) return undefined;
+  return `needs ${formatNumber(agents)} agents at once, but a gang may use at most ${formatNumber(CLAIM_AGENTS_MAX)}; lower count or raise per_agent`;
+}
+
+function checkAgents({ agents = [], avoided_agents = [] }: sharing.Claim): string | undefined {
+  if (agents.length + avoided_agents.length > LISTED_AGENTS_MAX)
+    return `lists more than ${formatNumber(LISTED_AGENTS_MAX)} agents; use constraints instead`;
+  if (!agents.every(isName) || !avoided_agents.every(isName))
+    return `lists an agent id that does not have 1 to ${NAME_LENGTH_MAX} characters`;
+  const avoided = new Set(avoided_agents);
+  const both = agents.find((id) => avoided.has(id));
+  return both && `has the agent ${both} in both agents and avoided_agents; remove one of them`;
+}
+
+function readResources(amounts: Readonly<Record<string, number>>): Result<Quantities, string> {
+  const entries = Object.entries(amounts);
+  if (entries.length > KINDS_MAX) return err(`names more than ${KINDS_MAX} resources`);
+  for (const [name, amount] of entries) {
+    if (!isName(name) || name === "__proto__") return err("has a resource with an invalid name");
+    if (name === "ports") return err("asks for ports; claim only amounts, such as cpus and mem");
+    if (amount !== 0 && !(amount >= 0.001 && amount <= AMOUNT_MAX))
+      return err(`asks for ${amount} ${name}; use 0.001 to ${formatNumber(AMOUNT_MAX)}`);
+  }
+  const wanted = entries.filter(([, amount]) => amount > 0).sort(([a], [b]) => (a < b ? -1 : 1));
+  if (wanted.length === 0) return err("asks for no resources; set an amount, such as cpus: 1");
+  return ok(Object.fromEntries(wanted.map(([name, amount]) => [name, Math.round(amount * 1_000)])));
+}
+
+function readConstraints({ role, constraints }: sharing.Claim): Result<string | undefined, string> {
+  if (constraints === undefined) return ok(undefined);
+  const message = { role_constraints: { [role]: constraints } };
+  const text = encodeJson("mesos.v1.scheduler.OfferConstraints", message);
+  if (text.length > CONSTRAINTS_LENGTH_MAX)
+    return err(`has constraints of more than ${formatNumber(CONSTRAINTS_LENGTH_MAX)} characters`);
+  const fault = checkConstraints(message, text);
+  return fault ? err(`has invalid constraints. ${describeConstraintsError(fault)}`) : ok(text);
+}

@@ -1,0 +1,110 @@
+/** The rows of claims (docs/decisions/0031-claims.md). A cluster without claims has none. */
+
+import type { Ability } from "../../protocol/abilities.ts";
+import type { AgentId, FrameworkId } from "../../protocol/ids.ts";
+import type { Quantities, Resources } from "../../resources/resource.ts";
+import type { Row } from "../../std/table.ts";
+
+/** What a framework is waiting for. */
+export interface ClaimRow extends Row {
+  readonly frameworkId: FrameworkId;
+  readonly id: string;
+  readonly role: string;
+  /** Ascends in the order of the framework's list. */
+  readonly position: number;
+  readonly createdMs: number;
+  /** Lower numbers are served first. Drawn when it enters the line, and when sent to the back. */
+  readonly ticket?: number;
+  readonly count: number;
+  /** Thousandths, for each instance. */
+  readonly resources: Quantities;
+  /** The most instances on one agent; absent = any number. */
+  readonly perAgent?: number;
+  /** A gang: it is offered only when all instances fit. */
+  readonly together?: true;
+  /** OfferConstraints for its role as wire JSON, known to be valid. */
+  readonly constraints?: string;
+  /** Ids of the only agents that it may use; absent = any. */
+  readonly agents?: readonly string[];
+  readonly avoidedAgents?: readonly string[];
+  readonly abilities?: readonly Ability[];
+  /** The time limit of its tasks. */
+  readonly limitMs?: number;
+}
+
+/** A disruption budget: `keep` healthy tasks of the framework with this key must stay. */
+export interface BudgetRow extends Row {
+  readonly frameworkId: FrameworkId;
+  readonly key: string;
+  readonly keep: number;
+}
+
+/** What a task has promised or asked for at its launch. */
+export interface TaskTerms {
+  /** No claim waits for it to end. */
+  readonly endless?: true;
+  /** The framework's tasks with the same unit are preempted together. */
+  readonly unit?: string;
+  /** The key of its `BudgetRow`. */
+  readonly budget?: string;
+  /** When its time limit ends, counted from its launch. Custom executors enforce no limit. */
+  readonly endsMs?: number;
+}
+
+/** Marks an offer that delivers room for `instances` of a claim, as one of `offers` offers. */
+export interface Delivery {
+  readonly claimId: string;
+  readonly instances: number;
+  readonly offers: number;
+}
+
+/** Why a claim holds nothing. Amounts are thousandths. */
+export type ClaimObstacle =
+  /** Even empty, the `agents` that it may use have room for only `instances`. */
+  | { readonly type: "TOO_LARGE"; readonly agents: number; readonly instances: number }
+  /** `role` is the top-level role. `taken`: by endless tasks, reservations and earlier claims. */
+  | ({ readonly type: "QUOTA_LIMIT"; readonly limit: number } & Shortage)
+  /** The rest of the cluster's `total` is guaranteed to other roles, or `taken` as above. */
+  | ({ readonly type: "QUOTA_HEADROOM"; readonly total: number } & Shortage)
+  /** Earlier claims, endless tasks and agents out of service leave room for only `instances`. */
+  | { readonly type: "NO_ROOM"; readonly instances: number };
+
+interface Shortage {
+  readonly role: string;
+  readonly kind: string;
+  readonly wanted: number;
+  readonly taken: number;
+}
+
+/** The planner's notes on a claim (volatile). */
+export interface PlanRow extends Row {
+  readonly frameworkId: FrameworkId;
+  /** The claim's id. */
+  readonly id: string;
+  readonly obstacle?: ClaimObstacle | undefined;
+  /** Instances in outstanding offers. */
+  readonly offered: number;
+  /** Instances whose offers were accepted, until the framework lowers the count or `servedMs`. */
+  readonly served: number;
+  readonly servedMs?: number | undefined;
+  /** Deliveries in a row that were declined or not answered, and the end of the pause after one. */
+  readonly declines: number;
+  readonly pausedMs?: number | undefined;
+  /** While it holds: when to look for other agents, unless it makes progress first. */
+  readonly stalledMs?: number | undefined;
+}
+
+/** A claim's part of one agent (volatile). The holds of a claim cover all that it waits for. */
+export interface HoldRow extends Row {
+  readonly frameworkId: FrameworkId;
+  readonly claimId: string;
+  readonly role: string;
+  readonly agentId: AgentId;
+  readonly instances: number;
+  /** What these instances need. */
+  readonly wanted: Resources;
+  /** The part of `wanted` that is free and set aside. It counts as allocated to the role. */
+  readonly resources: Resources;
+  /** When time limits will have freed all of `wanted`: 0 if nothing blocks, absent if unknown. */
+  readonly readyMs?: number | undefined;
+}
