@@ -1,0 +1,308 @@
+/**
+ * Chooses the tasks to preempt for one claim. It knows no rows: `candidates.ts` describes them.
+ *
+ * 1. The result makes room for the whole claim, or there is no result.
+ * 2. Every victim is needed: without any one of them, the claim would not fit.
+ * 3. No budget loses more than it can spare.
+ * 4. Every victim's role is above its guarantee even if that victim goes last. So a victim's
+ *    successor is not within the guarantee, and cannot preempt in return.
+ *
+ * The best choice is a knapsack problem. This takes the cheapest next instance again and again: by
+ * priority, then by tasks per instance, then by work lost. Then it puts back whoever is not needed.
+ */
+
+import { addQuantities, quantityOf, subtractQuantities } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+
+/** Tasks that are preempted together, or a single task. */
+export interface Unit {
+  /** Lower goes first. */
+  readonly priority: number;
+  readonly tasks: number;
+  /** The work that would be lost, in any one measure. */
+  readonly lost: number;
+  /** By agent: what the claim could use once the unit has ended. */
+  readonly frees: ReadonlyMap<string, Quantities>;
+  /** By budget: how many of its healthy members are in the unit. */
+  readonly disrupts: ReadonlyMap<string, number>;
+  /** By top-level role: what the unit adds to its quota consumption. */
+  readonly consumes: ReadonlyMap<string, Quantities>;
+}
+
+export interface Shortage<U extends Unit> {
+  /** What each instance needs. */
+  readonly shape: Quantities;
+  readonly count: number;
+  readonly perAgent: number;
+  /** The agents that the claim may use, with what it has there without further victims. */
+  readonly room: ReadonlyMap<string, Quantities>;
+  readonly units: readonly U[];
+  /** By budget: how many more healthy members may go. Absent: any number. */
+  readonly spare: ReadonlyMap<string, number>;
+  /** By top-level role and guaranteed kind: consumption less guarantee, which may be negative. */
+  readonly excess: ReadonlyMap<string, Quantities>;
+}
+
+export interface Choice<U extends Unit> {
+  readonly victims: readonly U[];
+  /** By agent: how many instances go there. They add up to the claim's count. */
+  readonly places: ReadonlyMap<string, number>;
+}
+
+/** The victims that make room for more instances on one agent. */
+interface Option<U> {
+  readonly units: readonly U[];
+  /** Compared in order; lower is better. */
+  readonly cost: readonly [priority: number, tasks: number, lost: number];
+}
+
+export function chooseVictims<U extends Unit>(shortage: Shortage<U>): Choice<U> | undefined {
+  const draft = new Draft(shortage);
+  const unitsOn = new Map<string, U[]>();
+  for (const unit of shortage.units.toSorted(inOrderOfLoss)) {
+    for (const agent of unit.frees.keys()) {
+      if (!shortage.room.has(agent)) continue;
+      const units = unitsOn.get(agent) ?? [];
+      units.push(unit);
+      unitsOn.set(agent, units);
+    }
+  }
+  const line = new Line<U>();
+  const optionOn = (agent: string) => bestOption(draft, agent, unitsOn.get(agent) ?? []);
+  for (const agent of unitsOn.keys()) line.set(agent, optionOn(agent));
+  while (draft.missing() > 0) {
+    const first = line.take();
+    if (first === undefined) return undefined;
+    // Victims on other agents may have used up a budget since.
+    const option = optionOn(first.agent);
+    if (option === undefined || compareCosts(option, first.option) > 0) {
+      line.set(first.agent, option);
+      continue;
+    }
+    for (const unit of option.units) draft.add(unit);
+    const touched = new Set(option.units.flatMap(({ frees }) => [...frees.keys()]));
+    for (const agent of touched) line.set(agent, optionOn(agent));
+  }
+  putBack(draft, [...draft.victims], () => draft.missing() <= 0);
+  return { victims: [...draft.victims], places: draft.places() };
+}
+
+function inOrderOfLoss(a: Unit, b: Unit): number {
+  return a.priority - b.priority || a.tasks - b.tasks || a.lost - b.lost;
+}
+
+function compareCosts({ cost: a }: Option<Unit>, { cost: b }: Option<Unit>): number {
+  return a[0] - b[0] || a[1] - b[1] || a[2] - b[2];
+}
+
+/** Tries the units with the least loss first, and the largest first. Leaves the draft as it was. */
+function bestOption<U extends Unit>(
+  draft: Draft<U>,
+  agent: string,
+  units: readonly U[],
+): Option<U> | undefined {
+  if (draft.missing() <= 0) return undefined;
+  const left = units.filter((unit) => !draft.victims.has(unit));
+  const sizes = new Map(left.map((unit) => [unit, draft.helpOf(unit, agent) / unit.tasks]));
+  const bySize = left.toSorted(
+    (a, b) => a.priority - b.priority || (sizes.get(b) ?? 0) - (sizes.get(a) ?? 0),
+  );
+  const [first, second] = [optionInOrder(draft, agent, left), optionInOrder(draft, agent, bySize)];
+  return first && second && compareCosts(second, first) < 0 ? second : (first ?? second);
+}
+
+function optionInOrder<U extends Unit>(
+  draft: Draft<U>,
+  agent: string,
+  order: readonly U[],
+): Option<U> | undefined {
+  const [fitted, missing] = [draft.fitsOn(agent), draft.missing()];
+  const isEnough = () => draft.fitsOn(agent) > fitted;
+  const added: U[] = [];
+  for (const unit of order) {
+    if (isEnough()) break;
+    if (draft.helpOf(unit, agent) === 0 || !draft.allows(unit)) continue;
+    draft.add(unit);
+    added.push(unit);
+  }
+  const isFound = isEnough();
+  const units = isFound ? putBack(draft, added, isEnough) : added;
+  const gain = missing - Math.max(0, draft.missing());
+  for (const unit of units) draft.remove(unit);
+  if (!isFound) return undefined;
+  const each = (measure: "tasks" | "lost") =>
+    units.reduce((sum, it) => sum + it[measure], 0) / gain;
+  const priority = units.reduce((most, it) => Math.max(most, it.priority), -Infinity);
+  return { units, cost: [priority, each("tasks"), each("lost")] };
+}
+
+/** Spares the most valuable units first, and returns those that remain. */
+function putBack<U extends Unit>(
+  draft: Draft<U>,
+  units: readonly U[],
+  isEnough: () => boolean,
+): U[] {
+  return units
+    .toSorted((a, b) => inOrderOfLoss(b, a))
+    .filter((unit) => {
+      draft.remove(unit);
+      if (isEnough()) return false;
+      draft.add(unit);
+      return true;
+    });
+}
+
+/** A set of victims, and what follows from it. */
+class Draft<U extends Unit> {
+  readonly victims = new Set<U>();
+  readonly #shortage: Shortage<U>;
+  readonly #needs: readonly (readonly [kind: string, thousandths: number])[];
+  readonly #room: Map<string, Quantities>;
+  readonly #spare: Map<string, number>;
+  /** By top-level role with a guarantee. */
+  readonly #losses = new Map<string, Loss>();
+  #fitted = 0;
+
+  constructor(shortage: Shortage<U>) {
+    this.#shortage = shortage;
+    this.#needs = Object.entries(shortage.shape).filter(([, thousandths]) => thousandths > 0);
+    this.#room = new Map(shortage.room);
+    this.#spare = new Map(shortage.spare);
+    for (const [top, excess] of shortage.excess) this.#losses.set(top, new Loss(excess));
+    for (const agent of this.#room.keys()) this.#fitted += this.fitsOn(agent);
+  }
+
+  /** How many instances do not fit yet; negative if more would fit. */
+  missing(): number {
+    return this.#shortage.count - this.#fitted;
+  }
+
+  fitsOn(agent: string): number {
+    const room = this.#room.get(agent) ?? {};
+    let fits = Math.min(this.#shortage.perAgent, this.#shortage.count);
+    for (const [kind, need] of this.#needs)
+      fits = Math.min(fits, Math.floor(quantityOf(room, kind) / need));
+    return fits;
+  }
+
+  /** What the unit frees of the kinds that the agent's next instance lacks, in instances. */
+  helpOf(unit: U, agent: string): number {
+    const [room = {}, frees = {}] = [this.#room.get(agent), unit.frees.get(agent)];
+    const next = this.fitsOn(agent) + 1;
+    if (next > this.#shortage.perAgent) return 0;
+    let help = 0;
+    for (const [kind, need] of this.#needs) {
+      if (quantityOf(room, kind) < next * need)
+        help += Math.min(quantityOf(frees, kind) / need, Math.max(1, this.missing()));
+    }
+    return help;
+  }
+
+  allows({ disrupts, consumes }: U): boolean {
+    for (const [key, count] of disrupts) if (count > (this.#spare.get(key) ?? count)) return false;
+    for (const [top, used] of consumes)
+      if (this.#losses.get(top)?.allows(used) === false) return false;
+    return true;
+  }
+
+  add(unit: U): void {
+    this.victims.add(unit);
+    this.#count(unit, 1);
+  }
+
+  remove(unit: U): void {
+    this.victims.delete(unit);
+    this.#count(unit, -1);
+  }
+
+  /** The victims' agents are filled first, so that none of them goes for nothing. */
+  places(): ReadonlyMap<string, number> {
+    const vacated = [...this.victims].flatMap(({ frees }) => [...frees.keys()]);
+    const places = new Map<string, number>();
+    let left = this.#shortage.count;
+    for (const agent of new Set([...vacated, ...this.#room.keys()])) {
+      const count = this.#room.has(agent) ? Math.min(left, this.fitsOn(agent)) : 0;
+      if (count > 0) places.set(agent, count);
+      left -= count;
+    }
+    return places;
+  }
+
+  #count({ frees, disrupts, consumes }: U, sign: 1 | -1): void {
+    for (const [agent, freed] of frees) {
+      const room = this.#room.get(agent);
+      if (room === undefined) continue;
+      this.#fitted -= this.fitsOn(agent);
+      this.#room.set(agent, (sign > 0 ? addQuantities : subtractQuantities)(room, freed));
+      this.#fitted += this.fitsOn(agent);
+    }
+    for (const [key, count] of disrupts) {
+      const spare = this.#spare.get(key);
+      if (spare !== undefined) this.#spare.set(key, spare - sign * count);
+    }
+    for (const [top, used] of consumes) this.#losses.get(top)?.count(used, sign);
+  }
+}
+
+/** What one role with a guarantee loses. Amounts are in the order of the guaranteed kinds. */
+class Loss {
+  readonly #kinds: readonly string[];
+  readonly #excess: number[];
+  /** Its victims by size: many tasks have few sizes. */
+  readonly #sizes = new Map<string, { readonly size: readonly number[]; count: number }>();
+
+  constructor(excess: Quantities) {
+    this.#kinds = Object.keys(excess);
+    this.#excess = Object.values(excess);
+  }
+
+  /** Each victim must lie partly above the guarantee, or use no guaranteed kind. */
+  allows(used: Quantities): boolean {
+    const added = this.#sizeOf(used);
+    const after = this.#excess.map((excess, at) => excess - (added[at] ?? 0));
+    const isAbove = (size: readonly number[]): boolean =>
+      size.every((amount) => amount === 0) ||
+      size.some((amount, at) => amount > 0 && (after[at] ?? 0) + amount > 0);
+    return isAbove(added) && [...this.#sizes.values()].every(({ size }) => isAbove(size));
+  }
+
+  count(used: Quantities, sign: 1 | -1): void {
+    const size = this.#sizeOf(used);
+    for (const [at, amount] of size.entries())
+      this.#excess[at] = (this.#excess[at] ?? 0) - sign * amount;
+    const key = size.join();
+    const count = (this.#sizes.get(key)?.count ?? 0) + sign;
+    if (count === 0) this.#sizes.delete(key);
+    else this.#sizes.set(key, { size, count });
+  }
+
+  #sizeOf(used: Quantities): readonly number[] {
+    return this.#kinds.map((kind) => quantityOf(used, kind));
+  }
+}
+
+/** The agents by the cost of their options, the cheapest last. */
+class Line<U extends Unit> {
+  readonly #entries: { readonly agent: string; readonly option: Option<U> }[] = [];
+  /** Other entries of an agent are outdated. */
+  readonly #current = new Map<string, Option<U> | undefined>();
+
+  set(agent: string, option: Option<U> | undefined): void {
+    this.#current.set(agent, option);
+    if (option === undefined) return;
+    let [low, high] = [0, this.#entries.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (compareCosts(this.#entries[middle]?.option ?? option, option) > 0) low = middle + 1;
+      else high = middle;
+    }
+    this.#entries.splice(low, 0, { agent, option });
+  }
+
+  take(): { readonly agent: string; readonly option: Option<U> } | undefined {
+    for (;;) {
+      const entry = this.#entries.pop();
+      if (entry === undefined || this.#current.get(entry.agent) === entry.option) return entry;
+    }
+  }
+}
