@@ -8,10 +8,15 @@ const FOUR_CPUS = { resources: resources("cpus:4") };
 
 function serve(items, offers = [offer("a", "", FOUR_CPUS)]) {
   const seen = { requested: [], launched: [], reasons: [], revived: new Set() };
-  const session = { frameworkId: "F", revive: (role) => seen.revived.add(role) };
+  const session = {
+    frameworkId: "F",
+    revive: (role) => seen.revived.add(role),
+    batch: { nowMs: 0, deliveries: new Map(), unused: new Set() },
+    claims: { launched() {} },
+  };
   launchQueue(session, poolOf(offers), {
     items,
-    needsOf: ({ cpus }) => ({ role: "web", parts: [{ scalars: { cpus } }] }),
+    pendingOf: ({ id, cpus }) => ({ id, needs: { role: "web", parts: [{ scalars: { cpus } }] } }),
     request({ id, count = 1, bytes = 0, isWithdrawn, peers }) {
       seen.requested.push(id);
       const launch = ({ site }) => {

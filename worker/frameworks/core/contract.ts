@@ -6,7 +6,8 @@
  *    handled it. An update may therefore arrive twice.
  * 3. If a call or an event may have been lost, DISCONNECTED and SUBSCRIBED follow, and the core
  *    reconciles. An object that merely slept has lost nothing.
- * 4. A step that receives offers accepts or declines all of them.
+ * 4. A step that receives offers accepts or declines all of them, except for the first part of a
+ *    claim's delivery (`batches.ts`).
  */
 
 import type { Author, Identity } from "../../api/identity.ts";
@@ -104,7 +105,8 @@ export interface Outcome<K extends Kinds> {
 export type Effect<K extends Kinds> =
   /**
    * A scheduler call; the host adds the framework's id. For an ACCEPT, `authors` has an entry for
-   * each operation. A task that its author may no longer run ends as TASK_ERROR.
+   * each operation, and for a REQUEST one for each claim. A task that its author may no longer run
+   * ends as TASK_ERROR.
    */
   | { readonly type: "CALL"; readonly call: scheduler.Call; readonly authors?: readonly Author[] }
   | { readonly type: "NOTIFY"; readonly notice: K["notice"] }

@@ -1,6 +1,6 @@
 /**
  * Launches pending work on a batch of offers, in order and within a budget of bytes. Work that does
- * not fit holds up no other.
+ * not fit holds up no other, until the master holds resources for its claim (`claims.ts`).
  */
 
 import { REQUEST_BYTES } from "../../protocol/limits.ts";
@@ -14,18 +14,23 @@ import type { Verdict } from "../../sdk/placement/reasons.ts";
 import { Spread } from "../../sdk/placement/spread.ts";
 import { defined } from "../../std/assert.ts";
 import type { Author } from "./contract.ts";
-import type { Session } from "./session.ts";
+import { type Pending, shapeOf } from "./pending.ts";
+import type { OpenBatch, Session } from "./session.ts";
 
 /** What one step launches: each task carries its own copy of its files. */
 const STEP_BYTES = REQUEST_BYTES / 2;
 /** A task's ids and resources, roughly. This also keeps a step below TASKS_PER_CALL. */
 const TASK_BYTES = 1_000;
 
+/** For a launch on a backfill offer to reach the master. */
+const BACKFILL_MARGIN_MS = 1_000;
+
 /** A framework's pending work. */
 export interface Queue<Item> {
   /** In launch order. */
   readonly items: Iterable<Item>;
-  needsOf(item: Item): Needs;
+  /** As the hook `wishes` states it. */
+  pendingOf(item: Item): Pending;
   /** Called only if the item may fit. Undefined: it is no longer pending. */
   request(item: Item): LaunchRequest | undefined;
   /** The item stays pending, for a reason that the master's list of agents does not show. */
@@ -68,12 +73,14 @@ export function launchQueue<Item>(
   queue: Queue<Item>,
 ): void {
   const searches = new Map<string, Search>();
+  const { batch } = session;
   let bytesLeft = STEP_BYTES;
 
   /** False if the budget was spent first. The offers that are left must then come again. */
-  function serve(item: Item, needs: Needs): boolean {
+  function serve(item: Item, pending: Pending): boolean {
+    const { id, needs } = pending;
     if (bytesLeft <= 0) return false;
-    const size = JSON.stringify(needs);
+    const size = shapeOf(needs);
     let search = searches.get(size);
     if (!search?.isUnmet) {
       const request = queue.request(item);
@@ -88,6 +95,8 @@ export function launchQueue<Item>(
         if (placement) {
           const { operation, author, tasks, bytes } = request.launch(placement, frameworkId);
           pool.launch(placement, operation, author);
+          batch.unused.delete(id);
+          session.claims.launched(pending, batch.nowMs);
           bytesLeft -= bytes + tasks * TASK_BYTES;
         } else search.isUnmet = true;
       }
@@ -97,10 +106,25 @@ export function launchQueue<Item>(
     return true;
   }
 
-  for (const item of queue.items) {
-    const needs = queue.needsOf(item);
-    if (!serve(item, needs)) session.revive(needs.role);
+  for (const item of deliveredFirst(queue, batch)) {
+    const pending = queue.pendingOf(item);
+    if (!endsInTime(pending, batch) || serve(item, pending)) continue;
+    batch.unused.delete(pending.id);
+    session.revive(pending.needs.role);
   }
+}
+
+function deliveredFirst<Item>(queue: Queue<Item>, { deliveries }: OpenBatch): Iterable<Item> {
+  if (deliveries.size === 0) return queue.items;
+  const first: Item[] = [];
+  const rest: Item[] = [];
+  for (const item of queue.items)
+    (deliveries.has(queue.pendingOf(item).id) ? first : rest).push(item);
+  return first.concat(rest);
+}
+
+function endsInTime({ limitSeconds = Infinity }: Pending, { nowMs, untilMs }: OpenBatch): boolean {
+  return untilMs === undefined || nowMs + BACKFILL_MARGIN_MS + limitSeconds * 1_000 <= untilMs;
 }
 
 function newSearch(

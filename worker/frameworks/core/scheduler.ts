@@ -7,6 +7,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { OfferPool } from "../../sdk/placement/offer-pool.ts";
 import { unreachable } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
+import type { Wishes } from "./claims.ts";
 import type { Author, Caller, Core, Input, Kinds, MasterEvent } from "./contract.ts";
 import type { Session } from "./session.ts";
 import type { Tables } from "./tables.ts";
@@ -23,6 +24,8 @@ export interface Hooks<K extends SchedulerKinds, T extends Turn<K>>
   extends Pick<Core<K>, "load" | "demand"> {
   /** When the framework's own timers are due next. */
   dueTimes(state: K["state"]): readonly (number | undefined)[];
+  /** What to claim, and the disruption budgets. Asked after most steps; it changes nothing. */
+  wishes(state: K["state"], nowMs: number): Wishes;
   /** May add to the turn what the other hooks share. */
   begin(turn: Turn<K>, input: Input<K>): T;
   onCommand(turn: T, caller: Caller, command: K["command"]): K["reply"];
@@ -82,13 +85,13 @@ export function scheduler<K extends SchedulerKinds, T extends Turn<K> = Turn<K>>
 
   function handleOffers(turn: T, offers: readonly mesos.Offer[]): void {
     hooks.beforeOffers?.(turn, offers);
-    turn.state.session.answer(turn, offers, (pool) => hooks.onOffers(turn, pool, offers));
+    turn.state.session.answer(turn, offers, (pool, batch) => hooks.onOffers(turn, pool, batch));
   }
 
   return {
     load: hooks.load,
     demand: hooks.demand,
-    nextDueMs: (state) => least([...hooks.dueTimes(state), state.session.ledger.nextDueMs()]),
+    nextDueMs: (state) => least([...hooks.dueTimes(state), state.session.nextDueMs()]),
     step(state, stamped) {
       const { input } = stamped;
       const begun = beginTurn(state, stamped);
@@ -96,7 +99,7 @@ export function scheduler<K extends SchedulerKinds, T extends Turn<K> = Turn<K>>
       const turn = hooks.begin(begun, input);
       const handled = handle(turn, input);
       const reply = hooks.finish ? hooks.finish(turn, handled) : handled;
-      state.session.finish(turn);
+      state.session.finish(turn, () => hooks.wishes(state, turn.nowMs));
       return { changes: state.tables.takeChanges(), effects: turn.effects, reply };
     },
   };

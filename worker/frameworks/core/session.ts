@@ -1,6 +1,6 @@
 /**
  * What every core does towards the master: it follows its subscription, reconciles, repeats kills,
- * answers offers, and asks for declined ones again when its needs change.
+ * answers offers, asks for declined ones again when its needs change, and claims what it waits for.
  */
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -8,7 +8,11 @@ import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
 import { Leftovers } from "../../sdk/placement/packing.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import { TaskLedger } from "../../sdk/task-ledger.ts";
+import { defined } from "../../std/assert.ts";
+import { least } from "../../std/least.ts";
 import type { Row, Table } from "../../std/table.ts";
+import { type Batch, Batches } from "./batches.ts";
+import { Claims, type Wishes } from "./claims.ts";
 import type { Author, Input, Kinds, MasterEvent } from "./contract.ts";
 import type { Tables } from "./tables.ts";
 import type { Turn } from "./turn.ts";
@@ -26,15 +30,27 @@ interface SessionRow extends Row {
   readonly isReconciling: boolean;
 }
 
+/** The batch of offers that is being answered. */
+export interface OpenBatch extends Batch {
+  readonly nowMs: number;
+  /** The ids of the delivered claims whose work has launched nothing yet. */
+  readonly unused: Set<string>;
+}
+
+type Use = (pool: OfferPool<Author>, offers: readonly mesos.Offer[]) => void;
+
 export class Session {
   /** The core adds, kills and forgets its tasks; `hear` reports their updates. */
   readonly ledger = new TaskLedger();
+  readonly claims: Claims;
+  readonly #batches = new Batches();
   readonly #principal: string;
   readonly #rows: Table<SessionRow>;
   readonly #reviving = new Set<string>();
   /** By id, the latest last. */
   readonly #agents = new Map<string, Site>();
   readonly #leftovers = new Leftovers();
+  #current: OpenBatch | undefined;
   #frameworkId: string | undefined;
   #homeRegion: string | undefined;
 
@@ -42,6 +58,7 @@ export class Session {
     this.#principal = principal;
     this.#rows = tables.open<SessionRow>(KEY, () => KEY);
     this.#homeRegion = this.#rows.get(KEY)?.homeRegion;
+    this.claims = new Claims(tables);
   }
 
   /** Set while the subscription stands. */
@@ -53,6 +70,15 @@ export class Session {
     return this.#homeRegion;
   }
 
+  /** Only during `answer`. */
+  get batch(): OpenBatch {
+    return defined(this.#current, "offers are being answered");
+  }
+
+  nextDueMs(): number | undefined {
+    return least([this.ledger.nextDueMs(), this.claims.nextDueMs(), this.#batches.nextDueMs()]);
+  }
+
   /** Some agents that have made offers since the object started. */
   recentAgents(): readonly Site[] {
     return [...this.#agents.values()];
@@ -61,7 +87,9 @@ export class Session {
   /** Call this with each input and each of its events, before the core handles it. */
   hear<K extends Kinds>(turn: Turn<K>, heard: Input<K> | MasterEvent): void {
     if (heard.type === "UPDATE") this.ledger.update(heard.status);
+    else if (heard.type === "RESCIND") this.#batches.rescind(heard.offer_id.value);
     else if (heard.type === "SUBSCRIBED") {
+      this.claims.subscribed();
       this.#frameworkId = heard.framework_id.value;
       this.#homeRegion = heard.master_info?.domain?.fault_domain?.region.name;
       this.ledger.subscribed();
@@ -74,14 +102,33 @@ export class Session {
     } else if (heard.type === "DISCONNECTED") {
       this.#frameworkId = undefined;
       this.ledger.disconnected();
+      this.claims.disconnected();
+      this.#batches.clear();
     }
   }
 
-  /** Accepts what `use` takes from the pool, and declines the rest until `revive`. */
-  answer<K extends Kinds>(
+  /**
+   * Accepts what `use` takes from the pool, and declines the rest until `revive`. Backfill offers
+   * come in pools of their own.
+   */
+  answer<K extends Kinds>(turn: Turn<K>, offers: readonly mesos.Offer[], use: Use): void {
+    const { nowMs } = turn;
+    for (const batch of this.#batches.sort(offers, nowMs)) {
+      const unused = new Set(batch.deliveries.keys());
+      this.#current = { ...batch, nowMs, unused };
+      this.#answerBatch(turn, batch.offers, use);
+      this.#current = undefined;
+      for (const id of unused) {
+        const agentIds = batch.deliveries.get(id)?.map(({ agent_id }) => agent_id.value);
+        this.claims.avoid(id, agentIds ?? [], nowMs);
+      }
+    }
+  }
+
+  #answerBatch<K extends Kinds>(
     { nowMs, random, effects }: Turn<K>,
     offers: readonly mesos.Offer[],
-    use: (pool: OfferPool<Author>) => void,
+    use: Use,
   ): void {
     const pool = new OfferPool<Author>(offers, {
       nowMs,
@@ -95,7 +142,7 @@ export class Session {
       this.#agents.set(site.agentId, site);
     }
     for (const id of [...this.#agents.keys()].slice(0, -AGENTS_KEPT)) this.#agents.delete(id);
-    use(pool);
+    use(pool, offers);
     const answers = pool.answers(REFUSE_SECONDS);
     const isOfUse = answers.some(({ call }) => call.type === "ACCEPT");
     for (const answer of isOfUse ? answers.flatMap(asLeftOvers) : answers) {
@@ -109,11 +156,18 @@ export class Session {
   }
 
   /** Call this last in each step, before the Changes are taken. */
-  finish<K extends Kinds>({ nowMs, random, effects }: Turn<K>): void {
+  finish<K extends Kinds>(turn: Turn<K>, wishesOf: () => Wishes): void {
+    const { nowMs, random, effects } = turn;
     const roles = [...this.#reviving];
     this.#reviving.clear();
     if (this.#frameworkId === undefined) return;
     for (const call of this.ledger.due(nowMs, random.next())) effects.push({ type: "CALL", call });
+    const offer_ids = this.#batches.takeOverdue(nowMs).map(({ id }) => id);
+    if (offer_ids.length > 0) {
+      const decline = { offer_ids, filters: { refuse_seconds: 0 } };
+      effects.push({ type: "CALL", call: { type: "DECLINE", decline } });
+    }
+    this.claims.review(turn, wishesOf, this.#homeRegion);
     if (roles.length > 0)
       effects.push({ type: "CALL", call: { type: "REVIVE", revive: { roles } } });
     const row = { seq: 0, homeRegion: this.#homeRegion, isReconciling: !this.ledger.isReconciled };

@@ -146,8 +146,10 @@ export class Life<K extends Kinds> {
     onSaved?.(outcome);
     const notices: K["notice"][] = [];
     const refusals: MasterEvent[] = [];
+    const requests: AuthoredCall[] = [];
     for (const effect of outcome.effects) {
       if (effect.type === "NOTIFY") notices.push(effect.notice);
+      else if (effect.type === "CALL" && effect.call.type === "REQUEST") requests.push(effect);
       else if (effect.type === "CALL") refusals.push(...this.#send(effect));
       else if (effect.type === "AUDIT")
         this.#announcements.add({ audit: effect.entry }, runtime.uuid());
@@ -156,6 +158,8 @@ export class Life<K extends Kinds> {
     if (notices.length > 0) this.notices.push(notices);
     this.#demand = this.#core.demand(this.state);
     this.#subscription.follow(this.#demand);
+    // A claim may be for a role that the master has only just heard of.
+    for (const request of requests) this.#send(request);
     if (refusals.length > 0) this.#step({ type: "EVENTS", events: refusals });
     return outcome.reply;
   }

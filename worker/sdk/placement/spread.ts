@@ -29,6 +29,11 @@ export class Spread {
     return this.#agents.get(agentId)?.count ?? 0;
   }
 
+  /** Returns the ids of the agents that have at least `count` instances. */
+  agentsWith(count: number): readonly string[] {
+    return [...this.#agents].filter(([, agent]) => agent.count >= count).map(([id]) => id);
+  }
+
   /** Returns how many instances have the same value of `field` as `site`, or also have none. */
   beside(site: Site, field: string): number {
     const value = fieldOf(site, field);

@@ -9,7 +9,7 @@ import { obeyAudited } from "./audit.ts";
 import { nextWakeMs, wakeJobs } from "./due-times.ts";
 import { askAfterImport, distrustImported } from "./import.ts";
 import type { Done, JobsKinds, JobsTurn } from "./kinds.ts";
-import { launchWaiting } from "./offers.ts";
+import { launchWaiting, wishesOf } from "./offers.ts";
 import { checkChildren } from "./parents.ts";
 import { tendJob } from "./queue.ts";
 import { State } from "./state.ts";
@@ -27,6 +27,7 @@ export const jobsCore = scheduler<JobsKinds>({
     roles: roles.rows().map(({ role }) => role),
     wanting: [...queues.headings()],
   }),
+  wishes: wishesOf,
   begin: (turn) => turn,
   onCommand: obeyAudited,
   onTimer(turn) {

@@ -2,7 +2,9 @@
 
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
+import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
+import type { Pending } from "../../core/pending.ts";
 import { launchQueue, type PreparedLaunch } from "../../core/queue.ts";
 import { inTrace } from "../../core/rights.ts";
 import { parseTaskId, taskOf } from "../model/launch.ts";
@@ -11,7 +13,7 @@ import type { JobsTurn } from "./kinds.ts";
 import { ATTEMPTS_MAX } from "./limits.ts";
 import { liveFactsOf, putRun } from "./lines.ts";
 import { clearForLaunch } from "./queue.ts";
-import type { Attempt, WaitingRun } from "./rows.ts";
+import type { Attempt, RunName, Wait, WaitingRun } from "./rows.ts";
 import type { State } from "./state.ts";
 import { notedIfLate } from "./timers.ts";
 
@@ -19,7 +21,7 @@ export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
   const { state } = turn;
   launchQueue(state.session, pool, {
     items: queueOf(state, pool.roles()),
-    needsOf: ({ wait }) => wait.needs,
+    pendingOf: (item) => pendingOf(state, item),
     request({ run, wait: { sinceMs = 0 } }) {
       if (!clearForLaunch(turn, run)) return undefined;
       const { failedOn } = state.job(run.name);
@@ -35,7 +37,39 @@ export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
   });
 }
 
-function queueOf({ queues, runs }: State, roles: readonly string[]) {
+export function wishesOf(state: State): Wishes {
+  const queue = queueOf(state, [...state.queues.headings()]);
+  return { pending: queue.map((item) => pendingOf(state, item)) };
+}
+
+interface Queued {
+  readonly run: WaitingRun;
+  readonly wait: Extract<Wait, { readonly for: "OFFER" }>;
+}
+
+export function claimIdOf({ name, dueMs }: RunName): string {
+  return `job:${name}:${dueMs}`;
+}
+
+function pendingOf(state: State, { run, wait }: Queued): Pending {
+  return {
+    id: claimIdOf(run),
+    name: `job ${run.name}`,
+    needs: wait.needs,
+    count: 1,
+    // Jobs are on disk, and few of the pending runs are claimed.
+    get author() {
+      return state.job(run.name).author;
+    },
+    get user() {
+      return state.job(run.name).user;
+    },
+    sinceMs: wait.sinceMs ?? run.readyMs,
+    limitSeconds: wait.limitSeconds,
+  };
+}
+
+function queueOf({ queues, runs }: State, roles: readonly string[]): readonly Queued[] {
   return roles
     .flatMap((role) => Array.from(queues.get(role), (key) => runs.get(key)))
     .flatMap((run) =>

@@ -91,6 +91,7 @@ export function tendJob(turn: JobsTurn, name: string): void {
       needs,
       highPriority: rules.highPriority,
       sinceMs: turn.nowMs,
+      limitSeconds: state.definitionOf(name).timeLimitSeconds,
     });
     state.session.revive(role);
     isTaken = true;

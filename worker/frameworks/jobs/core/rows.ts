@@ -150,6 +150,7 @@ export type Wait =
       readonly needs: Needs;
       readonly highPriority: boolean;
       readonly sinceMs?: number | undefined;
+      readonly limitSeconds?: number | undefined;
     };
 
 export interface LiveFacts extends RunFacts, Row {

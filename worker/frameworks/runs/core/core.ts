@@ -8,7 +8,7 @@ import { scheduler } from "../../core/scheduler.ts";
 import { createRun, killRun, retryRun } from "./commands.ts";
 import { killTasks, stopOverdue } from "./endings.ts";
 import type { RunsKinds } from "./kinds.ts";
-import { launchWaiting } from "./offers.ts";
+import { launchWaiting, wishesOf } from "./offers.ts";
 import { State } from "./state.ts";
 import { applyUpdate, askAboutUnreachable } from "./updates.ts";
 
@@ -23,6 +23,7 @@ export const runsCore = scheduler<RunsKinds>({
     roles: [...roles.keys()],
     wanting: [...roles].filter(([, { waiting }]) => waiting.size > 0).map(([role]) => role),
   }),
+  wishes: wishesOf,
   begin(turn) {
     // An offer may arrive before a timer that is already due.
     stopOverdue(turn);

@@ -5,7 +5,9 @@ import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { defined } from "../../../std/assert.ts";
+import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
+import type { Pending } from "../../core/pending.ts";
 import { type LaunchRequest, launchQueue } from "../../core/queue.ts";
 import { launchOf } from "../launch.ts";
 import { launchableCount, takePending } from "./instances.ts";
@@ -14,16 +16,34 @@ import { inQueueOrder, type RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 
 export function launchWaiting({ state, nowMs }: RunsTurn, pool: OfferPool<Author>): void {
-  const waitingIn = (role: string) =>
-    Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
   launchQueue(state.session, pool, {
-    items: pool.roles().flatMap((role) => waitingIn(role).sort(inQueueOrder)),
-    needsOf: ({ needs }) => needs,
+    items: queueOf(state, pool.roles()),
+    pendingOf,
     request: (run) => requestOf(state, run, nowMs),
     recordReason(run, obstacle) {
       if (obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
     },
   });
+}
+
+export function wishesOf(state: State): Wishes {
+  return { pending: queueOf(state, [...state.roles.keys()]).map(pendingOf) };
+}
+
+function queueOf(state: State, roles: readonly string[]): readonly RunRow[] {
+  const waitingIn = (role: string) =>
+    Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
+  return roles.flatMap((role) => waitingIn(role).sort(inQueueOrder));
+}
+
+export function claimIdOf({ id }: Pick<RunRow, "id">): string {
+  return `run:${id}`;
+}
+
+function pendingOf(run: RunRow): Pending {
+  const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds: limitSeconds } = run;
+  const name = `run ${id}`;
+  return { id: claimIdOf(run), name, needs, count: 1, author, user, sinceMs, limitSeconds };
 }
 
 function requestOf(state: State, run: RunRow, nowMs: number): LaunchRequest | undefined {

@@ -9,6 +9,7 @@ import { unreachable } from "../../../std/assert.ts";
 import { type OtherEvent, scheduler } from "../../core/scheduler.ts";
 import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./agents.ts";
 import { executeAudited } from "./audit.ts";
+import { pendingServices } from "./claims.ts";
 import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
 import { newStop, putInstance } from "./instances.ts";
@@ -54,6 +55,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
       wanting: isCut ? index.usage.roles.inFairOrder(first) : first,
     };
   },
+  wishes: (state, nowMs) => ({ pending: pendingServices(state, nowMs) }),
   begin: (turn, input) => ({
     ...turn,
     dirty: new Set(),

@@ -16,6 +16,7 @@ import { launchOperation } from "../model/launch.ts";
 import { needsOf } from "../model/needs.ts";
 import { failedLaunches } from "./backoff.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
+import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "./fleet.ts";
 import { dropUnreserved, hasVolumes, putInstance, stagedLaunch } from "./instances.ts";
@@ -99,6 +100,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       continue;
     }
     line.used(spec.role, placement.site.agentId);
+    turn.state.session.batch.unused.delete(claimIdOf(spec.id));
     const placed = withPlacement(instance, definition, placement);
     putInstance(turn, placed);
     if (placement.isResizing || memberAhead(fleet, instance))

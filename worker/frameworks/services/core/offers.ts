@@ -7,6 +7,7 @@ import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { textHash } from "../../../std/text-hash.ts";
 import type { Author } from "../../core/contract.ts";
 import { meetAgent } from "./agents.ts";
+import { serviceOfClaim } from "./claims.ts";
 import { placeService } from "./launch.ts";
 import { reviewHoldings } from "./reservations.ts";
 import type { Turn } from "./turn.ts";
@@ -25,6 +26,11 @@ export function handleOffers(
   for (const site of pool.roles().flatMap((role) => pool.sites(role))) meetAgent(turn, site);
   reviewHoldings(turn, pool);
   createRequestedVolumes(turn, pool);
+  for (const [claimId, [offer]] of session.batch.deliveries) {
+    const id = serviceOfClaim(claimId);
+    const role = offer?.allocation_info?.role ?? ANY_ROLE;
+    if (index.wantingOfRole.get(role).has(id)) placeService(turn, pool, { id, role });
+  }
   for (const role of pool.roles()) {
     let left = WORK_PER_TURN;
     const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {

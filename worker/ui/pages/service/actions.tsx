@@ -54,7 +54,9 @@ function Scale({ service: { id, definition } }: { readonly service: Service }) {
       command={["service", "scale", id, instances]}
     >
       <Field
-        label={definition.rimrock.everyAgent ? "Instances per agent (1 to run, 0 to stop)" : "Instances"}
+        label={
+          definition.rimrock.everyAgent ? "Instances per agent (1 to run, 0 to stop)" : "Instances"
+        }
         initial={instances}
         onText={(text) => setInstances(text.trim())}
       />

@@ -1,0 +1,79 @@
+/**
+ * Sorts arriving offers into the batches that may be used together. The offers that deliver one
+ * claim can arrive in several events, so the first of them wait here for the rest. They wait in
+ * memory: if it is lost, the master takes them back and delivers the claim again later.
+ */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { least } from "../../std/least.ts";
+
+/** The rest of a delivery follows at once, unless it was rescinded. */
+const COLLECT_MS = 5_000;
+
+export interface Batch {
+  readonly offers: readonly mesos.Offer[];
+  /** Set for backfill: whatever launches on these offers must end by then. */
+  readonly untilMs?: number | undefined;
+  /** By claim id, the offers that were held for it. */
+  readonly deliveries: ReadonlyMap<string, readonly mesos.Offer[]>;
+}
+
+export class Batches {
+  /** By claim id. */
+  readonly #partial = new Map<string, { offers: mesos.Offer[]; dueMs: number }>();
+
+  /** Backfill comes first, which leaves the other offers to the work that cannot use it. */
+  sort(arrived: readonly mesos.Offer[], nowMs: number): readonly Batch[] {
+    const offers: mesos.Offer[] = [];
+    const backfill = new Map<number, mesos.Offer[]>();
+    const deliveries = new Map<string, readonly mesos.Offer[]>();
+    for (const offer of arrived) {
+      const { claim_id: id, claim_offers: count = 1, until_seconds } = offer.rimrock_terms ?? {};
+      if (until_seconds !== undefined) {
+        const same = backfill.get(until_seconds) ?? [];
+        backfill.set(until_seconds, same);
+        same.push(offer);
+      } else if (id === undefined) offers.push(offer);
+      else {
+        const partial = this.#partial.get(id) ?? { offers: [], dueMs: nowMs + COLLECT_MS };
+        this.#partial.set(id, partial);
+        if (partial.offers.push(offer) < count) continue;
+        this.#partial.delete(id);
+        deliveries.set(id, [...(deliveries.get(id) ?? []), ...partial.offers]);
+      }
+    }
+    const usual = { offers: offers.concat(...deliveries.values()), deliveries };
+    const timed = [...backfill]
+      .sort(([a], [b]) => a - b)
+      .map(([seconds, same]) => ({
+        offers: same,
+        untilMs: seconds * 1_000,
+        deliveries: new Map(),
+      }));
+    return deliveries.size > 0 ? [usual, ...timed] : [...timed, usual];
+  }
+
+  /** The rest of its delivery is of no use either. */
+  rescind(offerId: string): void {
+    for (const partial of this.#partial.values()) {
+      const offers = partial.offers.filter(({ id }) => id.value !== offerId);
+      if (offers.length < partial.offers.length) Object.assign(partial, { offers, dueMs: 0 });
+    }
+  }
+
+  /** Removes and returns the offers of the deliveries that will not become complete. */
+  takeOverdue(nowMs: number): readonly mesos.Offer[] {
+    const overdue = [...this.#partial].filter(([, { dueMs }]) => dueMs <= nowMs);
+    for (const [id] of overdue) this.#partial.delete(id);
+    return overdue.flatMap(([, { offers }]) => offers);
+  }
+
+  nextDueMs(): number | undefined {
+    return least(Array.from(this.#partial.values(), ({ dueMs }) => dueMs));
+  }
+
+  /** Offers end with their subscription. */
+  clear(): void {
+    this.#partial.clear();
+  }
+}

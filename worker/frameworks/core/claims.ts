@@ -1,0 +1,196 @@
+/**
+ * Tells the master what a framework is waiting for.
+ *
+ * 1. Work is claimed once it has waited for CLAIM_AFTER_MS while nothing of its size launched, and
+ *    a gang at once. A queue that moves therefore sends and stores nothing.
+ * 2. REQUEST is sent when its content changes, and again after each subscription.
+ * 3. Nothing waits for a reply, so a master that ignores REQUEST schedules as it always has.
+ */
+
+import type * as sharing from "../../protocol/rimrock/sharing.ts";
+import { least } from "../../std/least.ts";
+import { isSameJson } from "../../std/plain-json.ts";
+import type { Row, Table } from "../../std/table.ts";
+import { textHash } from "../../std/text-hash.ts";
+import type { Author, Kinds } from "./contract.ts";
+import { claimOf, type Pending, shapeOf } from "./pending.ts";
+import type { Tables } from "./tables.ts";
+import type { Turn } from "./turn.ts";
+
+export const CLAIM_AFTER_MS = 5_000;
+/** One for each size. The later ones count if the earlier ones can never fit. */
+const CLAIMS_PER_ROLE = 8;
+const CLAIMS_MAX = 256;
+/** With more items than this, steps share a review. */
+const CHEAP_REVIEW_ITEMS = 64;
+const REVIEW_PAUSE_MS = 250;
+/** Doubles with each delivery that the work cannot use. */
+const AVOID_MS = 30_000;
+const AVOID_MAX_MS = 3_600_000;
+const AVOIDED_MAX = 256;
+const KEY = "claims";
+
+/** What a framework asks of the master. */
+export interface Wishes {
+  /** Within each role, in launch order. */
+  readonly pending: Iterable<Pending>;
+  readonly budgets?: readonly sharing.Budget[] | undefined;
+  /** The framework handles the inverse offers that announce a preemption. */
+  readonly wantsNotice?: boolean | undefined;
+}
+
+/** What the master was last sent. Absent until the first REQUEST. */
+interface ClaimsRow extends Row {
+  readonly digest: number;
+  readonly claims: readonly Standing[];
+}
+
+interface Standing {
+  readonly id: string;
+  /** Agents where resources were held for it, and it could not use them. */
+  readonly avoided?: Avoided | undefined;
+}
+
+interface Avoided {
+  readonly agents: readonly string[];
+  readonly untilMs: number;
+  readonly times: number;
+}
+
+export class Claims {
+  readonly #rows: Table<ClaimsRow>;
+  readonly #standing: Map<string, Standing>;
+  /** By shape, the latest last. Forgetting them only makes a claim earlier. */
+  readonly #launchedMs = new Map<string, number>();
+  #mustRepeat = false;
+  #pausedUntilMs = 0;
+  #dueMs: number | undefined;
+
+  constructor(tables: Tables) {
+    this.#rows = tables.open<ClaimsRow>(KEY, () => KEY);
+    this.#standing = new Map(this.#rows.get(KEY)?.claims.map((it) => [it.id, it]));
+  }
+
+  has(id: string): boolean {
+    return this.#standing.has(id);
+  }
+
+  nextDueMs(): number | undefined {
+    return this.#dueMs;
+  }
+
+  /** The last REQUEST may have been lost. */
+  subscribed(): void {
+    this.#mustRepeat = this.#rows.get(KEY) !== undefined;
+    this.#pausedUntilMs = 0;
+  }
+
+  disconnected(): void {
+    this.#dueMs = undefined;
+  }
+
+  /** The work has had its turn: what is left of it waits again before it is claimed. */
+  launched({ id, needs }: Pick<Pending, "id" | "needs">, nowMs: number): void {
+    const shape = shapeOf(needs);
+    this.#launchedMs.delete(shape);
+    this.#launchedMs.set(shape, nowMs);
+    if (this.#standing.delete(id)) this.#pausedUntilMs = 0;
+  }
+
+  /** The master cannot see every obstacle, such as a port in use, and would hold these again. */
+  avoid(id: string, agentIds: readonly string[], nowMs: number): void {
+    if (!this.has(id)) return;
+    const { agents = [], times = 0 } = this.#standing.get(id)?.avoided ?? {};
+    const avoided = {
+      agents: [...new Set([...agents, ...agentIds])].slice(-AVOIDED_MAX),
+      untilMs: nowMs + Math.min(AVOID_MS * 2 ** times, AVOID_MAX_MS),
+      times: times + 1,
+    };
+    this.#standing.set(id, { id, avoided });
+    this.#pausedUntilMs = 0;
+  }
+
+  /** Call this at the end of each step while the subscription stands. */
+  review<K extends Kinds>(turn: Turn<K>, wishesOf: () => Wishes, homeRegion?: string): void {
+    const { nowMs } = turn;
+    if (nowMs < this.#pausedUntilMs) {
+      this.#dueMs = this.#pausedUntilMs;
+      return;
+    }
+    for (const [shape, atMs] of this.#launchedMs) {
+      if (atMs + CLAIM_AFTER_MS > nowMs) break;
+      this.#launchedMs.delete(shape);
+    }
+    const { pending, budgets = [], wantsNotice } = wishesOf();
+    const { chosen, backfillRoles, items, dueMs } = this.#choose(pending, nowMs);
+    const claims: sharing.Claim[] = [];
+    const authors: Author[] = [];
+    const standing: Standing[] = [];
+    for (const each of chosen) {
+      const { id, author } = each;
+      const avoided = lasting(this.#standing.get(id)?.avoided, nowMs);
+      const claim = claimOf(each, { avoided: avoided?.agents ?? [], homeRegion });
+      if (claim === undefined) continue;
+      claims.push(claim);
+      authors.push(author);
+      standing.push(avoided ? { id, avoided } : { id });
+    }
+    this.#standing.clear();
+    for (const each of standing) this.#standing.set(each.id, each);
+    const ends = standing.map(({ avoided }) => (avoided?.agents[0] ? avoided.untilMs : undefined));
+    this.#dueMs = least([dueMs, ...ends]);
+    const isCheap = items + budgets.length <= CHEAP_REVIEW_ITEMS;
+    this.#pausedUntilMs = isCheap ? 0 : nowMs + REVIEW_PAUSE_MS;
+    const requests = {
+      ...(claims.length > 0 && { claims }),
+      ...(budgets.length > 0 && { budgets }),
+      ...(backfillRoles.length > 0 && { backfill_roles: backfillRoles }),
+      ...(wantsNotice && { wants_notice: true }),
+    };
+    this.#send(turn, requests, authors);
+  }
+
+  #choose(pending: Iterable<Pending>, nowMs: number) {
+    const sizesOfRole = new Map<string, Set<string>>();
+    const byRank: Pending[][] = Array.from({ length: CLAIMS_PER_ROLE }, () => []);
+    const backfillRoles = new Set<string>();
+    let dueMs: number | undefined;
+    let items = 0;
+    const isDue = (sinceMs: number): boolean => {
+      const atMs = sinceMs + CLAIM_AFTER_MS;
+      if (atMs > nowMs) dueMs = Math.min(dueMs ?? atMs, atMs);
+      return atMs <= nowMs;
+    };
+    for (const each of pending) {
+      const { id, needs, sinceMs, together, limitSeconds } = each;
+      items++;
+      if (limitSeconds !== undefined && isDue(sinceMs)) backfillRoles.add(needs.role);
+      const sizes = sizesOfRole.get(needs.role) ?? new Set<string>();
+      sizesOfRole.set(needs.role, sizes);
+      if (sizes.size >= CLAIMS_PER_ROLE) continue;
+      const shape = shapeOf(needs);
+      const size = `${together && each.count} ${each.perAgent} ${each.agents} ${shape}`;
+      if (sizes.has(size)) continue;
+      const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
+      if (together || this.has(id) || isDue(stalledMs)) byRank[sizes.size]?.push(each);
+      sizes.add(size);
+    }
+    const chosen = byRank.flat().slice(0, CLAIMS_MAX);
+    return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
+  }
+
+  #send<K extends Kinds>(turn: Turn<K>, rimrock: sharing.Requests, authors: Author[]): void {
+    const stored = this.#rows.get(KEY);
+    if (stored === undefined && Object.keys(rimrock).length === 0) return;
+    const digest = textHash(JSON.stringify([rimrock, authors]));
+    const row = { seq: 0, digest, claims: [...this.#standing.values()] };
+    if (!isSameJson(row, stored)) this.#rows.put(row);
+    if (digest === stored?.digest && !this.#mustRepeat) return;
+    this.#mustRepeat = false;
+    turn.effects.push({ type: "CALL", call: { type: "REQUEST", request: { rimrock } }, authors });
+  }
+}
+
+function lasting(avoided: Avoided | undefined, nowMs: number): Avoided | undefined {
+  return avoided && avoided.untilMs <= nowMs ? { ...avoided, agents: [] } : avoided;
+}

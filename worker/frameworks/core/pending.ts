@@ -1,0 +1,128 @@
+/** Pending work as the built-in frameworks describe it, and the claim that stands for it. */
+
+import { compileExpression } from "../../protocol/expression.ts";
+import type * as sharing from "../../protocol/rimrock/sharing.ts";
+import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import { type Constraint, type Needs, totalScalars } from "../../sdk/placement/needs.ts";
+import { isHostname } from "../../sdk/placement/site.ts";
+import type { Spread } from "../../sdk/placement/spread.ts";
+import { withoutUndefined } from "../../std/plain-json.ts";
+import type { Author } from "./contract.ts";
+
+/** Instances of equal needs that are ready to launch. */
+export interface Pending {
+  /** The claim keeps its place for as long as this stays. */
+  readonly id: string;
+  /** As its user knows it: "run solver-1a2b", "job nightly". */
+  readonly name: string;
+  readonly needs: Needs;
+  /** How many instances to hold resources for. */
+  readonly count: number;
+  /** The claim is made with these rights. */
+  readonly author: Author;
+  readonly user?: string | undefined;
+  /** When it became ready to launch. */
+  readonly sinceMs: number;
+  /** All instances start at once, or none. Such work is claimed without delay. */
+  readonly together?: boolean | undefined;
+  readonly perAgent?: number | undefined;
+  /** The `max_completion_time` of its tasks. Only work that has one may backfill. */
+  readonly limitSeconds?: number | undefined;
+  /** The ids of the only agents that it can use. */
+  readonly agents?: readonly string[] | undefined;
+  /** Where its other instances run. Called only for a constraint that counts them. */
+  readonly spread?: (() => Spread) | undefined;
+}
+
+const shapes = new WeakMap<Needs, string>();
+
+/** Equal for equal needs. */
+export function shapeOf(needs: Needs): string {
+  const shape = shapes.get(needs) ?? JSON.stringify(needs);
+  shapes.set(needs, shape);
+  return shape;
+}
+
+/** Undefined if the work needs nothing that can be held. */
+export function claimOf(
+  pending: Pending,
+  {
+    avoided,
+    homeRegion,
+  }: { readonly avoided: readonly string[]; readonly homeRegion: string | undefined },
+): sharing.Claim | undefined {
+  const { id, needs, count, together, agents, limitSeconds } = pending;
+  const resources = Object.fromEntries(totalScalars(needs));
+  if (Object.keys(resources).length === 0) return undefined;
+  const perHost = perHostOf(needs);
+  const perAgent = Math.min(pending.perAgent ?? Infinity, perHost);
+  const crowded = perHost < Infinity ? (pending.spread?.().agentsWith(perHost) ?? []) : [];
+  const avoidedAgents = [...new Set([...avoided, ...crowded])].sort();
+  return withoutUndefined({
+    id,
+    name: pending.name,
+    author: pending.author.value,
+    user: pending.user || undefined,
+    role: needs.role,
+    count,
+    resources,
+    per_agent: perAgent < Infinity ? perAgent : undefined,
+    together: together || undefined,
+    constraints: constraintsOf(needs.constraints ?? [], homeRegion),
+    agents,
+    avoided_agents: avoidedAgents.length > 0 ? avoidedAgents : undefined,
+    abilities: needs.abilities,
+    limit_seconds: limitSeconds,
+  });
+}
+
+/** A limit for any field is also one for each agent, and a fixed port can be used once. */
+function perHostOf({ constraints = [], parts }: Needs): number {
+  if (parts.some(({ ports = [] }) => ports.some((port) => port !== 0))) return 1;
+  return Math.min(
+    ...constraints.map(({ operator, value }) => {
+      if (operator === "UNIQUE") return 1;
+      return operator === "MAX_PER" ? Number(value) : Infinity;
+    }),
+  );
+}
+
+/** Admits every agent that the constraints admit, and as few others as the master can tell. */
+function constraintsOf(
+  constraints: readonly Constraint[],
+  homeRegion: string | undefined,
+): scheduler.OfferConstraintsRoleConstraints | undefined {
+  const all = constraints.flatMap((constraint) => {
+    const selector = selectorOf(constraint.field);
+    return predicatesOf(constraint).map((predicate) => ({ selector, predicate }));
+  });
+  if (homeRegion === undefined || constraints.some(({ field }) => field === "@region"))
+    return all.length > 0 ? { groups: [{ attribute_constraints: all }] } : undefined;
+  const selector = selectorOf("@region");
+  const atHome = [{ text_equals: { value: homeRegion } }, { not_exists: {} }];
+  return {
+    groups: atHome.map((predicate) => ({
+      attribute_constraints: [...all, { selector, predicate }],
+    })),
+  };
+}
+
+function selectorOf(field: string): scheduler.AttributeConstraintSelector {
+  if (isHostname(field)) return { pseudoattribute_type: "HOSTNAME" };
+  if (field === "@region") return { pseudoattribute_type: "REGION" };
+  return field === "@zone" ? { pseudoattribute_type: "ZONE" } : { attribute_name: field };
+}
+
+function predicatesOf(constraint: Constraint): readonly scheduler.AttributeConstraintPredicate[] {
+  const { operator, value = "" } = constraint;
+  const isExpression = operator === "LIKE" || operator === "UNLIKE";
+  // The master takes only smaller expressions than a definition may have.
+  if (isExpression && compileExpression(value).ok) {
+    const test = { regex: value };
+    return [operator === "LIKE" ? { text_matches: test } : { text_not_matches: test }];
+  }
+  if (operator === "UNLIKE") return [];
+  const isEquality = operator === "IS" || operator === "HAS" || operator === "CLUSTER";
+  // "2.50" also matches the text "2.5", and "" is a number too.
+  return [isEquality && Number.isNaN(Number(value)) ? { text_equals: { value } } : { exists: {} }];
+}
