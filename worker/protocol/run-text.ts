@@ -1,13 +1,38 @@
 /** Runs in words, for the command and the web UI. */
 
+import { formatNumber, formatSpan } from "../std/readable.ts";
 import { shellText } from "../std/shell-words.ts";
-import type { ListedRun, RunTask } from "./runs.ts";
+import type { LaunchedTask, ListedRun, RunSettings, RunTask } from "./runs.ts";
+import { isFinal } from "./task-state.ts";
 
 /** "2 waiting, 1 running" */
 export function countsText({ counts }: ListedRun): string {
   return Object.entries(counts)
-    .flatMap(([state, count]) => (count > 0 ? `${count} ${state.toLowerCase()}` : []))
+    .flatMap(([state, count]) => (count > 0 ? `${formatNumber(count)} ${state.toLowerCase()}` : []))
     .join(", ");
+}
+
+/** "priority 5, 2 retries". Empty if the run has only defaults. */
+export function settingsText(settings: RunSettings): string {
+  const { priority, parallel, retries, timeLimitSeconds, requeue } = settings;
+  return [
+    priority && `priority ${priority}`,
+    parallel && `at most ${formatNumber(parallel)} in parallel`,
+    timeLimitSeconds && `${formatSpan(timeLimitSeconds * 1_000)} per attempt`,
+    retries && `${retries} ${retries === 1 ? "retry" : "retries"}`,
+    requeue === false && "not requeued if preempted",
+  ]
+    .filter(Boolean)
+    .join(", ");
+}
+
+/** Failed tasks, then killed ones, active ones and finished ones. */
+export function failuresFirst(tasks: readonly LaunchedTask[]): readonly LaunchedTask[] {
+  const rankOf = ({ state }: LaunchedTask): number => {
+    if (!isFinal(state)) return 2;
+    return state === "TASK_FINISHED" ? 3 : Number(state === "TASK_KILLED");
+  };
+  return tasks.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
 export function commandText({ command, image }: RunTask): string {

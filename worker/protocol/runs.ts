@@ -217,6 +217,8 @@ export interface InstanceFilter {
 /** In the order of their numbers. */
 export interface InstancePage {
   readonly instances: readonly RunInstance[];
+  /** No instance with a higher number has been launched. */
+  readonly started: number;
   readonly frameworkId?: string;
   readonly next?: string;
 }

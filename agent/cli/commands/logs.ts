@@ -72,17 +72,25 @@ ${TASK_HELP}`,
           : `unexpected argument "${extra}": specify only one task`;
       failUsage(`${problem}\nRun "rimrock logs --help" for usage.`);
     }
-    const choice = logChoice(values, context);
-    await (values.follow ? untilLaunched : failIfWaiting)(context, word);
-    const task = await lookUpTask(context, word).catch(async (error: unknown) => {
-      if (error instanceof CommandExit && word !== "") await failIfNamedRunWaits(context, word);
-      throw error;
-    });
-    return await untilInterrupted(context, (signal) =>
-      showLogs(context, { ...choice, task }, signal),
-    );
+    return showLogsOf(context, word, logChoice(values, context));
   },
 });
+
+/** `word` names a task. Returns the exit code. */
+export async function showLogsOf(
+  context: CommandContext,
+  word: string,
+  choice: LogChoice,
+): Promise<number> {
+  await (choice.follow ? untilLaunched : failIfWaiting)(context, word);
+  const task = await lookUpTask(context, word).catch(async (error: unknown) => {
+    if (error instanceof CommandExit && word !== "") await failIfNamedRunWaits(context, word);
+    throw error;
+  });
+  return await untilInterrupted(context, (signal) =>
+    showLogs(context, { ...choice, task }, signal),
+  );
+}
 
 export interface LogChoice extends TimeChoice {
   readonly streams: readonly OutputStream[];

@@ -1,12 +1,15 @@
 /** `rimrock runs`: the runs that the cluster looks after, from `run --detach` or the web UI. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { commandText, countsText } from "../../../worker/protocol/run-text.ts";
+import {
+  commandText,
+  countsText,
+  failuresFirst,
+  settingsText,
+} from "../../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
-import { pause } from "../../../worker/sdk/back-off.ts";
-import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { nameOf, tasksOf } from "../../../worker/sdk/run-task.ts";
-import { formatAge } from "../../../worker/std/readable.ts";
+import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
 import { repeatedKey } from "../../../worker/std/repeated-key.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
@@ -14,16 +17,13 @@ import {
   defineCommand,
   fail,
   oneOperand,
-  orFail,
   someOperands,
 } from "../toolkit/command.ts";
 import { readDefinitions } from "../toolkit/definition-file.ts";
-import { errorText } from "../toolkit/error-line.ts";
-import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT } from "../toolkit/exit-code.ts";
+import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { untilInterrupted } from "../toolkit/log-view.ts";
-import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
 import {
   labeledRows,
   type Next,
@@ -32,10 +32,23 @@ import {
   scriptLines,
   warn,
 } from "../toolkit/print.ts";
+import { runsLogs } from "./runs/logs.ts";
+import {
+  afterFailure,
+  createRun,
+  exitCodeOf,
+  failureHints,
+  hintLines,
+  idOf,
+  pollRun,
+  runOperand,
+  stateLine,
+} from "./runs/status.ts";
 
 /** The pauses while a new run gets the chance to start, so that its log can be read at once. */
 const START_PAUSES_MS = [20, 50, 100, 200, 400, 700];
-const POLL_MS = { initial: 50, max: 2_000 };
+const PROGRESS_MS = 5_000;
+const TASKS_SHOWN = 20;
 const operands = { kind: "words", placeholder: "RUN" } as const;
 
 /** Prints only the id on stdout, for scripts. */
@@ -44,21 +57,14 @@ export async function submitRun(
   definition: RunDefinition | string,
   key?: string,
 ): Promise<number> {
-  const created = await context.operator.runs.create(definition, { key }).catch((error) => {
-    if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
-    return fail(
-      `this cluster does not support detached runs; it may run an older release (${errorText(error)})`,
-    );
-  });
+  const created = await createRun(context, definition, key);
   printDone(context, created.id, created);
   if (context.json) return 0;
   // The run exists, so a failure to look at it must not invite a second one.
   const run: Run = await onceStarted(context, created.id).catch(() => ({ ...created, tasks: [] }));
   const remark = run.why ?? run.message;
   if (remark) warn(context, printable(`${run.id} is ${run.state}. ${remark}`));
-  for (const [command, purpose] of [[`runs show ${run.id}`, "show its status"], ...nextOf(run)]) {
-    context.terminal.err(`  rimrock ${command}  # ${purpose}\n`);
-  }
+  context.terminal.err(hintLines([[`runs show ${run.id}`, "show its status"], ...nextOf(run)]));
   return 0;
 }
 
@@ -74,14 +80,17 @@ async function onceStarted({ operator }: CommandContext, id: string): Promise<Ru
   return operator.runs.get(id);
 }
 
-function nextOf({ id, ended, tasks }: Run): readonly Next[] {
-  const task = tasks.find(({ state }) => state === "TASK_FAILED") ?? tasks[0];
-  const logs: Next[] = task
-    ? [[`logs ${ended ? "" : "-f "}--all ${task.id}`, "show its output"]]
-    : [];
-  return ended
-    ? logs
-    : [...logs, [`runs wait ${id}`, "wait for its exit code"], [`runs kill ${id}`, "stop it"]];
+function nextOf(run: Run): readonly Next[] {
+  const { id, ended, tasks } = run;
+  const logs: Next[] =
+    ended && tasks.length === 0
+      ? []
+      : [[`runs logs ${ended ? "" : "-f "}${id}`, "show its output"]];
+  const whileLive: Next[] = [
+    [`runs wait ${id}`, "wait for its exit code"],
+    [`runs kill ${id}`, "stop it"],
+  ];
+  return [...logs, ...afterFailure(run), ...(ended ? [] : whileLive)];
 }
 
 const submit = defineCommand({
@@ -163,16 +172,11 @@ const show = defineCommand({
   name: "runs show",
   summary: "Show a detached run's tasks, or why it is pending",
   description: `RUN is a run ID, ID prefix or name. A name selects the active run with that name, or else the
-most recent one.`,
+most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
   operands,
   examples: ["rimrock runs show backup", "rimrock runs show backup-5f3a9c1e --json"],
   run: async (_values, context) => {
-    const run = await context.operator.runs.get(
-      await idOf(
-        context,
-        oneOperand(context, "specify one run, by name or ID; see: rimrock runs list"),
-      ),
-    );
+    const run = await context.operator.runs.get(await idOf(context, runOperand(context)));
     const { state, why, message, role, owner, created, deadline, ended, definition } = run;
     const commands = (definition ? tasksOf(definition) : []).flatMap((task) =>
       labeledRows(nameOf(task), scriptLines(commandText(task))),
@@ -182,25 +186,31 @@ most recent one.`,
       why,
       message,
       instances: countsText(run),
+      settings: definition && settingsText(definition),
       role,
       owner,
       created,
       deadline,
       ended,
     };
-    const rows = run.tasks.map((task) => [
+    const shown = failuresFirst(run.tasks).slice(0, TASKS_SHOWN);
+    const parameters = await parametersOf(context, run, shown);
+    const rows = shown.map((task) => [
       task.id,
       task.state,
       task.agent.hostname,
+      ...(parameters.size > 0 ? [parameters.get(task.instance) ?? ""] : []),
       task.message ?? "",
     ]);
+    const title =
+      shown.length < run.tasks.length ? `${shown.length} of its tasks, failures first` : "tasks";
     return printPage(
       {
         title: run.id,
         facts,
         tables: [
           { title: "commands", rows: commands },
-          { title: "tasks", rows },
+          { title, rows },
         ],
         next: nextOf(run),
         json: run,
@@ -210,52 +220,69 @@ most recent one.`,
   },
 });
 
+/** By instance. Empty if the run has none, or the caller may not see them. */
+async function parametersOf(
+  { operator, json }: CommandContext,
+  { id, hasParameters, definition }: Run,
+  tasks: Run["tasks"],
+): Promise<ReadonlyMap<number | undefined, string | undefined>> {
+  if (json || !hasParameters || definition === undefined) return new Map();
+  const pages = tasks.map(({ instance = 1 }) =>
+    operator.runs.instances(id, { cursor: String(instance - 1), limit: 1 }),
+  );
+  const instances = (await Promise.all(pages)).flatMap((page) => page.instances);
+  return new Map(instances.map(({ number, parameter }) => [number, parameter]));
+}
+
 const wait = defineCommand({
   name: "runs wait",
   summary: "Wait for a detached run to finish, and exit with its exit code",
-  description:
-    'The exit codes are the same as for "rimrock run". Ctrl-C stops waiting; the run continues.',
+  description: `The exit codes are the same as for "rimrock run". Ctrl-C stops waiting; the run continues. For
+a run with several instances, progress is printed to stderr.`,
   operands,
   examples: ["rimrock runs wait backup", "rimrock runs wait backup-5f3a9c1e --json"],
   run: async (_values, context) => {
-    const id = await idOf(
-      context,
-      oneOperand(context, "specify one run, by name or ID; see: rimrock runs list"),
-    );
+    const id = await idOf(context, runOperand(context));
     return untilInterrupted(context, async (signal) => {
-      await untilEnded(context, id, signal);
+      await pollRun(context, id, signal, progressPrinter(context));
       if (signal.aborted) return EXIT_INTERRUPTED;
       const run = await context.operator.runs.get(id);
       printDone(context, stateLine(run), run);
+      if (run.instances > 1 && !context.json) context.terminal.err(failureHints(run));
       return exitCodeOf(run);
     });
   },
 });
 
-async function untilEnded(context: CommandContext, id: string, signal: AbortSignal): Promise<void> {
-  let isLost = false;
-  for (let ms = POLL_MS.initial; !signal.aborted; ms = Math.min(2 * ms, POLL_MS.max)) {
-    try {
-      if ((await context.operator.runs.list({ run: id, state: "live", signal })).count === 0)
-        return;
-      isLost = false;
-    } catch (error) {
-      if (signal.aborted) return;
-      if (!SchedulerError.is(error) || !error.retryable) throw error;
-      if (!isLost) warn(context, `retrying: ${errorText(error)}`);
-      isLost = true;
-    }
-    await pause(ms, signal);
-  }
+function progressPrinter({ terminal, json }: CommandContext): (run: ListedRun) => void {
+  let last = { line: "", atMs: 0 };
+  return (run) => {
+    const { instances, counts, ended } = run;
+    const done = instances - counts.WAITING - counts.RUNNING;
+    const share = `${formatNumber(done)} of ${formatNumber(instances)} done`;
+    const line = `${share} (${Math.floor((100 * done) / instances)}%): ${countsText(run)}\n`;
+    const isDue = ended !== undefined || Date.now() - last.atMs >= PROGRESS_MS;
+    if (json || instances === 1 || line === last.line || !isDue) return;
+    last = { line, atMs: Date.now() };
+    terminal.err(line);
+  };
 }
 
-/** A failure counts before the kills that it caused in its group. */
-function exitCodeOf({ state, tasks }: Run): number {
-  if (state === "FINISHED") return 0;
-  if (state === "TIMED_OUT") return EXIT_TIMEOUT;
-  const bad = tasks.filter(({ exitCode }) => exitCode !== 0);
-  return (bad.find((task) => task.state !== "TASK_KILLED") ?? bad[0])?.exitCode ?? EXIT_NO_STATUS;
-}
+const retry = defineCommand({
+  name: "runs retry",
+  summary: "Run the failed and killed instances of a finished run again",
+  description: `The run returns to the queue under the same ID. Instances that succeeded are not repeated; the
+others keep their numbers and parameters. --retries and --timeout count from the start again.`,
+  operands,
+  examples: ["rimrock runs retry align", "rimrock runs retry align-5f3a9c1e --json"],
+  run: async (_values, context) => {
+    const run = await context.operator.runs.retry(await idOf(context, runOperand(context)));
+    const count = formatCount(run.instances - run.counts.FINISHED, "instance");
+    printDone(context, `Queued ${count} of ${run.id} again`, run);
+    if (!context.json) context.terminal.err(hintLines(nextOf({ ...run, tasks: [] })));
+    return 0;
+  },
+});
 
 const kill = defineCommand({
   name: "runs kill",
@@ -273,30 +300,4 @@ const kill = defineCommand({
   },
 });
 
-export const runsCommands = [list, show, wait, kill, submit];
-
-function stateLine({ id, state, message }: ListedRun): string {
-  return printable(message ? `${id} ${state}: ${message}` : `${id} ${state}`);
-}
-
-const runNoun: Noun<ListedRun> = {
-  noun: "run",
-  list: "rimrock runs list --all",
-  idsOf: ({ id }) => [id],
-  namesOf: ({ name }) => [name],
-  textOf: ({ id }) => id,
-};
-
-async function idOf({ operator }: CommandContext, word: string): Promise<string> {
-  // An empty filter would match every run.
-  if (word === "") fail("the run name must not be empty");
-  const { runs } = await operator.runs.list({ run: word, limit: 1_000 });
-  if (runs.some(({ id }) => id === word)) return word;
-  const live = runs.filter(({ ended }) => ended === undefined);
-  if (live.length > 1)
-    fail(`${live.length} active runs are named "${word}"; specify an ID from "rimrock runs list"`);
-  const named = live[0] ?? runs[0];
-  if (named !== undefined) return named.id;
-  const { runs: latest } = await operator.runs.list({ limit: 1_000 });
-  return orFail(onlyOne(word, orFail(matching(word, latest, runNoun)), runNoun)).id;
-}
+export const runsCommands = [list, show, runsLogs, wait, retry, kill, submit];

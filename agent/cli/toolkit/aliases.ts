@@ -75,13 +75,13 @@ const WHOLE: Readonly<Record<string, string>> = {
 };
 
 /** These commands accept the name of a service or a run as well as that of a task. */
-const WITHOUT_NOUN = ["service exec", "runs logs", "runs exec"];
+const WITHOUT_NOUN = ["service exec", "runs exec"];
 
 /** The nouns of objects that have names. */
 const NAMED = ["service", "job", "runs", "task", "agent", "framework", "volume"];
 
 /** Without `--`, "run list" means "runs list", not a program called "list". */
-const RUNS_VERBS = ["list", "show", "wait", "submit", "logs"];
+const RUNS_VERBS = ["list", "show", "wait", "submit", "logs", "queue", "retry"];
 
 /** Replaces a leading alias with the command's name. */
 export function expandAliases(

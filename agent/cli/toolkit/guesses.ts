@@ -12,12 +12,6 @@ const EDIT =
 const UPLOAD =
   'Files cannot be copied into a running task. "rimrock run --file FILE" sends a file with a new ' +
   'task, and "rimrock volume upload VOLUME FILE" replaces the content of a persistent volume.';
-const RETRY =
-  'Runs are not retried. Submit the run again, or create a job with "rimrock job add --retries N" ' +
-  'and start it with "rimrock job run JOB".';
-const INSTANCES =
-  'To start N copies of a command, use "rimrock run --instances N". ' +
-  "Each copy finds its number, from 1, in RIMROCK_RUN_INSTANCE.";
 const PREVIOUS =
   'To see the output of the task that failed last, run "rimrock service logs SERVICE --failed" ' +
   'or "rimrock job logs JOB --failed".';
@@ -51,16 +45,13 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
       'To create a job, run "rimrock job add NAME --schedule SCHEDULE -- COMMAND" or ' +
       '"rimrock apply -f FILE".',
     "job validate": VALIDATE,
-    "runs retry": RETRY,
     "files put": UPLOAD,
     "job add -f": 'To create a job from a file, run "rimrock apply -f FILE".',
     "logs --previous": PREVIOUS,
     "logs -p": PREVIOUS,
     "service logs --previous": PREVIOUS,
     "job logs --previous": PREVIOUS,
-    "run --array": `Rimrock has no array jobs. ${INSTANCES}`,
-    "run --parallel": `A run has no limit on parallel tasks. ${INSTANCES}`,
-    "run --retries": RETRY,
+    "run --time": 'To limit the time of each attempt, use "rimrock run --limit TIME".',
     "run --schedule": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
     "run --cron": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
     "run --dry-run":

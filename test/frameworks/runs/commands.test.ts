@@ -34,7 +34,7 @@ test("run --detach prints the id and how to follow it, and runs wait gives the e
     "/bin/ls",
     "-l",
   );
-  expect(err).toContain(`rimrock logs -f --all ${id}`);
+  expect(err).toContain(`rimrock runs logs -f ${id}`);
   expect(cluster.tasks()[0]?.info).toMatchObject({
     name: "ls",
     command: { arguments: ["/bin/ls", "-l"] },

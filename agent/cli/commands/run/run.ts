@@ -4,13 +4,7 @@ import {
   lackOf,
   limitsLacking,
 } from "../../../../worker/protocol/abilities.ts";
-import {
-  RUN_DEFAULTS,
-  RUN_FILES_BYTES,
-  RUN_INSTANCES_MAX,
-  type RunSettings,
-  type RunTask,
-} from "../../../../worker/protocol/runs.ts";
+import { RUN_DEFAULTS, RUN_FILES_BYTES, type RunTask } from "../../../../worker/protocol/runs.ts";
 import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { longLived } from "../../../../worker/sdk/long-lived.ts";
@@ -47,6 +41,8 @@ import {
 import { runSecrets } from "../../toolkit/run-secrets.ts";
 import { submitRun } from "../runs.ts";
 import { type RunPrinter, runPrinter } from "./printer.ts";
+import { queueFlags, queueSettings } from "./queue-flags.ts";
+import { runQueued, STOP_MS } from "./queued.ts";
 import { FAILOVER_SECONDS, type InstanceEnd, RunFramework } from "./tasks.ts";
 
 /** When to first explain a wait, and how often to repeat it. */
@@ -54,8 +50,8 @@ const FIRST_WAIT_MS = 2_000;
 const NEXT_WAIT_MS = 10_000;
 /** The longest delay that a timer supports. */
 const TIMEOUT_MAX_MS = 24 * 86_400_000;
-/** How long to wait for killed tasks; longer than an agent's grace period. */
-const STOP_MS = 10_000;
+/** More instances go through the queue. */
+const DIRECT_INSTANCES_MAX = 1_000;
 /** Hex digits that distinguish the task ids of runs with the same name. */
 const SUFFIX_LENGTH = 6;
 
@@ -71,6 +67,11 @@ Ctrl-C and --timeout kill the tasks, and wait up to ${STOP_MS / 1_000} s for the
 second Ctrl-C stops waiting. With --detach, the run continues in the background and only its ID
 is printed; use "rimrock runs" to follow it, or to start a group of tasks.
 
+Each instance finds its number, from 1, in $RIMROCK_RUN_INSTANCE, and its line of --each in
+$RIMROCK_RUN_PARAMETER. Blank lines are skipped. With --each, --parallel, --priority, --limit,
+--retries, --no-requeue or more than 1,000 instances, the run waits in the cluster's queue and
+appears in "rimrock runs list" even without --detach. It then continues if this command dies.
+
 --file uploads up to ${formatExactBytes(RUN_FILES_BYTES)} in total, and keeps the executable
 bit. The files are placed in the task's sandbox, $MESOS_SANDBOX, which is the working directory
 unless --workdir or the image sets another. --image and --volume need agents started with
@@ -79,7 +80,7 @@ finally EXIT.
 
 Exits with the command's exit code (with several instances, the first nonzero one), or with:
 
-  124      --timeout expired
+  124      --timeout or --limit expired
   125      the task stopped without an exit code, for example because it was rejected or lost
   128 + N  signal N killed the command
   130      you pressed Ctrl-C`,
@@ -114,14 +115,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
     },
     ...taskFlags,
     workdir: { kind: "text", short: "w", placeholder: "DIR", help: "working directory" },
-    instances: {
-      kind: "integer",
-      placeholder: "N",
-      help: "number of copies of the task to run",
-      minimum: 1,
-      maximum: RUN_INSTANCES_MAX,
-      fallback: 1,
-    },
+    ...queueFlags,
     "agent-attribute": {
       kind: "texts",
       placeholder: "NAME=VALUE",
@@ -142,12 +136,13 @@ Exits with the command's exit code (with several instances, the first nonzero on
     "rimrock run --image python:3 --file job.py --mem 512M --timeout 10m -- python job.py",
     "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
     "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
+    "rimrock run --each samples.txt --parallel 20 --retries 2 'align \"$RIMROCK_RUN_PARAMETER\"'",
     "rimrock run --detach --name backup --timeout 2h --file backup.sh -- ./backup.sh",
   ],
   run: async (values, context) => {
     const refuse = (problem: string) =>
       failUsage(`${problem}\nRun "rimrock run --help" for usage.`);
-    const { cpus, mem, disk, instances, role, timeout, user, workdir } = values;
+    const { cpus, mem, disk, role, timeout, user, workdir } = values;
     const { words, afterDashes } = context.operands;
     const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
     const task: RunTask = {
@@ -163,14 +158,20 @@ Exits with the command's exit code (with several instances, the first nonzero on
       volumes: orFail(parseEach(values.volume, volumeOf), refuse),
       files: orFail(readFiles(values.file), refuse),
     };
-    if (values.detach) {
-      const timeoutSeconds = timeout && timeout / 1_000;
-      const settings: RunSettings = { role, user, instances, timeoutSeconds };
-      return submitRun(context, {
+    const { instances = 1, ...queue } = await queueSettings(values, context);
+    const needsQueue =
+      instances > DIRECT_INSTANCES_MAX || Object.values(queue).some((it) => it !== undefined);
+    if (values.detach || needsQueue) {
+      const definition = {
         ...task,
-        ...settings,
+        role,
+        user,
+        instances,
+        timeoutSeconds: timeout && timeout / 1_000,
+        ...queue,
         attributes: Object.fromEntries(attributes),
-      });
+      };
+      return values.detach ? submitRun(context, definition) : runQueued(context, definition);
     }
     const settings = { user, instances, attributes, timeoutMs: timeout };
     try {

@@ -126,6 +126,7 @@ export function listInstances(
   }
   return {
     instances,
+    started: state.arrays.get(run.id)?.started ?? run.instances,
     frameworkId: frameworkIdOf(state, found),
     next: found.length > instances.length ? String(instances.at(-1)?.number) : undefined,
   };

@@ -1,0 +1,135 @@
+/** The flags of `rimrock run` that only the cluster's queue can honor. */
+
+import { buffer } from "node:stream/consumers";
+import {
+  PRIORITY_MAX,
+  RUN_INSTANCES_MAX,
+  RUN_PARAMETER_BYTES,
+  RUN_PARAMETERS_BYTES,
+  RUN_RETRIES_MAX,
+  type RunSettings,
+} from "../../../../worker/protocol/runs.ts";
+import { formatBytes, formatNumber } from "../../../../worker/std/readable.ts";
+import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { decodeText, readTextFile } from "../../../options/text-files.ts";
+import {
+  type CommandContext,
+  type Flags,
+  type FlagValues,
+  failUsage,
+} from "../../toolkit/command.ts";
+
+export const queueFlags = {
+  instances: {
+    kind: "integer",
+    placeholder: "N",
+    help: `number of copies of the task to run, up to ${formatNumber(RUN_INSTANCES_MAX)} (default: 1)`,
+    minimum: 1,
+    maximum: RUN_INSTANCES_MAX,
+  },
+  array: { kind: "text", placeholder: "N", help: "the same as --instances; also accepts 1-N" },
+  each: {
+    kind: "text",
+    placeholder: "FILE",
+    help: 'run one instance for each line of FILE ("-" for standard input)',
+  },
+  parallel: {
+    kind: "integer",
+    placeholder: "N",
+    help: "run at most N instances at the same time",
+    minimum: 1,
+    maximum: RUN_INSTANCES_MAX,
+  },
+  priority: {
+    kind: "integer",
+    placeholder: "N",
+    help: "start before the role's runs with a lower priority (default: 0)",
+    minimum: -PRIORITY_MAX,
+    maximum: PRIORITY_MAX,
+  },
+  limit: {
+    kind: "duration",
+    placeholder: "TIME",
+    help: "time limit of each attempt, from its start; allows backfill",
+    minimum: 1,
+  },
+  retries: {
+    kind: "integer",
+    placeholder: "N",
+    help: "start a failed instance again up to N times (default: 0)",
+    minimum: 0,
+    maximum: RUN_RETRIES_MAX,
+  },
+  "no-requeue": {
+    kind: "switch",
+    help: "let a preempted instance fail instead of queuing it again",
+  },
+} as const satisfies Flags;
+
+/** A field is undefined unless its flag was given. */
+export async function queueSettings(
+  values: FlagValues<typeof queueFlags>,
+  context: CommandContext,
+): Promise<RunSettings> {
+  const { array, parallel, priority, limit, retries } = values;
+  const counting = (["instances", "array", "each"] as const).filter(
+    (it) => values[it] !== undefined,
+  );
+  if (counting.length > 1)
+    failUsage(
+      `--${counting[0]} and --${counting[1]} both set the number of instances; use only one`,
+    );
+  const each = values.each === undefined ? undefined : await readParameters(values.each, context);
+  return {
+    instances: each?.length ?? (array === undefined ? values.instances : arrayLength(array)),
+    each,
+    parallel,
+    priority,
+    retries,
+    timeLimitSeconds: limit && limit / 1_000,
+    requeue: values["no-requeue"] ? false : undefined,
+  };
+}
+
+function arrayLength(text: string): number {
+  const length = Number(/^(?:1-)?(\d+)$/.exec(text)?.[1]);
+  if (length >= 1 && length <= RUN_INSTANCES_MAX) return length;
+  return failUsage(
+    `--array must be N or 1-N, with N from 1 to ${formatNumber(RUN_INSTANCES_MAX)}, not "${text}". ` +
+      "Instances are numbered from 1; for other values, use --each FILE",
+  );
+}
+
+async function readParameters(path: string, context: CommandContext): Promise<readonly string[]> {
+  const text =
+    path === "-" ? ok(decodeText(await buffer(context.keyboard.bytes()))) : readTextFile(path);
+  const parameters = text.ok ? parametersIn(text.value) : text;
+  return parameters.ok ? parameters.value : failUsage(`--each ${path}: ${parameters.error}`);
+}
+
+/** Skips blank lines, and leaves the others as they are. */
+export function parametersIn(text: string): Result<readonly string[], string> {
+  const parameters: string[] = [];
+  let bytes = 0;
+  // Files that were concatenated have a byte-order mark each, and DOS ends one with Ctrl-Z.
+  const lines = (text.endsWith("\x1a") ? text.slice(0, -1) : text).split(/\r*\n|\r/);
+  for (const [at, written] of lines.entries()) {
+    const line = written.replace(/^\ufeff+/, "");
+    if (line.trim() === "") continue;
+    if (/[\0\ufffd]/.test(line))
+      return err(
+        `line ${at + 1} is not valid UTF-8 text; save the file as UTF-8, with one parameter per line`,
+      );
+    const length = Buffer.byteLength(line);
+    if (length > RUN_PARAMETER_BYTES)
+      return err(`line ${at + 1} exceeds the limit of ${formatBytes(RUN_PARAMETER_BYTES)}`);
+    bytes += length;
+    parameters.push(line);
+  }
+  if (parameters.length === 0) return err("the file is empty; write one parameter per line");
+  if (parameters.length <= RUN_INSTANCES_MAX && bytes <= RUN_PARAMETERS_BYTES)
+    return ok(parameters);
+  const has = `${formatNumber(parameters.length)} lines and ${formatBytes(bytes)}`;
+  const most = `${formatNumber(RUN_INSTANCES_MAX)} lines and ${formatBytes(RUN_PARAMETERS_BYTES)}`;
+  return err(`the file has ${has}, but a run takes at most ${most}; split it into several runs`);
+}

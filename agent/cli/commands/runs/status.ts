@@ -1,0 +1,111 @@
+/** What the commands share: creating and finding a run, polling it, and its state in words. */
+
+import { countsText } from "../../../../worker/protocol/run-text.ts";
+import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs.ts";
+import { pause } from "../../../../worker/sdk/back-off.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { type CommandContext, fail, oneOperand, orFail } from "../../toolkit/command.ts";
+import { errorText } from "../../toolkit/error-line.ts";
+import { EXIT_NO_STATUS, EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
+import { matching, type Noun, onlyOne } from "../../toolkit/names.ts";
+import { type Next, printable, warn } from "../../toolkit/print.ts";
+
+const POLL_MS = { initial: 50, max: 2_000 };
+
+export function createRun(
+  { operator }: CommandContext,
+  definition: RunDefinition | string,
+  key?: string,
+): Promise<ListedRun> {
+  return operator.runs.create(definition, { key }).catch((error) => {
+    if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
+    return fail(
+      `this cluster does not support detached runs; it may run an older release (${errorText(error)})`,
+    );
+  });
+}
+
+/** Calls `onPoll` until the run has ended, the last time included. Outlasts a lost connection. */
+export async function pollRun(
+  context: CommandContext,
+  id: string,
+  signal: AbortSignal,
+  onPoll: (run: ListedRun) => Promise<void> | void,
+): Promise<void> {
+  let isLost = false;
+  for (let ms = POLL_MS.initial; !signal.aborted; ms = Math.min(1.5 * ms, POLL_MS.max)) {
+    try {
+      const { runs } = await context.operator.runs.list({ run: id, signal });
+      const run = runs.find((each) => each.id === id);
+      if (run === undefined) return;
+      await onPoll(run);
+      if (run.ended) return;
+      isLost = false;
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!SchedulerError.is(error) || !error.retryable) throw error;
+      if (!isLost) warn(context, `retrying: ${errorText(error)}`);
+      isLost = true;
+    }
+    await pause(ms, signal);
+  }
+}
+
+/** A failure counts before the kills that it caused in its group. */
+export function exitCodeOf({ state, tasks }: Run): number {
+  if (state === "FINISHED") return 0;
+  if (state === "TIMED_OUT") return EXIT_TIMEOUT;
+  const bad = tasks.filter(({ exitCode, reason }) => exitCode !== 0 || reason);
+  const cause = bad.find((task) => task.state !== "TASK_KILLED") ?? bad[0];
+  return cause?.reason === "TIME_LIMIT" ? EXIT_TIMEOUT : cause?.exitCode || EXIT_NO_STATUS;
+}
+
+export function stateLine({ id, state, message }: ListedRun): string {
+  return printable(message ? `${id} ${state}: ${message}` : `${id} ${state}`);
+}
+
+export function outcomeLine(run: ListedRun): string {
+  return run.instances === 1 ? stateLine(run) : `${stateLine(run)} (${countsText(run)})`;
+}
+
+export function afterFailure({ id, ended, counts }: ListedRun): readonly Next[] {
+  const next: Next[] = [];
+  if (counts.FAILED > 0) next.push([`runs logs --failed ${id}`, "show the output of the failures"]);
+  if (ended && counts.FAILED + counts.KILLED > 0)
+    next.push([`runs retry ${id}`, "run the failed and killed instances again"]);
+  return next;
+}
+
+export function failureHints(run: ListedRun): string {
+  return hintLines(afterFailure(run));
+}
+
+export function hintLines(next: readonly Next[]): string {
+  return next.map(([command, purpose]) => `  rimrock ${command}  # ${purpose}\n`).join("");
+}
+
+export function runOperand(context: CommandContext): string {
+  return oneOperand(context, "specify one run, by name or ID; see: rimrock runs list");
+}
+
+const runNoun: Noun<ListedRun> = {
+  noun: "run",
+  list: "rimrock runs list --all",
+  idsOf: ({ id }) => [id],
+  namesOf: ({ name }) => [name],
+  textOf: ({ id }) => id,
+};
+
+export async function idOf({ operator }: CommandContext, word: string): Promise<string> {
+  // An empty filter would match every run.
+  if (word === "") fail("the run name must not be empty");
+  const { runs } = await operator.runs.list({ run: word, limit: 1_000 });
+  if (runs.some(({ id }) => id === word)) return word;
+  const live = runs.filter(({ ended }) => ended === undefined);
+  if (live.length > 1)
+    fail(`${live.length} active runs are named "${word}"; specify an ID from "rimrock runs list"`);
+  const named = live[0] ?? runs[0];
+  if (named !== undefined) return named.id;
+  const { runs: latest } = await operator.runs.list({ limit: 1_000 });
+  return orFail(onlyOne(word, orFail(matching(word, latest, runNoun)), runNoun)).id;
+}
