@@ -33,6 +33,7 @@ import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
 import { rimrockChange } from "./operator/rimrock/changes.ts";
+import { endNotice } from "./preemption/notices.ts";
 import {
   auditAgentCall,
   auditCommands,
@@ -215,6 +216,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   stream: (turn, row) => (row.rescindDueMs ? rescindHeldOffers : heartbeat)(turn, row),
   subscriber: operatorHeartbeat,
   offer: offerTimedOut,
+  task: endNotice,
   operation: resendStatus,
   inverseAnswer: inverseFilterEnded,
   relayWatch: relaySilent,

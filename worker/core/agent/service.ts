@@ -3,20 +3,24 @@
  *
  * A deactivated agent is not offered but keeps its tasks. A draining agent kills them, and is
  * DRAINED once all tasks and operations have ended and been acknowledged. A safe drain first asks
- * the services framework to leave, with an inverse offer. An obstructed, stopped or disconnected
- * agent is not offered either; the last two become unreachable unless they return in time.
+ * the frameworks that want notice to leave, with an inverse offer, and waits until the disruption
+ * budgets can spare the rest. An obstructed, stopped or disconnected agent is not offered either;
+ * the last two become unreachable unless they return in time.
  */
 
 import type * as link from "../../protocol/link/messages.ts";
+import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
-import { runsServices } from "../facts/framework.ts";
+import { runsServices, wantsNotice } from "../facts/framework.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
+import { canSpare } from "../preemption/budgets.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import type { AgentConnection } from "../state/agent-connection.ts";
 import type { DrainConfig } from "../state/agent-service.ts";
 import { movingUntilMs } from "../state/index.ts";
 import type { LinkChange } from "../state/input.ts";
 import type { AgentRow, InverseAnswerRow, OperationRow, TaskRow } from "../state/rows.ts";
+import { inverseKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { markGone } from "./remove.ts";
 
@@ -44,7 +48,7 @@ export function drainSafely(
   { config, untilMs }: { readonly config: DrainConfig; readonly untilMs: number },
 ): void {
   const isKilling = "config" in agent.service && movingUntilMs(agent) === undefined;
-  if (isKilling || !awaitsServices(turn, agent)) {
+  if (isKilling || !awaitsMoves(turn, agent)) {
     drainAgent(turn, agent, config);
     return;
   }
@@ -61,9 +65,23 @@ export function endMoves(turn: Turn, agent: AgentRow): void {
 }
 
 /** Ended tasks count until they are acknowledged, so the framework sees them end in the drain. */
-function awaitsServices({ state: { index, tables } }: Turn, { id }: AgentRow): boolean {
-  if (index.inverseAnswersOfAgent(id).length > 0) return false;
-  return index.tasksOfAgent(id).some((it) => runsServices(tables.framework.get(it.frameworkId)));
+function awaitsMoves({ state }: Turn, { id }: AgentRow): boolean {
+  const { framework, inverseAnswer } = state.tables;
+  const tasks = state.index.tasksOfAgent(id);
+  const isAsked = ({ frameworkId }: TaskRow): boolean =>
+    wantsNotice(framework.get(frameworkId)) && !inverseAnswer.has(inverseKey(frameworkId, id));
+  // The services framework answers only when its own budgets allow it.
+  const others = tasks.filter(({ frameworkId }) => !runsServices(framework.get(frameworkId)));
+  return tasks.some(isAsked) || !canSpare(state, others);
+}
+
+/** Whether the Change can let a budget spare a task that a drain waits for. */
+function touchesBudget({ state }: Turn, { table, after }: Change): boolean {
+  const task = table === "task" ? (after as TaskRow | undefined) : undefined;
+  if (task?.terms?.budget === undefined) return table === "budget";
+  return (
+    task.state === "TASK_RUNNING" && !runsServices(state.tables.framework.get(task.frameworkId))
+  );
 }
 
 export function reactivateAgent(turn: Turn, agent: AgentRow): void {
@@ -76,8 +94,10 @@ export function reactivateAgent(turn: Turn, agent: AgentRow): void {
 
 /** At the end of a turn, advances the drains that have nothing left to wait for. */
 export function settleDrains(turn: Turn): void {
-  const agentIds = new Set<string>();
-  for (const { table, before, after } of turn.state.changes) {
+  const { changes, index } = turn.state;
+  const isEased = index.movingAgents.size > 0 && changes.some((it) => touchesBudget(turn, it));
+  const agentIds = new Set<string>(isEased ? [...index.movingAgents].sort() : []);
+  for (const { table, before, after } of changes) {
     if (table === "inverseAnswer" && after) agentIds.add((after as InverseAnswerRow).agentId);
     if (after !== undefined || (table !== "task" && table !== "operation")) continue;
     agentIds.add((before as TaskRow | OperationRow).agentId);
@@ -92,7 +112,7 @@ function settleDrain(turn: Turn, agent: AgentRow): void {
   const { service } = agent;
   if (service.state !== "DRAINING") return;
   if (service.movingUntilMs !== undefined) {
-    if (!awaitsServices(turn, agent)) endMoves(turn, agent);
+    if (!awaitsMoves(turn, agent)) endMoves(turn, agent);
     return;
   }
   const { index, tables } = turn.state;

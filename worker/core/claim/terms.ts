@@ -1,5 +1,6 @@
 /** The terms of a task, as its row keeps them. */
 
+import { healthChecksOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { TaskTerms } from "../state/claim-rows.ts";
 import { NAME_LENGTH_MAX } from "./validate.ts";
@@ -25,6 +26,7 @@ export function termsOf(
     ...(endless && { endless }),
     ...(unit && { unit }),
     ...(budget && { budget }),
+    ...(budget && healthChecksOf(task).length > 0 && { hasHealthCheck: true }),
     ...(limitMs !== undefined && { endsMs: nowMs + limitMs }),
   };
 }

@@ -126,6 +126,11 @@ function thousandths(value: number): number {
 /** Both calls describe a framework and the offers that it wants. */
 export type FrameworkRequest = scheduler.CallSubscribe | scheduler.CallUpdateFramework;
 
+/** Whether it gets inverse offers before a drain or a preemption kills its tasks. */
+export function wantsNotice(framework: FrameworkRow | undefined): boolean {
+  return framework?.wantsNotice === true || runsServices(framework);
+}
+
 export function runsServices(framework: FrameworkRow | undefined): boolean {
   return framework?.principal === builtInPrincipal(SERVICES_FRAMEWORK);
 }

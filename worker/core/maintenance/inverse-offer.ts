@@ -1,7 +1,7 @@
 /**
  * Inverse offers (semantics.md#maintenance) ask frameworks to release an agent that is scheduled
  * for maintenance, and ask again when the answer's filter expires. Answers only inform the
- * operator. A safe drain asks only the services framework, and waits for its answer.
+ * operator. A safe drain asks only the frameworks that want notice, and waits for their answers.
  *
  * 1. At most one is outstanding per connected framework and agent.
  * 2. Like offers, they follow the Changes of a turn: there is no tick.
@@ -10,7 +10,7 @@
 import type { OfferId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { machineOf, unavailabilityMessage } from "../facts/agent.ts";
-import { runsServices } from "../facts/framework.ts";
+import { wantsNotice } from "../facts/framework.ts";
 import { holdsResources } from "../facts/task.ts";
 import { refuseMs } from "../offer/refuse.ts";
 import type {
@@ -118,7 +118,7 @@ function askHolders(turn: Turn, agent: AgentRow, asked: Map<string, mesos.Invers
   for (const frameworkId of holdersOf(turn, agent)) {
     const framework = tables.framework.get(frameworkId);
     if (framework?.connection.state !== "CONNECTED") continue;
-    if (terms.rimrock?.is_drain && !runsServices(framework)) continue;
+    if (terms.rimrock?.is_drain && !wantsNotice(framework)) continue;
     if (outstanding.some((offer) => offer.frameworkId === frameworkId)) continue;
     const answer = tables.inverseAnswer.get(inverseKey(frameworkId, agent.id));
     if (answer?.askAgainMs !== undefined) continue;

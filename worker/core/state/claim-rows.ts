@@ -47,8 +47,25 @@ export interface TaskTerms {
   readonly unit?: string;
   /** The key of its `BudgetRow`. */
   readonly budget?: string;
+  /** With `budget`: it does not count as healthy until a check has passed. */
+  readonly hasHealthCheck?: true;
   /** When its time limit ends, counted from its launch. Custom executors enforce no limit. */
   readonly endsMs?: number;
+}
+
+/** A task's notice that it must make room for a claim. */
+export interface Preemption {
+  /** Of the claim. */
+  readonly frameworkId: FrameworkId;
+  readonly claimId: string;
+  /** What the task's owner sees instead of the claim's id, if that is another tenant's. */
+  readonly alias?: string;
+  /** The claim is within its role's guarantee, or its role has the higher priority. */
+  readonly ground: "GUARANTEE" | "PRIORITY";
+  /** The end of the notice. */
+  readonly endsMs: number;
+  /** NOTIFIED: the kill is unsent. LEFT_TO_EXECUTOR: it is sent, but an executor may ignore it. */
+  readonly stage: "NOTIFIED" | "LEFT_TO_EXECUTOR" | "KILLED";
 }
 
 /** Marks an offer that delivers room for `instances` of a claim, as one of `offers` offers. */

@@ -1,10 +1,11 @@
 /** Look-ups by owner and by due time, derived from the tables and updated by their Changes. */
 
+import { isTerminal } from "../../protocol/task-state.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS } from "./constants.ts";
-import type { AgentRow, Rows, TableName } from "./rows.ts";
+import type { AgentRow, Rows, TableName, TaskRow } from "./rows.ts";
 import { claimKey, type Tables, taskKey } from "./tables.ts";
 import { MasterUsage } from "./usage.ts";
 
@@ -31,6 +32,14 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   relayWatch: (row) => row.dueMs,
 };
 
+/** How long after its notice a task may live on before its executor is shut down. */
+const EXECUTOR_PATIENCE_MS = 5_000;
+
+function noticeDueMs({ preemption }: TaskRow): number | undefined {
+  if (preemption === undefined || preemption.stage === "KILLED") return undefined;
+  return preemption.endsMs + (preemption.stage === "NOTIFIED" ? 0 : EXECUTOR_PATIENCE_MS);
+}
+
 /** The deadline of a safe drain, while it waits for services to leave the agent. */
 export function movingUntilMs({ service }: AgentRow): number | undefined {
   return service.state === "DRAINING" ? service.movingUntilMs : undefined;
@@ -53,6 +62,8 @@ export class Index {
   readonly usage = new MasterUsage();
   /** The ids of the agents that have a `movingUntilMs`. */
   readonly movingAgents = new Set<string>();
+  /** The keys of the tasks that have a notice of preemption and have not ended. */
+  readonly victimKeys = new Set<string>();
 
   readonly tasksOfAgent = this.#by("task", (row) => row.agentId);
   readonly tasksOfFramework = this.#by("task", (row) => row.frameworkId);
@@ -99,12 +110,30 @@ export class Index {
       if (isMoving) this.movingAgents.add(change.key);
       else this.movingAgents.delete(change.key);
     }
+    if (table === "task") this.#followVictim(change);
     const due = dueMs[table] as ((row: Row) => number | undefined) | undefined;
     if (due === undefined) return;
     const at = change.after === undefined ? undefined : due(change.after);
     if (at === undefined) this.due.delete(`${table}|${change.key}`);
     // `join` makes a flat string; concatenation would keep both halves in memory.
     else this.due.set([table, change.key].join("|"), at);
+  }
+
+  victims(): TaskRow[] {
+    const rowOf = (key: string) => defined(this.#tables.task.get(key), "a victim exists");
+    return [...this.victimKeys].map(rowOf).sort((a, b) => a.seq - b.seq);
+  }
+
+  /** Not part of `dueMs`, which would cost every change of every task a look-up. */
+  #followVictim({ key, before, after }: Change): void {
+    const [old, task] = [before as TaskRow | undefined, after as TaskRow | undefined];
+    if (old?.preemption === undefined && task?.preemption === undefined) return;
+    const isVictim = task?.preemption !== undefined && !isTerminal(task.state);
+    if (isVictim) this.victimKeys.add(key);
+    else this.victimKeys.delete(key);
+    const at = isVictim ? noticeDueMs(task) : undefined;
+    if (at === undefined) this.due.delete(`task|${key}`);
+    else this.due.set(`task|${key}`, at);
   }
 
   /** Takes the first due row. It is scheduled again when it is put with a due time. */

@@ -93,7 +93,9 @@ function leanTask(row: TaskRow, { shared, tables }: MasterState, before?: TaskRo
   const { id, name, statuses } = row;
   const agentId = reuse(row.agentId, tables.agent.get(row.agentId)?.id);
   const isStarting = row.statusState === "TASK_STARTING";
-  return withRestOf(row, {
+  // All instances of a service have the same terms.
+  const isShared = before === undefined && row.terms?.endless;
+  return withRestOf(isShared ? { ...row, terms: shared.json(row.terms) } : row, {
     seq: row.seq,
     frameworkId: reuse(row.frameworkId, tables.framework.get(row.frameworkId)?.id),
     id,

@@ -28,7 +28,15 @@ import type { AgentConnection } from "./agent-connection.ts";
 import type { AgentService, DrainConfig } from "./agent-service.ts";
 import type { AuditRow } from "./audit-rows.ts";
 import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
-import type { BudgetRow, ClaimRow, Delivery, HoldRow, PlanRow, TaskTerms } from "./claim-rows.ts";
+import type {
+  BudgetRow,
+  ClaimRow,
+  Delivery,
+  HoldRow,
+  PlanRow,
+  Preemption,
+  TaskTerms,
+} from "./claim-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { SecretRow, SecretUse } from "./secret-rows.ts";
@@ -220,6 +228,7 @@ export interface TaskRow extends Row {
   /** Absent if it refers to no secret. */
   readonly secretUse?: SecretUse;
   readonly terms?: TaskTerms;
+  readonly preemption?: Preemption | undefined;
   /** The latest kill request by an operator; `principal` is absent if anonymous. */
   readonly killedBy?: { readonly principal?: string; readonly atMs: number };
 }

@@ -231,9 +231,31 @@ function acknowledgeToAgent(
   sendCommands(turn, agent, [{ type: "ACKNOWLEDGE", acknowledge }]);
 }
 
-/** Names the operator in TASK_KILLED. Mesos has no reason for this; preemption is the nearest. */
-export function withKiller({ killedBy }: TaskRow, status: mesos.TaskStatus): mesos.TaskStatus {
-  if (killedBy === undefined || status.state !== "TASK_KILLED") return status;
+const GROUNDS = {
+  GUARANTEE: "work within another role's quota guarantee",
+  PRIORITY: "work with a higher priority",
+};
+
+/** An executor may report a task that it has killed as failed. Only the master names a claim. */
+function withPreemptor({ preemption }: TaskRow, status: mesos.TaskStatus): mesos.TaskStatus {
+  const { state, message, rimrock_preempted_by: claimed } = status;
+  const isCause =
+    state === "TASK_KILLED" || (state === "TASK_FAILED" && preemption?.stage !== "NOTIFIED");
+  if (preemption === undefined || !isCause)
+    return claimed === undefined ? status : { ...status, rimrock_preempted_by: undefined };
+  const how = message ? `: ${message}` : "";
+  return {
+    ...status,
+    reason: "REASON_CONTAINER_PREEMPTED",
+    message: `Preempted to make room for ${GROUNDS[preemption.ground]}${how}`,
+    rimrock_preempted_by: preemption.alias ?? preemption.claimId,
+  };
+}
+
+/** Names the operator or the claim. Mesos has no reason for the first; preemption is the nearest. */
+export function withKiller(task: TaskRow, status: mesos.TaskStatus): mesos.TaskStatus {
+  const { killedBy } = task;
+  if (killedBy === undefined || status.state !== "TASK_KILLED") return withPreemptor(task, status);
   const { principal } = killedBy;
   const who = principal === undefined ? "an operator" : `the operator '${principal}'`;
   const how = status.message ? `: ${status.message}` : "";

@@ -22,6 +22,11 @@ export interface RimrockOptions {
   /** Runs one instance on every agent where it fits. `instances` is then 1, or 0 to stop it. */
   readonly everyAgent: boolean;
   /**
+   * The disruption budget: preemption and drains leave at least this many healthy instances.
+   * Default: all but one for a `set`, otherwise none.
+   */
+  readonly keep?: number | undefined;
+  /**
    * `pack` puts each instance on the fullest agent that fits, so that whole machines stay free.
    * Default: `spread`, over zones and hosts.
    */

@@ -51,10 +51,19 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
   const elsewhere = launched.filter(({ site }) => !planning.drained.has(site?.agentId));
   if (here.length === 0) return undefined;
   const subject = { id: target.id, instances: here.length };
+  const { keep = 0 } = spec.rimrock;
+  const isMoved = canMove(spec, target.count);
+  // A moved instance is replaced before the next one stops.
+  const left = isMoved ? target.count - 1 : elsewhere.filter(isServing).length;
+  if (keep > left && (!isMoved || forbidsOverlap(spec, target.count))) {
+    const message = `Stopping an instance would leave fewer than ${formatCount(keep, "healthy instance")} (the field 'rimrock.keep'), so the drain waits until its deadline.`;
+    const action = staysInPlace(spec) ? "stop" : "restart";
+    return { ...subject, action, disrupted: true, message };
+  }
   if (staysInPlace(spec))
     return { ...subject, action: "stop", ...pinned(spec, { here, elsewhere }) };
   const shortage = takeRoom(planning, spec, { here, elsewhere });
-  if (!canMove(spec, target.count)) {
+  if (!isMoved) {
     const message = `The service must not run two instances at once, so it is down until it has restarted on another agent.${shortage ? ` ${shortage}` : ""}`;
     return { ...subject, action: "restart", disrupted: true, message };
   }

@@ -17,6 +17,11 @@ export function reserves(spec: RunSpec): boolean {
   return isResident(spec) || spec.rimrock.set !== undefined;
 }
 
+/** How many healthy instances preemption must leave; undefined without a disruption budget. */
+export function keepOf({ rimrock: { keep, set } }: RunSpec, count: number): number | undefined {
+  return keep ?? (set && Math.max(0, count - 1));
+}
+
 export interface Bounds {
   /** The update stops no serving instance if that would leave fewer. */
   readonly minHealthy: number;

@@ -20,6 +20,7 @@ import {
   holdInverseOffer,
 } from "./maintenance.ts";
 import { handleOffers } from "./offers.ts";
+import { budgetsOf, stopPreempted } from "./preemption.ts";
 import { isInformed } from "./scale.ts";
 import { rowsOf } from "./selectors.ts";
 import { loadState, type ServicesKinds } from "./state.ts";
@@ -55,7 +56,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
       wanting: isCut ? index.usage.roles.inFairOrder(first) : first,
     };
   },
-  wishes: (state, nowMs) => ({ pending: pendingServices(state, nowMs) }),
+  wishes: (state, nowMs) => ({ pending: pendingServices(state, nowMs), budgets: budgetsOf(state) }),
   begin: (turn, input) => ({
     ...turn,
     dirty: new Set(),
@@ -110,7 +111,8 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       break;
     }
     case "INVERSE_OFFERS":
-      for (const offer of event.inverse_offers) holdInverseOffer(turn, offer);
+      for (const offer of event.inverse_offers)
+        (offer.rimrock?.claim_id === undefined ? holdInverseOffer : stopPreempted)(turn, offer);
       break;
     case "RESCIND_INVERSE_OFFER":
       dropInverseOffer(turn, event.inverse_offer_id.value);

@@ -11,6 +11,7 @@ import { reserves, rollingBounds } from "./bounds.ts";
 import { isServing } from "./instance-facts.ts";
 import { stopInstance } from "./instances.ts";
 import { canMove } from "./moves.ts";
+import { canSpareOne } from "./preemption.ts";
 import type { InstanceRow, MaintenanceRow } from "./rows.ts";
 import { definitionAt, definitionOf, rowsOf, targetOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -58,21 +59,22 @@ export function answerForVacated(turn: Turn): void {
   for (const row of rowsOf(state.maintenance, ids)) {
     if (isBeingLeft(state, row)) continue;
     const rest = row.isDrain ? launchedOn(state, row) : [];
-    const stoppable = rest.filter((instance) => isSpared(state, instance));
-    for (const instance of stoppable) stopInstance(turn, instance);
+    for (const instance of rest) if (isSpared(state, instance)) stopInstance(turn, instance);
     if (rest.length === 0) answer(turn, row);
   }
 }
 
 /**
  * Whether the instances on other agents keep the service's capacity, such as a set's quorum. Those
- * on its own agent do not count: waiting would not save them.
+ * on its own agent do not count: waiting would not save them. An explicit `keep` always waits.
  */
 function isSpared(state: State, instance: InstanceRow): boolean {
   const { serviceId, site } = instance;
   const { version, count } = targetOf(state, serviceId);
   const { spec } = definitionAt(state, serviceId, version);
-  if (!reserves(spec) || !isServing(instance)) return true;
+  if (!isServing(instance)) return true;
+  if (!canSpareOne(state, serviceId)) return false;
+  if (!reserves(spec)) return true;
   const others = rowsOf(state.instances, state.index.instancesOfService.get(serviceId)).filter(
     (it) => it.goal === "RUNNING" && it.site !== undefined && it.site.agentId !== site?.agentId,
   );

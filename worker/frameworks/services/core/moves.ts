@@ -5,6 +5,7 @@ import { rollingBounds, staysInPlace } from "./bounds.ts";
 import type { Fleet } from "./fleet.ts";
 import { isDone } from "./instance-facts.ts";
 import { stopInstance } from "./instances.ts";
+import { canSpareOne } from "./preemption.ts";
 import { addInstances, isInformed, retireSurplus, scale } from "./scale.ts";
 import type { Turn } from "./turn.ts";
 
@@ -35,5 +36,6 @@ function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
   scale(turn, fleet);
   if (active.length !== target.count || !canMove(definition.spec, target.count)) return;
   const [first] = displaced;
-  if (first && isInformed(turn.state) && active.every(isDone)) stopInstance(turn, first);
+  const isSafe = isInformed(turn.state) && active.every(isDone);
+  if (first && isSafe && canSpareOne(turn.state, target.id)) stopInstance(turn, first);
 }

@@ -12,6 +12,7 @@ import { SetIndex } from "../../core/set-index.ts";
 import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
+import { keepOf } from "./bounds.ts";
 import type { Command, Reply } from "./commands.ts";
 import type { Notice } from "./notices.ts";
 import { OfferLine } from "./offer-line.ts";
@@ -61,6 +62,7 @@ function emptyIndex() {
     servicesOfName: new SetIndex(),
     servicesOfPort: new SetIndex<number>(),
     servicesOfRole: new SetIndex(),
+    budgeted: new Set<string>(),
     wantingOfRole: new SetIndex(),
     rolloutsOfDeployment: new SetIndex(),
     deploymentsOfService: new SetIndex(),
@@ -91,6 +93,10 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.servicesOfName.follower(({ id }) => [dnsLabelOf(id)]),
       index.servicesOfPort.follower(({ spec }) => servicePortsOf(spec)),
       index.servicesOfRole.follower(({ spec }) => [spec.role]),
+      (id, _, after) =>
+        after && keepOf(after.spec, 0) !== undefined
+          ? index.budgeted.add(id)
+          : index.budgeted.delete(id),
       index.usage.followService,
     ]),
     groups: tables.open<rows.GroupRow>("group", idOf, [

@@ -74,6 +74,10 @@ function isPinnedToDrained({ state }: Turn, instance: InstanceRow, { tasks }: La
   );
 }
 
+function isPreempted(status: mesos.TaskStatus): boolean {
+  return status.rimrock_preempted_by !== undefined;
+}
+
 /** The agent is drained, or taken down for maintenance. */
 function takesAgentAway({ state, reason }: mesos.TaskStatus): boolean {
   return state === "TASK_LOST" || (isTerminal(state) && reason === "REASON_AGENT_DRAINING");
@@ -126,7 +130,7 @@ function endLaunch(
 }
 
 function wasKilledUnhealthy({ tasks, stop }: Launch, status: mesos.TaskStatus): boolean {
-  if (stop || takesAgentAway(status)) return false;
+  if (stop || takesAgentAway(status) || isPreempted(status)) return false;
   return tasks.some((task) => task.state === "TASK_KILLED" && taskHealth(task) === false);
 }
 
@@ -135,7 +139,13 @@ function failedTask({ tasks, stop }: Launch, status: mesos.TaskStatus): Task | u
   const mayHaveRun = tasks.some(({ startedMs }) => startedMs !== undefined);
   // A launch that an agent drops is a failure, so that the next one waits for the back-off.
   const wasLost = neverRan(status, { mayHaveRun, countsEveryDrop: false });
-  if (stop || wasLost || takesAgentAway(status) || status.state === "TASK_GONE_BY_OPERATOR")
+  if (
+    stop ||
+    wasLost ||
+    isPreempted(status) ||
+    takesAgentAway(status) ||
+    status.state === "TASK_GONE_BY_OPERATOR"
+  )
     return undefined;
   if (tasks.every((task) => task.state === "TASK_FINISHED")) return tasks[0];
   return tasks.find((task) => task.state !== "TASK_KILLED" && task.state !== "TASK_FINISHED");

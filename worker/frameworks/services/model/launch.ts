@@ -27,14 +27,17 @@ export function launchOperation(launch: Launch): mesos.OfferOperation {
 export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
   const { spec, placement } = launch;
   const ports = bindPorts(portsOf(spec), hostPortsOf(launch));
+  // Every task names the budget, so that adding one restarts nothing.
+  const rimrock_terms = { endless: true, budget: spec.id };
   if (!isPod(spec)) {
-    yield appTask(spec, launch, ports);
+    yield { ...appTask(spec, launch, ports), rimrock_terms };
     return;
   }
   for (const [index, container] of spec.containers.entries()) {
     yield {
       ...podTask(spec, container, launch, ports),
       resources: placement.parts[index]?.resources,
+      rimrock_terms,
     };
   }
 }

@@ -103,6 +103,7 @@ export const rimrock = fields({
   proofSeconds: v.optional(duration(amount(0))),
   crashLimit: v.optional(whole(0)),
   everyAgent: v.optional(flag),
+  keep: v.optional(whole(0)),
   placement: v.optional(oneOf("spread", "pack")),
   set: v.optional(setOptions),
 });

@@ -1,0 +1,138 @@
+/**
+ * Tells the victims of a preemption, and ends them when their notice is over.
+ *
+ * A framework that wants notice gets an inverse offer for each task, and its kill is sent at the
+ * end of the notice. Any other would take that for maintenance, so its kill is sent at once, with
+ * the notice as the grace period. These inverse offers have no rows: they end with their tasks, and
+ * answers to them change nothing.
+ */
+
+import { isTerminal } from "../../protocol/task-state.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { renderResources } from "../../resources/render.ts";
+import { wantsNotice } from "../facts/framework.ts";
+import { strictIsolation } from "../facts/isolation.ts";
+import { executorOf, holdsResources } from "../facts/task.ts";
+import { enqueueCommand } from "../relay/commands.ts";
+import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
+import type { FrameworkRow, TaskRow } from "../state/rows.ts";
+import { clusterId, type MasterState } from "../state/state.ts";
+import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
+import { enqueueKill } from "../task/kill.ts";
+
+/** Between SIGTERM and SIGKILL, for a task that has outlasted an inverse offer. */
+export const LAST_GRACE_MS = 1_000;
+const NOTICES_PER_EVENT = 100;
+
+export interface Victim {
+  readonly task: TaskRow;
+  readonly noticeMs: number;
+  readonly ground: Preemption["ground"];
+}
+
+export function giveNotice(turn: Turn, claim: ClaimRow, victims: readonly Victim[]): void {
+  const { state, nowMs } = turn;
+  const notified: TaskRow[] = [];
+  for (const { task, noticeMs, ground } of victims) {
+    const framework = state.tables.framework.get(task.frameworkId);
+    const isTold =
+      noticeMs > 0 && framework?.connection.state === "CONNECTED" && wantsNotice(framework);
+    const preemption: Preemption = {
+      frameworkId: claim.frameworkId,
+      claimId: claim.id,
+      ...(isHidden(state, claim, task) && { alias: `claim-${claim.seq}` }),
+      ground,
+      endsMs: nowMs + noticeMs,
+      stage: isTold ? "NOTIFIED" : killingStage(task),
+    };
+    const row = state.tables.task.put({ ...task, preemption });
+    if (isTold) notified.push(row);
+    else enqueueKill(turn, row, { grace_period: nanoseconds(noticeMs) });
+  }
+  sendNotices(turn, notified);
+}
+
+/** A claim's id may name a tenant's work. */
+function isHidden({ tables }: MasterState, claim: ClaimRow, task: TaskRow): boolean {
+  const [ours, theirs] = [claim, task].map(({ frameworkId }) => tables.framework.get(frameworkId));
+  if (ours?.principal === (task.author ?? theirs?.principal)) return false;
+  return theirs?.isTenant === true || strictIsolation(tables) !== undefined;
+}
+
+/** The task stays. Possible only while its kill is unsent. */
+export function withdrawNotice(turn: Turn, task: TaskRow): void {
+  const { tables } = turn.state;
+  if (task.preemption?.stage !== "NOTIFIED" || isTerminal(task.state)) return;
+  tables.task.put({ ...task, preemption: undefined });
+  const framework = tables.framework.get(task.frameworkId);
+  if (framework === undefined) return;
+  const rescind_inverse_offer = { inverse_offer_id: idOf(turn.state, task, task.preemption) };
+  sendEvent(turn, framework, { type: "RESCIND_INVERSE_OFFER", rescind_inverse_offer });
+}
+
+/** The task's row is due. */
+export function endNotice(turn: Turn, task: TaskRow): void {
+  const { preemption } = task;
+  if (preemption === undefined) return;
+  const isKilled = preemption.stage !== "NOTIFIED";
+  const stage = isKilled ? "KILLED" : killingStage(task);
+  turn.state.tables.task.put({ ...task, preemption: { ...preemption, stage } });
+  if (isKilled) shutDownExecutor(turn, task);
+  else enqueueKill(turn, task, { grace_period: nanoseconds(LAST_GRACE_MS) });
+}
+
+function killingStage(task: TaskRow): Preemption["stage"] {
+  return executorOf(task) === undefined ? "KILLED" : "LEFT_TO_EXECUTOR";
+}
+
+/** An executor may ignore a kill. It goes too, once all its tasks have outlasted their notice. */
+function shutDownExecutor(turn: Turn, task: TaskRow): void {
+  const { index, tables } = turn.state;
+  const { frameworkId, agentId } = task;
+  const [executorId, agent] = [executorOf(task), tables.agent.get(agentId)];
+  const isAwaited = (it: TaskRow): boolean =>
+    it.frameworkId === frameworkId &&
+    executorOf(it) === executorId &&
+    holdsResources(it) &&
+    it.preemption?.stage !== "KILLED";
+  if (!agent || !executorId || index.tasksOfAgent(agentId).some(isAwaited)) return;
+  enqueueCommand(turn, agent, { type: "SHUTDOWN_EXECUTOR", frameworkId, executorId });
+}
+
+/** Inverse offers end with their stream, so a framework that subscribes again gets them again. */
+export function repeatNotices(turn: Turn, { id }: FrameworkRow): void {
+  const isOpen = ({ frameworkId, preemption }: TaskRow) =>
+    frameworkId === id && preemption?.stage === "NOTIFIED";
+  sendNotices(turn, turn.state.index.victims().filter(isOpen));
+}
+
+function sendNotices(turn: Turn, tasks: readonly TaskRow[]): void {
+  const byFramework = new Map<string, mesos.InverseOffer[]>();
+  for (const task of tasks) {
+    const { frameworkId, agentId, id, preemption, resources } = task;
+    if (preemption === undefined) continue;
+    const { capabilities = [] } = turn.state.tables.framework.get(frameworkId) ?? {};
+    const refinedReservations = capabilities.includes("RESERVATION_REFINEMENT");
+    const offers = byFramework.get(frameworkId) ?? [];
+    byFramework.set(frameworkId, offers);
+    offers.push({
+      id: idOf(turn.state, task, preemption),
+      framework_id: { value: frameworkId },
+      agent_id: { value: agentId },
+      unavailability: { start: nanoseconds(preemption.endsMs) },
+      resources: renderResources(resources, { allocationRole: task.role, refinedReservations }),
+      rimrock: { claim_id: preemption.alias ?? preemption.claimId, task_ids: [id] },
+    });
+  }
+  for (const [id, all] of byFramework) {
+    const framework = turn.state.tables.framework.get(id);
+    for (let at = 0; framework && at < all.length; at += NOTICES_PER_EVENT) {
+      const inverse_offers = all.slice(at, at + NOTICES_PER_EVENT);
+      sendEvent(turn, framework, { type: "INVERSE_OFFERS", inverse_offers: { inverse_offers } });
+    }
+  }
+}
+
+function idOf(state: MasterState, { seq }: TaskRow, { endsMs }: Preemption): mesos.OfferID {
+  return { value: `${clusterId(state)}-P${seq}-${endsMs}` };
+}
