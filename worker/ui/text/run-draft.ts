@@ -56,6 +56,9 @@ const sharedFields: readonly DraftField[] = [
   },
 ];
 
+/** They belong to the run, but only its JSON shows them. */
+const OTHER_SETTINGS = "each parallel priority retries timeLimitSeconds requeue gang placement";
+
 export function runFields(draft: Draft): readonly DraftField[] {
   return isGroup(draft) ? [...sharedFields, { ...name, label: "Group name" }] : sharedFields;
 }
@@ -96,7 +99,8 @@ export function withTask(draft: Draft, index: number, task: Draft): Draft {
 export function withAnotherTask(draft: Draft): Draft {
   const added = { name: `task-${draftTasks(draft).length + 1}`, command: "" };
   if (isGroup(draft)) return { ...draft, tasks: [...draft.tasks, added] };
-  const isShared = ([key]: [string, unknown]) => sharedFields.some((field) => field.key === key);
+  const isShared = ([key]: [string, unknown]) =>
+    OTHER_SETTINGS.split(" ").includes(key) || sharedFields.some((field) => field.key === key);
   const entries = Object.entries(draft);
   const first = Object.fromEntries(entries.filter((entry) => !isShared(entry)));
   return { ...Object.fromEntries(entries.filter(isShared)), tasks: [first, added] };

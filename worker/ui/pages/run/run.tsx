@@ -1,6 +1,6 @@
 /** One run: why it waits, or its tasks and their log. */
 import { useEffect, useState } from "hono/jsx/dom";
-import { commandText, countsText } from "../../../protocol/run-text.ts";
+import { commandText, countsText, failuresFirst, settingsText } from "../../../protocol/run-text.ts";
 import type { LaunchedTask, Run } from "../../../protocol/runs.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { formatCount } from "../../../std/readable.ts";
@@ -77,7 +77,8 @@ function actionsOf(run: Run, refresh: () => void): readonly PageAction[] {
   const { id, name, definition, ended } = run;
   if (definition === undefined) return [];
   const edit = () => {
-    setDraft(definition);
+    // Responses leave the parameters out. An empty list makes the cluster ask for them.
+    setDraft(run.hasParameters ? { ...definition, each: [] } : definition);
     navigate(runLink(NEW_RUN));
   };
   const act = async () => {
@@ -93,8 +94,22 @@ function actionsOf(run: Run, refresh: () => void): readonly PageAction[] {
       </Confirm>,
     );
   const again = { label: "Run again…", title: `Run ${name} again`, run: edit };
+  const retry = async () => {
+    await send("POST /runs/:id/retry", { id });
+    refresh();
+    return `Retrying ${name}`;
+  };
+  const unsuccessful = formatCount(run.instances - run.counts.FINISHED, "instance");
+  const confirmRetry = () =>
+    openDialog(
+      `Retry ${name}?`,
+      <Confirm label="Retry" command={["runs", "retry", id]} act={retry}>
+        <p>{`Queues ${unsuccessful} again. Instances that succeeded are not repeated.`}</p>
+      </Confirm>,
+    );
+  const retrying = { label: "Retry failures…", title: `Retry ${name}`, run: confirmRetry };
   return ended
-    ? [again]
+    ? [again, ...(run.counts.FINISHED < run.instances ? [retrying] : [])]
     : [
         again,
         { label: "Kill…", title: `Kill ${name}`, keys: ["x"], isDestructive: true, run: kill },
@@ -129,6 +144,7 @@ function Details({ run }: { readonly run: Run }) {
               </div>
             )),
           Instances: countsText(run),
+          Settings: (definition && settingsText(definition)) || undefined,
           Role: role === "*" ? role : <a href={roleLink(role)}>{role}</a>,
           Owner: owner,
           Created: <Time at={created} />,
@@ -148,10 +164,10 @@ function Tasks({ run: { id: runId, tasks, frameworkId = "" } }: { readonly run: 
     <a href={pageLink("tasks", { label: `run=${runId}` })}>All tasks</a>
   );
   return (
-    <Section title={formatCount(tasks.length, "task")} aside={all}>
+    <Section title={all ? `${TASKS_SHOWN} of its tasks, failures first` : formatCount(tasks.length, "task")} aside={all}>
       <Table<LaunchedTask>
         label="Tasks"
-        rows={tasks.slice(0, TASKS_SHOWN)}
+        rows={failuresFirst(tasks).slice(0, TASKS_SHOWN)}
         keyOf={({ id }) => id}
         columns={[
           { head: "State", cell: ({ state }) => <State state={state} /> },
