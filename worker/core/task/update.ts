@@ -252,7 +252,7 @@ function withPreemptor({ preemption }: TaskRow, status: mesos.TaskStatus): mesos
   };
 }
 
-/** Names the operator or the claim. Mesos has no reason for the first; preemption is the nearest. */
+/** Names the operator or the claim. Mesos' nearest reason for an operator's kill is preemption. */
 export function withKiller(task: TaskRow, status: mesos.TaskStatus): mesos.TaskStatus {
   const { killedBy } = task;
   if (killedBy === undefined || status.state !== "TASK_KILLED") return withPreemptor(task, status);

@@ -156,8 +156,8 @@ export class Claims {
     const backfillRoles = new Set<string>();
     let dueMs: number | undefined;
     let items = 0;
-    const isDue = (sinceMs: number): boolean => {
-      const atMs = sinceMs + CLAIM_AFTER_MS;
+    const isDue = (sinceMs: number, afterMs = CLAIM_AFTER_MS): boolean => {
+      const atMs = sinceMs + afterMs;
       if (atMs > nowMs) dueMs = Math.min(dueMs ?? atMs, atMs);
       return atMs <= nowMs;
     };
@@ -172,7 +172,8 @@ export class Claims {
       const size = `${together && each.count} ${each.perAgent} ${each.agents} ${shape}`;
       if (sizes.has(size)) continue;
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
-      if (together || this.has(id) || isDue(stalledMs)) byRank[sizes.size]?.push(each);
+      if (together || this.has(id) || isDue(stalledMs, each.claimAfterMs))
+        byRank[sizes.size]?.push(each);
       sizes.add(size);
     }
     const chosen = byRank.flat().slice(0, CLAIMS_MAX);

@@ -23,6 +23,8 @@ export interface Pending {
   readonly user?: string | undefined;
   /** When it became ready to launch. */
   readonly sinceMs: number;
+  /** How long it waits for an offer before it is claimed. Default: `CLAIM_AFTER_MS`. */
+  readonly claimAfterMs?: number | undefined;
   /** All instances start at once, or none. Such work is claimed without delay. */
   readonly together?: boolean | undefined;
   readonly perAgent?: number | undefined;

@@ -56,7 +56,9 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
   // A moved instance is replaced before the next one stops.
   const left = isMoved ? target.count - 1 : elsewhere.filter(isServing).length;
   if (keep > left && (!isMoved || forbidsOverlap(spec, target.count))) {
-    const message = `Stopping an instance would leave fewer than ${formatCount(keep, "healthy instance")} (the field 'rimrock.keep'), so the drain waits until its deadline.`;
+    const message =
+      `Stopping an instance would leave fewer than ${formatCount(keep, "healthy instance")} ` +
+      "(the field 'rimrock.keep'), so the drain waits until its deadline.";
     const action = staysInPlace(spec) ? "stop" : "restart";
     return { ...subject, action, disrupted: true, message };
   }

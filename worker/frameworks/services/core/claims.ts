@@ -11,6 +11,8 @@ import type { State } from "./state.ts";
 const PREFIX = "service:";
 /** In each role. Looking at a service costs as much as its instances. */
 const SERVICES_MAX = 64;
+/** Short, because only a claim can preempt, and the victims' notice comes on top. */
+const CLAIM_AFTER_MS = 500;
 
 export function claimIdOf(serviceId: string): string {
   return PREFIX + serviceId;
@@ -55,6 +57,7 @@ function pendingOf(
     needs: needsFor(author, needsOf(spec)),
     count: agents?.length ?? alike.length,
     author,
+    claimAfterMs: CLAIM_AFTER_MS,
     sinceMs: alike.reduce(
       (ms, it) => Math.min(ms, Math.max(it.sinceMs, launchMsOf(fleet, it))),
       nowMs,
