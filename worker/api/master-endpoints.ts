@@ -130,6 +130,7 @@ export const masterEndpoints = {
   "/slaves/*": document(sees("VIEW_AGENT", "VIEW_ROLE")),
   "/agents/search": document(sees("VIEW_AGENT", "VIEW_ROLE")),
   "/frameworks/search": document(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
+  "/claims": document(sees("VIEW_FRAMEWORK", "VIEW_ROLE")),
   "/tasks/search": document(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
   "/frameworks/*": document(sees("VIEW_FRAMEWORK", "VIEW_TASK", "VIEW_EXECUTOR")),
   "/tasks/*": document(sees("VIEW_FRAMEWORK", "VIEW_TASK")),

@@ -1,5 +1,6 @@
 /** Operates clusters. Every method rejects with a `SchedulerError` on failure. */
 
+import type { ClaimFilter, ClaimList } from "../protocol/records/claims.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
@@ -14,6 +15,11 @@ export class Allocation extends RouteGroup {
   /** Simulates a change to quotas, weights, agents or tasks, without applying it. */
   whatIf(change: rimrock.WhatIf, options: CallOptions = {}): Promise<rimrock.WhatIfAnswer> {
     return this.routes.call("POST /what-if", options, change);
+  }
+
+  /** Lists the work that is waiting for resources, in the order of the queue. */
+  claims(filter: ClaimFilter & CallOptions = {}): Promise<ClaimList> {
+    return this.routes.call("GET /claims", filter);
   }
 
   /** Returns the allocation policy. */

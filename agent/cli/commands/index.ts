@@ -6,6 +6,7 @@ import { agentCommands } from "./agent/agent.ts";
 import { apply } from "./apply.ts";
 import { audit } from "./audit.ts";
 import { backupCommands } from "./backup/backup.ts";
+import { claimCommands } from "./claim.ts";
 import { clusterCommands } from "./cluster.ts";
 import { completion } from "./completion.ts";
 import { databaseMigrate } from "./database.ts";
@@ -63,6 +64,7 @@ export const commands: readonly Command[] = [
   ...secretCommands,
   ...frameworkCommands,
   ...roleCommands,
+  ...claimCommands,
   usage,
   audit,
   events,

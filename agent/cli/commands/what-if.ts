@@ -10,8 +10,9 @@ import {
   type Terminal,
 } from "../toolkit/command.ts";
 import { parseEach } from "../toolkit/parse.ts";
-import { counted, paint, tableLines } from "../toolkit/print.ts";
+import { alignColumns, counted, paint, printable, tableLines } from "../toolkit/print.ts";
 import { agentText, percent, reasonLines } from "../toolkit/reasons.ts";
+import { taskRows } from "./claim.ts";
 
 const trialFlags = {
   quota: {
@@ -31,6 +32,16 @@ const trialFlags = {
     placeholder: "NxRESOURCES@ROLE",
     help: 'launch N tasks, like "20xcpus:1;mem:128@batch"',
   },
+  claim: {
+    kind: "texts",
+    placeholder: "NxRESOURCES@ROLE",
+    help: 'queue N tasks that must start together, like "4xcpus:8;mem:16384@prod"',
+  },
+  "per-agent": {
+    kind: "text",
+    placeholder: "N",
+    help: "put at most N tasks of each --claim on one agent",
+  },
   framework: {
     kind: "text",
     placeholder: "FRAMEWORK",
@@ -46,11 +57,15 @@ would run and how resources would be divided among roles. The real cluster is no
 
 --tasks are launched by a simulated framework, unless --framework names a connected one. A
 simulated quota replaces the role's current quota. Agents are considered in random order, so
-with several agents the result is one of several possible outcomes.`,
+with several agents the result is one of several possible outcomes.
+
+--tasks shows what fits now. --claim shows when work that has to wait would start, and which
+tasks it would wait for or preempt.`,
   flags: trialFlags,
   examples: [
     'rimrock what-if --quota "batch=cpus:10;mem:4096" --weight web=2',
     'rimrock what-if --agents 5@S1 --tasks "20xcpus:1;mem:128@batch" --json',
+    'rimrock what-if --claim "4xcpus:8;mem:16384@prod"',
   ],
   run: async (values, context) => {
     const { terminal, json } = context;
@@ -73,17 +88,20 @@ export function trialOf(flags: TrialFlags): Result<rimrock.WhatIf, string> {
   if (!priorities.ok) return priorities;
   const agents = parseEach(flags.agents, agentsOf);
   if (!agents.ok) return agents;
-  const tasks = parseEach(flags.tasks, (text) => tasksOf(text, flags.framework));
+  const tasks = parseEach(flags.tasks, (text) => tasksOf("tasks", text, flags.framework));
   if (!tasks.ok) return tasks;
   if (flags.framework !== undefined && tasks.value.length === 0) {
     return err("--framework requires --tasks");
   }
+  const claims = claimsOf(flags);
+  if (!claims.ok) return claims;
   const trial: rimrock.WhatIf = {
     quotas: quotas.value,
     weights: weights.value.map(([role, weight]) => ({ role, weight })),
     priorities: priorities.value.map(([role, priority]) => ({ role, priority })),
     agents: agents.value,
     tasks: tasks.value,
+    ...(claims.value.length > 0 && { claims: claims.value }),
     gone: flags.gone,
     drained: flags.drained,
   };
@@ -149,7 +167,7 @@ function agentsOf(text: string): Result<rimrock.WhatIfAgents, string> {
 }
 
 /** "20xcpus:1;mem:128@batch"; one task without "20x", and in the framework's role without "@". */
-function tasksOf(text: string, framework: string | undefined): Result<rimrock.WhatIfTasks, string> {
+function tasksOf(flag: string, text: string, framework: string | undefined): Result<rimrock.WhatIfTasks, string> {
   const [, count = "1", rest = ""] = /^(?:(\d+)x)?(.+)$/.exec(text) ?? [];
   const at = rest.lastIndexOf("@");
   const resources = at < 0 ? rest : rest.slice(0, at);
@@ -159,7 +177,20 @@ function tasksOf(text: string, framework: string | undefined): Result<rimrock.Wh
   if (isCount && resources.includes(":") && role !== "") {
     return ok({ resources, count: number, role, framework });
   }
-  return err(`--tasks must be NxRESOURCES@ROLE, such as 20xcpus:1;mem:128@batch, not "${text}"`);
+  return err(`--${flag} must be NxRESOURCES@ROLE, such as 20xcpus:1;mem:128@batch, not "${text}"`);
+}
+
+function claimsOf(flags: TrialFlags): Result<readonly rimrock.WhatIfClaim[], string> {
+  const most = flags["per-agent"];
+  if (most !== undefined && flags.claim.length === 0) return err("--per-agent requires --claim");
+  if (most !== undefined && !/^[1-9]\d{0,8}$/.test(most))
+    return err(`--per-agent must be a whole number from 1, not "${most}"`);
+  return parseEach(flags.claim, (text) => {
+    const parsed = tasksOf("claim", text, undefined);
+    if (!parsed.ok) return parsed;
+    const { resources, count, role } = parsed.value;
+    return ok({ resources, count, role, per_agent: most === undefined ? most : Number(most) });
+  });
 }
 
 /** Splits at the first separator. Without one, the first part is empty. */
@@ -173,8 +204,8 @@ function isNumber(text: string): boolean {
 }
 
 function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
-  const { roles = [], frameworks = [], tasks = [] } = answer;
-  const lines = [...tasks.flatMap((one) => tasksLines(one, terminal)), summary(answer)];
+  const { roles = [], frameworks = [], tasks = [], claims = [] } = answer;
+  const lines = [...tasks.flatMap((one) => tasksLines(one, terminal)), ...claims.flatMap((one) => claimLines(one, terminal)), summary(answer)];
   if (roles.length > 0) {
     const rows = roles.map((row) => [row.role, ...cells(row), lacks(row)]);
     lines.push(
@@ -215,6 +246,28 @@ function tasksLines(tasks: rimrock.WhatIfPlaced, terminal: Terminal): string[] {
       `  ${more} more would run if other schedulers leave the free resources that they are now offered unused`,
     );
   return [...lines, ...reasonLines(groups, { terminal, namesClients: false }), ""];
+}
+
+const OUTCOMES: Readonly<Record<string, string>> = {
+  OFFERED: "would start now",
+  IMPOSSIBLE: "could never start",
+};
+
+function claimLines(claim: rimrock.WhatIfClaimed, terminal: Terminal): string[] {
+  const { count, resources, role, status, place, agents = [], agent_count } = claim;
+  const outcome = OUTCOMES[status] ?? `would be number ${place} in the queue`;
+  const head = `${counted(count, "task")} (${resources} each) in role ${role} ${outcome}`;
+  if (status === "OFFERED") return [paint(terminal, "green", head), ""];
+  const more = agent_count > agents.length ? ` and ${agent_count - agents.length} more` : "";
+  const table = (title: string, rows: string[][]): string[] =>
+    rows.length === 0 ? [] : [title, ...alignColumns(rows).map((line) => `  ${line}`)];
+  const details = [
+    claim.reason,
+    ...(agents.length > 0 ? [`would run on ${agents.map(agentText).join(", ")}${more}`] : []),
+    ...table("would wait for", taskRows(claim.blockers ?? [], claim.blocker_count)),
+    ...table("would preempt", taskRows(claim.victims ?? [], claim.victim_count)),
+  ];
+  return [paint(terminal, "yellow", head), ...details.map((line) => `  ${printable(line)}`), ""];
 }
 
 interface Row {

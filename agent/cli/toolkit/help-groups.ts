@@ -21,7 +21,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   Troubleshoot: ["describe", "why", "logs", "exec", "task", "files"],
   Monitor: ["status", "top", "ui", "events", "history", "usage", "hook"],
   "Manage machines": ["agent", "maintenance"],
-  "Share resources": ["framework", "role", "quota", "weight", "policy", "what-if"],
+  "Share resources": ["framework", "role", "quota", "weight", "policy", "claim", "what-if"],
   "Control access": [
     ...["login", "logout", "whoami", "context"],
     ...["token", "acl", "issuer", "isolation", "audit"],
@@ -48,6 +48,7 @@ export const NOUN_MEANINGS: Readonly<Record<string, string>> = {
   quota: "A quota guarantees resources to a role, limits the role's resources, or both.",
   weight: "A role's weight sets its fair share of the cluster, relative to other roles.",
   policy: "The allocation policy decides which role or framework is offered free resources first.",
+  claim: "A claim is a request for resources that are not free yet. Claims wait in one queue.",
   context: "A context is a saved login: a cluster's URL and your credentials for it.",
   token: "A token authenticates a user, a framework or a machine to the cluster.",
   acl: "Access control lists (ACLs) decide which users and programs may take which actions.",

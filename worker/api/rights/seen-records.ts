@@ -1,5 +1,6 @@
 /** What a caller sees of records and events. They hold all that this takes, so no state is read. */
 
+import type { ClaimRecord } from "../../protocol/records/claims.ts";
 import type { ClusterEvent, Subject } from "../../protocol/records/events.ts";
 import type { AgentRecord, FrameworkRef, TaskRecord } from "../../protocol/records/records.ts";
 import type { UsageRow } from "../../protocol/records/usage.ts";
@@ -29,6 +30,11 @@ export function seesTask(sees: Sight, task: Part): boolean {
   return owner === undefined
     ? seesPart(sees, "VIEW_TASK", task)
     : seesDefinition(sees, { owner, user });
+}
+
+/** Like the tasks that it is for, and only in a visible role. */
+export function seesClaim(sees: Sight, claim: ClaimRecord): boolean {
+  return seesTask(sees, claim) && (claim.role === ANY_ROLE || isRoleSeen(sees, claim.role));
 }
 
 function seesPart(
@@ -76,6 +82,7 @@ function isSeen(
   event: ClusterEvent<Exclude<Subject, "audit" | "hook" | "agent" | "usage">>,
 ): boolean {
   if ("task" in event) return seesTask(sees, event.task);
+  if ("claim" in event) return seesClaim(sees, event.claim);
   if ("executor" in event) return seesPart(sees, "VIEW_EXECUTOR", event.executor);
   if ("framework" in event) return seesFramework(sees, event.framework);
   if ("definition" in event) return seesDefinition(sees, event.definition);

@@ -22,6 +22,7 @@ import type { MasterState } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
 import { agentEvents } from "./agent-events.ts";
 import { auditRecord } from "./audit.ts";
+import { claimEvents } from "./claim-events.ts";
 import { frameworkRecord } from "./framework.ts";
 import { hookEvents } from "./hook.ts";
 import { offerEvents } from "./offer-events.ts";
@@ -40,6 +41,7 @@ export function eventsOf(state: MasterState, stepped: Stepped): EventBody[] {
   for (const event of offers) if (event.type !== "offer.made") events.push(event);
   for (const change of view.changes) events.push(...eventsOfChange(change, view));
   for (const event of updatedEvents(view)) events.push(event);
+  for (const event of claimEvents(view)) events.push(event);
   for (const refused of stepped.refusedTasks) events.push(...refusalEvents(refused, view));
   for (const event of offers) if (event.type === "offer.made") events.push(event);
   return events;

@@ -12,6 +12,7 @@ import { eachInSteps } from "../../std/each-in-steps.ts";
 import { ok } from "../../std/result.ts";
 import type { Reading } from "../reads.ts";
 import type { QueryContext, Querying } from "../records/query.ts";
+import { addClaimSeries } from "./claim-series.ts";
 import { addClusterSeries } from "./cluster-series.ts";
 import { addHostSeries } from "./host-series.ts";
 import { addFrameworkSeries, addResourceSeries, omitted } from "./share-series.ts";
@@ -82,6 +83,7 @@ function* addMasterSeries(into: Exposition, reading: QueryContext): Generator<un
   const [sums, tally] = [new RoleSums(state, seen), new TaskTally()];
   addHostSeries(into, reading);
   yield* addClusterSeries(into, reading, tally);
+  yield* addClaimSeries(into, reading);
   yield* sums.addUp();
   yield* addResourceSeries(into, sums, reading.followers.series.levels.unavailable.rates());
   yield* addFrameworkSeries(into, frameworks, { sums, tally });

@@ -1,6 +1,6 @@
-/** The searches of tasks, agents and frameworks. */
+/** The searches of tasks, agents and frameworks, and the list of claims. */
 
-import { DEFAULT_PAGE_SIZE, readParameters, type TableOf } from "../../api/parameters.ts";
+import { anyText, DEFAULT_PAGE_SIZE, readParameters, type TableOf, wholeNumber } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import type { FoundList, ListQuery, ListSort } from "../../durable/records/lists/list.ts";
@@ -10,7 +10,9 @@ import type { ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type { EdgeContext } from "../context.ts";
 import { encodedAs, type Handlers, type Outcome } from "../handler.ts";
 import { listCursorText, listParameters } from "../list-parameters.ts";
-import { queryMaster } from "../query.ts";
+import { queriedAnswer, queryMaster } from "../query.ts";
+
+const claimParameters = { framework: anyText, role: anyText, id: anyText, limit: wholeNumber({ min: 1, max: 10_000 }) };
 
 export const listRoutes = {
   "GET /tasks/search": listRoute(
@@ -28,6 +30,12 @@ export const listRoutes = {
     { by: "registered", member: "", isDescending: true },
     (context, query) => queryMaster(context, "SEARCH_FRAMEWORKS", query),
   ),
+  "GET /claims": async (context) => {
+    const table: TableOf<"GET /claims", typeof claimParameters> = claimParameters;
+    const filter = readParameters<typeof claimParameters>(context, table);
+    if (!filter.ok) return filter.error;
+    return queriedAnswer(await queryMaster(context, "GET_CLAIMS", filter.value));
+  },
 } satisfies Partial<Handlers>;
 
 function listRoute<K extends ListKind>(

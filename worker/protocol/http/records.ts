@@ -1,5 +1,6 @@
 /** The routes of lists, events, history, usage and metrics. `contract.ts` explains the entries. */
 
+import type { ClaimFilter, ClaimList } from "../records/claims.ts";
 import type { EventFilter } from "../records/event-filter.ts";
 import type { ClusterEvent, EventPage } from "../records/events.ts";
 import type {
@@ -94,6 +95,8 @@ export interface RecordRoutes {
   "GET /agents/search": Search<"agents", "label" | "run" | "healthy">;
   /** Search frameworks */
   "GET /frameworks/search": Search<"frameworks", "attribute" | "run" | "healthy">;
+  /** List the claims: the work that is waiting for resources, in the order of the queue */
+  "GET /claims": { query: ClaimFilter; response: ClaimList };
   /** Stream events; the `Last-Event-ID` header overrides `after` */
   "GET /events": { query: EventParameters; events: ClusterEvent };
   /** Search recent events, newest first */

@@ -1,9 +1,8 @@
 /** The queue of claims, as `GET /claims` returns it. */
 
-import type { Time } from "./records.ts";
-
-/** Amounts by resource name, such as `{ cpus: 8, mem: 16384 }`. Memory and disk are in MB. */
-export type ClaimAmounts = Readonly<Record<string, number>>;
+import { formatAmounts } from "../../std/readable.ts";
+import { shortId } from "../ids.ts";
+import type { Amounts, FrameworkRef, Time } from "./records.ts";
 
 /**
  * - OFFERED: the resources are free and offered to the framework.
@@ -25,28 +24,35 @@ export interface ClaimTask {
 }
 
 /** A framework's request for resources that are not free yet. */
-export interface ListedClaim {
+export interface ClaimRecord {
   readonly id: string;
-  /** What is waiting, as its user knows it: "run 7f3a", "service /web" or "job backup". */
+  /** What is waiting, as its user knows it: "run solver", "service /web" or "job backup". */
   readonly name: string;
-  readonly framework: { readonly id: string; readonly name: string };
+  readonly framework: FrameworkRef;
   readonly role: string;
-  /** The place in the queue, from 1. Absent if the claim is not in the queue. */
-  readonly place?: number | undefined;
-  readonly status: ClaimStatus;
-  /** Why it has not started, as a sentence. */
-  readonly reason: string;
+  /** The principal that saved the service, job or run, and the user that its tasks run as. */
+  readonly author?: string | undefined;
+  readonly user?: string | undefined;
   /** The number of instances. */
   readonly count: number;
-  /** What each instance needs. */
-  readonly resources: ClaimAmounts;
+  /** What each instance needs. Memory and disk are in MB. */
+  readonly resources: Amounts;
   /** The most instances on one agent. */
   readonly per_agent?: number | undefined;
   /** All instances must start at the same time. */
   readonly together: boolean;
   readonly since: Time;
+}
+
+/** A claim and where it stands in the queue. */
+export interface ListedClaim extends ClaimRecord {
+  /** The place in the queue, from 1. Absent if the claim is not in the queue. */
+  readonly place?: number | undefined;
+  readonly status: ClaimStatus;
+  /** Why it has not started. */
+  readonly reason: string;
   /** What is free and kept for the claim, in total. */
-  readonly held: ClaimAmounts;
+  readonly held: Amounts;
   /** The latest start. Known only if every task that the claim waits for has a time limit. */
   readonly expected_start?: Time | undefined;
   readonly agent_count: number;
@@ -61,7 +67,7 @@ export interface ListedClaim {
 }
 
 export interface ClaimFilter {
-  /** The ID of a framework. */
+  /** The ID or name of a framework. */
   readonly framework?: string | undefined;
   /** A role; its subroles match too. */
   readonly role?: string | undefined;
@@ -76,4 +82,14 @@ export interface ClaimList {
   readonly claims: readonly ListedClaim[];
   /** The number of matching claims, including those beyond `limit`. */
   readonly count: number;
+}
+
+/** Names one claim in a command: "0003/job-7". */
+export function claimRef({ framework, id }: Pick<ListedClaim, "framework" | "id">): string {
+  return `${shortId(framework.id)}/${id}`;
+}
+
+/** "4 x (8 cpus, 16 GB mem)" */
+export function claimSize({ count, resources }: Pick<ListedClaim, "count" | "resources">): string {
+  return count === 1 ? formatAmounts(resources) : `${count} x (${formatAmounts(resources)})`;
 }

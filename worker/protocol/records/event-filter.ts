@@ -62,6 +62,7 @@ export function concernsOf(event: EventBody): Concerns {
   if ("agent" in event) return { agent: event.agent, roles: Object.keys(event.agent.reserved) };
   if ("framework" in event) return { framework: event.framework, roles: event.framework.roles };
   if ("definition" in event) return { roles: [event.definition.role] };
+  if ("claim" in event) return { framework: event.claim.framework, roles: [event.claim.role] };
   if ("offers" in event) return event.offers;
   if ("inverse_offer" in event) return event.inverse_offer;
   if ("operation" in event) return event.operation;

@@ -5,6 +5,7 @@ import { isBuiltIn } from "../built-in-principal.ts";
 import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
+import { claimSize } from "./claims.ts";
 import type { EventBody, Quota } from "./events.ts";
 import type { AgentRef, Amounts, AuditRecord, FrameworkRef, TaskRecord } from "./records.ts";
 
@@ -40,6 +41,14 @@ const PHRASES: Readonly<Record<string, string>> = {
   made: "received",
 };
 
+const CLAIM_PHRASES: Readonly<Record<string, string>> = {
+  added: "entered the queue",
+  holding: "began to hold resources",
+  impossible: "cannot be scheduled",
+  served: "got its resources",
+  withdrawn: "left the queue",
+};
+
 export function describeEvent(event: EventBody): string {
   const [subject = "", verb = ""] = event.type.split(".");
   const phrase = PHRASES[verb] ?? verb;
@@ -55,6 +64,10 @@ export function describeEvent(event: EventBody): string {
     // Only a service's id, which is a path, cannot occur in a message by chance.
     if (subject === "service" && message.includes(id)) return message;
     return explained(`${subject.charAt(0).toUpperCase()}${subject.slice(1)} ${id}`, message);
+  }
+  if ("claim" in event) {
+    const { claim, reason = claimSize(claim) } = event;
+    return explained(`Claim for ${claim.name} ${CLAIM_PHRASES[verb] ?? phrase}`, reason);
   }
   if ("audit" in event) return describeAudit(event.audit);
   if ("hook" in event)

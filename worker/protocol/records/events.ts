@@ -1,5 +1,6 @@
 /** The numbered events of a cluster, and cursors into them. */
 
+import type { ClaimRecord } from "./claims.ts";
 import type { HookRecord } from "./hooks.ts";
 import type {
   AgentRecord,
@@ -55,6 +56,7 @@ const verbs = {
   executor: ["added", "removed"],
   offer: ["made", "accepted", "declined", "rescinded"],
   inverse_offer: ["accepted", "declined"],
+  claim: ["added", "holding", "impossible", "served", "withdrawn"],
   operation: ["pending", "finished", "failed"],
   quota: ["changed"],
   weight: ["changed"],
@@ -172,6 +174,11 @@ interface Bodies {
   };
   inverse_offer: {
     readonly inverse_offer: { readonly framework: FrameworkRef; readonly agent: AgentRef };
+  };
+  claim: {
+    readonly claim: ClaimRecord;
+    /** Why it is impossible. */
+    readonly reason?: string | undefined;
   };
   operation: { readonly operation: OperationRecord };
   quota: { readonly role: string } & Changed<Quota>;

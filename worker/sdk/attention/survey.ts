@@ -6,6 +6,7 @@ import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Get, searchList } from "../get.ts";
+import { claimConcerns, surveyClaims } from "./claims.ts";
 import {
   agentConcerns,
   type Concern,
@@ -35,7 +36,7 @@ export async function survey(get: Get): Promise<Survey> {
   const note = (what: string) => (error: Error) =>
     void unchecked.push(`Could not check ${what}: ${error.message}`);
   const fields = ["id", "run", "name", "state", "framework", "status"] as const;
-  const [tasks, agents, frameworks, roles, metrics] = await Promise.all([
+  const [tasks, agents, frameworks, roles, metrics, claims = []] = await Promise.all([
     searchList(get, "tasks", {
       state: ["faulty"],
       sort: "-since",
@@ -50,6 +51,7 @@ export async function survey(get: Get): Promise<Survey> {
     }),
     get("GET /roles", {}),
     get("GET /metrics/snapshot", OUTBOXES).catch(note("history and webhooks")),
+    surveyClaims(get).catch(note("the queue of claims")),
   ]);
   const nowMs = Date.now();
   const isRunning = ({ state }: { state: string }): boolean => state === "TASK_RUNNING";
@@ -77,6 +79,7 @@ export async function survey(get: Get): Promise<Survey> {
     ...agentConcerns(agents.agents, agents.count),
     ...services,
     ...jobs,
+    ...claimConcerns(claims, { known: [...services, ...jobs], nowMs }),
     ...taskConcerns(faulty.filter((task) => !serviceOf(task) && !jobOf(task))),
     ...outboxConcerns(metrics ?? {}),
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),

@@ -38,6 +38,7 @@ const DESCRIBERS: { readonly [K in Kind]: Describer } = {
   volume: shownBy("volume show"),
   secret: rowOf("secret list"),
   hook: rowOf("hook list"),
+  claim: shownBy("claim show"),
 };
 
 export const describe = defineCommand({

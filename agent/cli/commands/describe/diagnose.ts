@@ -43,6 +43,7 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
     if (found.state && !context.json) context.terminal.out(`${printable(title)}\n\n`);
     return await runOn(context, `why ${kind}`, { words: [id] });
   }
+  if (kind === "claim") return await runOn(context, "claim show", { words: [id] });
   if (kind === "secret" || kind === "hook")
     fail(`"rimrock why" does not apply to a ${kind}. Run: rimrock describe ${kind} ${id}`);
   const diagnosis = await DIAGNOSERS[kind](context, id);
@@ -71,7 +72,7 @@ function verbFor(state: string): string {
 }
 
 const DIAGNOSERS: {
-  readonly [K in Exclude<Kind, "agent" | "framework" | "role" | "secret" | "hook">]: Diagnoser;
+  readonly [K in Exclude<Kind, "agent" | "framework" | "role" | "secret" | "hook" | "claim">]: Diagnoser;
 } = {
   service: async ({ operator: { services } }, id) => {
     const service = await services.get(id);

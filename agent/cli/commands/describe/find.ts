@@ -140,8 +140,21 @@ interface Listed {
   readonly failures: readonly { readonly kind: Kind; readonly error: SchedulerError }[];
 }
 
-/** Tasks come last, because their list is the longest. */
+/** A claim is named after what is waiting, so it counts only if nothing else has the name. */
 async function search(
+  context: CommandContext,
+  kinds: readonly Kind[],
+  word: string,
+): Promise<Listed> {
+  const others = kinds.filter((kind) => kind !== "claim");
+  const first = await searchWithTasks(context, others, word);
+  if (!kinds.includes("claim") || first.found.length > 0) return first;
+  const { found, failures } = await list(context, ["claim"], word);
+  return { found, failures: [...first.failures, ...failures] };
+}
+
+/** Tasks come last, because their list is the longest. */
+async function searchWithTasks(
   context: CommandContext,
   kinds: readonly Kind[],
   word: string,

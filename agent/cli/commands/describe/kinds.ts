@@ -2,6 +2,7 @@
 
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import type { ListedJob } from "../../../../worker/protocol/jobs/answers.ts";
+import { claimRef } from "../../../../worker/protocol/records/claims.ts";
 import type {
   ListedService,
   ServiceInstance,
@@ -29,6 +30,8 @@ export interface Candidate {
 
 /** With a word, it may leave out the objects that cannot have that name. Newest first. */
 type Lister = (operator: Operator, word?: string) => Promise<readonly Candidate[]>;
+
+const CLAIMS_SEARCHED = 10_000;
 
 export const KINDS = {
   service: async (operator, text) =>
@@ -90,6 +93,14 @@ export const KINDS = {
   secret: async ({ secrets }) =>
     ((await secrets.list()).secrets ?? []).map(({ name }) => ({ id: name })),
   hook: async ({ hooks }) => (await hooks.list()).hooks.map(({ name }) => ({ id: name })),
+  claim: async ({ allocation }) =>
+    (await allocation.claims({ limit: CLAIMS_SEARCHED })).claims.map((claim) => {
+      const { id, name, framework, status } = claim;
+      // "service /shop/web" is also "/shop/web", "shop/web" and "web".
+      const subject = pathNames(name.slice(name.indexOf(" ") + 1));
+      const names = [[id, `${framework.name}/${id}`], [name, subject.id], ...(subject.names ?? [])];
+      return { id: claimRef(claim), names, state: status.toLowerCase() };
+    }),
 } as const satisfies Readonly<Record<string, Lister>>;
 
 export type Kind = keyof typeof KINDS;
@@ -107,7 +118,7 @@ export function servicesOf(
 
 /** "/shop/web" is also "shop/web" and "web". */
 function pathNames(id: string): Candidate {
-  return { id, names: [[id.slice(1)], [id.slice(id.lastIndexOf("/") + 1)]] };
+  return { id, names: [[id.replace(/^\//, "")], [id.slice(id.lastIndexOf("/") + 1)]] };
 }
 
 /** The number of services whose instances are searched for a short name. */

@@ -19,12 +19,18 @@ export interface TasksWish {
   readonly framework: FrameworkRow | undefined;
 }
 
+/** A gang: all its instances start together. */
+export interface ClaimWish extends Omit<TasksWish, "framework"> {
+  readonly perAgent: number | undefined;
+}
+
 export interface Trial {
   readonly quotas: readonly rimrock.WhatIfQuota[];
   readonly weights: NonNullable<rimrock.WhatIf["weights"]>;
   readonly priorities: readonly rimrock.RolePriority[];
   readonly agents: readonly { readonly like: AgentRow; readonly count: number }[];
   readonly tasks: readonly TasksWish[];
+  readonly claims: readonly ClaimWish[];
   readonly gone: readonly AgentRow[];
   readonly drained: readonly AgentRow[];
 }
@@ -62,13 +68,19 @@ export function* trialOf(
     if (!parsed.ok) return parsed;
     tasks.push(parsed.value);
   }
+  const claims: ClaimWish[] = [];
+  for (const { per_agent: perAgent, ...wish } of asked.claims ?? []) {
+    const parsed = yield* tasksOf(seen, wish);
+    if (!parsed.ok) return parsed;
+    claims.push({ ...parsed.value, perAgent });
+  }
   const { quotas = [], weights = [], priorities = [] } = asked;
   if (
-    ![...quotas, ...weights, ...priorities, ...tasks].every(({ role }) => mayAskAbout(seen, role))
+    ![...quotas, ...weights, ...priorities, ...tasks, ...claims].every(({ role }) => mayAskAbout(seen, role))
   ) {
     return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
   }
-  const trial = { quotas, weights, priorities, agents, tasks };
+  const trial = { quotas, weights, priorities, agents, tasks, claims };
   return ok({ ...trial, gone: gone.value, drained: drained.value });
 }
 
@@ -108,14 +120,14 @@ function* tasksOf(
 
 function tooLargeFor({ tables }: MasterState, asked: rimrock.WhatIf): CallError | undefined {
   const { quotas = [], weights = [], priorities = [], gone = [], drained = [] } = asked;
-  const { agents = [], tasks = [] } = asked;
+  const { agents = [], tasks = [], claims = [] } = asked;
   const setsRoles = quotas.length + weights.length + priorities.length > 0;
   const counts = [
     ["agents", sumOf(agents), AGENTS_MOST],
     ["tasks", sumOf(tasks), TASKS_MOST],
     [
       "changes",
-      [quotas, weights, priorities, gone, drained, agents, tasks].reduce(
+      [quotas, weights, priorities, gone, drained, agents, tasks, claims].reduce(
         (sum, { length }) => sum + length,
         0,
       ),
@@ -124,7 +136,7 @@ function tooLargeFor({ tables }: MasterState, asked: rimrock.WhatIf): CallError 
     [
       "rows",
       tables.agent.size + tables.task.size + tables.offer.size + tables.executor.size,
-      tasks.length > 0 ? ROWS_MOST.withTasks : ROWS_MOST.without,
+      tasks.length + claims.length > 0 ? ROWS_MOST.withTasks : ROWS_MOST.without,
     ],
     ["offers", setsRoles ? tables.offer.size : 0, OFFERS_MOST],
   ] as const;

@@ -6,7 +6,7 @@ import { agentInfo } from "../../../facts/agent.ts";
 import type { Effect } from "../../../state/effect.ts";
 import type { Input, Principal } from "../../../state/input.ts";
 import type { AgentRow } from "../../../state/rows.ts";
-import type { TasksWish, Trial } from "./question.ts";
+import type { Trial } from "./question.ts";
 
 /** Steps the master with one more input of the trial. */
 export type Play = (
@@ -17,7 +17,7 @@ export type Play = (
 /** Frameworks come first, to compete for new agents; quotas last, as they may rely on those. */
 export function* trialInputs(trial: Trial): Generator<Input> {
   for (const [nth, wish] of trial.tasks.entries()) {
-    if (wish.framework === undefined) yield frameworkInput(wish, nth);
+    if (wish.framework === undefined) yield frameworkInput(wish.role, nth, "ALL");
   }
   let number = 0;
   for (const { like, count } of trial.agents) {
@@ -75,8 +75,13 @@ export function trialStream(number: number): StreamId {
   return `what-if-${number}` as StreamId;
 }
 
+/** A minimum that no agent has. The offers for a claim disregard it. */
+const NO_ORDINARY_OFFERS: mesos.OfferFilters = {
+  min_allocatable_resources: { quantities: [{ quantities: { cpus: { value: 1e9 } } }] },
+};
+
 /** A framework that has every capability and holds nothing. */
-function frameworkInput({ role }: TasksWish, number: number): Input {
+export function frameworkInput(role: string, number: number, offers: "ALL" | "ONLY_CLAIMED"): Input {
   const capabilities: mesos.FrameworkInfoCapabilityType[] = [
     "GPU_RESOURCES",
     "MULTI_ROLE",
@@ -90,6 +95,7 @@ function frameworkInput({ role }: TasksWish, number: number): Input {
     name: `what-if-${number + 1}`,
     roles: [role],
     capabilities: capabilities.map((type) => ({ type })),
+    ...(offers === "ONLY_CLAIMED" && { offer_filters: { [role]: NO_ORDINARY_OFFERS } }),
   };
   const call = { type: "SUBSCRIBE", subscribe: { framework_info } } as const;
   return { type: "SUBSCRIBE", streamId: trialStream(number), call };

@@ -17,6 +17,7 @@ import type { Explained } from "../why/finding.ts";
 import { isClientSeen, mayAskAbout, namesSeenBy } from "../why/hidden.ts";
 import { Books } from "./books.ts";
 import { compareClients, compareRoles, settingsOf } from "./compare.ts";
+import { claimedFacts, placeClaim } from "./place-claims.ts";
 import { type Placed, placeTasks } from "./place-tasks.ts";
 import { type Trial, trialOf } from "./question.ts";
 import type { Play } from "./trial-inputs.ts";
@@ -142,6 +143,12 @@ function tried(
     placed.push(one);
     isComplete = course.settle() && isComplete;
   }
+  const claims = trial.claims.map((wish, at) => ({ wish, number: trial.tasks.length + at }));
+  for (const claim of claims) {
+    const error = placeClaim(state, course.play, claim);
+    if (error !== undefined) return err(error);
+    isComplete = course.settle() && isComplete;
+  }
   const pictures = { before, after: course.books.picture() };
   return ok({
     policy: state.tables.cluster.get("cluster")?.policy ?? "",
@@ -152,6 +159,7 @@ function tried(
       ({ client, is_new }) => !seen.sees || is_new || isClientSeen(seen, client),
     ),
     tasks: placedFacts(placed, unplaced(state, nowMs, placed, seen)),
+    ...(claims.length > 0 && { claims: claimedFacts(state, nowMs, { claims, seen }) }),
     offers_made: sumOf(course.made),
     offers_rescinded: sumOf(course.rescinded),
     tasks_lost: tasksLost,

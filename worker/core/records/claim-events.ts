@@ -1,0 +1,50 @@
+/**
+ * The events of claims. A claim is `added`, is reported as `holding` at most once in a run of the
+ * master, and ends as `served` or `withdrawn`. New counts and new plans are no events.
+ */
+
+import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
+import { isFinal } from "../claim/standing.ts";
+import type { ClaimRow, PlanRow } from "../state/claim-rows.ts";
+import { claimKey, keyOf, type Tables } from "../state/tables.ts";
+import { claimRecord } from "./claim.ts";
+import { obstacleReason } from "./claim-reason.ts";
+import type { TurnView } from "./turn-view.ts";
+
+/** The sequence numbers of the claims that were reported as holding. */
+const reported = new WeakMap<Tables, Set<number>>();
+
+export function claimEvents(view: TurnView): readonly EventBody[] {
+  const { tables } = view.state;
+  if (tables.claim.size === 0 && !view.changes.some(({ table }) => table === "claim")) return [];
+  const holding = reported.get(tables) ?? new Set<number>();
+  reported.set(tables, holding);
+  const events: EventBody[] = [];
+  const add = (type: TypeOf<"claim">, row: ClaimRow, reason?: string): void => {
+    events.push({ type, claim: claimRecord(row, view.framework(row.frameworkId)), reason });
+  };
+  /** The plans that the turn has changed, as they were before it. */
+  const plans = new Map<string, PlanRow | undefined>();
+  for (const { table, before, after } of view.changes) {
+    if (table === "plan") {
+      const row = before ?? after;
+      if (row && !plans.has(keyOf.plan(row))) plans.set(keyOf.plan(row), before);
+    } else if (table === "claim" && after && !before) add("claim.added", after);
+    else if (table === "claim" && before && !after) {
+      const { offered = 0, served = 0 } = plans.get(keyOf.claim(before)) ?? {};
+      add(offered + served > 0 ? "claim.served" : "claim.withdrawn", before);
+      holding.delete(before.seq);
+    } else if (table === "hold" && after && tables.hold.has(keyOf.hold(after))) {
+      const claim = tables.claim.get(claimKey(after.frameworkId, after.claimId));
+      if (claim === undefined || holding.has(claim.seq)) continue;
+      holding.add(claim.seq);
+      add("claim.holding", claim);
+    }
+  }
+  for (const [key, before] of plans) {
+    const [claim, obstacle] = [tables.claim.get(key), tables.plan.get(key)?.obstacle];
+    if (claim && obstacle && isFinal(obstacle) && !(before?.obstacle && isFinal(before.obstacle)))
+      add("claim.impossible", claim, obstacleReason(claim, obstacle));
+  }
+  return events;
+}

@@ -1,0 +1,100 @@
+/** Says in one or two sentences why a claim has not started. It names no other framework or role. */
+
+import { unreachable } from "../../std/assert.ts";
+import { formatAmount, formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
+import type { ClaimStanding } from "../claim/standing.ts";
+import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
+
+interface Waits {
+  readonly nowMs: number;
+  /** The numbers of tasks that must end by themselves, and that are being preempted. */
+  readonly blockers: number;
+  readonly victims: number;
+}
+
+const PAUSES = {
+  DISCONNECTED: "Its framework is disconnected, so nothing is held for it.",
+  SUPPRESSED: "Its framework has paused (suppressed) offers for the role, so nothing is held.",
+  DECLINED:
+    "Its framework declined or ignored the resources that were held for it, so it moved to the " +
+    "back of the queue.",
+} as const;
+
+export function claimReason(standing: ClaimStanding, waits: Waits): string {
+  const { claim, status, place } = standing;
+  switch (status.state) {
+    case "DELIVERED":
+      return "Enough resources are free, and are offered to its framework.";
+    case "HOLDING":
+      return holdingReason(standing, waits);
+    case "NEVER_FITS":
+      return obstacleReason(claim, status.obstacle);
+    case "PAUSED":
+      return PAUSES[status.cause];
+    case "QUEUED":
+      if (place === undefined) return "Earlier work of the same framework and role comes first.";
+      if (status.obstacle !== undefined) return obstacleReason(claim, status.obstacle);
+      return place === 1
+        ? "First in the queue; the master is choosing agents for it."
+        : `Waiting behind ${formatCount(place - 1, "other claim")} in the queue.`;
+    default:
+      return unreachable(status);
+  }
+}
+
+function holdingReason({ holds, expectedStartMs }: ClaimStanding, waits: Waits): string {
+  const { nowMs, blockers, victims } = waits;
+  const agents = formatCount(holds.length, "agent");
+  if (blockers + victims === 0) return `Resources on ${agents} are about to be offered to it.`;
+  const parts = [
+    ...(victims > 0 ? [`preempting ${formatCount(victims, "task")}`] : []),
+    ...(blockers > 0 ? [`waiting for up to ${formatCount(blockers, "task")} to finish`] : []),
+  ];
+  const start =
+    expectedStartMs === undefined
+      ? "The start time is unknown, because not all of those tasks have a time limit."
+      : `Expected to start within ${formatSpan(Math.max(1_000, expectedStartMs - nowMs))}.`;
+  return `Holding resources on ${agents}, and ${parts.join(" and ")}. ${start}`;
+}
+
+export function obstacleReason({ count }: ClaimRow, obstacle: ClaimObstacle): string {
+  switch (obstacle.type) {
+    case "TOO_LARGE": {
+      const { agents, instances } = obstacle;
+      if (agents === 0) return "No agent matches its requirements. Change them, or add an agent.";
+      const room = `Even when idle, the ${agents === 1 ? "agent that it may use has" : `${formatNumber(agents)} agents that it may use have`}`;
+      return `${room} ${roomFor(instances, count)}. Request fewer resources, or add agents.`;
+    }
+    case "NO_ROOM":
+      return (
+        `There is ${roomFor(obstacle.instances, count)}: the rest is held for earlier claims, used ` +
+        "by services and other tasks that do not end, or on unavailable agents."
+      );
+    case "QUOTA_LIMIT":
+    case "QUOTA_HEADROOM":
+      return quotaReason(obstacle);
+    default:
+      return unreachable(obstacle);
+  }
+}
+
+function roomFor(instances: number, count: number): string {
+  if (instances === 0) return "no room for an instance of this size";
+  return `room for only ${formatNumber(instances)} of its ${formatCount(count, "instance")}`;
+}
+
+function quotaReason(obstacle: Extract<ClaimObstacle, { readonly kind: string }>): string {
+  const { role, kind, wanted, taken } = obstacle;
+  const amount = (thousandths: number): string => formatAmount(kind, thousandths / 1_000);
+  const needs = `Needs ${amount(wanted)} ${kind}`;
+  const users = "services, reservations and earlier claims";
+  if (obstacle.type === "QUOTA_HEADROOM")
+    return (
+      `${needs}, but quota guarantees of other roles leave ${amount(obstacle.total)} for the role ` +
+      `'${role}'${taken > 0 ? `, and ${users} take ${amount(taken)}` : ""}.`
+    );
+  const limit = `${needs}, but the role '${role}' has a quota limit of ${amount(obstacle.limit)}`;
+  return wanted > obstacle.limit
+    ? `${limit}. Request fewer resources, or raise the limit.`
+    : `${limit}, of which ${users} take ${amount(taken)}.`;
+}

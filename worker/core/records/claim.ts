@@ -1,0 +1,125 @@
+/** A claim as a record, and as an entry of the queue. */
+
+import type { Sight } from "../../api/rights/actions.ts";
+import { seesClaim, seesTask } from "../../api/rights/seen-records.ts";
+import type {
+  ClaimRecord,
+  ClaimStatus,
+  ClaimTask,
+  ListedClaim,
+} from "../../protocol/records/claims.ts";
+import { type FrameworkRef, timeOf } from "../../protocol/records/records.ts";
+import { quantitiesOf } from "../../resources/quantities.ts";
+import { defined } from "../../std/assert.ts";
+import { endMsOf, UNKNOWN } from "../claim/blockers.ts";
+import { blockingTasks, type ClaimStanding } from "../claim/standing.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import { increment } from "../state/counters.ts";
+import type { TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimReason } from "./claim-reason.ts";
+import { frameworkRef } from "./framework.ts";
+import { amountsOf, shortText } from "./values.ts";
+
+/** The most agents, blockers and victims that one entry names. */
+const NAMED_MAX = 20;
+
+export const CLAIM_STATUSES: { readonly [S in ClaimStanding["status"]["state"]]: ClaimStatus } = {
+  QUEUED: "PENDING",
+  PAUSED: "PENDING",
+  HOLDING: "HOLDING",
+  DELIVERED: "OFFERED",
+  NEVER_FITS: "IMPOSSIBLE",
+};
+
+export function claimRecord(row: ClaimRow, framework: FrameworkRef): ClaimRecord {
+  const { id, name = id, role, author, user, count } = row;
+  return {
+    ...{ id, name, framework, role, author, user, count },
+    resources: amountsOf(row.resources),
+    per_agent: row.perAgent,
+    together: row.together === true,
+    since: timeOf(row.createdMs),
+  };
+}
+
+/** Shows claims and their tasks to one caller. Without `sees`, it hides nothing. */
+export class ClaimView {
+  readonly #state: MasterState;
+  readonly #sees: Sight | undefined;
+  /** A reference has to be decoded from the FrameworkInfo. */
+  readonly #frameworks = new Map<string, FrameworkRef>();
+
+  constructor(state: MasterState, sees: Sight | undefined) {
+    this.#state = state;
+    this.#sees = sees;
+  }
+
+  /** Undefined if the claim is hidden, or its framework has gone meanwhile. */
+  record(row: ClaimRow): ClaimRecord | undefined {
+    if (!this.#state.tables.framework.has(row.frameworkId)) return undefined;
+    const record = claimRecord(row, this.#framework(row.frameworkId));
+    return this.#sees === undefined || seesClaim(this.#sees, record) ? record : undefined;
+  }
+
+  /** Takes time in proportion to the tasks on the claim's agents. */
+  details(standing: ClaimStanding, nowMs: number): Omit<ListedClaim, keyof ClaimRecord> {
+    const { place, status, holds, expectedStartMs } = standing;
+    const victims: readonly TaskRow[] = [];
+    const blockers = blockingTasks(this.#state, standing);
+    const seesAgents = this.#sees?.({ type: "VIEW_AGENT" }) ?? true;
+    const named = seesAgents ? holds.slice(0, NAMED_MAX) : [];
+    return {
+      place,
+      status: CLAIM_STATUSES[status.state],
+      reason: claimReason(standing, { nowMs, blockers: blockers.length, victims: victims.length }),
+      held: amountsOf(Object.fromEntries(heldBy(holds))),
+      expected_start: expectedStartMs === undefined ? undefined : timeOf(expectedStartMs),
+      agent_count: holds.length,
+      agents: named.map(({ agentId: id }) => ({ id, hostname: this.#hostname(id) })),
+      blocker_count: blockers.length,
+      blockers: this.#tasks(blockers),
+      victim_count: victims.length,
+      victims: this.#tasks(victims),
+    };
+  }
+
+  #tasks(rows: readonly TaskRow[]): readonly ClaimTask[] {
+    const tasks: ClaimTask[] = [];
+    for (const row of rows) {
+      if (tasks.length === NAMED_MAX) break;
+      const { id, name, frameworkId, role, agentId, user, author } = row;
+      const framework = this.#framework(frameworkId);
+      if (this.#sees && !seesTask(this.#sees, { framework, user, author })) continue;
+      const endMs = endMsOf(row);
+      tasks.push({
+        ...{ id, name: shortText(name), framework_id: frameworkId, role },
+        hostname: this.#hostname(agentId),
+        ends: endMs < UNKNOWN ? timeOf(endMs) : undefined,
+      });
+    }
+    return tasks;
+  }
+
+  #hostname(agentId: string): string {
+    return this.#state.tables.agent.get(agentId)?.hostname ?? "";
+  }
+
+  #framework(id: string): FrameworkRef {
+    const ref =
+      this.#frameworks.get(id) ??
+      frameworkRef(defined(this.#state.tables.framework.get(id), "a live row has its framework"));
+    this.#frameworks.set(id, ref);
+    return ref;
+  }
+}
+
+/** Thousandths by resource name. */
+export function heldBy(holds: ClaimStanding["holds"]): ReadonlyMap<string, number> {
+  const sums = new Map<string, number>();
+  for (const { resources } of holds) {
+    for (const [name, amount] of Object.entries(quantitiesOf(resources)))
+      increment(sums, name, amount);
+  }
+  return sums;
+}

@@ -1,0 +1,75 @@
+/** The claims that need attention: those that can never fit, and those that have waited long. */
+
+import { claimRef, type ListedClaim } from "../../protocol/records/claims.ts";
+import { formatCount, formatSpan } from "../../std/readable.ts";
+import type { Get } from "../get.ts";
+import type { Concern } from "./concerns.ts";
+
+const LONG_WAIT_MS = 600_000;
+/** Of each kind; the rest share one line. */
+const NAMED_MAX = 3;
+
+export async function surveyClaims(get: Get): Promise<readonly ListedClaim[]> {
+  try {
+    return (await get("GET /claims", {})).claims;
+  } catch (error) {
+    // An earlier release has no claims.
+    if (error instanceof Error && "status" in error && error.status === 404) return [];
+    throw error;
+  }
+}
+
+/** Leaves out the claims of services and jobs that `known` already reports. */
+export function claimConcerns(
+  claims: readonly ListedClaim[],
+  { known, nowMs }: { readonly known: readonly Concern[]; readonly nowMs: number },
+): Concern[] {
+  const reported = new Set(known.map(({ about }) => "id" in about && `${about.kind} ${about.id}`));
+  const news = claims.filter(({ name }) => !reported.has(name));
+  const waitedMs = ({ since }: ListedClaim): number => nowMs - Date.parse(since);
+  const impossible = news.filter(({ status }) => status === "IMPOSSIBLE");
+  const late = news.filter((it) => it.place !== undefined && waitedMs(it) >= LONG_WAIT_MS);
+  return [
+    ...concernsOf(impossible, {
+      severity: "failed",
+      ofOne: () => "cannot be scheduled",
+      ofRest: "cannot be scheduled",
+    }),
+    ...concernsOf(late, {
+      severity: "waiting",
+      ofOne: (claim) => `has been waiting for ${formatSpan(waitedMs(claim))}`,
+      ofRest: `waited for more than ${formatSpan(LONG_WAIT_MS)}`,
+    }),
+  ];
+}
+
+interface Trouble {
+  readonly severity: Concern["severity"];
+  readonly ofRest: string;
+  ofOne(claim: ListedClaim): string;
+}
+
+function concernsOf(claims: readonly ListedClaim[], trouble: Trouble): Concern[] {
+  const { severity } = trouble;
+  const named = claims.slice(0, NAMED_MAX).map(
+    (claim): Concern => ({
+      severity,
+      what: `The claim for ${claim.name} ${trouble.ofOne(claim)}`,
+      why: claim.reason,
+      since: claim.since,
+      next: "See why",
+      command: ["claim", "show", claimRef(claim)],
+      about: { kind: "role", id: claim.role },
+    }),
+  );
+  const [next, ...rest] = claims.slice(NAMED_MAX);
+  if (next === undefined) return named;
+  return named.concat({
+    severity,
+    what: `${formatCount(rest.length + 1, "more claim")} ${trouble.ofRest}`,
+    why: `Including the claim for ${next.name}`,
+    next: "List the claims",
+    command: ["claim", "list", "-o", "wide"],
+    about: { kind: "role", id: next.role },
+  });
+}
