@@ -167,7 +167,11 @@ function agentsOf(text: string): Result<rimrock.WhatIfAgents, string> {
 }
 
 /** "20xcpus:1;mem:128@batch"; one task without "20x", and in the framework's role without "@". */
-function tasksOf(flag: string, text: string, framework: string | undefined): Result<rimrock.WhatIfTasks, string> {
+function tasksOf(
+  flag: string,
+  text: string,
+  framework: string | undefined,
+): Result<rimrock.WhatIfTasks, string> {
   const [, count = "1", rest = ""] = /^(?:(\d+)x)?(.+)$/.exec(text) ?? [];
   const at = rest.lastIndexOf("@");
   const resources = at < 0 ? rest : rest.slice(0, at);
@@ -205,7 +209,11 @@ function isNumber(text: string): boolean {
 
 function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
   const { roles = [], frameworks = [], tasks = [], claims = [] } = answer;
-  const lines = [...tasks.flatMap((one) => tasksLines(one, terminal)), ...claims.flatMap((one) => claimLines(one, terminal)), summary(answer)];
+  const lines = [
+    ...tasks.flatMap((one) => tasksLines(one, terminal)),
+    ...claims.flatMap((one) => claimLines(one, terminal)),
+    summary(answer),
+  ];
   if (roles.length > 0) {
     const rows = roles.map((row) => [row.role, ...cells(row), lacks(row)]);
     lines.push(

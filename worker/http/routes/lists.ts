@@ -1,6 +1,12 @@
 /** The searches of tasks, agents and frameworks, and the list of claims. */
 
-import { anyText, DEFAULT_PAGE_SIZE, readParameters, type TableOf, wholeNumber } from "../../api/parameters.ts";
+import {
+  anyText,
+  DEFAULT_PAGE_SIZE,
+  readParameters,
+  type TableOf,
+  wholeNumber,
+} from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import type { FoundList, ListQuery, ListSort } from "../../durable/records/lists/list.ts";
@@ -12,7 +18,12 @@ import { encodedAs, type Handlers, type Outcome } from "../handler.ts";
 import { listCursorText, listParameters } from "../list-parameters.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 
-const claimParameters = { framework: anyText, role: anyText, id: anyText, limit: wholeNumber({ min: 1, max: 10_000 }) };
+const claimParameters = {
+  framework: anyText,
+  role: anyText,
+  id: anyText,
+  limit: wholeNumber({ min: 1, max: 10_000 }),
+};
 
 export const listRoutes = {
   "GET /tasks/search": listRoute(

@@ -72,7 +72,10 @@ function verbFor(state: string): string {
 }
 
 const DIAGNOSERS: {
-  readonly [K in Exclude<Kind, "agent" | "framework" | "role" | "secret" | "hook" | "claim">]: Diagnoser;
+  readonly [K in Exclude<
+    Kind,
+    "agent" | "framework" | "role" | "secret" | "hook" | "claim"
+  >]: Diagnoser;
 } = {
   service: async ({ operator: { services } }, id) => {
     const service = await services.get(id);

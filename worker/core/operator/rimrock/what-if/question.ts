@@ -76,7 +76,9 @@ export function* trialOf(
   }
   const { quotas = [], weights = [], priorities = [] } = asked;
   if (
-    ![...quotas, ...weights, ...priorities, ...tasks, ...claims].every(({ role }) => mayAskAbout(seen, role))
+    ![...quotas, ...weights, ...priorities, ...tasks, ...claims].every(({ role }) =>
+      mayAskAbout(seen, role),
+    )
   ) {
     return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
   }

@@ -81,7 +81,11 @@ const NO_ORDINARY_OFFERS: mesos.OfferFilters = {
 };
 
 /** A framework that has every capability and holds nothing. */
-export function frameworkInput(role: string, number: number, offers: "ALL" | "ONLY_CLAIMED"): Input {
+export function frameworkInput(
+  role: string,
+  number: number,
+  offers: "ALL" | "ONLY_CLAIMED",
+): Input {
   const capabilities: mesos.FrameworkInfoCapabilityType[] = [
     "GPU_RESOURCES",
     "MULTI_ROLE",
