@@ -230,7 +230,7 @@ async function administration(checker: OpenApiChecker) {
   await acls.check({ principal: "q", action: "view_flags" });
   await allocation.setPolicy("priority");
   await allocation.setPriorities([{ role: "web", priority: 2 }]);
-  await Promise.all([allocation.policy(), allocation.priorities()]);
+  await Promise.all([allocation.policy(), allocation.priorities(), allocation.claims()]);
   await allocation.setPreemptible([{ role: "web", notice_seconds: 30 }]);
   await allocation.preemptible();
   await hooks.add({ name: "h", url: "https://receiver.example", types: ["task"] });

@@ -184,6 +184,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/destroy-volumes": [form({ slaveId, volumes: JSON.stringify([volume("v")]) })],
     "/why": [get(`?agent=${slaveId}`), post({ framework: frameworkId })],
     "/what-if": [post({ tasks: [{ resources: "cpus:4" }, { resources: "cpus:8" }] })],
+    "/claims": [get()],
     "/policy": [get(), put({ policy: "random" })],
     "/priorities": [get(), put({ priorities: [{ role, priority: 3 }] })],
     "/preemptible": [get(), put({ roles: [{ role, notice_seconds: 30 }] })],

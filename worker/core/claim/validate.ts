@@ -1,9 +1,11 @@
 /** Checks a REQUEST. Errors are sentences without a full stop. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Ability, AGENT_FEATURES } from "../../protocol/abilities.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import type { Quantities } from "../../resources/resource.ts";
+import { cutText } from "../../std/cut-text.ts";
 import { formatNumber } from "../../std/readable.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { checkConstraints, describeConstraintsError } from "../facts/offer-constraints.ts";
@@ -50,12 +52,23 @@ export function validateRequests(
   for (const claim of claims) {
     const read = roles.has(claim.role) ? readClaim(claim) : err(`has ${notSubscribed(claim.role)}`);
     if (!read.ok) return err(`claim '${claim.id}' ${read.error}`);
-    asked.push(read.value);
+    asked.push({ ...read.value, ...namesOf(framework, claim) });
   }
   const before = [...known, ...state.index.budgetsOfFramework(framework.id)];
   const claimBytes = bytesOf([...asked, ...budgets]) - bytesOf(before);
   const full = holdings.refusal(framework.principal, { claimBytes });
   return full === undefined ? ok(asked) : err(full);
+}
+
+/** Only a built-in framework acts for other principals. */
+function namesOf(
+  { principal }: FrameworkRow,
+  { name, author, user }: sharing.Claim,
+): Pick<ClaimRow, "name" | "author" | "user"> {
+  return {
+    ...(name && { name: cutText(name, NAME_LENGTH_MAX) }),
+    ...(builtInOfPrincipal(principal) && { ...(author && { author }), ...(user && { user }) }),
+  };
 }
 
 function bytesOf(rows: readonly (AskedClaim | sharing.Budget)[]): number {

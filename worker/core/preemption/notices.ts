@@ -15,6 +15,7 @@ import { strictIsolation } from "../facts/isolation.ts";
 import { executorOf, holdsResources } from "../facts/task.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
+import { count } from "../state/counters.ts";
 import type { FrameworkRow, TaskRow } from "../state/rows.ts";
 import { clusterId, type MasterState } from "../state/state.ts";
 import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
@@ -47,7 +48,7 @@ export function giveNotice(turn: Turn, claim: ClaimRow, victims: readonly Victim
     };
     const row = state.tables.task.put({ ...task, preemption });
     if (isTold) notified.push(row);
-    else enqueueKill(turn, row, { grace_period: nanoseconds(noticeMs) });
+    else kill(turn, row, noticeMs);
   }
   sendNotices(turn, notified);
 }
@@ -78,7 +79,12 @@ export function endNotice(turn: Turn, task: TaskRow): void {
   const stage = isKilled ? "KILLED" : killingStage(task);
   turn.state.tables.task.put({ ...task, preemption: { ...preemption, stage } });
   if (isKilled) shutDownExecutor(turn, task);
-  else enqueueKill(turn, task, { grace_period: nanoseconds(LAST_GRACE_MS) });
+  else kill(turn, task, LAST_GRACE_MS);
+}
+
+function kill(turn: Turn, task: TaskRow, graceMs: number): void {
+  count(turn, "rimrock/preemptions");
+  enqueueKill(turn, task, { grace_period: nanoseconds(graceMs) });
 }
 
 function killingStage(task: TaskRow): Preemption["stage"] {

@@ -17,6 +17,7 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
 import { claimReason } from "./claim-reason.ts";
 import { frameworkRef } from "./framework.ts";
 import { amountsOf, shortText } from "./values.ts";
@@ -65,8 +66,10 @@ export class ClaimView {
   /** Takes time in proportion to the tasks on the claim's agents. */
   details(standing: ClaimStanding, nowMs: number): Omit<ListedClaim, keyof ClaimRecord> {
     const { place, status, holds, expectedStartMs } = standing;
-    const victims: readonly TaskRow[] = [];
-    const blockers = blockingTasks(this.#state, standing);
+    const victims = this.#victimsOf(standing.claim);
+    const blockers = blockingTasks(this.#state, standing).filter(
+      (it) => !isVictimOf(standing.claim, it),
+    );
     const seesAgents = this.#sees?.({ type: "VIEW_AGENT" }) ?? true;
     const named = seesAgents ? holds.slice(0, NAMED_MAX) : [];
     return {
@@ -84,6 +87,13 @@ export class ClaimView {
     };
   }
 
+  /** Victims belong to claims that hold resources, and those are few. */
+  #victimsOf(claim: ClaimRow): readonly TaskRow[] {
+    const { index } = this.#state;
+    if (index.holdsOfClaim(keyOf.claim(claim)).length === 0) return [];
+    return index.victims().filter((task) => isVictimOf(claim, task));
+  }
+
   #tasks(rows: readonly TaskRow[]): readonly ClaimTask[] {
     const tasks: ClaimTask[] = [];
     for (const row of rows) {
@@ -91,7 +101,7 @@ export class ClaimView {
       const { id, name, frameworkId, role, agentId, user, author } = row;
       const framework = this.#framework(frameworkId);
       if (this.#sees && !seesTask(this.#sees, { framework, user, author })) continue;
-      const endMs = endMsOf(row);
+      const endMs = Math.min(endMsOf(row), row.preemption?.endsMs ?? UNKNOWN);
       tasks.push({
         ...{ id, name: shortText(name), framework_id: frameworkId, role },
         hostname: this.#hostname(agentId),
@@ -112,6 +122,10 @@ export class ClaimView {
     this.#frameworks.set(id, ref);
     return ref;
   }
+}
+
+function isVictimOf({ frameworkId, id }: ClaimRow, { preemption }: TaskRow): boolean {
+  return preemption?.frameworkId === frameworkId && preemption.claimId === id;
 }
 
 /** Thousandths by resource name. */

@@ -10,6 +10,11 @@ export interface ClaimRow extends Row {
   readonly frameworkId: FrameworkId;
   readonly id: string;
   readonly role: string;
+  /** What is waiting, as its user knows it. */
+  readonly name?: string;
+  /** Of a built-in framework's definition. They decide who may see the claim. */
+  readonly author?: string;
+  readonly user?: string;
   /** Ascends in the order of the framework's list. */
   readonly position: number;
   readonly createdMs: number;

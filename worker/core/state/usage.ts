@@ -121,14 +121,14 @@ const ROW_BYTES = 100;
 
 type ClaimParts = Pick<
   Rows["claim"],
-  "id" | "resources" | "constraints" | "agents" | "avoidedAgents"
+  "id" | "name" | "resources" | "constraints" | "agents" | "avoidedAgents"
 >;
 
 export function claimBytesOf(row: ClaimParts | Pick<Rows["budget"], "key">): number {
   if ("key" in row) return ROW_BYTES + row.key.length;
-  const { id, resources, constraints = "", agents = [], avoidedAgents = [] } = row;
+  const { id, name = "", resources, constraints = "", agents = [], avoidedAgents = [] } = row;
   const texts = [id, constraints, ...Object.keys(resources), ...agents, ...avoidedAgents];
-  return texts.reduce((sum, text) => sum + text.length + 16, ROW_BYTES);
+  return texts.reduce((sum, text) => sum + text.length + 16, ROW_BYTES + name.length);
 }
 
 export function taskBytesOf(

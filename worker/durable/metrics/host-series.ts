@@ -51,6 +51,10 @@ const counterTable = new Map<string, Series>([
       "Completed reservation and volume operations, by final state.",
     ),
   ),
+  plain(
+    "rimrock/preemptions",
+    counter("preemptions_total", "Tasks that were killed to make room for a claim."),
+  ),
   plain("slave_registrations", counter("agents_added_total", "Registrations of new agents.")),
   plain(
     "slave_reregistrations",
