@@ -1,4 +1,4 @@
-/** Says in one or two sentences why a claim has not started. It names no other framework or role. */
+/** Says why a claim has not started, without naming another framework or role. */
 
 import { unreachable } from "../../std/assert.ts";
 import { formatAmount, formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
