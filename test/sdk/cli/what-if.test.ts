@@ -102,6 +102,8 @@ const none = {
   agents: [],
   gone: [],
   drained: [],
+  claim: [],
+  "per-agent": undefined,
   tasks: [],
   framework: undefined,
 } as const;
