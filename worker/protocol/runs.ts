@@ -6,6 +6,8 @@ import type * as mesos from "./v1/mesos.ts";
 export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as const;
 export const RUN_INSTANCES_MAX = 100_000;
 export const GANG_MEMBERS_MAX = 1_000;
+/** One call to the master launches all members of an agent. */
+export const GANG_PER_AGENT_MAX = 256;
 export const RUN_RETRIES_MAX = 100;
 export const PRIORITY_MAX = 1_000_000;
 /** For one entry of `each`, and for all of them. */
@@ -121,7 +123,7 @@ export interface RunSettings {
 }
 
 export interface Gang {
-  /** The most members on one agent. Default: as many as fit. */
+  /** The most members on one agent. Default: as many as fit, up to 256. */
   readonly perAgent?: number;
   /**
    * Only the first member runs the command, which starts processes on the others, as `mpirun`
@@ -188,8 +190,11 @@ export interface LaunchedTask {
   readonly exitCode?: number;
   /** The number of its instance, from 1. Earlier releases leave it out. */
   readonly instance?: number;
-  /** Set if the task was stopped at `timeLimitSeconds`, or preempted. */
-  readonly reason?: "TIME_LIMIT" | "PREEMPTED";
+  /**
+   * Set if the task was stopped at `timeLimitSeconds`, was preempted, or ended after another member
+   * had ended its gang.
+   */
+  readonly reason?: "TIME_LIMIT" | "PREEMPTED" | "GANG_ENDED";
 }
 
 export interface RunInstance {

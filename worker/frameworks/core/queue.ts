@@ -45,8 +45,8 @@ export interface LaunchRequest {
   readonly failures?: Omit<Failures, "agents"> | undefined;
   /** When it began to wait. A packed item waits briefly for the offer of a fuller agent. */
   readonly sinceMs?: number | undefined;
-  /** Stores the launch of the next instance. */
-  launch(placement: Placement, frameworkId: string): PreparedLaunch;
+  /** Stores the launch of the next instance. `gang`: all placements, if they start together. */
+  launch(placement: Placement, frameworkId: string, gang?: readonly Placement[]): PreparedLaunch;
 }
 
 export interface PreparedLaunch {
@@ -80,7 +80,8 @@ export function launchQueue<Item>(
   function serve(item: Item, pending: Pending): boolean {
     const { id, needs } = pending;
     if (bytesLeft <= 0) return false;
-    const size = shapeOf(needs);
+    // A gang that does not fit says nothing about smaller ones.
+    const size = pending.together ? `${pending.count} ${shapeOf(needs)}` : shapeOf(needs);
     let search = searches.get(size);
     if (!search?.isUnmet) {
       const request = queue.request(item);
@@ -89,11 +90,12 @@ export function launchQueue<Item>(
         search = newSearch(session, pool, needs, request);
       searches.set(size, search);
       const frameworkId = defined(session.frameworkId, "offers come with a subscription");
-      for (let left = request.count; left > 0 && !search.isUnmet; left--) {
-        if (bytesLeft <= 0) return false;
-        const placement = search.placer.next();
+      const gang = pending.together ? (search.placer.all(request.count) ?? []) : undefined;
+      for (let at = 0; at < request.count && !search.isUnmet; at++) {
+        if (bytesLeft <= 0 && !gang) return false;
+        const placement = gang ? gang[at] : search.placer.next();
         if (placement) {
-          const { operation, author, tasks, bytes } = request.launch(placement, frameworkId);
+          const { operation, author, tasks, bytes } = request.launch(placement, frameworkId, gang);
           pool.launch(placement, operation, author);
           batch.unused.delete(id);
           session.claims.launched(pending, batch.nowMs);

@@ -15,7 +15,7 @@ import {
 } from "../../sdk/placement/failure-text.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import { failuresOf, type Verdict } from "../../sdk/placement/reasons.ts";
-import { type FitContext, fitOf, mastersReasons } from "./fit.ts";
+import { type FitContext, fitOf, gangFitOf, mastersReasons } from "./fit.ts";
 import { askWhy } from "./survey.ts";
 
 /** Each question makes the master look at every agent. */
@@ -39,8 +39,9 @@ export class Explainer<Context extends FitContext> {
   }
 
   /** For work in a launch queue, with the reason that the queue has recorded. */
-  queued(needs: Needs, recorded: string | undefined): Promise<string> | undefined {
-    return askOnce(this.#messages, [needs, recorded], () => this.#whyQueued(needs, recorded));
+  queued(needs: Needs, recorded: string | undefined, gangSize = 1): Promise<string> | undefined {
+    const ask = () => this.#whyQueued(needs, recorded, gangSize);
+    return askOnce(this.#messages, [needs, recorded, gangSize], ask);
   }
 
   /** Undefined unless an operator has taken the agent out of service, as far as the master says. */
@@ -75,11 +76,15 @@ export class Explainer<Context extends FitContext> {
     }
   }
 
-  async #whyQueued(needs: Needs, recorded: string | undefined): Promise<string> {
+  async #whyQueued(needs: Needs, recorded: string | undefined, gangSize: number): Promise<string> {
     if (this.context.state().session.frameworkId === undefined)
       return "Pending: the scheduler is still connecting to the master.";
     try {
-      const { starts, sentence } = await fitOf(this.context, needs, 1);
+      const { starts, sentence } = await (gangSize > 1 ? gangFitOf : fitOf)(
+        this.context,
+        needs,
+        gangSize,
+      );
       if (starts !== "NOW") return sentence;
       return (
         recorded ??

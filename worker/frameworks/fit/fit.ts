@@ -10,7 +10,7 @@ import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Site } from "../../sdk/placement/site.ts";
-import { formatCount } from "../../std/readable.ts";
+import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Session } from "../core/session.ts";
 import { Quota } from "./quota.ts";
 import {
@@ -120,6 +120,25 @@ export async function fitOf(context: FitContext, needs: Needs, instances: number
   const quota = reasons.find(({ reason }) => reason.startsWith("QUOTA"));
   const sentence = check.overQuota(needs, instances) ?? quota?.text;
   return sentence === undefined ? fit : { starts: "LATER", sentence, agents: [] };
+}
+
+/** When and where instances would start that all start together. */
+export async function gangFitOf(
+  context: FitContext,
+  needs: Needs,
+  members: number,
+): Promise<RunFit> {
+  let check = await FitCheck.read(context, "first");
+  if (check.isPartial && check.overCapacity(needs, members) !== undefined)
+    check = await FitCheck.read(context, "all");
+  const never = check.overQuota(needs, members) ?? check.overCapacity(needs, members);
+  const fit: RunFit =
+    never === undefined
+      ? await fitOf(context, needs, members)
+      : { starts: "NEVER", sentence: never, agents: [] };
+  if (fit.starts === "NOW") return fit;
+  const lead = never === undefined ? "is waiting for room" : "cannot start on this cluster";
+  return { ...fit, sentence: `The gang of ${formatNumber(members)} ${lead}. ${fit.sentence}` };
 }
 
 /** Why the master would not offer the role these resources now. None if it would. */

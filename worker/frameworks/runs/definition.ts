@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { imageName } from "../../protocol/docker/image-name.ts";
 import {
   GANG_MEMBERS_MAX,
+  GANG_PER_AGENT_MAX,
   RUN_FILES_BYTES,
   RUN_INSTANCES_MAX,
   RUN_PARAMETER_BYTES,
@@ -54,6 +55,7 @@ import {
   whole,
 } from "../task/schema.ts";
 import * as short from "../task/short-fields.ts";
+import { gangProblems } from "./gang.ts";
 import { idPart, withoutContents } from "./launch.ts";
 
 /** With the files, a task stays below TASK_INFO_BYTES. */
@@ -115,7 +117,7 @@ const settings = {
   timeLimitSeconds: v.optional(duration(amount(0.001))),
   requeue,
   gang: v.optional(
-    fields({ perAgent: v.optional(whole(1, GANG_MEMBERS_MAX)), launcher: v.optional(flag) }),
+    fields({ perAgent: v.optional(whole(1, GANG_PER_AGENT_MAX)), launcher: v.optional(flag) }),
   ),
   placement,
   attributes: v.optional(mapOf(text)),
@@ -223,6 +225,7 @@ function* runProblems(definition: RunDefinition): Problems {
   if (hasDuplicates(tasks.flatMap(({ ports = [] }) => ports.map(({ port }) => port))))
     yield ["/tasks", "share the agent's network, so they must not use the same port number"];
   yield* arrayProblems(definition);
+  yield* gangProblems(definition);
   if (tasks.length === 0) yield ["/tasks", "must not be empty"];
   if (hasDuplicates(tasks.map((each) => idPart(nameOf(each)))))
     yield ["/tasks", "must have different names"];

@@ -14,6 +14,7 @@ import {
   tasksOf,
 } from "../../sdk/run-task.ts";
 import { bindPorts, portOnHost, portVariables } from "../task/ports.ts";
+import { memberNeeds } from "./gang.ts";
 
 /** The least that the master accepts for a group's executor. */
 const EXECUTOR_NEEDS = { scalars: { cpus: 0.01, mem: 32, disk: 1 } };
@@ -61,7 +62,7 @@ export function needsOf(definition: RunDefinition): Needs {
     const ports = task.ports?.map(({ port }) => port);
     return { scalars: { cpus, mem, disk, gpus }, ...(ports && { ports }) };
   });
-  return {
+  const needs: Needs = {
     role,
     parts: "tasks" in definition ? [...parts, EXECUTOR_NEEDS] : parts,
     constraints: Object.entries(attributes).map(([field, value]) => ({
@@ -73,7 +74,9 @@ export function needsOf(definition: RunDefinition): Needs {
       ...new Set(tasksOf(definition).flatMap((task) => containerAbilities(containerInfo(task)))),
       ...(secretsOf(definition).length > 0 ? (["secrets"] as const) : []),
     ],
+    ...(definition.placement && { placement: definition.placement }),
   };
+  return memberNeeds(needs, definition);
 }
 
 interface Attempt {

@@ -15,7 +15,7 @@ import type { BuiltIn, Visit } from "../built-in.ts";
 import { defaultRoleOf } from "../core/rights.ts";
 import { needsFor } from "../core/tenants.ts";
 import { Explainer } from "../fit/explainer.ts";
-import { fitOf } from "../fit/fit.ts";
+import { fitOf, gangFitOf } from "../fit/fit.ts";
 import { KnownSecrets } from "../fit/secrets.ts";
 import {
   bodyOf,
@@ -64,7 +64,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     if (sentence !== undefined) return { starts: "NEVER", sentence, agents: [] };
     const needs = needsFor(c.env.caller, needsOf(definition));
     const { instances = RUN_DEFAULTS.instances, parallel = instances } = definition;
-    return fitOf(c.env, needs, Math.min(instances, parallel));
+    return (definition.gang ? gangFitOf : fitOf)(c.env, needs, Math.min(instances, parallel));
   },
   "GET /runs/:id": async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));
@@ -74,7 +74,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const why =
       RUNNING === run.parallel
         ? `The run is at its limit of ${formatCount(RUNNING, "parallel instance")}.`
-        : await new Explainer(c.env).queued(run.needs, run.obstacle);
+        : await new Explainer(c.env).queued(run.needs, run.obstacle, run.gang && run.instances);
     return { ...shown, why };
   },
   "GET /runs/:id/instances": (c) => {

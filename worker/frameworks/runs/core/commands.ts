@@ -81,8 +81,9 @@ export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds[
   const conflict = (message: string) => err({ status: 409 as const, message });
   if (endedMs === undefined)
     return conflict(`Run '${id}' is still in progress. Wait for it with: rimrock runs wait ${id}`);
-  const count = before.instances - state.countsOf(found.value).FINISHED;
-  if (count === 0)
+  const failed = before.instances - state.countsOf(found.value).FINISHED;
+  const count = before.gang ? before.instances : failed;
+  if (failed === 0)
     return conflict(`Run '${id}' has no failed instances, so there is nothing to retry.`);
   if (hasFiles(definition) && !keepsFiles)
     return conflict(`The files of run '${id}' are no longer stored. Start a new run instead.`);
@@ -90,7 +91,8 @@ export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds[
   const isOwner = caller.value === before.owner;
   const author = isOwner ? inTrace(authorOf(caller), caller.traceparent) : before.author;
   const needs = needsFor(author, needsOf(definition));
-  const run = { ...before, author, needs, deadlineMs: deadlineOf(definition, nowMs) };
+  const anew = { gangEnd: undefined, falseStarts: undefined };
+  const run = { ...before, ...anew, author, needs, deadlineMs: deadlineOf(definition, nowMs) };
   const full = totalsRefusal(state, run);
   if (full !== undefined) return conflict(`${full}.`);
   state.runs.put(run);

@@ -38,7 +38,7 @@ export const runsCore = scheduler<RunsKinds>({
     turn.state.archive.sweep();
   },
   onRestart(turn) {
-    for (const run of turn.state.runs.values()) if (run.stop) killTasks(turn, run);
+    for (const run of turn.state.runs.values()) if (run.stop || run.gangEnd) killTasks(turn, run);
   },
   onUpdate: applyUpdate,
   usesOffers: "LAST",

@@ -99,10 +99,10 @@ export function saveInstance(state: State, row: InstanceRow): void {
   });
 }
 
-/** Queues every instance of an ended run that has not finished successfully. */
+/** Queues every instance of an ended run that has not finished successfully, or its gang. */
 export function repeatUnsuccessful(state: State, run: RunRow): void {
   for (const instance of state.instancesOf(run)) {
-    if (instance.state === "FINISHED") continue;
+    if (instance.state === "FINISHED" && !run.gang) continue;
     state.instances.put(requeued(state, { ...instance, retriesUsed: undefined }));
   }
   const array = state.arrays.get(run.id);

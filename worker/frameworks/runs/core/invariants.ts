@@ -1,7 +1,7 @@
 /** What holds between any two steps. Tests and the simulator check it. */
 
 import { assert } from "../../../std/assert.ts";
-import { isOver } from "./rows.ts";
+import { isOver, type RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 
 export function checkInvariants(state: State): void {
@@ -18,6 +18,7 @@ export function checkInvariants(state: State): void {
       const areLive = instances.every((it) => it.state === "WAITING" || it.state === "RUNNING");
       assert(areLive, `the array ${run.id} has no rows of ended instances`);
     }
+    if (run.gang) checkGang(state, run);
     const alive = instances
       .flatMap(({ launch }) => launch?.tasks ?? [])
       .filter((it) => !isOver(it));
@@ -29,4 +30,20 @@ export function checkInvariants(state: State): void {
     for (const { id } of alive) assert(state.session.ledger.has(id), `the ledger has task ${id}`);
   }
   assert(instanceCount === state.instances.size, "every instance belongs to a run");
+}
+
+/** An attempt launches all members or none, and no member of an earlier one is left to run. */
+function checkGang(state: State, run: RunRow): void {
+  const members = state.instancesOf(run);
+  const { WAITING, RUNNING } = state.countsOf(run);
+  assert(members.length === run.instances, `gang ${run.id} has all its members`);
+  assert(WAITING === 0 || WAITING === run.instances, `gang ${run.id} waits as a whole`);
+  const attempts = new Set(members.map(({ launches, launch }) => `${launches} ${!launch}`));
+  assert(attempts.size === 1, `the members of gang ${run.id} are in the same attempt`);
+  const isIntact = members.every(({ state }) => state === "RUNNING" || state === "FINISHED");
+  const isEnding = run.stop !== undefined || run.gangEnd !== undefined;
+  assert(RUNNING === 0 || isIntact || isEnding, `gang ${run.id} ends with its first failure`);
+  const earlier = members.flatMap((member) => state.archive.attemptsOf(member));
+  for (const task of earlier.flatMap(({ tasks }) => tasks))
+    assert(isOver(task), `task ${task.id} ended, or was given up, before the next attempt`);
 }

@@ -9,17 +9,19 @@ import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Pending } from "../../core/pending.ts";
 import { type LaunchRequest, launchQueue } from "../../core/queue.ts";
+import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
 import { launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { inQueueOrder, type RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 
-export function launchWaiting({ state, nowMs }: RunsTurn, pool: OfferPool<Author>): void {
+export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
+  const { state } = turn;
   launchQueue(state.session, pool, {
     items: queueOf(state, pool.roles()),
     pendingOf,
-    request: (run) => requestOf(state, run, nowMs),
+    request: (run) => requestOf(turn, run),
     recordReason(run, obstacle) {
       if (obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
     },
@@ -33,7 +35,9 @@ export function wishesOf(state: State): Wishes {
 function queueOf(state: State, roles: readonly string[]): readonly RunRow[] {
   const waitingIn = (role: string) =>
     Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
-  return roles.flatMap((role) => waitingIn(role).sort(inQueueOrder));
+  return roles
+    .flatMap((role) => waitingIn(role).sort(inQueueOrder))
+    .filter(({ id, gang }) => !gang || !state.orphans.holdUp(id));
 }
 
 export function claimIdOf({ id }: Pick<RunRow, "id">): string {
@@ -43,10 +47,13 @@ export function claimIdOf({ id }: Pick<RunRow, "id">): string {
 function pendingOf(run: RunRow): Pending {
   const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds: limitSeconds } = run;
   const name = `run ${id}`;
-  return { id: claimIdOf(run), name, needs, count: 1, author, user, sinceMs, limitSeconds };
+  const size = run.gang
+    ? { count: run.instances, together: true, perAgent: needs.perAgent }
+    : { count: 1 };
+  return { id: claimIdOf(run), name, needs, ...size, author, user, sinceMs, limitSeconds };
 }
 
-function requestOf(state: State, run: RunRow, nowMs: number): LaunchRequest | undefined {
+function requestOf({ state, nowMs, newSecret }: RunsTurn, run: RunRow): LaunchRequest | undefined {
   const count = launchableCount(state, run);
   if (count === 0) return undefined;
   const pending = takePending(state, run);
@@ -54,19 +61,24 @@ function requestOf(state: State, run: RunRow, nowMs: number): LaunchRequest | un
   const running = state.instancesOf(run).filter((instance) => instance.state === "RUNNING");
   const spread = new Spread(running.flatMap(({ launch }) => launch?.site ?? []));
   let definition: RunDefinition | undefined;
+  let members: Members | undefined;
   return {
     count,
+    sinceMs: run.createdMs,
     peers: { instances: run.instances, spread },
     failures: run.failedOn,
-    launch(placement, frameworkId) {
+    launch(placement, frameworkId, gang) {
       const instance = defined(pending.next().value, "an instance waits");
       definition ??= state.definitionOf(run);
+      members ??= gang && new Members(definition, gang, { ...run, newSecret });
+      const index = instance.number - 1;
       const launches = instance.launches + 1;
       const leftMs = run.deadlineMs === undefined ? undefined : run.deadlineMs - nowMs;
       const parameter = run.parameterBytes === undefined ? undefined : parameterOf(instance.number);
       const attempt = { ...instance, launches, frameworkId, leftMs, parameter };
-      const { operation, taskIds } = launchOf(definition, placement, attempt);
-      const tasks = taskIds.map((id) => ({ id, state: "TASK_STAGING" as const }));
+      const launched = launchOf(members?.definitionOf(index) ?? definition, placement, attempt);
+      const operation = members?.operationOf(index, launched.operation) ?? launched.operation;
+      const tasks = launched.taskIds.map((id) => ({ id, state: "TASK_STAGING" as const }));
       // Runs spread by zone and host alone.
       const site = { ...placement.site, attributes: {} };
       const launch = { frameworkId, site, tasks, mayHaveRun: false };

@@ -48,8 +48,20 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly obstacle?: string;
   /** Where its launches failed, and when the last one did. */
   readonly failedOn?: { readonly launches: readonly FailedLaunch[]; readonly sinceMs: number };
+  /** Set from the moment that a gang's members are stopped until it is queued again. */
+  readonly gangEnd?: GangEnd | undefined;
+  /** A gang's attempts in a row of which a member never started. */
+  readonly falseStarts?: number | undefined;
   readonly stop?: Stop;
   readonly endedMs?: number;
+}
+
+/** The member that has ended its gang's attempt. Only a launcher does so by finishing. */
+export interface GangEnd {
+  readonly cause: "FINISHED" | "FAILED" | "KILLED" | "PREEMPTED" | "FALSE_START";
+  /** Of its instance, from 1. */
+  readonly number: number;
+  readonly message: string;
 }
 
 export interface Stop {
@@ -100,7 +112,7 @@ export interface TaskEntry {
   readonly state: mesos.TaskState;
   readonly message?: string;
   readonly reason?: LaunchedTask["reason"];
-  /** Unreachable after its run's time limit, which its agent enforces too. */
+  /** Unreachable after its run's time limit, which its agent enforces too, or in a gang. */
   readonly isAbandoned?: true;
 }
 

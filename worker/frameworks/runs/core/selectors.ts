@@ -156,6 +156,7 @@ function stateOf(state: State, run: RunRow): RunState {
 function firstFailure(state: State, run: RunRow): string | undefined {
   const { FAILED, KILLED } = state.countsOf(run);
   if (FAILED + KILLED === 0) return undefined;
+  if (run.gangEnd) return run.gangEnd.message;
   const limit = state.arrays.has(run.id) ? FAILURES_READ : run.instances;
   const instances = instancesIn(state, run, { state: "unsuccessful", limit });
   const tasks = instances.flatMap(({ launch }) => launch?.tasks ?? []);

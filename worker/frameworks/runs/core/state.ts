@@ -11,6 +11,7 @@ import { RoleTally } from "../../core/role-tally.ts";
 import { Session } from "../../core/session.ts";
 import { dueTimes, Tables } from "../../core/tables.ts";
 import { Archive } from "./archive.ts";
+import { Orphans } from "./orphans.ts";
 import {
   type ArrayRow,
   holderOf,
@@ -32,6 +33,7 @@ export class State {
   readonly instances: Table<InstanceRow>;
   readonly arrays: Table<ArrayRow>;
   readonly archive: Archive;
+  readonly orphans: Orphans;
   readonly definitions: ColdTable<RunDefinition>;
   /** Run ids by deadline. */
   readonly deadlines = new TimerQueue<string>();
@@ -54,6 +56,7 @@ export class State {
     this.session = new Session(this.tables, principalOfBuiltIn("runs"));
     this.definitions = stored.cold("definition");
     this.archive = new Archive(this.tables, stored);
+    this.orphans = new Orphans(this.tables, this.session);
     this.arrays = this.tables.open<ArrayRow>("array", ({ runId }) => runId, [
       (id, _, after) => {
         // While loading, the runs follow later.
@@ -175,12 +178,13 @@ export class State {
     if (after?.launch === undefined) {
       for (const { id } of before?.launch?.tasks ?? []) {
         this.#instanceKeyOfTask.delete(id);
-        ledger.forget(id);
+        if (!this.orphans.has(id)) ledger.forget(id);
       }
       return;
     }
     for (const task of after.launch.tasks) {
       this.#instanceKeyOfTask.set(task.id, key);
+      if (this.orphans.has(task.id)) continue;
       if (isOver(task)) ledger.forget(task.id);
       else ledger.add(task.id, after.launch.site.agentId);
     }

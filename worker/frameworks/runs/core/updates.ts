@@ -6,6 +6,7 @@ import { withFailure } from "../../../sdk/placement/failures.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { askAgainAtMs, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
 import { endIfDone } from "./endings.ts";
+import { updateMember } from "./gangs.ts";
 import { requeued, saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import {
@@ -23,6 +24,13 @@ const LAUNCHES_MAX = 10;
 
 export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
   const { state } = turn;
+  const gangId = state.orphans.update(status);
+  if (gangId !== undefined) {
+    const gang = state.runs.get(gangId);
+    if (gang && !state.orphans.has(status.task_id.value) && state.wantedCount(gang) > 0)
+      state.session.revive(gang.role);
+    return;
+  }
   const instance = state.instanceOfTask(status.task_id.value);
   if (instance?.launch === undefined) {
     // A task that a restored backup does not know is still somebody's work, so it runs on.
@@ -33,12 +41,15 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
   const run = state.run(instance.runId);
   const { launch, launches, earlierLaunches = 0 } = instance;
   const isRepeated =
-    neverArrived(state.session, launch, status) && launches - earlierLaunches < LAUNCHES_MAX;
+    !run.gang &&
+    neverArrived(state.session, launch, status) &&
+    launches - earlierLaunches < LAUNCHES_MAX;
   const after: InstanceRow = isRepeated
     ? { ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined }
     : recorded(turn, instance, launch, status);
   if (after === instance) return;
-  if (instance.state === "RUNNING" && after.state !== "RUNNING") {
+  if (run.gang) updateMember(turn, { before: instance, after }, status);
+  else if (instance.state === "RUNNING" && after.state !== "RUNNING") {
     endAttempt(state, run, after);
     const isFailure = isRepeated
       ? status.reason !== "REASON_INVALID_OFFERS"

@@ -1,0 +1,105 @@
+/** What a gang adds to a run's rules, needs and launches. Pure. */
+
+import { GANG_PER_AGENT_MAX, type RunDefinition } from "../../protocol/runs.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { utf8Length } from "../../protocol/wire/utf8.ts";
+import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
+import type { Placement } from "../../sdk/placement/placer.ts";
+import { assert, defined } from "../../std/assert.ts";
+import { formatBytes, formatNumber } from "../../std/readable.ts";
+import type { Problems } from "../task/refusal.ts";
+import { LAUNCHER_ABILITIES, withLauncher } from "./launcher.ts";
+
+/** All members are launched in one step, each with its own copy of the definition. */
+const LAUNCH_BYTES = 16 * 1024 ** 2;
+
+export function* gangProblems(definition: RunDefinition): Problems {
+  const { gang, each, instances = 1 } = definition;
+  if (gang === undefined) return;
+  if (each) yield ["/each", "conflicts with 'gang'; tell members apart by RIMROCK_MEMBER_INDEX"];
+  if ("tasks" in definition) yield ["/tasks", "conflicts with 'gang': each member is one task"];
+  else if (gang.launcher && definition.command.length === 0)
+    yield ["/command", "is required with 'gang.launcher'"];
+  const bytes = utf8Length(JSON.stringify({ ...definition, each: undefined }));
+  if (bytes * instances <= LAUNCH_BYTES) return;
+  const copies = `${formatNumber(instances)} members with ${formatBytes(bytes)} of settings and files each`;
+  yield [
+    "",
+    `A gang must not exceed ${formatBytes(LAUNCH_BYTES)} in total, but this one has ${copies}. Put large files into an image or a volume`,
+  ];
+}
+
+/** A member always has a port. The launcher takes one of its own, which comes last. */
+export function memberNeeds(needs: Needs, { gang }: RunDefinition): Needs {
+  if (gang === undefined) return needs;
+  const parts = needs.parts.map(({ scalars, ports = [] }) => ({
+    scalars,
+    ports: gang.launcher || ports.length === 0 ? [...ports, 0] : ports,
+  }));
+  const abilities = [...(needs.abilities ?? []), ...(gang.launcher ? LAUNCHER_ABILITIES : [])];
+  const perAgent = Math.min(gang.perAgent ?? Infinity, GANG_PER_AGENT_MAX);
+  return { ...needs, parts, abilities, perAgent };
+}
+
+/** One attempt of a gang. `placements` are in the order of the members' indexes. */
+export class Members {
+  readonly #definition: RunDefinition;
+  readonly #placements: readonly Placement[];
+  readonly #addresses: string;
+  readonly #unit: string;
+  readonly #launcher: Omit<Parameters<typeof withLauncher>[1], "index"> | undefined;
+
+  constructor(
+    definition: RunDefinition,
+    placements: readonly Placement[],
+    run: { readonly id: string; readonly needs: Needs; readonly newSecret: () => string },
+  ) {
+    this.#definition = definition;
+    this.#placements = placements;
+    this.#unit = run.id;
+    this.#addresses = placements.map((it) => `${bracketed(addressOf(it))}:${portOf(it, 0)}`).join();
+    const cpus = totalScalars(run.needs).get("cpus") ?? 0;
+    const members = placements.map((it) => ({
+      address: addressOf(it),
+      port: portOf(it, -1),
+      cpus,
+    }));
+    this.#launcher = definition.gang?.launcher ? { members, secret: run.newSecret() } : undefined;
+  }
+
+  /** The run's definition, with the member's variables. */
+  definitionOf(index: number): RunDefinition {
+    const definition = this.#definition;
+    assert(!("tasks" in definition), "a member is one task");
+    const port = portOf(defined(this.#placements[index], "the member is placed"), 0);
+    const env = {
+      RIMROCK_MEMBER_INDEX: String(index),
+      RIMROCK_MEMBER_COUNT: String(this.#placements.length),
+      RIMROCK_MEMBER_ADDRESSES: this.#addresses,
+      ...(!this.#launcher && !definition.ports?.length && { PORT: String(port) }),
+      ...definition.env,
+    };
+    return { ...definition, env };
+  }
+
+  /** Makes the launch of an instance that of a member. */
+  operationOf(index: number, { launch }: mesos.OfferOperation): mesos.OfferOperation {
+    const task_infos = (launch?.task_infos ?? []).map((task) => ({
+      ...(this.#launcher ? withLauncher(task, { ...this.#launcher, index }) : task),
+      rimrock_terms: { ...task.rimrock_terms, unit: this.#unit },
+    }));
+    return { type: "LAUNCH", launch: { task_infos } };
+  }
+}
+
+function addressOf({ site }: Placement): string {
+  return site.ip ?? site.hostname;
+}
+
+function bracketed(address: string): string {
+  return address.includes(":") ? `[${address}]` : address;
+}
+
+function portOf({ parts }: Placement, at: 0 | -1): number {
+  return defined(parts[0]?.ports.at(at), "a member has a port");
+}
