@@ -188,6 +188,10 @@ export interface LaunchedTask {
   readonly agent: { readonly id: string; readonly hostname: string };
   readonly message?: string;
   readonly exitCode?: number;
+  /** Where its output is kept. Set once its agent has reported it. */
+  readonly containerId?: string;
+  /** The container of its group. */
+  readonly parentContainerId?: string;
   /** The number of its instance, from 1. Earlier releases leave it out. */
   readonly instance?: number;
   /**
@@ -243,6 +247,28 @@ export interface RunPage {
   /** How many match the filter. */
   readonly count: number;
   readonly next?: string;
+}
+
+export interface QueueFilter {
+  readonly role?: string;
+  /** Default: 100. */
+  readonly limit?: number;
+}
+
+export interface QueuedRun extends ListedRun {
+  /** Among the pending runs of its role, from 1. */
+  readonly place: number;
+  /** Why its next instance has not started. */
+  readonly reason: string;
+  /** When that starts at the latest. Known if every task that it waits for has a time limit. */
+  readonly expectedStart?: string;
+}
+
+/** The runs with pending instances: by role, and then in launch order. */
+export interface RunQueue {
+  readonly runs: readonly QueuedRun[];
+  /** How many match the filter. */
+  readonly count: number;
 }
 
 /** Where a definition would run. */

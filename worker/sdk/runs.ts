@@ -4,11 +4,13 @@ import type {
   InstanceFilter,
   InstancePage,
   ListedRun,
+  QueueFilter,
   Run,
   RunDefinition,
   RunFilter,
   RunFit,
   RunPage,
+  RunQueue,
 } from "../protocol/runs.ts";
 import type { ShortRun } from "../protocol/short-form.ts";
 import type { CallOptions } from "./master-client.ts";
@@ -35,6 +37,11 @@ export class Runs extends RouteGroup {
   /** Returns one page of runs, newest first. */
   list(options: RunFilter & CallOptions = {}): Promise<RunPage> {
     return this.routes.call("GET /runs", options);
+  }
+
+  /** Returns the pending runs of each role in launch order, with the reason for each. */
+  queue(options: QueueFilter & CallOptions = {}): Promise<RunQueue> {
+    return this.routes.call("GET /runs/queue", options);
   }
 
   /** Returns a run with the status of its instances. */

@@ -33,6 +33,7 @@ import {
   warn,
 } from "../toolkit/print.ts";
 import { runsLogs } from "./runs/logs.ts";
+import { runsQueue } from "./runs/queue.ts";
 import {
   afterFailure,
   createRun,
@@ -300,4 +301,4 @@ const kill = defineCommand({
   },
 });
 
-export const runsCommands = [list, show, runsLogs, wait, retry, kill, submit];
+export const runsCommands = [list, runsQueue, show, runsLogs, wait, retry, kill, submit];

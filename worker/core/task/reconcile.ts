@@ -132,6 +132,7 @@ function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
     healthy: known?.healthy,
     check_status: known?.check_status,
     rimrock: known?.rimrock,
+    rimrock_preempted_by: known?.rimrock_preempted_by,
     container_status: known?.container_status,
     unreachable_time: known?.unreachable_time,
   });

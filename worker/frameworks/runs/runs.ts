@@ -9,12 +9,10 @@ import {
   type RunDefinition,
   runStates,
 } from "../../protocol/runs.ts";
-import { formatCount } from "../../std/readable.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import { defaultRoleOf } from "../core/rights.ts";
 import { needsFor } from "../core/tenants.ts";
-import { Explainer } from "../fit/explainer.ts";
 import { fitOf, gangFitOf } from "../fit/fit.ts";
 import { KnownSecrets } from "../fit/secrets.ts";
 import {
@@ -37,6 +35,7 @@ import type { RunRow } from "./core/rows.ts";
 import { findRun, listedRun, listInstances, listRuns, shownRun } from "./core/selectors.ts";
 import { parseRun } from "./definition.ts";
 import { needsOf, secretsOf } from "./launch.ts";
+import { explainRun, listQueue } from "./queue.ts";
 
 const filters = {
   state: oneOf([...runStates, "live"]),
@@ -66,16 +65,11 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const { instances = RUN_DEFAULTS.instances, parallel = instances } = definition;
     return (definition.gang ? gangFitOf : fitOf)(c.env, needs, Math.min(instances, parallel));
   },
+  "GET /runs/queue": (c) => listQueue(c.env, parametersOf(c, { role: anyText, limit: pageSize })),
   "GET /runs/:id": async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));
     const shown = shownRun(c.env.state(), c.env.caller, run);
-    const { WAITING, RUNNING } = shown.counts;
-    if (WAITING === 0) return shown;
-    const why =
-      RUNNING === run.parallel
-        ? `The run is at its limit of ${formatCount(RUNNING, "parallel instance")}.`
-        : await new Explainer(c.env).queued(run.needs, run.obstacle, run.gang && run.instances);
-    return { ...shown, why };
+    return shown.counts.WAITING > 0 ? { ...shown, why: await explainRun(c.env, run) } : shown;
   },
   "GET /runs/:id/instances": (c) => {
     const { limit, cursor } = filters;
@@ -99,7 +93,7 @@ export const runs: BuiltIn<RunsKinds> = {
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,
     notFound:
-      "Use GET or POST /runs, POST /runs/plan, GET /runs/ID[/instances], or POST /runs/ID/kill or /retry.",
+      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/ID[/instances], or POST /runs/ID/kill or /retry.",
     servesHead: true,
     masterFailed: ({ status, message }) =>
       new Refused(status === 403 ? 403 : 503, `Could not list the agents: ${message}`),

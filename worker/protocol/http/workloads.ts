@@ -212,6 +212,8 @@ export interface RunRoutes {
   };
   /** Check where a run would be placed, without starting it */
   "POST /runs/plan": { body: runs.RunDefinition | ShortRun; response: runs.RunFit };
+  /** List the pending runs of each role in order, with the reason and expected start */
+  "GET /runs/queue": { query: runs.QueueFilter; response: runs.RunQueue };
   /** Get a run */
   "GET /runs/:id": { response: runs.Run };
   /** List a run's instances, with their attempts */

@@ -186,12 +186,20 @@ class OutputReader {
     else await shown;
   }
 
-  /** Only the master knows the container of a task in a group. */
+  /** Earlier releases did not store the container, so only the master knows it. */
   async #locate(task: LaunchedTask, frameworkId: string): Promise<mesos.Task | undefined> {
-    const { id, state, agent } = task;
-    if (!this.#isInGroup(task)) {
-      const ids = { task_id: { value: id }, agent_id: { value: agent.id } };
-      return { ...ids, name: id, state, framework_id: { value: frameworkId } };
+    const { id, state, agent, containerId, parentContainerId } = task;
+    if (containerId !== undefined) {
+      const parent = parentContainerId === undefined ? undefined : { value: parentContainerId };
+      const container_status = { container_id: { value: containerId, parent } };
+      const status = { task_id: { value: id }, agent_id: { value: agent.id }, state };
+      return {
+        ...status,
+        name: id,
+        framework_id: { value: frameworkId },
+        executor_id: parent && { value: id.slice(0, id.lastIndexOf(".")) },
+        statuses: [{ ...status, container_status }],
+      };
     }
     return await lookUpTask(this.#context, id).catch((error: unknown) => {
       if (!(error instanceof CommandExit)) throw error;

@@ -107,7 +107,7 @@ export interface Launch {
   readonly askAtMs?: number;
 }
 
-export interface TaskEntry {
+export interface TaskEntry extends Pick<LaunchedTask, "containerId" | "parentContainerId"> {
   readonly id: string;
   readonly state: mesos.TaskState;
   readonly message?: string;

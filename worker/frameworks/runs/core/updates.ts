@@ -136,11 +136,18 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus): TaskEn
   if (run.stop?.state === "TIMED_OUT" && status.state === "TASK_UNREACHABLE" && !isOver(task)) {
     const message =
       "The task's agent is unreachable; the agent stops the task at the time limit on its own";
-    return { id: task.id, state: status.state, message, isAbandoned: true };
+    return { ...task, state: status.state, message, isAbandoned: true };
   }
   const isNews = wasOvertaken(status, task.state) || (status.state !== task.state && !isOver(task));
   if (!isNews) return task;
-  const entry = { id: task.id, state: status.state, message: storedMessage(status) };
+  const container = status.container_status?.container_id;
+  const entry = {
+    id: task.id,
+    state: status.state,
+    message: storedMessage(status),
+    containerId: container?.value ?? task.containerId,
+    parentContainerId: container?.parent?.value ?? task.parentContainerId,
+  };
   if (status.rimrock_preempted_by !== undefined && isOver(entry) && entry.state !== "TASK_FINISHED")
     return { ...entry, reason: "PREEMPTED" };
   if (status.reason !== "REASON_MAX_COMPLETION_TIME_REACHED" || !run.timeLimitSeconds) return entry;

@@ -38,8 +38,9 @@ export function NewRun() {
         <div>
           <SharedField field={JSON_FIELD} text={text} onText={(next) => draftText.set(next)} />
           <p class="muted">
-            The JSON also accepts these fields: disk, gpus, workdir, volumes, files, secretFiles and
-            imageSecret.
+            The JSON also accepts these fields: disk, gpus, workdir, volumes, files, secretFiles,
+            imageSecret, each, parallel, priority, retries, timeLimitSeconds, requeue, gang and
+            placement.
           </p>
           <Start draft={draft} mistake={parsed.ok ? undefined : parsed.error} />
         </div>

@@ -1,0 +1,43 @@
+import { formatNumber, formatSpan } from "../../../../worker/std/readable.ts";
+import { defineList } from "../../toolkit/list/list-command.ts";
+import { printListing } from "../../toolkit/list/listing.ts";
+import { warn } from "../../toolkit/print.ts";
+
+const RUNS_SHOWN = 1_000;
+
+export const runsQueue = defineList({
+  name: "runs queue",
+  changedBy: ["run", "task"],
+  summary: "Show the pending runs of each role in order, with the reason and expected start",
+  description: `Within a role, runs start by priority and then by age. START is the latest time at which the
+next instance starts. It is known only if the cluster holds resources for the run, and every
+task that the run waits for has a time limit.`,
+  flags: { role: { kind: "text", placeholder: "ROLE", help: "show only this role's queue" } },
+  examples: ["rimrock runs queue", "rimrock runs queue --role bio --watch"],
+  run: async ({ role }, context) => {
+    const { runs, count } = await context.operator.runs.queue({ role, limit: RUNS_SHOWN });
+    if (count > runs.length) {
+      const part = `${formatNumber(runs.length)} of ${formatNumber(count)}`;
+      warn(context, `showing the first ${part} pending runs; use --role to see one role's queue`);
+    }
+    return printListing(context, {
+      items: runs,
+      columns: {
+        ID: ({ id }) => id,
+        ROLE: (run) => run.role,
+        PLACE: ({ place }) => String(place),
+        PRIORITY: ({ priority = 0 }) => String(priority),
+        PENDING: ({ counts }) => formatNumber(counts.WAITING),
+        START: ({ expectedStart }) => (expectedStart ? startText(Date.parse(expectedStart)) : "-"),
+        REASON: ({ reason }) => reason,
+      },
+      wide: { OWNER: ({ owner = "-" }) => owner, CREATED: ({ created }) => created },
+      empty: role === undefined ? "no runs are pending" : `no runs are pending in the role ${role}`,
+    });
+  },
+});
+
+function startText(startMs: number): string {
+  const seconds = Math.ceil((startMs - Date.now()) / 1_000);
+  return seconds > 0 ? `within ${formatSpan(seconds * 1_000)}` : "now";
+}

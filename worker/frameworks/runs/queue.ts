@@ -1,0 +1,92 @@
+/** The pending runs in launch order, with the master's view of those that it holds resources for. */
+
+import type { ListedClaim } from "../../protocol/records/claims.ts";
+import type { QueuedRun, QueueFilter, RunQueue } from "../../protocol/runs.ts";
+import { SchedulerError } from "../../sdk/error.ts";
+import { formatCount } from "../../std/readable.ts";
+import type { Visit } from "../built-in.ts";
+import { shapeOf } from "../core/pending.ts";
+import { maySee } from "../core/rights.ts";
+import { Explainer } from "../fit/explainer.ts";
+import type { RunsKinds } from "./core/kinds.ts";
+import { claimIdOf } from "./core/offers.ts";
+import { inQueueOrder, type RunRow } from "./core/rows.ts";
+import { listedRun } from "./core/selectors.ts";
+import type { State } from "./core/state.ts";
+
+const PAGE_LENGTH = 100;
+
+type RunsVisit = Visit<RunsKinds>;
+
+export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<RunQueue> {
+  const claims = await claimsOf(visit);
+  const state = visit.state();
+  const explainer = new Explainer(visit);
+  const entries = [...entriesOf(state, filter.role)].filter(({ run }) => maySee(visit.caller, run));
+  const page = entries.slice(0, filter.limit ?? PAGE_LENGTH);
+  const runs = page.map(async ({ run, place, ahead }): Promise<QueuedRun> => {
+    const listed = listedRun(state, run);
+    const claim = claims.get(claimIdOf(run));
+    const reason =
+      heldBack(state, run) ??
+      claim?.reason ??
+      (ahead > 0
+        ? `Queued behind ${formatCount(ahead, "run")} of the same size.`
+        : await whyPending(explainer, run));
+    return {
+      ...listed,
+      place,
+      reason: reason ?? `Waiting for resources. For details: rimrock runs show ${run.id}`,
+      expectedStart: claim?.expected_start,
+    };
+  });
+  return { runs: await Promise.all(runs), count: entries.length };
+}
+
+/** Why a run with pending instances has not launched them. */
+export async function explainRun(visit: RunsVisit, run: RunRow): Promise<string | undefined> {
+  const state = visit.state();
+  const own = heldBack(state, run);
+  if (own !== undefined) return own;
+  return await whyPending(new Explainer(visit), run);
+}
+
+function heldBack(state: State, run: RunRow): string | undefined {
+  const { RUNNING } = state.countsOf(run);
+  if (RUNNING !== run.parallel) return undefined;
+  return `The run is at its limit of ${formatCount(RUNNING, "parallel instance")}.`;
+}
+
+function whyPending(explainer: Explainer<RunsVisit>, run: RunRow): Promise<string> | undefined {
+  return explainer.queued(run.needs, run.obstacle, run.gang && run.instances);
+}
+
+/** `ahead`: the earlier runs of its role that want the same resources. */
+function* entriesOf(state: State, only: string | undefined) {
+  const pending = state.runs
+    .rows()
+    .filter((run) => run.role === (only ?? run.role) && state.countsOf(run).WAITING > 0)
+    .sort((a, b) => Number(a.role > b.role) - Number(a.role < b.role) || inQueueOrder(a, b));
+  const places = new Map<string, number>();
+  const sizes = new Map<string, number>();
+  for (const run of pending) {
+    const place = (places.get(run.role) ?? 0) + 1;
+    const size = `${run.gang && run.instances} ${shapeOf(run.needs)}`;
+    const ahead = sizes.get(size) ?? 0;
+    places.set(run.role, place);
+    if (state.wantedCount(run) > 0) sizes.set(size, ahead + 1);
+    yield { run, place, ahead };
+  }
+}
+
+/** By id. */
+async function claimsOf(visit: RunsVisit): Promise<ReadonlyMap<string, ListedClaim>> {
+  const framework = visit.state().session.frameworkId;
+  if (framework === undefined) return new Map();
+  const { claims } = await visit.operator.allocation.claims({ framework }).catch((error) => {
+    // A master of an earlier release has no claims.
+    if (SchedulerError.is(error, "NOT_FOUND")) return { claims: [] };
+    throw error;
+  });
+  return new Map(claims.map((claim) => [claim.id, claim]));
+}
