@@ -34,6 +34,8 @@ const NODE_ENTRIES = {
   "rimrock-agent": "agent/main.ts",
   "front-door": "agent/dev/proxy-process.ts",
 };
+/** The agent carries this bundle as a text, and writes it out for the tasks that need it. */
+const GANG_LAUNCHER_ENTRY = "agent/gang-launcher/main.ts";
 const WORKER_ENTRIES = { worker: "worker/index.ts" };
 const SDK_ENTRIES = { sdk: "worker/sdk/index.ts" };
 
@@ -94,11 +96,17 @@ export async function bundleInto(folder, { withSdk }) {
     mainFields: ["browser", "module", "main"],
     external: ["cloudflare:*", "node:*"],
   };
+  const launcher = await build({ ...forNode, entryPoints: [GANG_LAUNCHER_ENTRY], write: false });
+  const define = {
+    ...common.define,
+    RIMROCK_GANG_LAUNCHER: JSON.stringify(launcher.outputFiles[0].text),
+  };
   const [uiSources, ...builds] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
     // Node parses a whole file before it runs any of it. The agent must stay one file.
     build({ ...forNode, entryPoints: COMMAND_ENTRIES, splitting: true }),
-    build({ ...forNode, entryPoints: NODE_ENTRIES }),
+    build({ ...forNode, entryPoints: NODE_ENTRIES, define }),
+    launcher,
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),
     ...(withSdk
       ? [build({ ...common, entryPoints: SDK_ENTRIES, platform: "neutral", target: "es2022" })]

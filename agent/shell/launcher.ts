@@ -37,6 +37,7 @@ import type { TerminalInputs } from "./containers/input.ts";
 import { type ExecutorApiPlace, executorEnvironment } from "./executor-tokens.ts";
 import type { FetchCache } from "./fetcher/cache.ts";
 import { fetchUris } from "./fetcher/fetcher.ts";
+import { hasGangLauncher, withGangLauncher } from "./gang-launcher.ts";
 import {
   isSecretReplaced,
   linkLatest,
@@ -132,7 +133,12 @@ export class Launcher {
     const environment = { ...made.environment, ...own.value, ...named };
     // The fetch has already contacted the registry.
     const image = fetched !== undefined && made.image && { ...made.image, cached: true };
-    const spec = { ...made, environment, ...(image && { image }) };
+    const plain = { ...made, environment, ...(image && { image }) };
+    const wrapped = hasGangLauncher(launch.task)
+      ? await withGangLauncher(plain, this.#options.workDirectory)
+      : ok(plain);
+    if (!wrapped.ok) return wrapped;
+    const spec = wrapped.value;
     const started =
       spec.terminal !== undefined
         ? await this.#launchAtTerminal(spec)

@@ -23,6 +23,7 @@ export type RequirementName =
   | "perl"
   | "network-namespaces"
   | "proxies"
+  | "mpi"
   | "minio"
   | "chromium"
   | "python"
@@ -91,6 +92,12 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   proxies: () => {
     const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
     return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;
+  },
+  mpi: () => {
+    const tools = ["mpicc", "mpirun"].flatMap((name) => [`${name}.openmpi`, `${name}.mpich`]);
+    const absent = ["gcc", ...tools].filter((name) => !onPath(name));
+    if (absent.length === 0) return undefined;
+    return `${absent.join(", ")} missing; apt-get install gcc openmpi-bin libopenmpi-dev mpich libmpich-dev`;
   },
   chromium: () =>
     existsSync("/usr/bin/chromium") ? undefined : "Chromium missing; apt-get install chromium",

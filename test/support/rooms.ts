@@ -113,6 +113,7 @@ export const mayImport = {
   ],
   "agent/discovery": ["worker/std", "worker/resources", "agent/containerizer"],
   "agent/outward": ["worker/std", "worker/sdk"],
+  "agent/gang-launcher": ["worker/std", "worker/protocol"],
   "agent/task-checks": ["worker/std", "worker/protocol", "agent/containerizer", "agent/core"],
   "agent/shell": [
     "worker/std",

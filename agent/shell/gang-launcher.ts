@@ -1,0 +1,110 @@
+/**
+ * Starts a gang's member through the launcher (`agent/gang-launcher`). Containers see neither the
+ * agent's program nor, with an image, its Node, so they get a read-only folder with copies:
+ *
+ *   <work directory>/launcher/<hash>/main.mjs      the program
+ *   <work directory>/launcher/<hash>/node, lib…    Node and its libraries, once a task needs them
+ *
+ * Folders of earlier releases stay, because their tasks may still run.
+ */
+import { createHash, randomUUID } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
+import { chmod, copyFile, mkdir, rename, rm, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { LAUNCHER_PATH } from "../../worker/protocol/launcher.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { ContainerSpec } from "../containerizer/containerizer.ts";
+import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
+import { isSecretVolume } from "../core/secret-volumes.ts";
+
+/** The text of the launcher's bundle, put in by the bundler (`dev/bundle.mjs`). */
+declare const RIMROCK_GANG_LAUNCHER: string | undefined;
+
+/** Every container without an image sees these as they are on the host. */
+const SYSTEM_FOLDER = /^\/(?:usr|bin|nix)\//;
+const LOADER = /\/ld-[^/]*$/;
+
+export function hasGangLauncher({ container }: mesos.TaskInfo): boolean {
+  const volumes = container?.volumes ?? [];
+  return volumes.some((it) => isSecretVolume(it) && it.container_path === LAUNCHER_PATH);
+}
+
+/** The error is a sentence for the task's status. */
+export async function withGangLauncher(
+  spec: ContainerSpec,
+  workDirectory: string,
+): Promise<Result<ContainerSpec, string>> {
+  const { command, image, docker } = spec;
+  if (typeof RIMROCK_GANG_LAUNCHER === "undefined")
+    return err("this agent was built without the launcher; install a release of rimrock-agent");
+  if (docker !== undefined)
+    return err("the launcher does not support Docker containers; use a container of type MESOS");
+  if (command.value === "")
+    return err("the launcher cannot run an image's default command; specify a command");
+  const program = RIMROCK_GANG_LAUNCHER;
+  const hash = createHash("sha256").update(process.version + program);
+  const folder = join(workDirectory, "launcher", hash.digest("hex").slice(0, 16));
+  const main = join(folder, "main.mjs");
+  let node: readonly string[];
+  try {
+    await mkdir(folder, { recursive: true });
+    for (const path of [dirname(folder), folder]) await chmod(path, 0o755);
+    await place(main, (path) => writeFile(path, program));
+    node = await nodeFor(folder, { hasImage: image !== undefined });
+  } catch (cause) {
+    return err(`cannot copy the launcher to ${folder}: ${errnoOf(cause)}`);
+  }
+  const sandbox = image === undefined ? spec.sandboxDirectory : DOCKER_SANDBOX;
+  const own = command.shell
+    ? ["/bin/sh", "sh", "-c", command.value]
+    : [command.value, ...command.arguments];
+  const argv = [...node, main, JSON.stringify(node), sandbox, "member", ...own];
+  return ok({
+    ...spec,
+    command: { shell: false, value: argv[0] ?? "", arguments: argv },
+    agentFolders: [...(spec.agentFolders ?? []), { path: folder, readOnly: true }],
+  });
+}
+
+/** The argv that starts Node inside the container. */
+async function nodeFor(
+  folder: string,
+  { hasImage }: { readonly hasImage: boolean },
+): Promise<readonly string[]> {
+  const { execPath } = process;
+  if (!hasImage && SYSTEM_FOLDER.test(execPath) && statSync(execPath).mode & 0o001)
+    return [execPath];
+  const node = join(folder, "node");
+  // This is the running file, even if an update has replaced the one at `execPath`.
+  await place(node, (path) => copyFile("/proc/self/exe", path));
+  const libraries = loadedLibraries();
+  for (const library of libraries)
+    await place(join(folder, basename(library)), (path) => copyFile(library, path));
+  const loader = libraries.find((library) => LOADER.test(library));
+  if (loader === undefined) return [node];
+  return [join(folder, basename(loader)), "--library-path", folder, node];
+}
+
+/** By the names under which the loader found them. */
+function loadedLibraries(): readonly string[] {
+  // Otherwise the report looks up the name of every peer.
+  Object.assign(process.report, { excludeNetwork: true });
+  const report = process.report.getReport();
+  const found = "sharedObjects" in report ? report.sharedObjects : [];
+  return Array.isArray(found) ? found.filter((path) => path.startsWith("/")) : [];
+}
+
+/** Creates a file that every user can read and run, unless it exists. It appears whole. */
+async function place(path: string, write: (path: string) => Promise<void>): Promise<void> {
+  if (existsSync(path)) return;
+  const fresh = `${path}.${randomUUID()}`;
+  try {
+    await write(fresh);
+    await chmod(fresh, 0o755);
+    await rename(fresh, path);
+  } finally {
+    await rm(fresh, { force: true });
+  }
+}
