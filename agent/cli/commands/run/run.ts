@@ -40,6 +40,7 @@ import {
 } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
 import { submitRun } from "../runs.ts";
+import { gangFlags, gangSettings } from "./gang-flags.ts";
 import { type RunPrinter, runPrinter } from "./printer.ts";
 import { queueFlags, queueSettings } from "./queue-flags.ts";
 import { runQueued, STOP_MS } from "./queued.ts";
@@ -69,8 +70,13 @@ is printed; use "rimrock runs" to follow it, or to start a group of tasks.
 
 Each instance finds its number, from 1, in $RIMROCK_RUN_INSTANCE, and its line of --each in
 $RIMROCK_RUN_PARAMETER. Blank lines are skipped. With --each, --parallel, --priority, --limit,
---retries, --no-requeue or more than 1,000 instances, the run waits in the cluster's queue and
-appears in "rimrock runs list" even without --detach. It then continues if this command dies.
+--retries, --no-requeue, --gang, --pack or more than 1,000 instances, the run waits in the
+cluster's queue and appears in "rimrock runs list" even without --detach. It then continues if
+this command dies.
+
+Each member of a gang gets $RIMROCK_MEMBER_INDEX (from 0), $RIMROCK_MEMBER_COUNT, and the
+ADDRESS:PORT of all members in $RIMROCK_MEMBER_ADDRESSES. If one fails, all are stopped, and a
+retry starts all again. With --launcher, the run ends with member 0 and has its exit code.
 
 --file uploads up to ${formatExactBytes(RUN_FILES_BYTES)} in total, and keeps the executable
 bit. The files are placed in the task's sandbox, $MESOS_SANDBOX, which is the working directory
@@ -116,6 +122,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
     ...taskFlags,
     workdir: { kind: "text", short: "w", placeholder: "DIR", help: "working directory" },
     ...queueFlags,
+    ...gangFlags,
     "agent-attribute": {
       kind: "texts",
       placeholder: "NAME=VALUE",
@@ -137,6 +144,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
     "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
     "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
     "rimrock run --each samples.txt --parallel 20 --retries 2 'align \"$RIMROCK_RUN_PARAMETER\"'",
+    "rimrock run --gang 4 --per-agent 1 --cpus 8 --launcher -- mpirun ./solver",
     "rimrock run --detach --name backup --timeout 2h --file backup.sh -- ./backup.sh",
   ],
   run: async (values, context) => {
@@ -158,7 +166,8 @@ Exits with the command's exit code (with several instances, the first nonzero on
       volumes: orFail(parseEach(values.volume, volumeOf), refuse),
       files: orFail(readFiles(values.file), refuse),
     };
-    const { instances = 1, ...queue } = await queueSettings(values, context);
+    const gang = gangSettings(values);
+    const { instances = 1, ...queue } = { ...(await queueSettings(values, context)), ...gang };
     const needsQueue =
       instances > DIRECT_INSTANCES_MAX || Object.values(queue).some((it) => it !== undefined);
     if (values.detach || needsQueue) {

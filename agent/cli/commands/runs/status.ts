@@ -55,7 +55,9 @@ export async function pollRun(
 export function exitCodeOf({ state, tasks }: Run): number {
   if (state === "FINISHED") return 0;
   if (state === "TIMED_OUT") return EXIT_TIMEOUT;
-  const bad = tasks.filter(({ exitCode, reason }) => exitCode !== 0 || reason);
+  const bad = tasks.filter(
+    ({ exitCode, reason }) => (exitCode !== 0 || reason) && reason !== "GANG_ENDED",
+  );
   const cause = bad.find((task) => task.state !== "TASK_KILLED") ?? bad[0];
   return cause?.reason === "TIME_LIMIT" ? EXIT_TIMEOUT : cause?.exitCode || EXIT_NO_STATUS;
 }
