@@ -13,6 +13,10 @@
  * 5. A framework has one live stream when it is connected and none otherwise.
  * 6. `load(save(state))` equals `state`: see `reload`.
  * 7. Derived data agrees with the tables.
+ * 8. A claim holds for a complete plan or not at all. Its room counts in 1 and 3 like an offer.
+ * 9. Every hold can be filled beside endless tasks and earlier holds, and none waits for a later
+ *    one. So claims cannot deadlock.
+ * 10. What a hold lacks is neither free nor offered, except as backfill that ends before the start.
  */
 
 import { isTerminal } from "../protocol/task-state.ts";
@@ -21,6 +25,7 @@ import { meteredIn, quantityOf } from "../resources/quantities.ts";
 import type { Resource, Resources } from "../resources/resource.ts";
 import { topRole } from "../resources/roles.ts";
 import { covers } from "../resources/shared.ts";
+import { checkClaims } from "./claim/invariants.ts";
 import { isInService } from "./facts/agent.ts";
 import { consumptionOf } from "./facts/role.ts";
 import { holdsResources } from "./facts/task.ts";
@@ -45,6 +50,7 @@ export function checkInvariants(state: MasterState): readonly Violation[] {
     ...checkUpdates(state),
     ...checkStreams(state),
     ...checkFilters(state),
+    ...checkClaims(state),
   ];
 }
 
@@ -65,13 +71,14 @@ function* checkHolds(state: MasterState): Generator<Violation> {
     const offers = state.index.offersOfAgent(agent.id);
     const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
     const executors = state.index.executorsOfAgent(agent.id);
-    const holds = [...offers, ...tasks, ...executors].map((row) => row.resources);
+    const claimed = state.index.holdsOfAgent(agent.id).filter((it) => it.resources.length > 0);
+    const holds = [...offers, ...claimed, ...tasks, ...executors].map((row) => row.resources);
     const sum = holds.reduce<Resources>((total, hold) => add(total, hold), []);
     if (!equals(sum, state.allocation.held(agent.id))) {
       yield { invariant: 7, fact: `what is held of ${agent.id} is not what is noted` };
     }
-    if (!covers(agent.total, sum) && offers.length > 0) {
-      yield { invariant: 1, fact: `over-committed ${agent.id} has outstanding offers` };
+    if (!covers(agent.total, sum) && offers.length + claimed.length > 0) {
+      yield { invariant: 1, fact: `over-committed ${agent.id} has outstanding offers or holds` };
     }
     const twice = heldTwice(holds);
     if (twice !== undefined && covers(agent.total, sum)) {
@@ -141,7 +148,7 @@ function* checkLimits(state: MasterState): Generator<Violation> {
     const isOver = (kind: string): boolean =>
       Object.hasOwn(quota.limits, kind) &&
       quantityOf(consumption, kind) > quantityOf(quota.limits, kind);
-    for (const offer of state.tables.offer.values()) {
+    for (const offer of [...state.tables.offer.values(), ...state.tables.hold.values()]) {
       const over =
         topRole(offer.role) === name && Object.keys(meteredIn(offer.resources)).find(isOver);
       if (over) yield { invariant: 3, fact: `${name} is offered ${over} over its limit` };

@@ -1,6 +1,7 @@
 import { isTerminal } from "../protocol/task-state.ts";
 import { type Change, type Recorder, Table } from "../std/table.ts";
 import { Allocation } from "./allocator/allocation.ts";
+import { ClaimAgenda } from "./state/claim-agenda.ts";
 import { type ColdReader, ColdStore } from "./state/cold.ts";
 import { Filters } from "./state/filters.ts";
 import { Index } from "./state/index.ts";
@@ -33,7 +34,11 @@ export function loadState(rows: RowStreams, options: StateOptions): MasterState 
   };
   const tables = createTables(record, () => state);
   const settings = options.settings ?? defaultSettings;
-  const filters = new Filters((client, agent) => allocation.filtersChanged(client, agent));
+  const filters = new Filters((client, agent) => {
+    allocation.filtersChanged(client, agent);
+    const id = tables.hold.size > 0 ? allocation.agents.idAt(agent) : undefined;
+    if (id !== undefined && state.index.holdsOfAgent(id).length > 0) state.claims.lendable.add(id);
+  });
   const allocation: Allocation = new Allocation(tables, filters, settings);
   const state: MasterState = {
     settings,
@@ -45,6 +50,7 @@ export function loadState(rows: RowStreams, options: StateOptions): MasterState 
     allocation,
     lastOffers: new LastOffers(),
     outflow: new Outflow(settings.outflow),
+    claims: new ClaimAgenda(),
     changes,
     startedMs: 0,
     next: new Map(),

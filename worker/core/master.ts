@@ -22,6 +22,8 @@ import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
 import { allocate, prepareAllocation } from "./allocator/allocate.ts";
 import { rescindHeldOffers, watchHeldOffers } from "./allocator/held-offers.ts";
+import { planDue } from "./claim/deliver.ts";
+import { settleClaims } from "./claim/settle.ts";
 import { endRests, noteBuiltIn } from "./framework/built-in.ts";
 import { schedulerCall } from "./framework/call.ts";
 import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/connection.ts";
@@ -86,10 +88,11 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   settleDrains(turn);
   sendBacklogs(turn);
   publishEvents(turn);
+  const spent = settleClaims(turn, { mayPlan: !stamped.defersAllocation });
   if (stamped.defersAllocation) prepareAllocation(turn);
   else if (probe !== undefined && state.allocation.hasWork())
-    probe.allocating(() => allocate(turn));
-  else allocate(turn);
+    probe.allocating(() => allocate(turn, spent));
+  else allocate(turn, spent);
   watchHeldOffers(turn);
   settleInverseOffers(turn);
   endRests(turn);
@@ -102,7 +105,8 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
 export function nextDueMs(state: MasterState): number | undefined {
   if (state.allocation.hasWork() || state.outflow.hasWork) return 0;
   const { allocation, filters, index } = state;
-  return least([allocation.wakeAtMs(), filters.nextExpiryMs(), index.due.nextDueMs()]);
+  const planMs = state.tables.claim.size > 0 ? state.claims.wakeAtMs() : undefined;
+  return least([planMs, allocation.wakeAtMs(), filters.nextExpiryMs(), index.due.nextDueMs()]);
 }
 
 function handle(turn: Turn, input: Input): void {
@@ -216,6 +220,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   stream: (turn, row) => (row.rescindDueMs ? rescindHeldOffers : heartbeat)(turn, row),
   subscriber: operatorHeartbeat,
   offer: offerTimedOut,
+  plan: planDue,
   task: endNotice,
   operation: resendStatus,
   inverseAnswer: inverseFilterEnded,

@@ -72,6 +72,7 @@ function marksOf(state: MasterState) {
     allocation: allocationOf(state).marks(),
     lastOffers: state.lastOffers.marks(),
     outflow: state.outflow.marks(),
+    claims: state.claims.copy(),
     startedMs: state.startedMs,
   };
 }
@@ -85,5 +86,6 @@ function restore(state: MasterState, marks: Marks): void {
   allocationOf(state).restore(marks.allocation);
   state.lastOffers.restore(marks.lastOffers);
   state.outflow.restore(marks.outflow);
+  state.claims = marks.claims;
   state.startedMs = marks.startedMs;
 }

@@ -70,6 +70,10 @@ export class AgentTable {
     return defined(this.#rows[slot], "the slot has an agent");
   }
 
+  idAt(slot: number): AgentId | undefined {
+    return this.#rows[slot]?.id;
+  }
+
   held(id: AgentId): Resources {
     const slot = this.slotOf(id);
     return (slot === undefined ? this.#heldWithoutSlot.get(id) : this.#held[slot]) ?? NO_RESOURCES;

@@ -33,12 +33,16 @@ import { applyRules, offerCapRule } from "./rules.ts";
 /** What applying the rules to one client costs, in steps of the budget. */
 const RULES_WORK = 25;
 
-export function allocate(turn: Turn): void {
+/** `spent`: the part of the budget that the planner of claims has used. */
+export function allocate(turn: Turn, spent = 0): void {
   const { state, random } = turn;
   const allocation = allocationOf(state);
   prepareAllocation(turn);
   if (!allocation.hasWork()) return;
-  const budget = { offers: OFFERS_PER_TURN, work: ALLOCATION_WORK_PER_TURN };
+  const budget = {
+    offers: Math.ceil(OFFERS_PER_TURN * (1 - spent)),
+    work: Math.ceil(ALLOCATION_WORK_PER_TURN * (1 - spent)),
+  };
   const maker = new TurnOfferMaker(turn, budget);
   while (budget.offers > 0 && budget.work > 0 && allocation.hasWork()) {
     const agents = allocation.takeAgents(AGENTS_ALLOCATED_AT_ONCE, random);

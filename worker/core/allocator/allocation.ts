@@ -13,7 +13,8 @@ import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
 import { strictIsolation } from "../facts/isolation.ts";
 import { constraintsOf } from "../facts/offer-constraints.ts";
-import { type Holder, holderOf, holdersIn } from "../facts/task.ts";
+import { type Holder, holderOf, holdersIn, holdsResources } from "../facts/task.ts";
+import type { HoldRow } from "../state/claim-rows.ts";
 import type { Filters } from "../state/filters.ts";
 import type { AgentRow, Client, FrameworkRow, RoleRow } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
@@ -27,6 +28,7 @@ import { DEFAULT_MINIMUM, minimumOf } from "./minimum.ts";
 import { isPolicyName, policies } from "./policies/index.ts";
 import { roleSettings } from "./policy.ts";
 import { QuotaLedger } from "./quota.ts";
+import { RoleUse } from "./role-use.ts";
 import { Sorter } from "./sorter/sorter.ts";
 
 export function allocationOf({ allocation }: MasterState): Allocation {
@@ -43,6 +45,7 @@ export class Allocation implements Allocator {
   #total: Quantities = {};
   #engine: Engine | undefined;
   #quota: QuotaLedger | undefined;
+  #roleUse: RoleUse | undefined;
   #rolesWithQuota = 0;
 
   constructor(tables: Tables, filters: Filters, settings: MasterSettings) {
@@ -91,9 +94,26 @@ export class Allocation implements Allocator {
     if (this.#rolesWithQuota === 0 || this.#quota !== undefined) return this.#quota;
     const quota = new QuotaLedger(this.#tables.role.values(), this.agents);
     for (const agent of this.#tables.agent.values()) quota.countReserved(agent, 1);
-    for (const { role, resources } of holdersIn(this.#tables)) quota.countHeld(role, resources, 1);
+    for (const { role, resources } of allHolders(this.#tables)) quota.countHeld(role, resources, 1);
     this.#quota = quota;
     return quota;
+  }
+
+  /** What the connected agents have. */
+  get total(): Quantities {
+    return this.#total;
+  }
+
+  /** Built on first use: only claims in a cluster with quota need it. */
+  roleUse(): RoleUse {
+    if (this.#roleUse !== undefined) return this.#roleUse;
+    const use = new RoleUse();
+    const { agent, task, executor } = this.#tables;
+    for (const row of agent.values()) use.countReserved(row, 1);
+    for (const row of task.values()) if (holdsResources(row)) use.countRunning(row, 1);
+    for (const row of executor.values()) use.countRunning(row, 1);
+    this.#roleUse = use;
+    return use;
   }
 
   /** Built on first use, when the cluster's row names the policy. */
@@ -132,6 +152,11 @@ export class Allocation implements Allocator {
     else if (table === "cluster") this.#engine = undefined;
     else if (table === "framework") {
       this.#followFramework(before as FrameworkRow, after as FrameworkRow);
+    } else if (table === "hold") {
+      const [old, now] = [before as HoldRow | undefined, after as HoldRow | undefined];
+      if (old?.resources === now?.resources) return;
+      if (now?.resources.length) this.#count(table, now, 1);
+      if (old?.resources.length) this.#count(table, old, -1);
     } else {
       const [old, now] = [holderOf(table, before), holderOf(table, after)];
       if (old?.resources === now?.resources) return;
@@ -146,6 +171,7 @@ export class Allocation implements Allocator {
     this.#engine?.sorter.count(holder, sign);
     this.#quota?.countHeld(role, resources, sign);
     if (table === "offer") this.queue.countOffer(frameworkId, sign);
+    else if (table !== "hold") this.#roleUse?.countRunning(holder, sign);
     if (sign > 0) return;
     this.queue.noteFreed();
     const slot = this.agents.slotOf(agentId);
@@ -157,10 +183,12 @@ export class Allocation implements Allocator {
     if (before !== undefined) {
       if (isIn(before)) this.#total = subtractQuantities(this.#total, quantitiesOf(before.total));
       this.#quota?.countReserved(before, -1);
+      this.#roleUse?.countReserved(before, -1);
     }
     if (after !== undefined) {
       if (isIn(after)) this.#total = addQuantities(this.#total, quantitiesOf(after.total));
       this.#quota?.countReserved(after, 1);
+      this.#roleUse?.countReserved(after, 1);
       const slot = this.agents.put(after);
       this.queue.add(slot);
       const isSame = before?.total === after.total && isInService(after);
@@ -224,9 +252,14 @@ export class Allocation implements Allocator {
     sorter.setTotal(this.#total);
     for (const role of tables.role.values()) sorter.setRole(role.name, roleSettings(role));
     for (const framework of tables.framework.values()) this.#activate(engine, framework);
-    for (const holder of holdersIn(tables)) sorter.count(holder, 1);
+    for (const holder of allHolders(tables)) sorter.count(holder, 1);
     return engine;
   }
+}
+
+/** The room that claims hold counts towards shares and quota, like an offer. */
+function allHolders(tables: Tables): readonly Holder[] {
+  return [...holdersIn(tables), ...tables.hold.rows().filter((it) => !isEmpty(it.resources))];
 }
 
 /** The roles in which the framework wants offers. */

@@ -36,7 +36,7 @@ export function rescindHeldOffers(turn: Turn, { rescindDueMs: _, ...stream }: St
   if (waiting === undefined) return;
   for (const offer of tables.offer.rows()) {
     if (offer.frameworkId === waiting.id || turn.nowMs < offer.createdMs + HELD_MS) continue;
-    if (!isWanted(turn, waiting, offer)) continue;
+    if (offer.delivery || !isWanted(turn, waiting, offer)) continue;
     rescindOffer(turn, offer);
     addFilter(turn, offer, {
       refused: offer.resources,

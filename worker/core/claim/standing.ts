@@ -12,7 +12,9 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { blockersOf } from "./blockers.ts";
-import { lineOf } from "./line.ts";
+import { isFinal, lineOf } from "./line.ts";
+
+export { isFinal };
 
 export type ClaimStatus =
   /** It holds nothing yet. Without an `obstacle`, other claims are ahead of it. */
@@ -81,12 +83,6 @@ export function isFull({ resources, wanted }: HoldRow): boolean {
 export function waitingOf({ count, together }: ClaimRow, plan: PlanRow | undefined): number {
   const done = plan === undefined ? 0 : plan.offered + plan.served;
   return together && done > 0 ? 0 : Math.max(0, count - done);
-}
-
-/** Whether only an operator can remove the obstacle, by adding agents or changing a quota. */
-export function isFinal(obstacle: ClaimObstacle): boolean {
-  if (obstacle.type === "QUOTA_LIMIT") return obstacle.wanted > obstacle.limit;
-  return obstacle.type === "TOO_LARGE";
 }
 
 export function pauseOf(

@@ -51,6 +51,7 @@ export function consumptionOf(
   for (const { role, resources } of tables.executor.values()) count(role, resources);
   if (offers === "NOT_COUNTED") return sum;
   for (const { role, resources } of tables.offer.values()) count(role, resources);
+  for (const { role, resources } of tables.hold.values()) count(role, resources);
   return sum;
 }
 

@@ -21,9 +21,10 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { common } from "../../resources/algebra.ts";
 import { pooled } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { backfillRefusal } from "../claim/backfill.ts";
 import { authorInRole } from "../facts/authors.ts";
 import { hasCapability } from "../facts/framework.ts";
-import type { Pool } from "../offer/offer.ts";
+import { noteAnswer, type Pool } from "../offer/offer.ts";
 import {
   addFilter,
   brakeInvalidAccept,
@@ -71,13 +72,19 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
     }
     return;
   }
-  const { pool, first } = taken.value;
+  const { pool, first, offers } = taken.value;
+  const { untilMs } = first;
   // Report malformed operations before carrying out any.
   const wellFormed = operations.filter((operation) => {
     const problem = malformed(operation, pool.agent);
     const invalid = operation.type === "LAUNCH_GROUP" ? invalidGroup : invalidTask;
     if (problem !== undefined) reportRefusal(turn, framework, operation, invalid(problem));
-    return problem === undefined;
+    if (problem !== undefined || untilMs === undefined) return problem === undefined;
+    const message = backfillRefusal(operation, { nowMs: turn.nowMs, untilMs });
+    const reason = "REASON_INVALID_OFFERS";
+    if (message)
+      reportRefusal(turn, framework, operation, { state: "TASK_DROPPED", reason, message });
+    return message === undefined;
   });
   let left = pool;
   for (const operation of wellFormed) {
@@ -88,6 +95,7 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
       : perform(turn, framework, operation, left);
     if (left !== before) countFor(turn, framework.id, "operations", operation.type);
   }
+  if (left !== pool) for (const offer of offers) noteAnswer(turn, offer, "USED");
   // Converted resources that no task took are offered again at once.
   const refused = common(left.resources, pool.resources);
   const durationMs = refuseMs(call.filters);
@@ -173,7 +181,10 @@ export function takeOffers(
   turn: Turn,
   framework: FrameworkRow,
   ids: readonly mesos.OfferID[],
-): Result<{ readonly pool: Pool; readonly first: OfferRow }, string> {
+): Result<
+  { readonly pool: Pool; readonly first: OfferRow; readonly offers: readonly OfferRow[] },
+  string
+> {
   const { tables } = turn.state;
   const failures: string[] = [];
   const offers: OfferRow[] = [];
@@ -195,8 +206,11 @@ export function takeOffers(
       `Offer ${mismatch.id} is for a different agent or role than offer ${first?.id}; accept them in separate calls`,
     );
   }
+  const lent = offers.length > 1 && offers.find(({ untilMs }) => untilMs !== undefined);
+  if (lent) failures.push(`Offer ${lent.id} is a backfill offer; accept it in a call of its own`);
   for (const offer of offers) {
     tables.offer.delete(offer.id);
+    noteAnswer(turn, offer, "DECLINED");
     countFor(turn, framework.id, "offers", "accepted");
   }
   const agent = first === undefined ? undefined : tables.agent.get(first.agentId);
@@ -209,7 +223,7 @@ export function takeOffers(
   if (first === undefined || agent === undefined)
     return err("The agent that these offers belong to was removed");
   const resources = pooled(offers.map((offer) => offer.resources));
-  return ok({ first, pool: { agent, role: first.role, resources } });
+  return ok({ first, offers, pool: { agent, role: first.role, resources } });
 }
 
 /** DECLINE ends the offers and filters their resources. Unknown and foreign ids are ignored. */
@@ -219,6 +233,7 @@ export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.Cal
     const offer = turn.state.tables.offer.get(id);
     if (offer === undefined || offer.frameworkId !== framework.id) continue;
     turn.state.tables.offer.delete(offer.id);
+    noteAnswer(turn, offer, "DECLINED");
     countFor(turn, framework.id, "offers", "declined");
     addFilter(turn, offer, { refused: offer.resources, durationMs, cause: "DECLINED" });
   }

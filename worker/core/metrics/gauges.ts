@@ -70,12 +70,14 @@ export function resourceMetrics(state: MasterState): Metrics {
   for (const { agentId, resources } of state.tables.offer.values()) {
     if (state.tables.agent.get(agentId)?.connection.state === "CONNECTED") offered.add(resources);
   }
+  const claimed = new Shares();
+  for (const { resources } of state.tables.hold.values()) claimed.add(resources);
   const metrics: Record<string, number> = {};
   for (const kind of ["cpus", "gpus", "mem", "disk"]) {
     for (const part of ["lasting", "revocable"] as const) {
       const name = part === "lasting" ? kind : `${kind}_revocable`;
       const all = total[part].of(kind);
-      const used = held[part].of(kind) - offered[part].of(kind);
+      const used = held[part].of(kind) - offered[part].of(kind) - claimed[part].of(kind);
       metrics[`master/${name}_total`] = all / 1_000;
       metrics[`master/${name}_used`] = used / 1_000;
       metrics[`master/${name}_percent`] = all === 0 ? 0 : used / all;

@@ -48,7 +48,8 @@ export function offerToSend(
   framework: FrameworkRow,
   agent: AgentRow,
 ): mesos.Offer {
-  const message = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
+  const plain = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
+  const message = withTerms(plain, offer);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -57,6 +58,16 @@ export function offerToSend(
     .filter(({ frameworkId }) => frameworkId === framework.id)
     .map(({ id }) => ({ value: id }));
   return { ...message, executor_ids, unavailability: unavailabilityOf(state, agent) };
+}
+
+function withTerms(message: mesos.Offer, { delivery, untilMs }: OfferRow): mesos.Offer {
+  if (untilMs !== undefined)
+    return { ...message, rimrock_terms: { until_seconds: untilMs / 1_000 } };
+  if (delivery === undefined) return message;
+  return {
+    ...message,
+    rimrock_terms: { claim_id: delivery.claimId, claim_offers: delivery.offers },
+  };
 }
 
 /** Names what the agent cannot run, if the framework asked for that. */

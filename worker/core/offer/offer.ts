@@ -51,6 +51,11 @@ export function rescindOffer(turn: Turn, offer: OfferRow): void {
   sendEvent(turn, framework, { type: "RESCIND", rescind: { offer_id: { value: offer.id } } });
 }
 
+/** Tells the planner how a delivery has ended. Without an answer it counts as rescinded. */
+export function noteAnswer({ state }: Turn, offer: OfferRow, answer: "USED" | "DECLINED"): void {
+  if (offer.delivery && !state.claims.isNew) state.claims.answers.set(offer.id, answer);
+}
+
 export function rescindOffersOfAgent(turn: Turn, agentId: AgentId): void {
   for (const offer of turn.state.index.offersOfAgent(agentId)) rescindOffer(turn, offer);
 }

@@ -10,7 +10,7 @@ import { DEFAULT_REFUSE_MS, MAX_REFUSE_MS, MIN_REFUSE_MS } from "../state/consta
 import type { Filter, FilterTerms } from "../state/filters.ts";
 import type { FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
-import { rescindOffer } from "./offer.ts";
+import { noteAnswer, rescindOffer } from "./offer.ts";
 
 /** Longer filters end on a full second, so that successive calls can share them. */
 const EXACT_REFUSE_MS = 10_000;
@@ -35,7 +35,12 @@ export function refuseMs(filters: mesos.Filters | undefined): number {
 export function addFilter(turn: Turn, offer: OfferRow, refusal: Refusal): void {
   if (isEmpty(refusal.refused)) return;
   const { filters, allocation, shared } = turn.state;
-  const { cause, durationMs } = refusal;
+  const { cause } = refusal;
+  // Whoever declines a backfill offer may still want the same resources without a deadline.
+  const durationMs = Math.min(
+    refusal.durationMs,
+    offer.untilMs ? DEFAULT_REFUSE_MS : MAX_REFUSE_MS,
+  );
   const agent = allocation.slotOf(offer.agentId);
   const refused = shared.resources(refusal.refused);
   const askedMs = turn.nowMs + durationMs;
@@ -67,6 +72,7 @@ export function brakeInvalidAccept(turn: Turn, offer: OfferRow): void {
 /** Without the filter, a hung framework with the lowest share would get the offer straight back. */
 export function offerTimedOut(turn: Turn, offer: OfferRow): void {
   rescindOffer(turn, offer);
+  noteAnswer(turn, offer, "DECLINED");
   const { resources: refused } = offer;
   addFilter(turn, offer, { refused, durationMs: MIN_REFUSE_MS, cause: "TIMED_OUT" });
 }

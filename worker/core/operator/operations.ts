@@ -113,7 +113,7 @@ function tryConversion(
 /** The resources free once all offers are rescinded. If these do not suffice, the offers stay. */
 function freeWithoutOffers(turn: Turn, agent: AgentRow): Resources {
   const { allocation, index } = turn.state;
-  const offers = index.offersOfAgent(agent.id);
+  const offers = [...index.offersOfAgent(agent.id), ...index.holdsOfAgent(agent.id)];
   const offered = offers.reduce<Resources>((sum, offer) => add(sum, offer.resources), []);
   const kept = subtract(allocation.held(agent.id), offered);
   return covers(agent.total, kept) ? leftOf(agent.total, kept) : [];
@@ -128,6 +128,9 @@ function makeFree(turn: Turn, agent: AgentRow, needed: Resources): void {
     const free = turn.state.allocation.free(agent);
     return free !== undefined && covers(free, needed);
   };
+  // The planner fills the holds again with what the operation leaves.
+  for (const hold of turn.state.index.holdsOfAgent(agent.id))
+    turn.state.tables.hold.put({ ...hold, resources: [] });
   for (const offer of turn.state.index.offersOfAgent(agent.id)) {
     if (isFree()) return;
     if (isEmpty(common(offer.resources, needed))) continue;

@@ -2,6 +2,7 @@
 
 import { isTerminal } from "../../protocol/task-state.ts";
 import { defined } from "../../std/assert.ts";
+import { least } from "../../std/least.ts";
 import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS } from "./constants.ts";
@@ -26,6 +27,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   goneAgent: (row) => row.goneMs + AGENT_MEMORY_MS,
   stream: (row) => row.heartbeatDueMs ?? row.rescindDueMs,
   offer: (row) => row.timeoutAtMs,
+  plan: (row) => least([row.servedMs, row.pausedMs, row.stalledMs]),
   operation: (row) => row.resend?.dueMs,
   inverseAnswer: (row) => row.askAgainMs,
   subscriber: (row) => row.heartbeatDueMs,

@@ -7,6 +7,7 @@ import type { AgentId, ClusterId, RelayId } from "../../protocol/ids.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { assert, defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
+import type { ClaimAgenda } from "./claim-agenda.ts";
 import type { ColdStore } from "./cold.ts";
 import type { Filters } from "./filters.ts";
 import type { Index } from "./index.ts";
@@ -24,7 +25,7 @@ export type RowStreams = { readonly [T in TableName]?: Iterable<Rows[T]> };
 /** The part of the allocator that lower layers may use; see `allocator/allocation.ts`. */
 export interface Allocator {
   follow(change: Change): void;
-  /** What tasks, executors and offers hold on the agent, with each copy of a shared volume. */
+  /** What tasks, executors, offers and claims hold, with each copy of a shared volume. */
   held(agentId: AgentId): Resources;
   /** Undefined while more is held than the agent has: it shrank, or lost tasks came back. */
   free(agent: Rows["agent"]): Resources | undefined;
@@ -47,6 +48,7 @@ export interface MasterState {
   readonly shared: SharedValues;
   readonly lastOffers: LastOffers;
   readonly outflow: Outflow;
+  claims: ClaimAgenda;
   /** Set on a copy that is filtered for one principal (`operator/sight.ts`). */
   readonly sees?: Sight;
   /** On such a copy, the unfiltered tables: sums include what is hidden. */

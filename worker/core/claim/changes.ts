@@ -1,0 +1,137 @@
+/** Reads a turn's Changes, and puts on the planner's agenda what they affect. */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { contains } from "../../resources/algebra.ts";
+import { topRole } from "../../resources/roles.ts";
+import type { Change } from "../../std/table.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { endMsOf, NEVER } from "./blockers.ts";
+import { deliveryEnded } from "./deliver.ts";
+import { REVIEW_INTERVAL_MS, release, reshapeSoon } from "./plans.ts";
+
+type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
+
+const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
+  claim: claimChanged,
+  hold: holdChanged,
+  task: taskChanged,
+  offer: offerChanged,
+  framework: frameworkChanged,
+  executor({ state }, before, after) {
+    const row = after ?? before;
+    if (row) touch(state, row.agentId, { isFreed: after === undefined });
+  },
+  agent(turn, before, after) {
+    const row = after ?? before;
+    if (row) touch(turn.state, row.id, { isFreed: true });
+    mayHaveRoom(turn.state);
+    reshapeSoon(turn);
+  },
+  role: settingsChanged,
+  machine: settingsChanged,
+  cluster: settingsChanged,
+};
+
+export function noteChange(turn: Turn, { table, before, after }: Change): void {
+  // The table name determines the row type.
+  (noters[table as TableName] as Noter<unknown> | undefined)?.(turn, before, after);
+}
+
+function touch(
+  { claims, index }: MasterState,
+  agentId: AgentId,
+  { isFreed }: { readonly isFreed: boolean },
+): void {
+  if (claims.starts.size === 0) return;
+  if (index.holdsOfAgent(agentId).length > 0) claims.urgent.add(agentId);
+  if (!isFreed) return;
+  claims.freed.add(agentId);
+  claims.isQuotaFreed = true;
+}
+
+function mayHaveRoom({ claims }: MasterState): void {
+  claims.tried.clear();
+  claims.hasGrown = true;
+}
+
+function settingsChanged({ state }: Turn): void {
+  state.claims.lineDueMs = 0;
+  state.claims.shapeDueMs = 0;
+}
+
+function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): void {
+  const { claims } = state;
+  const row = after ?? before;
+  if (row === undefined) return;
+  const key = keyOf.claim(row);
+  claims.lineDueMs = 0;
+  const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
+  if (isSame && before.count === after.count) return;
+  if (!isSame) release(state, key);
+  if (claims.scan?.key === key && !isSame) claims.scan = undefined;
+  if (claims.survey?.key === key) claims.survey = undefined;
+  claims.tried.delete(key);
+  if (after === undefined) return;
+  claims.changed.add(key);
+  claims.unsure.add(key);
+}
+
+function shapeOf(claim: ClaimRow): string {
+  const { resources, perAgent, together, constraints, agents, avoidedAgents } = claim;
+  const where = [constraints, agents, avoidedAgents, claim.abilities, claim.limitMs];
+  return JSON.stringify([resources, perAgent, together, where]);
+}
+
+/** What a hold no longer wants is open to later claims. */
+function holdChanged({ state }: Turn, before?: HoldRow, after?: HoldRow): void {
+  if (before === undefined || (after && contains(after.wanted, before.wanted))) return;
+  const { claims, index } = state;
+  touch(state, before.agentId, { isFreed: true });
+  if (index.offersOfAgent(before.agentId).some(({ untilMs }) => untilMs !== undefined))
+    claims.urgent.add(before.agentId);
+  mayHaveRoom(state);
+}
+
+function taskChanged({ state, nowMs }: Turn, before?: TaskRow, after?: TaskRow): void {
+  const row = after ?? before;
+  const [old, now] = [before, after].map((it) => (it && holdsResources(it) ? endMsOf(it) : 0));
+  if (row === undefined || old === now) return;
+  touch(state, row.agentId, { isFreed: now === 0 });
+  if (old === NEVER) mayHaveRoom(state);
+  if (state.claims.guaranteed.has(topRole(row.role)))
+    state.claims.lineDueMs = Math.min(state.claims.lineDueMs ?? NEVER, nowMs + REVIEW_INTERVAL_MS);
+}
+
+/** An ordinary offer counts as free already, but its end may free quota or ports. */
+function offerChanged(turn: Turn, before?: OfferRow, after?: OfferRow): void {
+  if (before === undefined || after !== undefined) return;
+  const { state } = turn;
+  state.claims.isQuotaFreed = true;
+  touch(state, before.agentId, { isFreed: before.delivery !== undefined });
+  if (before.delivery) deliveryEnded(turn, before);
+}
+
+function frameworkChanged({ state }: Turn, before?: FrameworkRow, after?: FrameworkRow): void {
+  const { claims, index, tables } = state;
+  if (after === undefined) return;
+  if (after.backfillRoles)
+    for (const { agentId } of tables.hold.values()) claims.lendable.add(agentId);
+  const isSame =
+    before?.offerConstraints === after.offerConstraints &&
+    before?.info === after.info &&
+    before.isTenant === after.isTenant;
+  for (const claim of index.claimsOfFramework(after.id)) {
+    const key = keyOf.claim(claim);
+    claims.lineDueMs = 0;
+    if (claims.starts.has(key)) claims.advanced.add(key);
+    if (isSame) continue;
+    claims.unsure.add(key);
+    claims.tried.delete(key);
+    for (const { agentId } of index.holdsOfClaim(key)) claims.urgent.add(agentId);
+  }
+}

@@ -1,0 +1,131 @@
+/** Turns held room into offers, despite filters and the offer cap, and books the answers. */
+
+import { add, resourcesFor, subtract } from "../../resources/algebra.ts";
+import { isMetered } from "../../resources/quantities.ts";
+import type { Resource, Resources } from "../../resources/resource.ts";
+import { defined } from "../../std/assert.ts";
+import { strip } from "../allocator/capabilities.ts";
+import { rescindOffer } from "../offer/offer.ts";
+import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
+import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { drawTicket } from "./line.ts";
+import { Fitter } from "./openings.ts";
+import { ANSWER_MS, type Outbox } from "./outbox.ts";
+import { STALL_MS, updatePlan } from "./plans.ts";
+
+/** How long launched instances are not claimed again, while the framework lowers its count. */
+const SERVED_MS = 5_000;
+/** After a decline the claim holds nothing for this long, and twice as long after each further. */
+const FIRST_PAUSE_MS = 1_000;
+const LONGEST_PAUSE_MS = 60_000;
+
+/** Offers all holds of a gang once all are full, and other instances as soon as each fits. */
+export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
+  const { state } = turn;
+  const { tables, index, claims } = state;
+  const framework = tables.framework.get(claim.frameworkId);
+  if (framework?.connection.state !== "CONNECTED") return;
+  const fitter = new Fitter(state, claim);
+  if (claim.together && claims.starts.get(fitter.key) !== 0) return;
+  const holds = index.holdsOfClaim(fitter.key);
+  const ready = holds
+    .map((hold) => ({ hold, instances: fitter.instancesIn(hold.resources) }))
+    .filter(({ hold, instances }) => instances >= (claim.together ? hold.instances : 1))
+    // An agent has one delivery at a time, because that takes all its free ports.
+    .filter(({ hold }) => !index.offersOfAgent(hold.agentId).some(({ delivery }) => delivery));
+  claims.work -= holds.length;
+  if (ready.length === 0 || (claim.together && ready.length < holds.length)) return;
+  let offered = tables.plan.get(fitter.key)?.offered ?? 0;
+  for (const { hold, instances } of ready) {
+    const agent = defined(tables.agent.get(hold.agentId), "a hold has its agent");
+    const extras = extrasOf(turn, framework, hold, agent);
+    const room = fitter.take(hold.resources, instances);
+    takeFrom(turn, hold, { room, instances });
+    const delivery = { claimId: claim.id, instances, offers: ready.length };
+    outbox.offer(claim, agent, add(room, extras), { delivery });
+    offered += instances;
+    claims.urgent.add(agent.id);
+  }
+  outbox.send();
+  updatePlan(state, claim, { offered });
+  claims.changed.add(fitter.key);
+}
+
+function takeFrom(
+  { state: { tables } }: Turn,
+  hold: HoldRow,
+  { room, instances }: { readonly room: Resources; readonly instances: number },
+): void {
+  if (instances === hold.instances) tables.hold.delete(keyOf.hold(hold));
+  else {
+    const [wanted, resources] = [subtract(hold.wanted, room), subtract(hold.resources, room)];
+    tables.hold.put({ ...hold, instances: hold.instances - instances, wanted, resources });
+  }
+}
+
+/** What a claim cannot name: ports, and the role's volumes. Offers that have any are rescinded. */
+function extrasOf(turn: Turn, framework: FrameworkRow, hold: HoldRow, agent: AgentRow): Resources {
+  const { state } = turn;
+  const isExtra = (it: Resource): boolean =>
+    it.kind !== "SCALAR" || (!isMetered(it) && it.disk?.persistence !== undefined && !it.shared);
+  const extrasIn = (resources: Resources): Resources =>
+    strip(framework, resourcesFor(resources, hold.role)).filter(isExtra);
+  for (const offer of state.index.offersOfAgent(agent.id))
+    if (extrasIn(offer.resources).length > 0) rescindOffer(turn, offer);
+  return extrasIn(state.allocation.free(agent) ?? []);
+}
+
+/** Books a delivered offer that was used, declined, left unanswered, or rescinded. */
+export function deliveryEnded(turn: Turn, offer: OfferRow): void {
+  const { state, nowMs } = turn;
+  const { tables, claims } = state;
+  const { claimId, instances } = defined(offer.delivery, "the offer is a delivery");
+  const key = claimKey(offer.frameworkId, claimId);
+  const [claim, plan] = [tables.claim.get(key), tables.plan.get(key)];
+  // The offer may be that of an earlier claim with this id.
+  if (claim === undefined || plan === undefined || offer.seq < claim.seq) return;
+  const offered = plan.offered - instances;
+  const answer = claims.answers.get(offer.id);
+  claims.changed.add(key);
+  if (answer === "USED") {
+    const served = plan.served + instances;
+    tables.plan.put({ ...plan, offered, served, servedMs: nowMs + SERVED_MS, declines: 0 });
+  } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
+    // A silent framework keeps others waiting, so it pauses at least as long as it was silent.
+    const silentMs = Math.min(ANSWER_MS, nowMs - offer.createdMs);
+    const pauseMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** plan.declines);
+    const pausedMs = nowMs + Math.max(pauseMs, silentMs);
+    tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });
+    drawTicket(state, claim);
+  } else tables.plan.put({ ...plan, offered });
+  if (answer === undefined && claim.together) claims.broken.add(key);
+}
+
+/** A gang that has lost one offer cannot use the others. */
+export function rescindDelivery(turn: Turn, { frameworkId, id }: ClaimRow): void {
+  for (const offer of turn.state.index.offersOfFramework(frameworkId))
+    if (offer.delivery?.claimId === id) rescindOffer(turn, offer);
+}
+
+/** One of the plan's times has come. */
+export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
+  const { tables, claims } = state;
+  const key = keyOf.plan(plan);
+  const claim = defined(tables.claim.get(key), "a plan has its claim");
+  const isDue = (atMs: number | undefined): boolean => atMs !== undefined && atMs <= nowMs;
+  const isStalled = isDue(plan.stalledMs) && claims.starts.has(key);
+  tables.plan.put({
+    ...plan,
+    ...(isDue(plan.servedMs) && { served: 0, servedMs: undefined }),
+    ...(isDue(plan.pausedMs) && { pausedMs: undefined }),
+    ...(isDue(plan.stalledMs) && { stalledMs: isStalled ? nowMs + STALL_MS : undefined }),
+  });
+  // It has had its turn, and asks for another.
+  if (isDue(plan.servedMs) && plan.served >= claim.count) drawTicket(state, claim);
+  if (isStalled && (claims.starts.get(key) ?? 0) < nowMs) claims.stalled.add(key);
+  claims.changed.add(key);
+  claims.tried.delete(key);
+  claims.lineDueMs = 0;
+}

@@ -1,0 +1,106 @@
+/**
+ * Brings the holds on an agent up to date: in the order of the line, each takes what is free of
+ * what it wants. That room then counts as allocated, so the allocator offers it to nobody.
+ */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { add, common, equals, isEmpty, subtract } from "../../resources/algebra.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { defined } from "../../std/assert.ts";
+import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
+import type { HoldRow } from "../state/claim-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimKey } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { rescindLateBackfill } from "./backfill.ts";
+import { NEVER, UNKNOWN } from "./blockers.ts";
+import { Fitter, type Occupant, occupantsOf, rankOf, without } from "./openings.ts";
+import { HOLD_WORK } from "./place.ts";
+import { release, STALL_MS, updatePlan } from "./plans.ts";
+import { allowedGrowth, withinLimit } from "./quota.ts";
+
+/** `exhausted`: see `allowedGrowth`. */
+export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void {
+  const { state } = turn;
+  const { claims, index, tables } = state;
+  for (const set of [claims.urgent, claims.unfilled, claims.capped]) set.delete(agentId);
+  const agent = tables.agent.get(agentId);
+  const occupants = occupantsOf(state, agentId);
+  for (const hold of holdsInOrder(state, agentId)) review(turn, hold, agent, occupants);
+  if (agent === undefined) return;
+  rescindLateBackfill(turn, agent);
+  let pool = occupants.reduce((rest, { resources }) => without(rest, resources), agent.total);
+  for (const { resources, untilMs } of index.offersOfAgent(agentId))
+    if (untilMs !== undefined) pool = without(pool, resources);
+  const targets = holdsInOrder(state, agentId).map((hold) => {
+    const target = common(pool, hold.wanted);
+    pool = subtract(pool, target);
+    return { hold: setRoom(state, hold, common(withinLimit(state, hold), target)), target };
+  });
+  if (targets.length === 0) return;
+  if (state.allocation.free(agent) === undefined) rescindOffersOfAgent(turn, agentId);
+  const isOverCommitted = state.allocation.free(agent) === undefined;
+  for (const { hold, target } of targets) {
+    if (isOverCommitted) setRoom(state, hold, []);
+    else grow(turn, agent, { hold, target }, exhausted);
+  }
+  claims.lendable.add(agentId);
+}
+
+function holdsInOrder(state: MasterState, agentId: AgentId): HoldRow[] {
+  return state.index.holdsOfAgent(agentId).sort((a, b) => rankOf(state, a) - rankOf(state, b));
+}
+
+/** Notes when the hold will be full. If never, the plan is incomplete and all its holds end. */
+function review(
+  { state, nowMs }: Turn,
+  hold: HoldRow,
+  agent: AgentRow | undefined,
+  occupants: readonly Occupant[],
+): void {
+  const key = claimKey(hold.frameworkId, hold.claimId);
+  const fitter = new Fitter(state, defined(state.tables.claim.get(key), "a hold has its claim"));
+  const mayHold = agent !== undefined && fitter.mayHold(agent, nowMs);
+  const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, occupants) : NEVER;
+  state.claims.work -= HOLD_WORK;
+  if (atMs === NEVER) {
+    release(state, key);
+    // Agents may be gone for good.
+    state.claims.unsure.add(key);
+    return;
+  }
+  const readyMs = atMs === UNKNOWN ? undefined : atMs;
+  if (readyMs !== hold.readyMs) state.tables.hold.put({ ...hold, readyMs });
+  state.claims.advanced.add(key);
+}
+
+function grow(
+  turn: Turn,
+  agent: AgentRow,
+  { hold, target }: { readonly hold: HoldRow; readonly target: Resources },
+  exhausted: Set<string>,
+): void {
+  const { state, nowMs } = turn;
+  const lacking = subtract(target, hold.resources);
+  if (isEmpty(lacking)) return;
+  const growth = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
+  if (!equals(growth, lacking)) state.claims.capped.add(agent.id);
+  if (isEmpty(growth)) return;
+  for (const offer of state.index.offersOfAgent(agent.id).reverse()) {
+    if (offer.delivery || offer.untilMs !== undefined) continue;
+    const offered = without(growth, state.allocation.free(agent) ?? []);
+    if (!isEmpty(common(offer.resources, offered))) rescindOffer(turn, offer);
+  }
+  setRoom(state, hold, add(hold.resources, growth));
+  const key = claimKey(hold.frameworkId, hold.claimId);
+  const claim = state.tables.claim.get(key);
+  if (claim && state.tables.plan.get(key)?.stalledMs !== nowMs + STALL_MS)
+    updatePlan(state, claim, { stalledMs: nowMs + STALL_MS });
+}
+
+function setRoom({ tables, claims }: MasterState, hold: HoldRow, resources: Resources): HoldRow {
+  if (equals(resources, hold.resources)) return hold;
+  claims.work -= HOLD_WORK;
+  return tables.hold.put({ ...hold, resources });
+}

@@ -1,0 +1,94 @@
+/** The invariants 8 to 10 of `../invariants.ts`. They read the tables, not the planner's sums. */
+
+import { add, common, contains, isEmpty, resourcesFor, subtract } from "../../resources/algebra.ts";
+import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { isInService } from "../facts/agent.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
+import { endMsOf, NEVER } from "./blockers.ts";
+import { rankOf, without } from "./openings.ts";
+import { instancesOf } from "./place.ts";
+import { HOLDING_MAX } from "./search.ts";
+import { readyMsOf, waitingOf } from "./standing.ts";
+import { CLAIM_AGENTS_MAX } from "./validate.ts";
+
+type Faults = Generator<{ readonly invariant: number; readonly fact: string }>;
+
+export function* checkClaims(state: MasterState): Faults {
+  const { tables, index } = state;
+  for (const row of [...tables.claim.values(), ...tables.budget.values()]) {
+    const roles = tables.framework.get(row.frameworkId)?.roles;
+    if (roles === undefined || ("role" in row && !roles.includes(row.role)))
+      yield { invariant: 8, fact: `a claim or budget of ${row.frameworkId} has lost its owner` };
+  }
+  const keys = new Set(tables.hold.rows().map((it) => claimKey(it.frameworkId, it.claimId)));
+  if (keys.size > HOLDING_MAX) yield { invariant: 8, fact: `${keys.size} claims hold at once` };
+  for (const key of keys) {
+    const claim = tables.claim.get(key);
+    if (claim) yield* checkPlan(state, claim, index.holdsOfClaim(key));
+    else yield { invariant: 8, fact: `the holds of ${key} have no claim` };
+  }
+  for (const agentId of new Set(tables.hold.rows().map(({ agentId }) => agentId)))
+    yield* checkAgent(state, agentId);
+}
+
+function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow[]): Faults {
+  const key = keyOf.claim(claim);
+  const held = instancesOf(holds);
+  const waiting = waitingOf(claim, state.tables.plan.get(key));
+  const isPart = !claim.together && waiting > CLAIM_AGENTS_MAX && held < waiting;
+  if (held !== waiting && !isPart)
+    yield { invariant: 8, fact: `${key} holds for ${held} of ${waiting} instances` };
+  if (!state.claims.ranks.has(key)) yield { invariant: 8, fact: `${key} holds outside the line` };
+  const startMs = readyMsOf(holds) ?? 0;
+  for (const { agentId, instances, wanted, resources } of holds) {
+    const sums = quantitiesOf(wanted);
+    const isExact = Object.entries(claim.resources).every(
+      ([kind, each]) => quantityOf(sums, kind) === each * instances,
+    );
+    if (!isExact || !contains(wanted, resources) || instances > (claim.perAgent ?? instances)) {
+      yield { invariant: 8, fact: `the hold of ${key} on ${agentId} is not what it claims` };
+      continue;
+    }
+    for (const { id, untilMs, resources: lent } of state.index.offersOfAgent(agentId)) {
+      const isNeeded = !isEmpty(common(subtract(wanted, resources), lent));
+      const isFilled = !state.claims.unfilled.has(agentId);
+      if (claim.together && isNeeded && isFilled && untilMs !== undefined && untilMs > startMs)
+        yield { invariant: 10, fact: `backfill offer ${id} could delay ${key}` };
+    }
+  }
+}
+
+function* checkAgent(state: MasterState, agentId: HoldRow["agentId"]): Faults {
+  const { tables, index, claims } = state;
+  const agent = tables.agent.get(agentId);
+  if (agent === undefined || !isInService(agent)) {
+    yield { invariant: 8, fact: `${agentId} is held although it is out of service` };
+    return;
+  }
+  const endless = index
+    .tasksOfAgent(agentId)
+    .filter((it) => holdsResources(it) && endMsOf(it) === NEVER);
+  let paper = endless.reduce((rest, { resources }) => without(rest, resources), agent.total);
+  let lacking: Resources = [];
+  const isFilled = !claims.unfilled.has(agentId) && !claims.capped.has(agentId);
+  for (const hold of index
+    .holdsOfAgent(agentId)
+    .sort((a, b) => rankOf(state, a) - rankOf(state, b))) {
+    if (!contains(resourcesFor(paper, hold.role), hold.wanted))
+      yield { invariant: 9, fact: `${hold.claimId} can never fill its hold on ${agentId}` };
+    if (isFilled && !isEmpty(common(lacking, hold.resources)))
+      yield { invariant: 9, fact: `an earlier claim waits for ${hold.claimId} on ${agentId}` };
+    paper = without(paper, hold.wanted);
+    lacking = add(lacking, without(hold.wanted, hold.resources));
+  }
+  const open = index
+    .offersOfAgent(agentId)
+    .filter(({ delivery, untilMs }) => !delivery && untilMs === undefined)
+    .reduce((sum, { resources }) => add(sum, resources), state.allocation.free(agent) ?? []);
+  if (isFilled && !isEmpty(common(lacking, open)))
+    yield { invariant: 10, fact: `room that a claim waits for on ${agentId} is open to others` };
+}

@@ -1,0 +1,218 @@
+/**
+ * An agent on paper: when it will have room for the instances of a claim. The claim gets what the
+ * holds of earlier claims leave. Later holds, and offers that can be rescinded, count as free.
+ */
+
+import { lackOf, limitsLacking } from "../../protocol/abilities.ts";
+import type { AgentId } from "../../protocol/ids.ts";
+import { common, contains, resourcesFor, subtract } from "../../resources/algebra.ts";
+import { isIndivisible } from "../../resources/compare.ts";
+import type { Resource, Resources } from "../../resources/resource.ts";
+import { defined } from "../../std/assert.ts";
+import { mismatchOf, strip } from "../allocator/capabilities.ts";
+import { isInService, machineOf } from "../facts/agent.ts";
+import { lacksIn, strictIsolation } from "../facts/isolation.ts";
+import { admits, constraintsOf, storedConstraints } from "../facts/offer-constraints.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { Opening } from "../state/claim-agenda.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
+import { endMsOf, NEVER, UNKNOWN } from "./blockers.ts";
+import { CLAIM_AGENTS_MAX } from "./validate.ts";
+
+/** A task, an executor or a delivered offer. */
+export interface Occupant {
+  readonly resources: Resources;
+  readonly endMs: number;
+}
+
+/** A claim without a time limit keeps away from maintenance that begins within this time. */
+const MAINTENANCE_MARGIN_MS = 3_600_000;
+/** Scores from here on stand for an unknown time, plus the number of tasks that must end. */
+export const UNKNOWN_SCORE = 1e15;
+/** What reading an agent and each of its occupants costs, in the allocator's steps. */
+const AGENT_WORK = 40;
+const OCCUPANT_WORK = 15;
+
+/** Latest end first. */
+export function occupantsOf({ index, claims }: MasterState, agentId: AgentId): Occupant[] {
+  const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
+  const occupants = tasks.map((task) => ({ resources: task.resources, endMs: endMsOf(task) }));
+  for (const executor of index.executorsOfAgent(agentId))
+    occupants.push({ resources: executor.resources, endMs: executorEndMs(executor, tasks) });
+  for (const { resources, delivery } of index.offersOfAgent(agentId))
+    if (delivery) occupants.push({ resources, endMs: UNKNOWN });
+  claims.work -= AGENT_WORK + OCCUPANT_WORK * occupants.length;
+  return occupants.sort((a, b) => (a.endMs === b.endMs ? 0 : a.endMs < b.endMs ? 1 : -1));
+}
+
+/** An executor is expected to exit with its last task. */
+function executorEndMs({ frameworkId, id }: ExecutorRow, tasks: readonly TaskRow[]): number {
+  const own = tasks.filter((task) => task.frameworkId === frameworkId && task.executorId === id);
+  return own.length === 0 ? UNKNOWN : own.reduce((ms, task) => Math.max(ms, endMsOf(task)), 0);
+}
+
+/** Claims outside the line come last. */
+export function rankOf({ claims }: MasterState, { frameworkId, claimId }: HoldRow): number {
+  return claims.ranks.get(claimKey(frameworkId, claimId)) ?? claims.ranks.size;
+}
+
+/** The part of `a` that is not in `b`. */
+export function without(a: Resources, b: Resources): Resources {
+  return subtract(a, common(a, b));
+}
+
+const listedAgents = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+function lists(ids: readonly string[], id: string): boolean {
+  if (!listedAgents.has(ids)) listedAgents.set(ids, new Set(ids));
+  return listedAgents.get(ids)?.has(id) === true;
+}
+
+/** Answers questions about one claim, for as long as its row and the line stay the same. */
+export class Fitter {
+  readonly claim: ClaimRow;
+  readonly key: string;
+  readonly #state: MasterState;
+  readonly #framework: FrameworkRow;
+  readonly #size: readonly (readonly [kind: string, thousandths: number])[];
+  /** The fewest instances on an agent, so that a large gang stays within `CLAIM_AGENTS_MAX`. */
+  readonly #least: number;
+  readonly #usable = new Map<Resources, Resources>();
+
+  constructor(state: MasterState, claim: ClaimRow) {
+    this.claim = claim;
+    this.key = keyOf.claim(claim);
+    this.#state = state;
+    this.#framework = defined(state.tables.framework.get(claim.frameworkId), "it has a framework");
+    this.#size = Object.entries(claim.resources);
+    this.#least = claim.together ? Math.ceil(claim.count / CLAIM_AGENTS_MAX) : 1;
+  }
+
+  /** Whether the claim and its framework accept the agent, whatever its state. */
+  accepts(agent: AgentRow): boolean {
+    const { tables, settings } = this.#state;
+    const { role, agents, avoidedAgents, abilities, constraints } = this.claim;
+    if (agents && !lists(agents, agent.id)) return false;
+    if (avoidedAgents && lists(avoidedAgents, agent.id)) return false;
+    const master = { domain: settings.domain, isStrict: strictIsolation(tables) !== undefined };
+    if (mismatchOf(master, this.#framework, role, agent) !== undefined) return false;
+    if (abilities && lackOf(limitsLacking(lacksIn(tables, agent)), abilities)) return false;
+    const general = constraintsOf(this.#framework);
+    if (general && !admits(general, role, agent)) return false;
+    return constraints === undefined || admits(storedConstraints(constraints), role, agent);
+  }
+
+  /** Whether the claim may hold room on the agent now. */
+  mayHold(agent: AgentRow, nowMs: number): boolean {
+    if (!isInService(agent) || !this.accepts(agent)) return false;
+    const machine = this.#state.tables.machine.size > 0 && machineOf(this.#state, agent);
+    if (!machine) return true;
+    const startMs = Number(machine.startNs) / 1e6;
+    const endMs = startMs + Number(machine.durationNs ?? Number.POSITIVE_INFINITY) / 1e6;
+    return endMs <= nowMs || nowMs + (this.claim.limitMs ?? MAINTENANCE_MARGIN_MS) <= startMs;
+  }
+
+  /** How many instances the empty agent could take. */
+  capacityOf(agent: AgentRow): number {
+    const count = this.instancesIn(this.#usableOf(agent));
+    return count < this.#least ? 0 : count;
+  }
+
+  instancesIn(resources: Resources): number {
+    let count = this.claim.perAgent ?? this.claim.count;
+    for (const [kind, each] of this.#size) {
+      let sum = 0;
+      for (const it of resources)
+        if (it.kind === "SCALAR" && it.name === kind) sum += it.thousandths;
+      count = Math.min(count, Math.floor(sum / each));
+    }
+    return count;
+  }
+
+  /** What so many instances take of `resources`, which has enough. Reservations go first. */
+  take(resources: Resources, instances: number): Resources {
+    const left = new Map(this.#size.map(([kind, each]) => [kind, each * instances]));
+    const taken = new Map<Resource, number>();
+    for (const it of resources.toSorted((a, b) => b.reservations.length - a.reservations.length)) {
+      const amount = it.kind === "SCALAR" ? Math.min(it.thousandths, left.get(it.name) ?? 0) : 0;
+      left.set(it.name, (left.get(it.name) ?? 0) - amount);
+      taken.set(it, amount);
+    }
+    return resources.flatMap((it) => {
+      const thousandths = taken.get(it) ?? 0;
+      return it.kind === "SCALAR" && thousandths > 0 ? [{ ...it, thousandths }] : [];
+    });
+  }
+
+  /** Soonest first. */
+  openingsOf(agent: AgentRow): Opening[] {
+    if (this.capacityOf(agent) === 0) return [];
+    const occupants = occupantsOf(this.#state, agent.id);
+    const openings: Opening[] = [];
+    let room = this.#paperOf(agent);
+    let count = this.instancesIn(room);
+    // Goes back in time: each occupant takes away the instances that have to wait for it.
+    for (let at = 0; count >= this.#least; at++) {
+      const occupant = occupants[at];
+      if (occupant) room = without(room, occupant.resources);
+      const sooner = occupant ? this.instancesIn(room) : 0;
+      const gained = sooner < this.#least ? count : count - sooner;
+      const readyMs = occupant?.endMs ?? 0;
+      const score = readyMs === UNKNOWN ? UNKNOWN_SCORE + occupants.length - at : readyMs;
+      if (gained > 0 && readyMs !== NEVER)
+        openings.push({ agentId: agent.id, count: gained, readyMs, score });
+      count = sooner;
+    }
+    return openings.reverse();
+  }
+
+  /** What to hold for so many instances: the resources that will be free first. */
+  wantedOn(agent: AgentRow, instances: number): Resources {
+    let room = this.#paperOf(agent);
+    for (const { resources } of occupantsOf(this.#state, agent.id)) {
+      const less = without(room, resources);
+      if (this.instancesIn(less) < instances) break;
+      room = less;
+    }
+    return this.#state.shared.resources(this.take(room, instances));
+  }
+
+  /** When all of `wanted` is free: 0, a time, `UNKNOWN` or `NEVER`. */
+  readyMsOf(agent: AgentRow, wanted: Resources, occupants: readonly Occupant[]): number {
+    let room = this.#paperOf(agent);
+    if (!contains(room, wanted)) return NEVER;
+    for (const { resources, endMs } of occupants) {
+      room = without(room, resources);
+      if (!contains(room, wanted)) return endMs;
+    }
+    return 0;
+  }
+
+  #paperOf(agent: AgentRow): Resources {
+    const state = this.#state;
+    const rank = state.claims.ranks.get(this.key) ?? state.claims.ranks.size;
+    let room = this.#usableOf(agent);
+    for (const hold of state.index.holdsOfAgent(agent.id))
+      if (rankOf(state, hold) < rank) room = without(room, hold.wanted);
+    return room;
+  }
+
+  /** Volumes, mounted disks and revocable resources are never held. Equal agents share a total. */
+  #usableOf({ total }: AgentRow): Resources {
+    let usable = this.#usable.get(total);
+    if (usable === undefined) {
+      usable = strip(this.#framework, resourcesFor(total, this.claim.role)).filter(
+        (it) =>
+          it.kind === "SCALAR" &&
+          Object.hasOwn(this.claim.resources, it.name) &&
+          !it.revocable &&
+          !isIndivisible(it),
+      );
+      this.#usable.set(total, usable);
+    }
+    return usable;
+  }
+}

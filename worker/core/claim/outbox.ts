@@ -1,0 +1,52 @@
+/** Makes the planner's offers, and sends those of a turn together. */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { defined } from "../../std/assert.ts";
+import { makeOffer } from "../offer/offer.ts";
+import { offerToSend } from "../offer/offer-message.ts";
+import { portionsOf } from "../state/outflow.ts";
+import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
+import { sendEvent, type Turn } from "../state/turn.ts";
+
+/** A delivery that is not answered within this time counts as declined. */
+export const ANSWER_MS = 30_000;
+/** What an offer costs, in the allocator's steps. */
+const OFFER_WORK = 200;
+
+export class Outbox {
+  readonly #turn: Turn;
+  readonly #offers = new Map<string, mesos.Offer[]>();
+
+  constructor(turn: Turn) {
+    this.#turn = turn;
+  }
+
+  offer(
+    { frameworkId, role }: Client,
+    agent: AgentRow,
+    resources: Resources,
+    terms: Pick<OfferRow, "delivery" | "untilMs">,
+  ): void {
+    const { state, nowMs } = this.#turn;
+    const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
+    const made = makeOffer(this.#turn, framework, role, agent, resources);
+    const endMs = terms.untilMs ?? nowMs + ANSWER_MS;
+    const timeoutAtMs = Math.min(endMs, made.timeoutAtMs ?? endMs);
+    const offer = state.tables.offer.put({ ...made, ...terms, timeoutAtMs });
+    const offers = this.#offers.get(frameworkId) ?? [];
+    offers.push(offerToSend(state, offer, framework, agent));
+    this.#offers.set(frameworkId, offers);
+    state.claims.work -= OFFER_WORK;
+  }
+
+  /** Call it before anything can rescind the offers. */
+  send(): void {
+    for (const [id, all] of this.#offers) {
+      const framework = defined(this.#turn.state.tables.framework.get(id), "it is still there");
+      for (const offers of portionsOf(all))
+        sendEvent(this.#turn, framework, { type: "OFFERS", offers: { offers } });
+    }
+    this.#offers.clear();
+  }
+}

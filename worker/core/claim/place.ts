@@ -1,0 +1,149 @@
+/** Chooses the agents of a claim's plan, and replaces its holds: all of them, or none. */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { common, equals, NO_RESOURCES } from "../../resources/algebra.ts";
+import { defined } from "../../std/assert.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import type { Opening } from "../state/claim-agenda.ts";
+import type { ClaimObstacle, ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
+import { type MasterState, newSeq } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { UNKNOWN } from "./blockers.ts";
+import { Fitter } from "./openings.ts";
+import { STALL_MS, updatePlan } from "./plans.ts";
+import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
+import { waitingOf } from "./standing.ts";
+import { CLAIM_AGENTS_MAX } from "./validate.ts";
+
+/**
+ * SOONEST takes the best openings. NOW leaves a hold only for room that is free already, because
+ * nothing else is sure to be sooner. AROUND avoids the holds whose blockers have no known end.
+ */
+export type Aim = "SOONEST" | "NOW" | "AROUND";
+
+/** Among equal openings, a claim keeps its own agents and spares those of later claims. */
+const OWN_BONUS = 0.25;
+const DISPLACING_PENALTY = 0.5;
+const STALLED_PENALTY = 1e9;
+/** What writing a hold costs, in the allocator's steps. */
+export const HOLD_WORK = 100;
+
+/** How many instances the claim's next plan must cover. Only a gang is planned whole if large. */
+export function neededBy({ tables }: MasterState, claim: ClaimRow): number {
+  const waiting = waitingOf(claim, tables.plan.get(keyOf.claim(claim)));
+  return claim.together ? waiting : Math.min(waiting, CLAIM_AGENTS_MAX);
+}
+
+export function instancesOf(holds: readonly Pick<HoldRow, "instances">[]): number {
+  return holds.reduce((sum, { instances }) => sum + instances, 0);
+}
+
+/** The agent's openings, scored for a plan. */
+export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim: Aim): Opening[] {
+  const { state, nowMs } = turn;
+  state.claims.work -= 5;
+  if (!fitter.mayHold(agent, nowMs)) return [];
+  const openings = fitter.openingsOf(agent);
+  const holds = state.index.holdsOfAgent(agent.id);
+  if (holds.length === 0 && aim !== "NOW") return openings;
+  const { frameworkId, id } = fitter.claim;
+  const own = holds.find((hold) => hold.frameworkId === frameworkId && hold.claimId === id);
+  const shift = own ? -OWN_BONUS : holds.length > 0 ? DISPLACING_PENALTY : 0;
+  let left = own?.instances ?? 0;
+  return openings.flatMap((opening) => {
+    const isLimited = aim === "NOW" && opening.readyMs > 0;
+    const count = isLimited ? Math.min(opening.count, left) : opening.count;
+    left = Math.max(0, left - count);
+    const isStalled = aim === "AROUND" && own !== undefined && opening.readyMs === UNKNOWN;
+    const score = opening.score + (isStalled ? STALLED_PENALTY : shift);
+    return count > 0 ? [{ ...opening, count, score }] : [];
+  });
+}
+
+/** The best openings for up to `needed` instances. */
+export function bestOf(openings: readonly Opening[], needed: number): Opening[] {
+  const best: Opening[] = [];
+  let left = needed;
+  for (const opening of openings.toSorted((a, b) => a.score - b.score)) {
+    if (left === 0) break;
+    best.push(opening.count <= left ? opening : { ...opening, count: left });
+    left -= Math.min(left, opening.count);
+  }
+  return best;
+}
+
+/**
+ * Plans the claim on the best of its present agents and these. Changes nothing if that gives no
+ * complete plan. The claim must be in `claims.ranks`, and `settleClaims` must follow in this turn.
+ */
+export function placeClaim(
+  turn: Turn,
+  claim: ClaimRow,
+  { agentIds, aim }: { readonly agentIds: Iterable<AgentId>; readonly aim: Aim },
+): ClaimObstacle | undefined {
+  const { state } = turn;
+  const fitter = new Fitter(state, claim);
+  const holds = state.index.holdsOfClaim(fitter.key);
+  const all = neededBy(state, claim);
+  const needed = aim === "NOW" ? Math.min(all, instancesOf(holds)) : all;
+  const openings = [...new Set([...holds.map(({ agentId }) => agentId), ...agentIds])].flatMap(
+    (id) => {
+      const agent = state.tables.agent.get(id);
+      return agent ? scoredOpenings(turn, fitter, agent, aim) : [];
+    },
+  );
+  const counts = new Map<AgentId, number>();
+  for (const { agentId, count } of bestOf(openings, needed))
+    counts.set(agentId, (counts.get(agentId) ?? 0) + count);
+  const places = [...counts].map(([agentId, instances]) => {
+    const agent = defined(state.tables.agent.get(agentId), "an opening has its agent");
+    return { agentId, instances, wanted: fitter.wantedOn(agent, instances) };
+  });
+  const instances = instancesOf(places);
+  if (instances < needed) return { type: "NO_ROOM", instances };
+  if (allocationOf(state).quota() !== undefined) {
+    const promised = promisedBefore(state, fitter.key);
+    const obstacle = quotaObstacle(state, claim, { metered: meteredOf(places), promised });
+    if (obstacle !== undefined) return obstacle;
+    // Later plans may no longer fit into quota.
+    if (holds.length === 0) state.claims.lineDueMs = 0;
+  }
+  for (const hold of holds)
+    if (!counts.has(hold.agentId)) state.tables.hold.delete(keyOf.hold(hold));
+  for (const place of places) putHold(state, claim, place);
+  if (places.length > 0 && !state.claims.starts.has(fitter.key))
+    state.claims.starts.set(fitter.key, undefined);
+  state.claims.advanced.add(fitter.key);
+  updatePlan(state, claim, { obstacle: undefined, stalledMs: turn.nowMs + STALL_MS });
+  return undefined;
+}
+
+function promisedBefore(state: MasterState, key: string): Promised {
+  const { ranks, starts } = state.claims;
+  const promised: Promised = new Map();
+  for (const other of starts.keys()) {
+    if ((ranks.get(other) ?? ranks.size) >= (ranks.get(key) ?? ranks.size)) continue;
+    const holds = state.index.holdsOfClaim(other);
+    if (holds[0]) promise(promised, holds[0].role, meteredOf(holds));
+  }
+  return promised;
+}
+
+/** A new hold is empty until its agent is filled, which cannot wait if others hold there too. */
+function putHold(
+  state: MasterState,
+  { frameworkId, id: claimId, role }: ClaimRow,
+  place: Pick<HoldRow, "agentId" | "instances" | "wanted">,
+): void {
+  const { tables, index, claims } = state;
+  const all = index.holdsOfAgent(place.agentId);
+  const known = all.find((hold) => hold.frameworkId === frameworkId && hold.claimId === claimId);
+  if (known?.instances === place.instances && equals(known.wanted, place.wanted)) return;
+  claims.work -= HOLD_WORK;
+  const resources = known ? common(known.resources, place.wanted) : NO_RESOURCES;
+  const seq = known?.seq ?? newSeq(state);
+  tables.hold.put({ seq, frameworkId, claimId, role, ...place, resources, readyMs: undefined });
+  (all.length > 0 ? claims.urgent : claims.unfilled).add(place.agentId);
+}

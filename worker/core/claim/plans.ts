@@ -1,0 +1,42 @@
+/** Small changes to a claim's plan, which keep the planner's agenda in step. */
+
+import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
+import { type MasterState, newSeq } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+
+/** How long a claim waits for the same blockers without progress before it looks elsewhere. */
+export const STALL_MS = 3_600_000;
+
+/** Agents change all the time in a large cluster, so all claims are reviewed at most this often. */
+export const REVIEW_INTERVAL_MS = 1_000;
+
+/** Has every claim checked again against the agents and quotas. */
+export function reshapeSoon({ state: { claims } }: Turn): void {
+  claims.shapeDueMs = Math.max(0, claims.shapedMs + REVIEW_INTERVAL_MS);
+}
+
+export function updatePlan(state: MasterState, claim: ClaimRow, changes: Partial<PlanRow>): void {
+  const { frameworkId, id } = claim;
+  const plan = state.tables.plan.get(keyOf.claim(claim));
+  const known = plan ?? { seq: newSeq(state), frameworkId, id, offered: 0, served: 0, declines: 0 };
+  state.tables.plan.put({ ...known, ...changes });
+}
+
+export function setObstacle(
+  state: MasterState,
+  claim: ClaimRow,
+  obstacle: ClaimObstacle | undefined,
+): void {
+  const known = state.tables.plan.get(keyOf.claim(claim))?.obstacle;
+  if (JSON.stringify(known) !== JSON.stringify(obstacle)) updatePlan(state, claim, { obstacle });
+}
+
+/** Ends all holds of the claim. It keeps its place, and looks for a new plan if it may. */
+export function release({ tables, index, claims }: MasterState, key: string): void {
+  for (const hold of index.holdsOfClaim(key)) tables.hold.delete(keyOf.hold(hold));
+  claims.starts.delete(key);
+  claims.stalled.delete(key);
+  const plan = tables.plan.get(key);
+  if (plan?.stalledMs !== undefined) tables.plan.put({ ...plan, stalledMs: undefined });
+}

@@ -1,0 +1,127 @@
+/**
+ * Quota and claims. A plan is admitted if quota will cover it and all earlier plans once the tasks
+ * that can end have ended. Its holds then grow only as far as quota allows at the moment.
+ */
+
+import { addQuantities, isMetered, meteredIn, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities, Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { rescindOffer } from "../offer/offer.ts";
+import type { ClaimObstacle, ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import type { Turn } from "../state/turn.ts";
+import { isWithinGuarantee } from "./line.ts";
+
+/** What earlier plans want, by top-level role. */
+export type Promised = Map<string, Quantities>;
+
+export function promise(promised: Promised, role: string, wanted: Quantities): void {
+  promised.set(topRole(role), addQuantities(promised.get(topRole(role)) ?? {}, wanted));
+}
+
+export function meteredOf(holds: readonly Pick<HoldRow, "wanted">[]): Quantities {
+  return meteredIn(holds.flatMap(({ wanted }) => wanted));
+}
+
+/** The obstacle, if so many instances alone exceed the role's limit. */
+export function overLimit(
+  { tables }: MasterState,
+  claim: ClaimRow,
+  count: number,
+): ClaimObstacle | undefined {
+  const role = topRole(claim.role);
+  for (const [kind, limit] of Object.entries(tables.role.get(role)?.quota?.limits ?? {})) {
+    const wanted = count * quantityOf(claim.resources, kind);
+    if (wanted > limit) return { type: "QUOTA_LIMIT", role, kind, wanted, taken: 0, limit };
+  }
+  return undefined;
+}
+
+export function quotaObstacle(
+  state: MasterState,
+  claim: ClaimRow,
+  { metered, promised }: { readonly metered: Quantities; readonly promised: Promised },
+): ClaimObstacle | undefined {
+  const allocation = allocationOf(state);
+  if (allocation.quota() === undefined) return undefined;
+  const use = allocation.roleUse();
+  const role = topRole(claim.role);
+  const limits = state.tables.role.get(role)?.quota?.limits ?? {};
+  const isGuaranteed = isWithinGuarantee(state, claim);
+  for (const [kind, wanted] of Object.entries(metered)) {
+    const takenBy = (top: string): number =>
+      use.lastingIn(top, kind) + quantityOf(promised.get(top) ?? {}, kind);
+    const limit = Object.hasOwn(limits, kind) ? quantityOf(limits, kind) : undefined;
+    if (limit !== undefined && takenBy(role) + wanted > limit)
+      return { type: "QUOTA_LIMIT", role, kind, wanted, taken: takenBy(role), limit };
+    if (isGuaranteed) continue;
+    const guarantees = guaranteesAgainst(state, claim.role, kind);
+    if (guarantees.size === 0) continue;
+    let taken = 0;
+    for (const top of new Set([role, ...guarantees.keys(), ...promised.keys()]))
+      taken += Math.max(takenBy(top), guarantees.get(top) ?? 0);
+    const total = quantityOf(allocation.total, kind);
+    if (taken + wanted > total) return { type: "QUOTA_HEADROOM", role, kind, wanted, taken, total };
+  }
+  return undefined;
+}
+
+/** The guarantees that the role may not use, by their top-level roles. */
+function guaranteesAgainst(state: MasterState, role: string, kind: string): Map<string, number> {
+  const guarantees = new Map<string, number>();
+  for (const { name, quota } of state.tables.role.values()) {
+    const amount = quota && name !== topRole(role) ? quantityOf(quota.guarantees, kind) : 0;
+    if (amount > 0) guarantees.set(name, amount);
+  }
+  state.claims.work -= state.tables.role.size;
+  return guarantees;
+}
+
+/**
+ * The part of `growth` that quota lets a hold take. Rescinds ordinary offers that use up the quota.
+ * `exhausted` remembers where that was in vain, to search all offers only once.
+ */
+export function allowedGrowth(
+  turn: Turn,
+  { role, growth }: { readonly role: string; readonly growth: Resources },
+  exhausted: Set<string>,
+): Resources {
+  const quota = allocationOf(turn.state).quota();
+  if (quota === undefined) return growth;
+  const top = topRole(role);
+  return growth.flatMap((resource) => {
+    if (resource.kind !== "SCALAR" || !isMetered(resource)) return [resource];
+    const { name, thousandths: wanted } = resource;
+    const kind = quota.kinds.numberOf(name);
+    const allowed = (): number => quota.allowance(top, kind, wanted, "GUARANTEED");
+    if (allowed() < wanted && !exhausted.has(`${top}/${name}`)) {
+      for (const offer of turn.state.tables.offer.rows().toReversed()) {
+        turn.state.claims.work--;
+        if (offer.delivery || offer.untilMs !== undefined) continue;
+        const other = topRole(offer.role);
+        const helps =
+          other === top ||
+          (allowed() < quota.leftOf(top, kind) && quota.isAboveGuarantee(other, kind));
+        if (!helps || quantityOf(meteredIn(offer.resources), name) === 0) continue;
+        rescindOffer(turn, offer);
+        if (allowed() >= wanted) break;
+      }
+      if (allowed() < wanted) exhausted.add(`${top}/${name}`);
+    }
+    const thousandths = allowed();
+    return thousandths > 0 ? [{ ...resource, thousandths }] : [];
+  });
+}
+
+/** The part of a hold's room that its role's limit still covers. */
+export function withinLimit(state: MasterState, { role, resources }: HoldRow): Resources {
+  const quota = allocationOf(state).quota();
+  if (!quota?.isAnyOverLimit()) return resources;
+  return resources.flatMap((resource) => {
+    if (resource.kind !== "SCALAR" || !isMetered(resource)) return [resource];
+    const left = quota.leftOf(topRole(role), quota.kinds.numberOf(resource.name));
+    const thousandths = resource.thousandths + Math.min(0, left);
+    return thousandths > 0 ? [{ ...resource, thousandths }] : [];
+  });
+}

@@ -1,0 +1,125 @@
+/** The walks over all agents, which stop when the turn's budget is spent and go on in the next. */
+
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import type { Turn } from "../state/turn.ts";
+import { isFinal } from "./line.ts";
+import { Fitter } from "./openings.ts";
+import { bestOf, neededBy, placeClaim, scoredOpenings } from "./place.ts";
+import { release, reshapeSoon, setObstacle } from "./plans.ts";
+import { overLimit } from "./quota.ts";
+import { CLAIM_AGENTS_MAX } from "./validate.ts";
+
+/** So many claims hold at once. */
+export const HOLDING_MAX = 16;
+/** So many claims without a plan are passed over in search of one that has. */
+const PASSED_MAX = 64;
+/** What a survey costs for each claim and each agent, in the allocator's steps. */
+const CLAIM_WORK = 50;
+const AGENT_WORK = 6;
+
+/** Finds out whether the next unsure claim could fit into the empty cluster. */
+export function survey(state: MasterState, { spare }: { readonly spare: number }): void {
+  const { claims, tables } = state;
+  const [next = ""] = claims.unsure;
+  if (claims.survey === undefined) claims.unsure.delete(next);
+  const start = {
+    key: next,
+    agents: tables.agent.rows(),
+    at: 0,
+    found: { agents: 0, instances: 0 },
+  };
+  const walk = claims.survey ?? start;
+  claims.survey = undefined;
+  claims.work -= CLAIM_WORK;
+  const claim = tables.claim.get(walk.key);
+  if (claim === undefined) return;
+  const fitter = new Fitter(state, claim);
+  const count = claim.together ? claim.count : Math.min(claim.count, CLAIM_AGENTS_MAX);
+  const found = { ...walk.found };
+  for (let { at } = walk; at < walk.agents.length && found.instances < count; at++) {
+    if (at > walk.at && claims.work <= spare) {
+      claims.survey = { ...walk, at, found };
+      return;
+    }
+    claims.work -= AGENT_WORK;
+    const agent = walk.agents[at];
+    if (agent?.connection.state !== "CONNECTED" || !fitter.accepts(agent)) continue;
+    found.agents++;
+    found.instances += fitter.capacityOf(agent);
+  }
+  const obstacle =
+    found.instances < count
+      ? ({ type: "TOO_LARGE", ...found } as const)
+      : overLimit(state, claim, count);
+  const wasUnfit = isUnfit(state, walk.key);
+  if (obstacle === undefined && !wasUnfit) return;
+  // Agents that have registered during the walk may have given it a plan.
+  if (obstacle?.type === "TOO_LARGE" && claims.starts.has(walk.key)) return;
+  setObstacle(state, claim, obstacle);
+  if (wasUnfit && obstacle !== undefined) return;
+  release(state, walk.key);
+  claims.tried.delete(walk.key);
+  claims.lineDueMs = 0;
+}
+
+function isUnfit({ tables }: MasterState, key: string): boolean {
+  const obstacle = tables.plan.get(key)?.obstacle;
+  return obstacle !== undefined && isFinal(obstacle);
+}
+
+/** The first claim in the line that should look for a plan. */
+export function nextToScan(state: MasterState): ClaimRow | undefined {
+  const { ranks, starts, stalled, tried } = state.claims;
+  let [holding, passed] = [0, 0];
+  for (const key of ranks.keys()) {
+    const claim = state.tables.claim.get(key);
+    if (claim === undefined) continue;
+    if (starts.has(key)) {
+      if (stalled.has(key)) return claim;
+      holding++;
+    } else if (tried.has(key)) passed++;
+    else if (neededBy(state, claim) > 0) return claim;
+    if (holding >= HOLDING_MAX || passed >= PASSED_MAX) break;
+  }
+  return undefined;
+}
+
+/** Collects the best openings of all agents, and then plans the claim on them as they are now. */
+export function scan(turn: Turn, first: ClaimRow): void {
+  const { state } = turn;
+  const { claims, tables } = state;
+  const fitter = new Fitter(state, first);
+  const { key } = fitter;
+  const aim = claims.stalled.has(key) ? "AROUND" : "SOONEST";
+  const needed = neededBy(state, first);
+  const start = { key, agents: tables.agent.rows(), at: 0, found: [] };
+  const walk = claims.scan?.key === key ? claims.scan : start;
+  if (walk === start) claims.hasGrown = false;
+  const found = [...walk.found];
+  let free = found.reduce((sum, { score, count }) => sum + (score <= 0 ? count : 0), 0);
+  for (let { at } = walk; at < walk.agents.length && free < needed; at++) {
+    if (at > walk.at && claims.work <= 0) {
+      claims.scan = { ...walk, at, found: bestOf(found, needed) };
+      return;
+    }
+    const agent = tables.agent.get(walk.agents[at]?.id ?? "");
+    for (const opening of agent ? scoredOpenings(turn, fitter, agent, aim) : []) {
+      found.push(opening);
+      if (opening.score <= 0) free += opening.count;
+    }
+  }
+  claims.scan = undefined;
+  claims.stalled.delete(key);
+  const best = bestOf(found, needed);
+  const obstacle = placeClaim(turn, first, { agentIds: best.map((it) => it.agentId), aim });
+  if (obstacle === undefined || claims.starts.has(key)) return;
+  const isOutdated =
+    obstacle.type === "NO_ROOM" && best.reduce((sum, { count }) => sum + count, 0) === needed;
+  if (isOutdated && walk !== start) return;
+  // More room may have appeared on the agents that earlier turns have passed.
+  claims.tried.add(key);
+  if (walk !== start && claims.hasGrown) reshapeSoon(turn);
+  if (isFinal(obstacle)) claims.lineDueMs = 0;
+  if (!isUnfit(state, key)) setObstacle(state, first, obstacle);
+}

@@ -1,0 +1,298 @@
+/**
+ * The planner's part of a turn, which comes before the allocator's (docs/decisions/0031-claims.md).
+ *
+ * Whatever the invariants depend on is done in every turn (`repair`). Looking for plans, moving
+ * holds and making offers share the allocator's budget, and go on in the next turn.
+ */
+
+import { isEmpty } from "../../resources/algebra.ts";
+import { topRole } from "../../resources/roles.ts";
+import { prepareAllocation } from "../allocator/allocate.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { ClaimAgenda } from "../state/claim-agenda.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import { ALLOCATION_WORK_PER_TURN } from "../state/constants.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { backfill } from "./backfill.ts";
+import { noteChange } from "./changes.ts";
+import { deliver, rescindDelivery } from "./deliver.ts";
+import { fill } from "./fill.ts";
+import { drawTicket, lineOf } from "./line.ts";
+import { Fitter } from "./openings.ts";
+import { Outbox } from "./outbox.ts";
+import { instancesOf, neededBy, placeClaim } from "./place.ts";
+import { release, setObstacle } from "./plans.ts";
+import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
+import { HOLDING_MAX, nextToScan, scan, survey } from "./search.ts";
+import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
+import { CLAIM_AGENTS_MAX } from "./validate.ts";
+
+const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
+/** While maintenance is scheduled, its windows come nearer and end without any Change. */
+const MAINTENANCE_REVIEW_MS = 60_000;
+/** What ordering one claim costs, in the allocator's steps. */
+const LINE_WORK = 8;
+
+/** Returns the part of the turn's budget that it has used, from 0 to 1/2. */
+export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolean }): number {
+  const { state } = turn;
+  if (state.tables.claim.size === 0 && state.claims.isNew) return 0;
+  state.claims.isNew = false;
+  const budget = mayPlan ? PLANNING_WORK_PER_TURN : 0;
+  state.claims.work = budget;
+  prepareAllocation(turn);
+  const planner = new Planner(turn);
+  do planner.repair();
+  while (state.claims.work > 0 && planner.advance());
+  const { claims } = state;
+  claims.answers.clear();
+  claims.hasWork = claims.work <= 0 && planner.hasWork();
+  if (state.tables.claim.size === 0) state.claims = new ClaimAgenda();
+  return Math.min(budget, budget - claims.work) / ALLOCATION_WORK_PER_TURN;
+}
+
+class Planner {
+  readonly #turn: Turn;
+  readonly #state: MasterState;
+  readonly #claims: ClaimAgenda;
+  readonly #outbox: Outbox;
+  readonly #exhausted = new Set<string>();
+  /** How many of the turn's Changes it has read. */
+  #read = 0;
+
+  constructor(turn: Turn) {
+    this.#turn = turn;
+    this.#state = turn.state;
+    this.#claims = turn.state.claims;
+    this.#outbox = new Outbox(turn);
+    const { tables, claims } = turn.state;
+    if (!allocationOf(turn.state).quota()?.isAnyOverLimit()) return;
+    for (const hold of tables.hold.values())
+      if (!isEmpty(hold.resources) && tables.role.get(topRole(hold.role))?.quota)
+        claims.urgent.add(hold.agentId);
+  }
+
+  /** Goes on until every claim has a complete and valid plan, or none. */
+  repair(): void {
+    const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
+    const isDue = (atMs: number | undefined): boolean => atMs !== undefined && atMs <= turn.nowMs;
+    for (;;) {
+      for (; this.#read < state.changes.length; this.#read++) {
+        const change = state.changes[this.#read];
+        if (change) noteChange(turn, change);
+      }
+      if (claims.broken.size > 0) this.#each(claims.broken, (it) => rescindDelivery(turn, it));
+      else if (isDue(claims.shapeDueMs)) this.#reshape();
+      else if (isDue(claims.lineDueMs)) this.#order();
+      else if (claims.changed.size > 0) this.#each(claims.changed, (it) => this.#recount(it));
+      else if (claims.urgent.size > 0) {
+        for (const agentId of [...claims.urgent]) fill(turn, agentId, this.#exhausted);
+      } else if (claims.advanced.size > 0) this.#each(claims.advanced, (it) => this.#restart(it));
+      else if (claims.starts.size > HOLDING_MAX) release(state, this.#holders().at(-1) ?? "");
+      else return;
+    }
+  }
+
+  hasWork(): boolean {
+    const { unsure, survey, unfilled, freed, ripe, lendable, capped, isQuotaFreed } = this.#claims;
+    const sets = [unsure, unfilled, freed, ripe, lendable];
+    if (survey || sets.some(({ size }) => size > 0) || (isQuotaFreed && capped.size > 0))
+      return true;
+    return nextToScan(this.#state) !== undefined;
+  }
+
+  /** Does the most pressing piece of work; false if there is none. */
+  advance(): boolean {
+    const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
+    const spare = PLANNING_WORK_PER_TURN / 2;
+    const isUnsure = (): boolean => claims.survey !== undefined || claims.unsure.size > 0;
+    const refill = (id: Parameters<typeof fill>[1]): void => fill(turn, id, this.#exhausted);
+    const next = nextToScan(state);
+    claims.work -= 10;
+    if (claims.isQuotaFreed) for (const agentId of claims.capped) claims.unfilled.add(agentId);
+    claims.isQuotaFreed = false;
+    if (claims.unfilled.size > 0) this.#some(claims.unfilled, refill);
+    else if (claims.freed.size > 0) this.#move();
+    else if (claims.ripe.size > 0) this.#deliverFirst();
+    else if (isUnsure() && claims.work > spare) {
+      while (isUnsure() && claims.work > spare) survey(state, { spare });
+    } else if (next !== undefined) scan(turn, next);
+    else if (claims.lendable.size > 0) this.#lend();
+    else if (isUnsure()) while (isUnsure() && claims.work > 0) survey(state, { spare: 0 });
+    else return false;
+    return true;
+  }
+
+  #each(keys: Set<string>, act: (claim: ClaimRow) => void): void {
+    const taken = [...keys];
+    keys.clear();
+    for (const key of taken) {
+      const claim = this.#state.tables.claim.get(key);
+      if (claim !== undefined) act(claim);
+    }
+  }
+
+  /** Takes members for as long as the budget lasts, and at least one. */
+  #some<T>(members: Set<T>, act: (member: T) => void): void {
+    for (const member of members) {
+      members.delete(member);
+      this.#claims.work--;
+      act(member);
+      if (this.#claims.work <= 0) return;
+    }
+  }
+
+  /** The claims that have holds, in the order of the line. */
+  #holders(): string[] {
+    const { ranks, starts } = this.#claims;
+    const rankOf = (key: string): number => ranks.get(key) ?? ranks.size;
+    return [...starts.keys()].sort((a, b) => rankOf(a) - rankOf(b));
+  }
+
+  #reshape(): void {
+    const { tables } = this.#state;
+    const [claims, { nowMs }] = [this.#claims, this.#turn];
+    for (const claim of tables.claim.values()) claims.unsure.add(keyOf.claim(claim));
+    for (const { agentId } of tables.hold.values()) claims.unfilled.add(agentId);
+    claims.work -= tables.claim.size;
+    claims.tried.clear();
+    claims.shapedMs = nowMs;
+    claims.shapeDueMs = tables.machine.size > 0 ? nowMs + MAINTENANCE_REVIEW_MS : undefined;
+  }
+
+  /** Orders the line, and ends the holds of claims that have left it or no longer fit into quota. */
+  #order(): void {
+    const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
+    const before = this.#holders();
+    const ranks = new Map<string, number>();
+    const guaranteed = new Set<string>();
+    claims.lineDueMs = undefined;
+    claims.work -= LINE_WORK * state.tables.claim.size;
+    for (const claim of lineOf(state)) {
+      if (claim.ticket === undefined) drawTicket(state, claim);
+      if (pauseOf(state, claim, nowMs) !== undefined) continue;
+      ranks.set(keyOf.claim(claim), ranks.size);
+      const top = topRole(claim.role);
+      if (state.tables.role.get(top)?.quota) guaranteed.add(top);
+      const connection = state.tables.framework.get(claim.frameworkId)?.connection;
+      if (connection === undefined || connection.state === "CONNECTED") continue;
+      const endMs = connection.sinceMs + DISCONNECTED_HOLD_MS;
+      claims.lineDueMs = Math.min(endMs, claims.lineDueMs ?? endMs);
+    }
+    for (const key of claims.tried) {
+      const hasMovedUp = (ranks.get(key) ?? -1) < (claims.ranks.get(key) ?? 0);
+      if (hasMovedUp) claims.tried.delete(key);
+    }
+    const old = claims.ranks;
+    claims.ranks = ranks;
+    claims.guaranteed = guaranteed;
+    for (const key of before) {
+      if (!ranks.has(key)) release(state, key);
+      // A claim that it has been ahead of may now take its room.
+      else if ((ranks.get(key) ?? 0) > (old.get(key) ?? 0)) claims.tried.clear();
+    }
+    const holders = this.#holders();
+    const isReordered = before.filter((key) => ranks.has(key)).some((it, at) => it !== holders[at]);
+    if (isReordered)
+      for (const { agentId } of state.tables.hold.values()) claims.urgent.add(agentId);
+    if (allocationOf(state).quota() !== undefined) this.#admit(holders);
+  }
+
+  #admit(holders: readonly string[]): void {
+    const state = this.#state;
+    const promised: Promised = new Map();
+    for (const key of holders) {
+      const claim = state.tables.claim.get(key);
+      if (claim === undefined) continue;
+      const metered = meteredOf(state.index.holdsOfClaim(key));
+      const obstacle = quotaObstacle(state, claim, { metered, promised });
+      if (obstacle === undefined) promise(promised, claim.role, metered);
+      else {
+        release(state, key);
+        setObstacle(state, claim, obstacle);
+        this.#claims.lineDueMs = 0;
+      }
+    }
+  }
+
+  /** Trims a plan that has become too large, and ends one that has become too small. */
+  #recount(claim: ClaimRow): void {
+    const state = this.#state;
+    const key = keyOf.claim(claim);
+    const held = instancesOf(state.index.holdsOfClaim(key));
+    const needed = neededBy(state, claim);
+    const isPart =
+      !claim.together && waitingOf(claim, state.tables.plan.get(key)) > CLAIM_AGENTS_MAX;
+    if (held === 0 || needed === 0 || (held < needed && !isPart)) release(state, key);
+    else if (held > needed && placeClaim(this.#turn, claim, { agentIds: [], aim: "NOW" }))
+      release(state, key);
+  }
+
+  /** Notes the claim's expected start. Backfill offers must not reach beyond it. */
+  #restart(claim: ClaimRow): void {
+    const { index } = this.#state;
+    const claims = this.#claims;
+    const key = keyOf.claim(claim);
+    if (!claims.starts.has(key)) return;
+    const holds = index.holdsOfClaim(key);
+    const startMs = readyMsOf(holds);
+    claims.work -= 2 * holds.length;
+    claims.ripe.add(key);
+    if (startMs === claims.starts.get(key)) return;
+    claims.starts.set(key, startMs);
+    for (const { agentId } of holds) {
+      const isLent = index.offersOfAgent(agentId).some(({ untilMs }) => untilMs !== undefined);
+      (isLent ? claims.urgent : claims.lendable).add(agentId);
+    }
+  }
+
+  #deliverFirst(): void {
+    const claims = this.#claims;
+    const key = this.#holders().find((each) => claims.ripe.has(each));
+    if (key === undefined) claims.ripe.clear();
+    claims.ripe.delete(key ?? "");
+    const claim = this.#state.tables.claim.get(key ?? "");
+    if (claim !== undefined) deliver(this.#turn, claim, this.#outbox);
+  }
+
+  /** Moves the first claim that can use them to agents that have room now. */
+  #move(): void {
+    const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
+    const fitters = this.#holders().flatMap((key) => {
+      const claim = state.tables.claim.get(key);
+      return claim && claims.starts.get(key) !== 0 ? [new Fitter(state, claim)] : [];
+    });
+    for (const agentId of claims.freed) {
+      claims.freed.delete(agentId);
+      const agent = state.tables.agent.get(agentId);
+      if (agent === undefined) continue;
+      const holds = state.index.holdsOfAgent(agentId);
+      for (const fitter of fitters) {
+        const { claim } = fitter;
+        if (!fitter.mayHold(agent, turn.nowMs)) continue;
+        const own = holds.find(
+          (it) => it.claimId === claim.id && it.frameworkId === claim.frameworkId,
+        );
+        const free = fitter.openingsOf(agent).find(({ readyMs }) => readyMs === 0)?.count ?? 0;
+        if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1)) continue;
+        const before = state.changes.length;
+        placeClaim(turn, claim, { agentIds: [agentId], aim: "NOW" });
+        if (!state.changes.slice(before).some(({ table }) => table === "hold")) continue;
+        // Later claims may use the rest.
+        claims.freed.add(agentId);
+        return;
+      }
+      if (claims.work <= 0) return;
+    }
+  }
+
+  #lend(): void {
+    const { lendable } = this.#claims;
+    const { framework } = this.#state.tables;
+    if (!framework.rows().some(({ backfillRoles }) => backfillRoles)) lendable.clear();
+    this.#some(lendable, (agentId) => backfill(this.#turn, agentId, this.#outbox));
+    this.#outbox.send();
+  }
+}

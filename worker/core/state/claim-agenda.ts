@@ -1,0 +1,97 @@
+/** What the planner of claims has still to do (`claim/settle.ts`). A restart begins afresh. */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import type { AgentRow } from "./rows.ts";
+
+/** Room for `count` more instances of a claim on an agent. A lower `score` is better. */
+export interface Opening {
+  readonly agentId: AgentId;
+  readonly count: number;
+  /** 0 = now; see `claim/blockers.ts`. */
+  readonly readyMs: number;
+  readonly score: number;
+}
+
+/** A walk over all agents for one claim, which may take several turns. */
+export interface Walk<Found> {
+  readonly key: string;
+  readonly agents: readonly AgentRow[];
+  readonly at: number;
+  readonly found: Found;
+}
+
+/** Claims are named by their keys. All values in the collections are immutable. */
+export class ClaimAgenda {
+  /** The claims that may hold, in order, with their ranks. */
+  ranks: ReadonlyMap<string, number> = new Map();
+  /** The top-level roles in the line that have a guarantee. */
+  guaranteed: ReadonlySet<string> = new Set();
+  /** When to order the line again, and to look at all claims again because agents changed. */
+  lineDueMs: number | undefined = 0;
+  shapeDueMs: number | undefined = 0;
+  shapedMs = Number.NEGATIVE_INFINITY;
+  scan: Walk<readonly Opening[]> | undefined;
+  survey: Walk<{ readonly agents: number; readonly instances: number }> | undefined;
+  /** There may be more room than when `scan` began. */
+  hasGrown = false;
+  /** Something was freed since `capped` was last looked at. */
+  isQuotaFreed = false;
+  /** No turn has seen a claim yet. */
+  isNew = true;
+  /** A turn ran out of budget. */
+  hasWork = false;
+  /** What the current turn may still do, in the allocator's steps. */
+  work = 0;
+
+  /** Claims to check: can they ever fit, is their plan complete, when will they start? */
+  unsure = new Set<string>();
+  changed = new Set<string>();
+  advanced = new Set<string>();
+  /** Claims that may have something to deliver, and gangs that have lost a delivered offer. */
+  ripe = new Set<string>();
+  broken = new Set<string>();
+  /** Claims that found no plan, and need not look again until there may be more room. */
+  tried = new Set<string>();
+  /** Claims that have held for an hour without progress. */
+  stalled = new Set<string>();
+  /** By claim with holds: when all are full, if that is known. */
+  starts = new Map<string, number | undefined>();
+
+  /** Agents whose holds must be brought up to date in this turn, or may be in a later one. */
+  urgent = new Set<AgentId>();
+  unfilled = new Set<AgentId>();
+  /** Agents that a hold might move to, and agents whose held room might be lent. */
+  freed = new Set<AgentId>();
+  lendable = new Set<AgentId>();
+  /** Agents on which quota keeps a hold from growing. */
+  capped = new Set<AgentId>();
+  /** By offer id: how frameworks answered deliveries in this turn. */
+  answers = new Map<string, "USED" | "DECLINED">();
+
+  /** When the planner needs a turn, provided that there are claims. */
+  wakeAtMs(): number | undefined {
+    if (this.hasWork) return 0;
+    const { lineDueMs, shapeDueMs } = this;
+    return lineDueMs === undefined ? shapeDueMs : Math.min(lineDueMs, shapeDueMs ?? lineDueMs);
+  }
+
+  /** For what-if. */
+  copy(): ClaimAgenda {
+    const copy = Object.assign(new ClaimAgenda(), this);
+    for (const name of [
+      "unsure",
+      "changed",
+      "advanced",
+      "ripe",
+      "broken",
+      "tried",
+      "stalled",
+    ] as const)
+      copy[name] = new Set(this[name]);
+    for (const name of ["urgent", "unfilled", "freed", "lendable", "capped"] as const)
+      copy[name] = new Set(this[name]);
+    copy.starts = new Map(this.starts);
+    copy.answers = new Map(this.answers);
+    return copy;
+  }
+}
