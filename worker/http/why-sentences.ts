@@ -82,6 +82,8 @@ function wordsOf(finding: Finding, agent: string, latest: rimrock.WhyGroup): Wor
     case "NOT_UNDERSTOOD":
     case "IN_USE":
       return lackWords(finding);
+    case "HELD_FOR_CLAIM":
+      return heldWords(finding);
     case "LOWER_SHARE":
     case "EQUAL_SHARE":
     case "HIGHER_PRIORITY":
@@ -291,6 +293,16 @@ function lackWords(finding: Of<"TOO_SMALL" | "RESERVED" | "NOT_UNDERSTOOD" | "IN
     default:
       return unreachable(finding);
   }
+}
+
+function heldWords({ holder, until_seconds }: Of<"HELD_FOR_CLAIM">): Words {
+  const start = until_seconds === undefined ? "" : `, expected to start in ${span(until_seconds)}`;
+  return {
+    text: `The free resources are held for queued work of ${client(holder)}${start}.`,
+    help:
+      "Wait for that work to start; to see the queue, run: rimrock claim list" +
+      (start && ". Tasks with a time limit that ends before then can use the resources meanwhile."),
+  };
 }
 
 function lostWords(

@@ -11,8 +11,9 @@ export const UNKNOWN = Number.MAX_SAFE_INTEGER;
 export const NEVER = Number.POSITIVE_INFINITY;
 
 /** When the task frees its resources. The planner learns the end of a task only from here. */
-export function endMsOf({ terms }: TaskRow): number {
-  return terms?.endsMs ?? (terms?.endless ? NEVER : UNKNOWN);
+export function endMsOf({ terms, preemption }: TaskRow): number {
+  const ownMs = terms?.endsMs ?? (terms?.endless ? NEVER : UNKNOWN);
+  return Math.min(ownMs, preemption?.endsMs ?? ownMs);
 }
 
 /** The tasks that have something that the hold lacks, soonest end first. Not all need to end. */

@@ -70,9 +70,10 @@ export function quotaObstacle(
 /** The guarantees that the role may not use, by their top-level roles. */
 function guaranteesAgainst(state: MasterState, role: string, kind: string): Map<string, number> {
   const guarantees = new Map<string, number>();
+  const ledger = allocationOf(state).quota();
   for (const { name, quota } of state.tables.role.values()) {
     const amount = quota && name !== topRole(role) ? quantityOf(quota.guarantees, kind) : 0;
-    if (amount > 0) guarantees.set(name, amount);
+    if (amount > 0 && !ledger?.lendsTo(name, role)) guarantees.set(name, amount);
   }
   state.claims.work -= state.tables.role.size;
   return guarantees;
@@ -94,7 +95,7 @@ export function allowedGrowth(
     if (resource.kind !== "SCALAR" || !isMetered(resource)) return [resource];
     const { name, thousandths: wanted } = resource;
     const kind = quota.kinds.numberOf(name);
-    const allowed = (): number => quota.allowance(top, kind, wanted, "GUARANTEED");
+    const allowed = (): number => quota.allowance(top, kind, wanted, "GUARANTEED", role);
     if (allowed() < wanted && !exhausted.has(`${top}/${name}`)) {
       for (const offer of turn.state.tables.offer.rows().toReversed()) {
         turn.state.claims.work--;

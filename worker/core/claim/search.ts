@@ -95,6 +95,7 @@ export function scan(turn: Turn, first: ClaimRow): void {
   const needed = neededBy(state, first);
   const start = { key, agents: tables.agent.rows(), at: 0, found: [] };
   const walk = claims.scan?.key === key ? claims.scan : start;
+  claims.work -= CLAIM_WORK;
   if (walk === start) claims.hasGrown = false;
   const found = [...walk.found];
   let free = found.reduce((sum, { score, count }) => sum + (score <= 0 ? count : 0), 0);

@@ -114,6 +114,8 @@ class Planner {
     if (claims.isQuotaFreed) for (const agentId of claims.capped) claims.unfilled.add(agentId);
     claims.isQuotaFreed = false;
     if (claims.unfilled.size > 0) this.#some(claims.unfilled, refill);
+    // A long scan must not keep other claims from their room.
+    else if (next !== undefined && claims.scan?.key !== keyOf.claim(next)) scan(turn, next);
     else if (claims.freed.size > 0) this.#move();
     else if (claims.ripe.size > 0) this.#deliverFirst();
     else if (isUnsure() && claims.work > spare) {

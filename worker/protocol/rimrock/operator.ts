@@ -206,7 +206,8 @@ export type WhyReason =
   | "BRAKED"
   | "AGENT_OBSTRUCTED"
   | "AGENT_LEFT"
-  | "AGENT_NOT_STRICT";
+  | "AGENT_NOT_STRICT"
+  | "HELD_FOR_CLAIM";
 
 /** `rimrock.operator.AgentName` */
 export interface AgentName {

@@ -57,7 +57,8 @@ function lack(
     const finding = explain(scene, asker, place);
     const { id, hostname } = agent;
     groups.add(finding, { id, hostname }, client);
-    const isOfferedToOther = "holder" in finding && finding.reason !== "IN_USE";
+    const isOfferedToOther =
+      "holder" in finding && finding.reason !== "IN_USE" && finding.reason !== "HELD_FOR_CLAIM";
     if (!isOfferedToOther) continue;
     ifDeclined += carve(freeWithoutOffers(place), shape, missing - ifDeclined).tasks.length;
   }

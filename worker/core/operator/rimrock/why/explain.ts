@@ -22,6 +22,7 @@ import { holdsResources } from "../../../facts/task.ts";
 import type { AgentStanding } from "../../../state/agent-connection.ts";
 import type { AgentRow, Client, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
+import { claimKey } from "../../../state/tables.ts";
 import { ANY_FRAMEWORK, type Finding, type NamedClient, type Problem } from "./finding.ts";
 import { findingSeen } from "./hidden.ts";
 import { Standings } from "./standings.ts";
@@ -152,8 +153,29 @@ function explainLack(scene: Scene, asker: Asker, place: AgentScene): Finding {
     const [own] = offers;
     if (own !== undefined) return offeredSince(own, scene.nowMs);
   } else if (rejection.reason !== "BELOW_MINIMUM") return rejection;
+  const held = heldFinding(scene, asker, place);
+  if (held !== undefined) return held;
   const facts = shortest(minimumOf(framework, role), resourcesFor(freeWithoutOffers(place), role));
   return { reason: "IN_USE", amount, ...facts, holder: mainHolder(scene, agent) };
+}
+
+/** Names a claim if the client could have an offer but for the room that claims hold. */
+function heldFinding(
+  scene: Scene,
+  { framework, role }: Asker,
+  place: AgentScene,
+): Finding | undefined {
+  const { state, nowMs, nameOf } = scene;
+  let room = freeWithoutOffers(place);
+  for (const hold of state.index.holdsOfAgent(place.agent.id)) {
+    room = add(room, hold.resources);
+    if (!isAllocatable(framework, role, strip(framework, resourcesFor(room, role)))) continue;
+    const startMs = state.claims.starts.get(claimKey(hold.frameworkId, hold.claimId));
+    const until = startMs !== undefined &&
+      startMs > nowMs && { until_seconds: (startMs - nowMs) / 1_000 };
+    return { reason: "HELD_FOR_CLAIM", holder: nameOf(hold), ...until };
+  }
+  return undefined;
 }
 
 /** Why even the whole agent would not suffice; undefined if it would. */

@@ -36,7 +36,8 @@ export function findingSeen(seen: MasterState, finding: Finding): Finding {
     return { ...finding, guaranteed: finding.guaranteed.map(masked) };
   if (!("holder" in finding) || !finding.holder || isClientSeen(seen, finding.holder))
     return finding;
-  if (finding.reason === "IN_USE") return { ...finding, holder: HIDDEN_CLIENT };
+  if (finding.reason === "IN_USE" || finding.reason === "HELD_FOR_CLAIM")
+    return { ...finding, holder: HIDDEN_CLIENT };
   return {
     reason: "OFFERED_TO_OTHER",
     holder: HIDDEN_CLIENT,

@@ -1,0 +1,91 @@
+/**
+ * Gangs in two roles among small tasks that take whatever they can, while agents come free in turn
+ * and the master restarts. Every turn checks the invariants; the end checks that all gangs ran.
+ */
+import { expect, test } from "vitest";
+import { prng } from "../../../worker/std/prng.ts";
+import { demandsCoverage, seeds } from "../../support/search.ts";
+import { cpusIn, Market } from "./market.ts";
+
+const TEAMS = ["lab", "bio"];
+const ROUNDS_MAX = 400;
+
+function play(seed: number): { readonly backfilled: number; readonly restarts: number } {
+  const random = prng(seed);
+  const agents = 2 + random.below(3);
+  const market = new Market(agents, ["batch"]);
+  const hasLimits = random.below(3) > 0;
+  const limit = (): number | undefined => (hasLimits ? 3 + random.below(25) : undefined);
+  const halves = () => [2, 2].map((cpus) => ({ cpus, limitSeconds: limit() }));
+  market.occupy(...Array.from({ length: agents }, halves));
+  market.request("batch", { backfill_roles: ["batch"] });
+  const gangOf = (role: string, id: number) => ({
+    id: `gang-${id}`,
+    role,
+    count: 2 + random.below(agents - 1),
+    resources: { cpus: 2 + random.below(3) },
+    per_agent: 1,
+    together: true,
+  });
+  const waiting = new Map(TEAMS.map((role) => [role, [gangOf(role, 1), gangOf(role, 2)]]));
+  for (const [role, claims] of waiting) {
+    market.subscribe(role);
+    if (random.below(4) === 0) market.quota(role, "limits", 4 * agents);
+    market.request(role, { claims });
+  }
+  const seen = { backfilled: 0, restarts: 0 };
+  let promised: { readonly seq: number; readonly startMs: number } | undefined;
+
+  const answerOffers = (): void => {
+    for (const [role, claims] of waiting) {
+      const offers = market.delivered(role);
+      const [gang] = claims;
+      if (gang && offers.length > 0) {
+        expect(offers.map(cpusIn)).toEqual(Array(gang.count).fill(gang.resources.cpus));
+        for (const it of offers) market.launch(it, [{ cpus: cpusIn(it), limitSeconds: limit() }]);
+        claims.shift();
+        market.request(role, { claims });
+      }
+      for (const it of market.offers(role)) if (!it.delivery) market.decline(it, 1_000);
+    }
+    for (const offer of market.offers("batch")) {
+      if (!market.host.state.tables.offer.has(offer.id) || cpusIn(offer) < 1) continue;
+      const before = market.host.state.tables.task.size;
+      market.launch(offer, [{ cpus: 1, limitSeconds: limit() }]);
+      if (offer.untilMs) seen.backfilled += market.host.state.tables.task.size - before;
+    }
+  };
+
+  for (let round = 0; [...waiting.values()].flat().length > 0; round++) {
+    expect(round, `seed ${seed}: a gang starves`).toBeLessThan(ROUNDS_MAX);
+    answerOffers();
+    const [first] = market.standings();
+    if (first && first.claim.seq === promised?.seq && first.status.state !== "DELIVERED") {
+      const latestMs = Math.max(promised.startMs, market.host.nowMs);
+      expect(first.expectedStartMs, `seed ${seed}: the start is later`).toBeLessThanOrEqual(
+        latestMs,
+      );
+    }
+    const startMs = first?.expectedStartMs;
+    promised = first && startMs !== undefined ? { seq: first.claim.seq, startMs } : undefined;
+    market.say("tick 2s");
+    const tasks = market.host.state.tables.task.rows();
+    const [early] = random.shuffle([...tasks]);
+    for (const task of tasks) {
+      const isDue = (task.terms?.endsMs ?? Number.POSITIVE_INFINITY) <= market.host.nowMs;
+      if (isDue || task === early) market.finish(task);
+    }
+    if (random.below(12) > 0) continue;
+    seen.restarts++;
+    market.say("evict");
+    for (const name of random.shuffle(["batch", ...TEAMS])) market.subscribe(name);
+  }
+  return seen;
+}
+
+test("every gang starts whole, and the first claim's start never gets later", () => {
+  const results = seeds(8).map(play);
+  if (!demandsCoverage) return;
+  expect(results.some(({ backfilled }) => backfilled > 0)).toBe(true);
+  expect(results.some(({ restarts }) => restarts > 0)).toBe(true);
+});
