@@ -253,6 +253,7 @@ export const layers: Readonly<Record<string, readonly (readonly string[])[]>> = 
     ["facts"],
     ["*"],
     ["allocator"],
+    ["claim"],
     ["operator", "metrics", "records"],
     ["load", "master", "invariants"],
     ["what-if", "questions"],

@@ -4,7 +4,6 @@
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add, common, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { notShared } from "../../resources/shared.ts";
@@ -19,7 +18,6 @@ import type { Turn } from "../state/turn.ts";
 import { UNKNOWN } from "./blockers.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
-import { limitMsOf } from "./terms.ts";
 
 /** Room is not lent for less. */
 const SHORTEST_LOAN_MS = 1_000;
@@ -101,23 +99,4 @@ function takerOf(
     if (rejectedBy === undefined && !isEmpty(common(resources, lent))) return { client, resources };
   }
   return undefined;
-}
-
-/** Why the operation may not use a backfill offer, if it may not. */
-export function backfillRefusal(
-  operation: mesos.OfferOperation,
-  { nowMs, untilMs }: { readonly nowMs: number; readonly untilMs: number },
-): string | undefined {
-  const { type, launch, launch_group: group } = operation;
-  if (type !== "LAUNCH" && type !== "LAUNCH_GROUP")
-    return `A backfill offer can only launch tasks; use an ordinary offer for ${type}`;
-  const tasks = (type === "LAUNCH" ? launch?.task_infos : group?.task_group.tasks) ?? [];
-  if (type === "LAUNCH" ? tasks.some((it) => it.executor) : group?.executor.type !== "DEFAULT")
-    return "A backfill offer cannot launch a custom executor, which enforces no time limit; use an ordinary offer";
-  const late = tasks.find((task) => nowMs + (limitMsOf(task) ?? UNKNOWN) > untilMs);
-  if (late === undefined) return undefined;
-  const limitMs = limitMsOf(late);
-  const has = limitMs === undefined ? "no time limit" : `a time limit of ${limitMs / 1_000} s`;
-  const leftSeconds = Math.max(0, Math.floor((untilMs - nowMs) / 1_000));
-  return `Task '${late.task_id.value}' has ${has}, but the resources of this backfill offer are needed in ${leftSeconds} s; set a shorter max_completion_time, or use an ordinary offer`;
 }

@@ -5,6 +5,7 @@ import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { isInService } from "../facts/agent.ts";
 import { holdsResources } from "../facts/task.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
@@ -13,7 +14,6 @@ import { rankOf, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { HOLDING_MAX } from "./search.ts";
 import { readyMsOf, waitingOf } from "./standing.ts";
-import { CLAIM_AGENTS_MAX } from "./validate.ts";
 
 type Faults = Generator<{ readonly invariant: number; readonly fact: string }>;
 

@@ -14,13 +14,13 @@ import { isInService, machineOf } from "../facts/agent.ts";
 import { lacksIn, strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, storedConstraints } from "../facts/offer-constraints.ts";
 import { holdsResources } from "../facts/task.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER, UNKNOWN } from "./blockers.ts";
-import { CLAIM_AGENTS_MAX } from "./validate.ts";
 
 /** A task, an executor or a delivered offer. */
 export interface Occupant {

@@ -4,6 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { common, equals, NO_RESOURCES } from "../../resources/algebra.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -15,7 +16,6 @@ import { Fitter } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { waitingOf } from "./standing.ts";
-import { CLAIM_AGENTS_MAX } from "./validate.ts";
 
 /**
  * SOONEST takes the best openings. NOW leaves a hold only for room that is free already, because

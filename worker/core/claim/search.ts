@@ -1,5 +1,6 @@
 /** The walks over all agents, which stop when the turn's budget is spent and go on in the next. */
 
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
@@ -8,7 +9,6 @@ import { Fitter } from "./openings.ts";
 import { bestOf, neededBy, placeClaim, scoredOpenings } from "./place.ts";
 import { release, reshapeSoon, setObstacle } from "./plans.ts";
 import { overLimit } from "./quota.ts";
-import { CLAIM_AGENTS_MAX } from "./validate.ts";
 
 /** So many claims hold at once. */
 export const HOLDING_MAX = 16;

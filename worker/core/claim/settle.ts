@@ -9,6 +9,7 @@ import { isEmpty } from "../../resources/algebra.ts";
 import { topRole } from "../../resources/roles.ts";
 import { prepareAllocation } from "../allocator/allocate.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import { ClaimAgenda } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import { ALLOCATION_WORK_PER_TURN } from "../state/constants.ts";
@@ -27,7 +28,6 @@ import { release, setObstacle } from "./plans.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { HOLDING_MAX, nextToScan, scan, survey } from "./search.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
-import { CLAIM_AGENTS_MAX } from "./validate.ts";
 
 const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
 /** While maintenance is scheduled, its windows come nearer and end without any Change. */
@@ -164,7 +164,7 @@ class Planner {
     claims.shapeDueMs = tables.machine.size > 0 ? nowMs + MAINTENANCE_REVIEW_MS : undefined;
   }
 
-  /** Orders the line, and ends the holds of claims that have left it or no longer fit into quota. */
+  /** Orders the line, and ends the holds of claims that have left it or exceed a quota. */
   #order(): void {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
     const before = this.#holders();

@@ -21,7 +21,6 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { common } from "../../resources/algebra.ts";
 import { pooled } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { backfillRefusal } from "../claim/backfill.ts";
 import { authorInRole } from "../facts/authors.ts";
 import { hasCapability } from "../facts/framework.ts";
 import { noteAnswer, type Pool } from "../offer/offer.ts";
@@ -33,6 +32,7 @@ import {
   refuseMs,
 } from "../offer/refuse.ts";
 import { malformedOperation, performOperation, refuseOperation } from "../operation/perform.ts";
+import { backfillRefusal } from "../request/terms.ts";
 import { auditRefusal } from "../state/audit-log.ts";
 import { count, countFor } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";

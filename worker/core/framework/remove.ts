@@ -2,11 +2,11 @@
 
 import type { FrameworkId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
-import { dropRequests } from "../claim/request.ts";
 import { withdrawOffers } from "../offer/offer.ts";
 import { dropFilters } from "../offer/refuse.ts";
 import { endOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
+import { dropRequests } from "../request/request.ts";
 import {
   COMPLETED_FRAMEWORKS_LENGTH_MAX,
   COMPLETED_FRAMEWORKS_MAX,

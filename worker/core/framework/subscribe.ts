@@ -18,7 +18,6 @@ import { isTenant } from "../../api/identity.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok } from "../../std/result.ts";
-import { dropClaims } from "../claim/request.ts";
 import {
   type FrameworkRequest,
   frameworkFacts,
@@ -31,6 +30,7 @@ import { rescindOffer, withdrawOffers } from "../offer/offer.ts";
 import { dropAllFilters, dropFilters, liftFilters } from "../offer/refuse.ts";
 import { resendOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
+import { dropClaims } from "../request/request.ts";
 import { auditRefusal } from "../state/audit-log.ts";
 import { HEARTBEAT_INTERVAL_MS } from "../state/constants.ts";
 import { count, countFor } from "../state/counters.ts";

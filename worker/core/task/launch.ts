@@ -14,12 +14,12 @@ import { describeResourceError, parseResources } from "../../resources/parse.ts"
 import type { Resources } from "../../resources/resource.ts";
 import { covers, notShared } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { termsOf } from "../claim/terms.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import { confinementOfLaunch } from "../facts/isolation.ts";
 import { shownState } from "../facts/task.ts";
 import type { Pool } from "../offer/offer.ts";
 import { enqueueNumbered } from "../relay/commands.ts";
+import { termsOf } from "../request/terms.ts";
 import { auditRefusal } from "../state/audit-log.ts";
 import { countTask } from "../state/counters.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";

@@ -1,4 +1,4 @@
-/** The terms of a task, as its row keeps them. */
+/** The terms of a task, as its row keeps them, and what a backfill offer demands of them. */
 
 import { healthChecksOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -33,4 +33,29 @@ export function termsOf(
 
 export function limitMsOf({ max_completion_time: limit }: mesos.TaskInfo): number | undefined {
   return limit && Math.ceil(Number(limit.nanoseconds) / 1e6);
+}
+
+/** Why the operation may not use a backfill offer, if it may not. */
+export function backfillRefusal(
+  operation: mesos.OfferOperation,
+  { nowMs, untilMs }: { readonly nowMs: number; readonly untilMs: number },
+): string | undefined {
+  const { type, launch, launch_group: group } = operation;
+  if (type !== "LAUNCH" && type !== "LAUNCH_GROUP")
+    return `A backfill offer can only launch tasks; use an ordinary offer for ${type}`;
+  const tasks = (type === "LAUNCH" ? launch?.task_infos : group?.task_group.tasks) ?? [];
+  if (type === "LAUNCH" ? tasks.some((it) => it.executor) : group?.executor.type !== "DEFAULT")
+    return "A backfill offer cannot launch a custom executor, which enforces no time limit; use an ordinary offer";
+  const late = tasks.find(
+    (task) => nowMs + (limitMsOf(task) ?? Number.POSITIVE_INFINITY) > untilMs,
+  );
+  if (late === undefined) return undefined;
+  const limitMs = limitMsOf(late);
+  const has = limitMs === undefined ? "no time limit" : `a time limit of ${limitMs / 1_000} s`;
+  const leftSeconds = Math.max(0, Math.floor((untilMs - nowMs) / 1_000));
+  return (
+    `Task '${late.task_id.value}' has ${has}, ` +
+    `but the resources of this backfill offer are needed in ${leftSeconds} s; ` +
+    "set a shorter max_completion_time, or use an ordinary offer"
+  );
 }
