@@ -7,7 +7,6 @@ import { REQUEST_BYTES } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Peers } from "../../sdk/placement/constraints.ts";
 import type { Failures } from "../../sdk/placement/failures.ts";
-import type { Needs } from "../../sdk/placement/needs.ts";
 import type { OfferPool } from "../../sdk/placement/offer-pool.ts";
 import type { Placement, Placer } from "../../sdk/placement/placer.ts";
 import type { Verdict } from "../../sdk/placement/reasons.ts";
@@ -43,8 +42,6 @@ export interface LaunchRequest {
   /** The item's own instances, to spread over. Without it, items of equal needs spread together. */
   readonly peers?: Peers;
   readonly failures?: Omit<Failures, "agents"> | undefined;
-  /** When it began to wait. A packed item waits briefly for the offer of a fuller agent. */
-  readonly sinceMs?: number | undefined;
   /** Stores the launch of the next instance. `gang`: all placements, if they start together. */
   launch(placement: Placement, frameworkId: string, gang?: readonly Placement[]): PreparedLaunch;
 }
@@ -87,7 +84,7 @@ export function launchQueue<Item>(
       const request = queue.request(item);
       if (request === undefined) return true;
       if (request.peers || request.failures || !search?.isShared)
-        search = newSearch(session, pool, needs, request);
+        search = newSearch(session, pool, pending, request);
       searches.set(size, search);
       const frameworkId = defined(session.frameworkId, "offers come with a subscription");
       const gang = pending.together ? (search.placer.all(request.count) ?? []) : undefined;
@@ -132,10 +129,10 @@ function endsInTime({ limitSeconds = Infinity }: Pending, { nowMs, untilMs }: Op
 function newSearch(
   session: Session,
   pool: OfferPool<Author>,
-  needs: Needs,
+  { needs, sinceMs }: Pending,
   request: LaunchRequest,
 ): Search {
-  const { peers, sinceMs } = request;
+  const { peers } = request;
   const failures = request.failures && { ...request.failures, agents: session.recentAgents() };
   const record = ({ misfit }: Verdict) => {
     if (misfit?.isMomentary) search.hasPostponed = true;

@@ -64,7 +64,6 @@ function requestOf({ state, nowMs, newSecret }: RunsTurn, run: RunRow): LaunchRe
   let members: Members | undefined;
   return {
     count,
-    sinceMs: run.createdMs,
     peers: { instances: run.instances, spread },
     failures: run.failedOn,
     launch(placement, frameworkId, gang) {
