@@ -200,6 +200,10 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   await jobs.graph("child", { due });
   await jobs.delete("child");
   for (const { id } of [started, waiting]) await runs.get(id);
+  await runs.queue();
+  await runs.instances(started.id);
+  await runs.kill(waiting.id);
+  await runs.retry(waiting.id);
   await runs.kill(waiting.id);
   await runs.list({ limit: 1 });
   await readRecords();

@@ -1,3 +1,4 @@
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { CommandExit, defineCommand, fail } from "../../toolkit/command.ts";
 import { untilInterrupted } from "../../toolkit/log-view.ts";
 import { logChoice, logFlags, showLogsOf } from "../logs.ts";
@@ -25,9 +26,10 @@ Exits with 0 if all output was shown, 1 if not, and 130 after Ctrl-C.`,
   run: async (values, context) => {
     const { failed, instance } = values;
     const choice = logChoice(values, context);
+    const isPlain = !failed && instance === undefined;
     const word = runOperand(context);
     const id = await idOf(context, word).catch((error: unknown) => {
-      if (error instanceof CommandExit && !failed && instance === undefined) return undefined;
+      if (error instanceof CommandExit && isPlain) return undefined;
       throw error;
     });
     // It may be a task, or an attached run that bypassed the queue.
@@ -39,6 +41,11 @@ Exits with 0 if all output was shown, 1 if not, and 130 after Ctrl-C.`,
     }
     return untilInterrupted(context, (signal) =>
       printOutput(context, id, { ...choice, failed, instance }, signal),
-    );
+    ).catch((error: unknown) => {
+      // A cluster of an earlier release cannot list instances.
+      if (SchedulerError.is(error, "NOT_FOUND") && isPlain)
+        return showLogsOf(context, word, choice);
+      throw error;
+    });
   },
 });
