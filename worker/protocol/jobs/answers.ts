@@ -53,18 +53,29 @@ export interface JobRun {
   readonly started?: Time | undefined;
   /** Absent while it waits or runs. */
   readonly ended?: Time | undefined;
-  /** Of the last attempt. */
+  /** Of the last attempt, or of the first instance that failed. */
   readonly exit_code?: number | undefined;
   /** Why it waits, has failed, or was killed or skipped. */
   readonly why?: string | undefined;
   readonly input?: RunInput | undefined;
+  /** Set if the job has `instances` or `each`, once the run has its turn. */
+  readonly instances?: InstanceCounts | undefined;
   /** Oldest first. */
   readonly attempts: readonly JobAttempt[];
+}
+
+export interface InstanceCounts {
+  readonly total: number;
+  readonly succeeded: number;
+  readonly failed: number;
+  readonly killed: number;
 }
 
 export interface JobAttempt {
   /** From 0. */
   readonly number: number;
+  /** From 1. Set if the run has `instances`. */
+  readonly instance?: number | undefined;
   readonly task_id: string;
   readonly framework_id?: string | undefined;
   readonly state: TaskState;

@@ -12,11 +12,16 @@ interface AttemptName {
   readonly name: string;
   readonly dueMs: number;
   readonly attempt: number;
+  /** Only in a run with several instances. */
+  readonly instance?: number;
 }
 
 export function parseTaskId(id: string): AttemptName | undefined {
-  const [, due, attempt, name] = /^ct:(\d{1,15}):(\d{1,9}):([\w.-]+):/.exec(id) ?? [];
-  return name === undefined ? undefined : { name, dueMs: Number(due), attempt: Number(attempt) };
+  const [, due, attempt, name, instance] =
+    /^ct:(\d{1,15}):(\d{1,9}):([\w.-]+):(?:(\d{1,6}):)?/.exec(id) ?? [];
+  if (name === undefined) return undefined;
+  const named = { name, dueMs: Number(due), attempt: Number(attempt) };
+  return instance === undefined ? named : { ...named, instance: Number(instance) };
 }
 
 /** The job, due time and attempt that launched a task. */

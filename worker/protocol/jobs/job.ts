@@ -140,7 +140,10 @@ export interface Job extends TaskFields {
   readonly retries: number;
   /** The delay between attempts. */
   readonly backoff: Backoff;
-  /** The time limit for each attempt. With it, an unreachable machine cannot block the job. */
+  /**
+   * The time limit for each attempt. With it, an unreachable machine cannot block the job, and a
+   * run can use resources that are held for a larger one (backfill).
+   */
   readonly timeLimitSeconds?: number | undefined;
   /** A run that has not started this long after its scheduled time is skipped. */
   readonly startDeadlineSeconds?: number | undefined;
@@ -152,6 +155,34 @@ export interface Job extends TaskFields {
   readonly pauseAfterFailures?: number | undefined;
   /** Its runs are placed before those of other jobs. Default: false. */
   readonly highPriority: boolean;
+  /**
+   * Within a role, runs with a higher priority start first, after those with `highPriority`. It
+   * never stops a running task. -1,000,000 to 1,000,000. Default: 0.
+   */
+  readonly priority?: number | undefined;
+  /**
+   * Whether a preempted attempt returns to the queue, without using a retry. With `false`, it fails
+   * for good instead. Default: true.
+   */
+  readonly requeue?: boolean | undefined;
+  /**
+   * `spread` distributes tasks over zones and hosts. `pack` fills the busiest agents first, so that
+   * whole agents stay free. Default: `spread`.
+   */
+  readonly placement?: "spread" | "pack" | undefined;
+  /**
+   * How many copies of the task each run starts, up to 100,000. Each gets its number, from 1, as
+   * `RIMROCK_RUN_INSTANCE`, and has its own retries. The run succeeds when all of them have.
+   * Default: 1, or the length of `each`.
+   */
+  readonly instances?: number | undefined;
+  /** One parameter for each instance, which gets it as `RIMROCK_RUN_PARAMETER`. */
+  readonly each?: readonly string[] | undefined;
+  /**
+   * The most instances of one run that run or wait for a retry at the same time. Default: as many
+   * as fit, up to 1,000.
+   */
+  readonly parallel?: number | undefined;
   /** Its children treat a failed run as a success. Default: false. */
   readonly softError: boolean;
   /** Set by Chronos' API. */

@@ -21,6 +21,10 @@ With several --after jobs, "--when all" runs the job once all of them have succe
 same scheduled time, and "any" once one has. "each" runs the job once every one of them has
 succeeded since the job last started, which suits parent jobs with different schedules.
 
+With --instances or --each, each run starts several tasks, and succeeds when all of them have.
+They get RIMROCK_RUN_INSTANCE (from 1) and RIMROCK_RUN_PARAMETER (their line of the --each
+file, which is read once, now). --retries and --limit apply to each instance.
+
 A file defines a job or a list of jobs. It can be YAML, JSON, or a TypeScript or JavaScript
 module, which is executed to get its default export. Use - to read standard input. If any job
 is invalid, none are saved. Replacing a job keeps its history, and a paused job stays paused.`,
@@ -38,7 +42,8 @@ is invalid, none are saved. Replacing a job keeps its history, and a paused job 
     if (args.length === 0 && (values.cmd ?? values.image) === undefined) {
       const [flag] =
         Object.entries(values).find(
-          ([key, value]) => key in definitionFlags && [value ?? []].flat().length > 0,
+          ([key, value]) =>
+            key in definitionFlags && value !== false && [value ?? []].flat().length > 0,
         ) ?? [];
       if (flag) failUsage(`--${flag} needs a command after --, or --cmd; ${USAGE}`);
       if (/^\w[\w-]*$/.test(name) && !existsSync(name))
@@ -49,7 +54,7 @@ is invalid, none are saved. Replacing a job keeps its history, and a paused job 
     if (args.length > 0 && values.cmd !== undefined) failUsage("use --cmd or -- COMMAND, not both");
     if (args.length === 1 && /\s/.test(args.join()) && !values.image)
       failUsage("the command after -- runs without a shell; use --cmd for a shell command line");
-    const json = JSON.stringify({ name, args, ...definitionOf(values) });
+    const json = JSON.stringify({ name, args, ...(await definitionOf(values, context)) });
     return await saveJobs(context, values, json, (updated) =>
       updated.map((each) => `This replaces the job ${each}.`),
     );

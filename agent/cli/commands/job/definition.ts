@@ -7,12 +7,21 @@ import {
   parentRules,
   scheduleOf,
 } from "../../../../worker/protocol/jobs/job.ts";
-import { type Flags, type FlagValues, failUsage, orFail } from "../../toolkit/command.ts";
+import {
+  type CommandContext,
+  type Flags,
+  type FlagValues,
+  failUsage,
+  orFail,
+} from "../../toolkit/command.ts";
 import { parseEach } from "../../toolkit/parse.ts";
 import { imageOf, pairs, readFiles, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
+import { queueFlags, queueSettings } from "../run/queue-flags.ts";
 
 type Fields = Omit<JobDefinition, "name">;
+
+const placements = ["spread", "pack"] as const;
 
 function duration(help: string) {
   return { kind: "duration", placeholder: "TIME", minimum: 1, help } as const;
@@ -48,7 +57,8 @@ export const settingFlags = {
     minimum: 0,
   },
   backoff: duration("delay before the first retry; doubles each time"),
-  "time-limit": duration("kill an attempt that runs longer than this"),
+  "time-limit": duration("kill an attempt that runs longer than this; allows backfill"),
+  limit: duration("the same as --time-limit"),
   "start-deadline": duration("skip a run that cannot start within this time"),
 } as const satisfies Flags;
 
@@ -66,17 +76,37 @@ export const definitionFlags = {
     help: "declare a parameter, which job run -p can set",
   },
   description: { kind: "text", placeholder: "TEXT", help: "description of the job" },
+  instances: { ...queueFlags.instances, help: "number of copies of the task in each run" },
+  each: queueFlags.each,
+  parallel: queueFlags.parallel,
+  priority: queueFlags.priority,
+  "no-requeue": {
+    kind: "switch",
+    help: "let a preempted attempt fail instead of queuing it again",
+  },
+  placement: choice(placements, "spread tasks over agents, or pack them onto few"),
   ...settingFlags,
 } as const satisfies Flags;
 
-export function definitionOf(values: FlagValues<typeof definitionFlags>): Fields {
+export async function definitionOf(
+  values: FlagValues<typeof definitionFlags>,
+  context: CommandContext,
+): Promise<Fields> {
   const { schedule, zone, after, hours, cmd, description } = values;
   if (zone !== undefined && (schedule ?? hours) === undefined)
     failUsage("--zone needs --schedule or --hours");
   if (values.when && after.length === 0) failUsage("--when needs --after");
   const [from, to] = hours?.split(/-(.*)/) ?? [];
   const parameters = values.param.map((text) => text.split(/=(.*)/s));
+  const queued = await queueSettings({ ...values, array: undefined }, context);
+  const { instances, each, parallel, priority, requeue } = queued;
   return {
+    instances: each ? undefined : instances,
+    each,
+    parallel,
+    priority,
+    requeue,
+    placement: placements.find((rule) => rule === values.placement),
     description,
     cmd,
     schedule: schedule === undefined ? undefined : { ...scheduleOf(schedule), zone },
@@ -89,7 +119,9 @@ export function definitionOf(values: FlagValues<typeof definitionFlags>): Fields
 }
 
 export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
-  const { cpus, mem, disk, role, user, agent, retries, backoff } = values;
+  const { cpus, mem, disk, role, user, agent, retries, backoff, limit } = values;
+  if (limit !== undefined && values["time-limit"] !== undefined)
+    failUsage("--limit and --time-limit are the same setting; use only one");
   const seconds = (ms: number | undefined) => ms && ms / 1_000;
   const places = [
     ...(agent === undefined ? [] : [["hostname", agent]]),
@@ -107,7 +139,7 @@ export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
     overlap: overlapPolicies.find((policy) => policy === values.overlap),
     retries,
     backoff: backoff ? { seconds: seconds(backoff) } : undefined,
-    timeLimitSeconds: seconds(values["time-limit"]),
+    timeLimitSeconds: seconds(limit ?? values["time-limit"]),
     startDeadlineSeconds: seconds(values["start-deadline"]),
   };
 }

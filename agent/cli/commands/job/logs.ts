@@ -10,10 +10,17 @@ export const logs = defineCommand({
   name: "job logs",
   summary: "Show the logs of a job's run",
   description: `Shows stdout and stderr of the run scheduled for TIME (default: the latest run that started).
-With -f, follows the run until it finishes, including retries.`,
+With -f, follows the run until it finishes, including retries. For a run with several
+instances, it shows one attempt at a time; the history keeps 20 of them, failures first.`,
   flags: {
     ...logFlags,
     failed: { kind: "switch", help: "show the latest failed run" },
+    instance: {
+      kind: "integer",
+      placeholder: "N",
+      help: "show this instance of the run, counting from 1",
+      minimum: 1,
+    },
     attempt: {
       kind: "integer",
       placeholder: "N",
@@ -27,14 +34,15 @@ With -f, follows the run until it finishes, including retries.`,
     const choice = logChoice(values, context);
     const run = await chosenRun(context, values);
     return await waitFor(context, undefined, async (waiting) => {
-      if (values.follow && !run.ended && values.attempt === undefined)
+      if (values.follow && !run.ended && (values.attempt ?? values.instance) === undefined)
         return await followOutput(waiting, run, choice);
       if (run.attempts.length === 0)
         fail(printable(`the run scheduled for ${run.due} has no logs. ${run.why ?? ""}`));
+      const attempts = attemptsOf(run, values);
       const attempt =
-        run.attempts.findLast(({ number }) => number === (values.attempt ?? number)) ??
+        attempts.findLast(({ number }) => number === (values.attempt ?? number)) ??
         fail(
-          `the run has no attempt ${values.attempt}; set --attempt to one of: ${run.attempts.map(({ number }) => number).join(", ")}`,
+          `the run has no attempt ${values.attempt}; set --attempt to one of: ${attempts.map(({ number }) => number).join(", ")}`,
         );
       const hasFailed = attempt.ended !== undefined && attempt.state !== "TASK_FINISHED";
       if (hasFailed) warn(context, failureOf(run, attempt));
@@ -43,6 +51,25 @@ With -f, follows the run until it finishes, including retries.`,
     });
   },
 });
+
+/** Unless one is asked for, the instances that have failed come before the others. */
+function attemptsOf(
+  { attempts, instances, state }: JobRun,
+  { instance, attempt }: { readonly instance?: number; readonly attempt?: number },
+): readonly JobAttempt[] {
+  if (instance === undefined) {
+    const lastOfEach = new Map(attempts.map((each) => [each.instance, each]));
+    const failed = [...lastOfEach.values()].filter((each) => each.state !== "TASK_FINISHED");
+    const showsFailure = instances && state === "failed" && attempt === undefined;
+    return showsFailure && failed.length > 0 ? failed : attempts;
+  }
+  const own = attempts.filter((each) => (each.instance ?? 1) === instance);
+  const known = [...new Set(attempts.map((each) => each.instance ?? 1))].sort((a, b) => a - b);
+  if (own.length > 0) return own;
+  return fail(
+    `the run's history has no attempt of instance ${instance}; set --instance to one of: ${known.join(", ")}`,
+  );
+}
 
 async function chosenRun(
   context: CommandContext,
@@ -88,10 +115,10 @@ export async function followOutput(
 
 function failureOf(
   { due }: JobRun,
-  { number, hostname, state, message = state }: JobAttempt,
+  { number, instance, hostname, state, message = state }: JobAttempt,
 ): string {
   return printable(
-    `attempt ${number} of the run scheduled for ${due} failed on ${hostname}: ${message}`,
+    `attempt ${number}${instance ? ` (instance ${instance})` : ""} of the run scheduled for ${due} failed on ${hostname}: ${message}`,
   );
 }
 

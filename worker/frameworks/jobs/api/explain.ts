@@ -12,12 +12,24 @@ const USUAL_WAIT_MS = 1_000;
 export async function explainJob(explainer: Explainer<JobsVisit>, job: JobRow): Promise<ListedJob> {
   const state = explainer.context.state();
   const listed = listedJob(state, job);
-  return { ...listed, why: (await ask(explainer, state.liveRunsOf(job.name)[0])) ?? listed.why };
+  return { ...listed, why: await explained(explainer, state.liveRunsOf(job.name)[0], listed.why) };
 }
 
 export async function explainRun(explainer: Explainer<JobsVisit>, run: Run): Promise<JobRun> {
   const shown = shownRun(explainer.context.state(), run);
-  return { ...shown, why: (await ask(explainer, run)) ?? shown.why };
+  return { ...shown, why: await explained(explainer, run, shown.why) };
+}
+
+async function explained(
+  explainer: Explainer<JobsVisit>,
+  run: Run | undefined,
+  why: string | undefined,
+): Promise<string | undefined> {
+  if (run?.progress === undefined) return (await ask(explainer, run)) ?? why;
+  const instances = explainer.context.state().instancesOf(run);
+  const pending = instances.find((it) => it.state === "WAITING" && it.wait.for === "OFFER");
+  const reason = await ask(explainer, pending);
+  return reason === undefined ? why : `${why} ${reason}`;
 }
 
 function ask(explainer: Explainer<JobsVisit>, run: Run | undefined): Promise<string> | undefined {

@@ -24,7 +24,7 @@ import { findJob, findRun, graphOf, historyOf } from "../core/selectors.ts";
 import { previewOf } from "../model/preview.ts";
 import { type Asking, type JobsVisit, jobIn, jobNamed, runIn } from "./asking.ts";
 import { explainJob, explainRun } from "./explain.ts";
-import { RUN_STATES, timeOf } from "./shapes.ts";
+import { stateOfRun, timeOf } from "./shapes.ts";
 
 export async function oneJob(asking: Asking<"GET /jobs/job">): Promise<ShownJob> {
   const { env: visit } = asking;
@@ -67,7 +67,7 @@ async function historyPage(
   const { state, cursor, limit = DEFAULT_PAGE_SIZE } = filter;
   const range = { beforeMs: cursor, limit: state ? HISTORY_MAX + JOB_LIVE_MAX : limit + 1 };
   const rest = historyOf(visit.state(), job, range).filter(
-    (run) => state?.includes(RUN_STATES[run.state]) ?? true,
+    (run) => state?.includes(stateOfRun(run)) ?? true,
   );
   return {
     runs: await Promise.all(rest.slice(0, limit).map((run) => explainRun(explainer, run))),

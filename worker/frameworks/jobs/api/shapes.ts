@@ -8,12 +8,16 @@ import type {
   ListedJob,
 } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
+import { attemptsOf } from "../core/instances.ts";
+import { isAway } from "../core/lines.ts";
 import {
   type Alarm,
   type Attempt,
   type EndedRun,
   isLive,
+  isRunning,
   type JobRow,
+  type Progress,
   type Rules,
   type Run,
 } from "../core/rows.ts";
@@ -21,7 +25,7 @@ import { historyOf, whyAsleep, whyWaiting } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { wordsOf } from "../model/preview.ts";
 
-export const RUN_STATES: Readonly<Record<Run["state"], JobRunState>> = {
+const RUN_STATES: Readonly<Record<Run["state"], JobRunState>> = {
   WAITING: "waiting",
   RUNNING: "running",
   SUCCEEDED: "succeeded",
@@ -52,9 +56,13 @@ export function timeOf(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : new Date(ms).toISOString();
 }
 
+export function stateOfRun(run: Run): JobRunState {
+  return isRunning(run) ? "running" : RUN_STATES[run.state];
+}
+
 export function stateOf(state: State, job: JobRow): JobState {
   const live = state.liveRunsOf(job.name);
-  if (live.length > 0) return live.some((run) => run.state === "RUNNING") ? "running" : "waiting";
+  if (live.length > 0) return live.some(isRunning) ? "running" : "waiting";
   if (job.paused) return "paused";
   if (job.counters.errorsSinceLastSuccess > 0) return "failing";
   if (job.nextDueMs !== undefined) return "scheduled";
@@ -72,7 +80,7 @@ export function listedJob(state: State, job: JobRow): ListedJob {
   const { name, role, rules, counters, paused } = job;
   const { description, labels } = state.definitionOf(name);
   const live = state.liveRunsOf(name);
-  const waiting = live.filter((run) => run.state === "WAITING");
+  const waiting = live.filter((run) => !isRunning(run));
   const [last] = historyOf(state, job, { limit: 1 });
   return {
     name,
@@ -124,29 +132,46 @@ export function shownRun(state: State, run: Run): JobRun {
   const stretch = ended?.stretch;
   const due = timeOf(run.dueMs);
   // A restart keeps the earlier attempts, but they do not count towards its duration.
-  const own = run.attempts.filter(
+  const { progress } = run;
+  const attempts = attemptsOf(state, run);
+  const own = attempts.filter(
     ({ launchedMs }) => run.trigger !== "RESTART" || launchedMs >= run.readyMs,
   );
   return {
     job: run.name,
     due,
     span: stretch && { first: due, last: timeOf(stretch.lastDueMs), count: stretch.count },
-    state: RUN_STATES[run.state],
+    state: stateOfRun(run),
     cause: CAUSES[run.trigger],
     by: run.by,
     late: run.isLate ?? false,
-    started: own[0] && shownAttempt(own[0]).started,
+    started: timeOf(progress?.startedMs) ?? (own[0] && shownAttempt(own[0]).started),
     ended: timeOf(ended?.endedMs),
-    exit_code: own.at(-1)?.exitCode,
+    exit_code: progress ? exitCodeOfAll(run, progress) : own.at(-1)?.exitCode,
     why: whyOf(state, run),
     input: run.input,
-    attempts: run.attempts.map(shownAttempt),
+    instances: progress && {
+      total: progress.instances,
+      succeeded: progress.succeeded,
+      failed: progress.failed,
+      killed: progress.killed,
+    },
+    attempts: attempts.map(shownAttempt),
   };
+}
+
+function exitCodeOfAll(run: Run, { failure }: Progress): number | undefined {
+  if (isLive(run)) return undefined;
+  return run.state === "SUCCEEDED" ? 0 : failure?.exitCode;
 }
 
 function whyOf(state: State, run: Run): string | undefined {
   const last = run.attempts.at(-1);
-  if (run.state === "WAITING") return whyWaiting(state, run);
+  if (run.state === "WAITING") {
+    const away = state.instancesOf(run).find(isAway);
+    const why = whyWaiting(state, run);
+    return away ? `${why} ${whyOf(state, away)}` : why;
+  }
   if (run.state !== "RUNNING") return run.message;
   if (last?.state === "TASK_UNREACHABLE")
     return `Agent ${last.site.hostname} is unreachable. The run counts as running until the agent returns or is permanently removed with 'rimrock agent gone'.`;
@@ -160,6 +185,7 @@ function whyOf(state: State, run: Run): string | undefined {
 function shownAttempt(attempt: Attempt): JobAttempt {
   return {
     number: attempt.number,
+    instance: attempt.instance,
     task_id: attempt.taskId,
     framework_id: attempt.frameworkId,
     state: attempt.state,

@@ -1,6 +1,6 @@
 /** A job as Chronos answers it. */
 
-import type { JobRow } from "../core/rows.ts";
+import { isRunning, type JobRow } from "../core/rows.ts";
 import type { State } from "../core/state.ts";
 import { isUsedUp, shownSchedule } from "./schedule-text.ts";
 import { filesOf, settingsOf } from "./settings.ts";
@@ -49,7 +49,7 @@ export function statusOf({ counters }: JobRow): string {
 
 export function activityOf(state: State, { name }: JobRow): string {
   const runs = state.liveRunsOf(name);
-  const running = runs.filter((run) => run.state === "RUNNING").length;
+  const running = runs.filter(isRunning).length;
   if (running > 0) return `${running} running`;
   const isQueued = runs.some((run) => run.state === "WAITING" && run.wait.for !== "PARENTS");
   return isQueued ? "queued" : "idle";

@@ -20,11 +20,16 @@ export function withAttempt(run: RunningRun, fields: Partial<Attempt>): RunningR
   return { ...run, attempts: run.attempts.with(-1, { ...lastAttemptOf(run), ...fields }) };
 }
 
-/** The last attempt's task has ended for `reason`. */
+interface Cause {
+  readonly reason?: mesos.TaskStatus["reason"];
+  readonly isPreempted?: boolean;
+}
+
+/** The last attempt's task has ended. */
 export function concludeAttempt(
   turn: JobsTurn,
   run: RunningRun,
-  reason?: mesos.TaskStatus["reason"],
+  { reason, isPreempted }: Cause = {},
 ): void {
   const {
     state,
@@ -40,7 +45,11 @@ export function concludeAttempt(
     endRun(turn, run, { state: "SUCCEEDED" });
   } else if (run.stop && run.stop.cause !== "TIME_LIMIT")
     endRun(turn, run, { state: "KILLED", message: run.stop.message });
-  else if (reason === "REASON_RECONCILIATION" && awaitsReason(run)) putRun(turn, run);
+  else if (isPreempted && !run.stop && state !== "TASK_FINISHED") {
+    if (turn.state.definitionOf(run.name).requeue === false)
+      endRun(turn, run, { state: "FAILED", message });
+    else enqueue(turn, { ...run, wasPreempted: true });
+  } else if (reason === "REASON_RECONCILIATION" && awaitsReason(run)) putRun(turn, run);
   else if (run.isImported && isLost)
     endRun(turn, run, {
       state: "FAILED",

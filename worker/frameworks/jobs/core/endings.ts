@@ -3,6 +3,7 @@
 import { formatCount } from "../../../std/readable.ts";
 import { pause, raise, recover, runText } from "./alarms.ts";
 import { informChildren } from "./children.ts";
+import { closeInstances, endInstance, tendInstances } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { factsOf, putEnded, putRun } from "./lines.ts";
 import type { EndedRun, Ending, LiveRun, RunFacts, SkipReason, Stop } from "./rows.ts";
@@ -16,6 +17,14 @@ export function skip(turn: JobsTurn, run: RunFacts, reason: SkipReason, message:
 
 /** A run with a task ends when the task does. A person gives up a forgotten task at once. */
 export function stopRun(turn: JobsTurn, run: LiveRun, stop: Stop): void {
+  const { progress } = run;
+  if (progress) {
+    if (progress.stop?.cause !== "PERSON")
+      putRun(turn, { ...run, progress: { ...progress, stop } });
+    for (const instance of turn.state.instancesOf(run)) stopRun(turn, instance, stop);
+    if (turn.state.instancesOf(run).length === 0) tendInstances(turn, run);
+    return;
+  }
   const task = liveTaskOf(run);
   const isGivenUp = task?.state === "TASK_UNKNOWN" && stop.cause === "PERSON";
   if (run.state === "WAITING" || !task || isGivenUp)
@@ -25,6 +34,11 @@ export function stopRun(turn: JobsTurn, run: LiveRun, stop: Stop): void {
 
 export function endRun(turn: JobsTurn, run: RunFacts, ending: Ending): void {
   const { state, nowMs } = turn;
+  if (run.instance !== undefined) {
+    endInstance(turn, run, ending);
+    return;
+  }
+  if (run.progress) closeInstances(state, run);
   const line: EndedRun = { endedMs: nowMs, ...factsOf(run), ...ending };
   putEnded(state, line);
   const { name, rules } = state.job(run.name);

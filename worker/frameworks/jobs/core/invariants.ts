@@ -76,6 +76,14 @@ function checkRun(state: State, run: LiveRun): void {
     run.attempts.every((each) => each === task || isFinal(each.state)),
     `${key} has one task at a time`,
   );
+  const { name, dueMs, instance, progress } = run;
+  if (instance) assert(state.runs.has(runKey({ name, dueMs })), `${key} belongs to a live run`);
+  if (progress) {
+    const { opened, succeeded, failed, killed } = progress;
+    const live = state.instancesOf(run).length;
+    assert(live > 0, `${key} has an instance to wait for`);
+    assert(opened === live + succeeded + failed + killed, `${key} counts each instance once`);
+  }
   if (task) assert(state.session.ledger.has(task.taskId), `the ledger has the task of ${key}`);
   if (run.state !== "WAITING" || run.wait.for !== "PARENTS" || !run.wait.isChecked) return;
   const parents = state.parentsOf(run.name).flatMap((name) => parentOf(state, job, name) ?? []);

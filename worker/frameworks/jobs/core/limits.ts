@@ -13,6 +13,9 @@ export const HISTORY_MIN = 20;
 export const ATTEMPTS_MAX = 20;
 /** Runs of one job that wait or run. */
 export const JOB_LIVE_MAX = 1_000;
+/** The instances of one run that have rows, and how many of those may be pending. */
+export const INSTANCES_LIVE_MAX = 1_000;
+export const INSTANCES_PENDING_MAX = 100;
 /** Runs of all jobs. From here on, the due times of a principal without room wait for a while. */
 export const LIVE_MAX = shareOf("scheduledRuns");
 export const CROWDED_WAIT_MS = 15 * 60_000;

@@ -10,6 +10,7 @@ import {
   awaitsParents,
   awaitsReason,
   type EndedRun,
+  hasTried,
   isSkippable,
   type JobRow,
   type LiveFacts,
@@ -48,7 +49,8 @@ export function newRun(state: State, seed: Seed): WaitingRun {
 export function reopen({ state, nowMs }: JobsTurn, line: EndedRun): WaitingRun {
   state.history.delete(runKey(line));
   state.changeJob(line.name, { lines: state.job(line.name).lines - 1 });
-  return { ...newRun(state, { ...line, readyMs: nowMs, isLate: undefined }), isQueued: true };
+  const seed = { ...line, readyMs: nowMs, isLate: undefined, progress: undefined };
+  return { ...newRun(state, seed), isQueued: true };
 }
 
 /** A name for a run that no schedule gave: about now, and not that of any other run. */
@@ -89,8 +91,7 @@ type Moment = "late" | "long" | "limit" | "abandon" | "deadline" | "missed" | "r
 export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, number | undefined>> {
   if (awaitsParents(run)) return {};
   const task = run.state === "RUNNING" ? lastAttemptOf(run) : undefined;
-  const hasStarted =
-    run.failures + run.losses > 0 || (task?.startedMs ?? task?.endedMs) !== undefined;
+  const hasStarted = hasTried(run) || (task?.startedMs ?? task?.endedMs) !== undefined;
   const late =
     run.isLate || hasStarted ? undefined : after(run.expectedMs, rules.alarms.lateSeconds);
   if (run.state === "RUNNING") {
@@ -133,10 +134,13 @@ export function forgetOldest(state: State, name: string, limit: number): readonl
 
 export function factsOf(run: RunFacts): RunFacts {
   const { name, dueMs, trigger, by, input, request, readyMs, isLate, launches, attempts } = run;
-  return { name, dueMs, trigger, by, input, request, readyMs, isLate, launches, attempts };
+  const facts = { name, dueMs, trigger, by, input, request, readyMs, isLate, launches, attempts };
+  const { instance, progress } = run;
+  return { ...facts, ...(instance && { instance }), ...(progress && { progress }) };
 }
 
 export function liveFactsOf(run: LiveFacts): LiveFacts {
   const { seq, role, failures, losses, expectedMs, isQueued, traceparent } = run;
-  return { ...factsOf(run), seq, role, failures, losses, expectedMs, isQueued, traceparent };
+  const facts = { ...factsOf(run), seq, role, failures, losses, expectedMs, isQueued, traceparent };
+  return run.wasPreempted ? { ...facts, wasPreempted: true } : facts;
 }

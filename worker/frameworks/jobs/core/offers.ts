@@ -1,4 +1,4 @@
-/** Launches waiting runs by priority, then by due time. */
+/** Launches waiting runs by priority, then by due time. A preempted one thus keeps its place. */
 
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
@@ -9,11 +9,12 @@ import { launchQueue, type PreparedLaunch } from "../../core/queue.ts";
 import { inTrace } from "../../core/rights.ts";
 import { parseTaskId, taskOf } from "../model/launch.ts";
 import { after } from "./alarms.ts";
+import { countLaunch } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { ATTEMPTS_MAX } from "./limits.ts";
 import { liveFactsOf, putRun } from "./lines.ts";
 import { clearForLaunch } from "./queue.ts";
-import type { Attempt, RunName, Wait, WaitingRun } from "./rows.ts";
+import { type Attempt, type RunName, runKey, type Wait, type WaitingRun } from "./rows.ts";
 import type { State } from "./state.ts";
 import { notedIfLate } from "./timers.ts";
 
@@ -27,6 +28,7 @@ export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
       const { failedOn } = state.job(run.name);
       return {
         count: 1,
+        sinceMs,
         failures: failedOn && { launches: failedOn.launches, sinceMs },
         launch: (placement, id) => launch(turn, notedIfLate(turn, run), placement, id),
       };
@@ -78,9 +80,15 @@ function queueOf({ queues, runs }: State, roles: readonly string[]): readonly Qu
     .sort(
       (a, b) =>
         Number(b.wait.highPriority) - Number(a.wait.highPriority) ||
+        (b.wait.priority ?? 0) - (a.wait.priority ?? 0) ||
         a.run.dueMs - b.run.dueMs ||
         a.run.seq - b.run.seq,
     );
+}
+
+function instanceOf(state: State, { name, dueMs, launches }: WaitingRun, number: number) {
+  const parameter = state.parameters.get(runKey({ name, dueMs }))?.[number - 1];
+  return { number, attempt: launches, parameter };
 }
 
 function launch(
@@ -94,13 +102,16 @@ function launch(
   const { author, bytes } = state.job(name);
   const job = state.definitionOf(name);
   const namesakes = state.straysOf(name).filter((stray) => stray.dueMs === dueMs);
-  const number = Math.max(
+  const least = Math.max(
     run.launches,
     ...namesakes.map(({ taskId }) => (parseTaskId(taskId)?.attempt ?? 0) + 1),
   );
-  const task = taskOf(job, placement, { frameworkId, dueMs, attempt: number, input });
+  const instance = run.instance === undefined ? undefined : instanceOf(state, run, run.instance);
+  const number = instance ? countLaunch(turn, run, least) : least;
+  const task = taskOf(job, placement, { frameworkId, dueMs, attempt: number, input, instance });
   const attempt: Attempt = {
     number,
+    ...(instance && { instance: instance.number }),
     taskId: task.task_id.value,
     frameworkId,
     site: { ...placement.site, attributes: {} },
@@ -110,7 +121,7 @@ function launch(
   putRun(turn, {
     ...liveFactsOf(run),
     state: "RUNNING",
-    launches: number + 1,
+    launches: (instance?.attempt ?? number) + 1,
     attempts: [...run.attempts, attempt].slice(-ATTEMPTS_MAX),
     mayHaveRun: false,
     reportsResult: job.chronos?.reportsResult,

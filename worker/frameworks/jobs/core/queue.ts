@@ -7,6 +7,7 @@ import { needsFor } from "../../core/tenants.ts";
 import { nextAllowedMs } from "../model/allowed-hours.ts";
 import { runText } from "./alarms.ts";
 import { skip, stopRun } from "./endings.ts";
+import { openInstances, tendInstances } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { BACKLOG_RUNS, IMPORT_WAIT_MS, JOB_LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
 import { putWaiting, timesOf } from "./lines.ts";
@@ -18,6 +19,7 @@ import {
   type LiveFacts,
   type LiveRun,
   type RunFacts,
+  runKey,
   type WaitingRun,
 } from "./rows.ts";
 import type { State } from "./state.ts";
@@ -75,35 +77,47 @@ export function enqueue(turn: JobsTurn, run: LiveFacts): void {
 export function tendJob(turn: JobsTurn, name: string): void {
   const { state } = turn;
   if (state.liveCountOf(name) === 0) return;
-  const { rules, paused, role } = state.job(name);
+  const { rules, paused } = state.job(name);
   if (paused)
     for (const run of state.liveRunsOf(name).filter(isSkippable))
       skip(turn, run, "PAUSED", paused.message);
+  for (const run of state.liveRunsOf(name)) if (run.progress) tendInstances(turn, run);
   const runs = state.liveRunsOf(name);
   let isTaken = runs.some(hasTurn) || state.straysOf(name).length > 0;
   for (const run of runs) {
     if (isTaken && rules.overlap !== "allow") return;
     if (run.state !== "WAITING" || run.wait.for !== "EARLIER_RUN") continue;
     if (skipIfOverdue(turn, run) || holdForTime(turn, run)) continue;
-    const needs = needsFor(state.job(name).author, state.needsOf(name));
-    putWaiting(turn, run, {
-      for: "OFFER",
-      needs,
-      highPriority: rules.highPriority,
-      sinceMs: turn.nowMs,
-      limitSeconds: state.definitionOf(name).timeLimitSeconds,
-    });
-    state.session.revive(role);
+    // A run that began with one task ends with one.
+    if (rules.instances === undefined || hasBegun(run)) askForOffer(turn, run);
+    else openInstances(turn, run, rules.instances);
     isTaken = true;
   }
+}
+
+export function askForOffer(turn: JobsTurn, run: WaitingRun): void {
+  const { state, nowMs } = turn;
+  const { name, role, author, rules } = state.job(run.name);
+  putWaiting(turn, run, {
+    for: "OFFER",
+    needs: needsFor(author, state.needsOf(name)),
+    highPriority: rules.highPriority,
+    priority: rules.priority,
+    sinceMs: nowMs,
+    limitSeconds: state.timeLimitOf(name),
+  });
+  state.session.revive(role);
 }
 
 /** The last look before a launch. If it returns false, the run no longer waits for an offer. */
 export function clearForLaunch(turn: JobsTurn, run: WaitingRun): boolean {
   const { state } = turn;
-  if (skipIfOverdue(turn, run) || holdForTime(turn, run)) return false;
-  if (state.job(run.name).rules.overlap === "allow" || state.straysOf(run.name).length === 0)
-    return true;
+  const { name, dueMs, instance } = run;
+  const whole = instance === undefined ? run : state.runs.get(runKey({ name, dueMs }));
+  if (whole?.state !== "WAITING" || skipIfOverdue(turn, whole) || holdForTime(turn, run))
+    return false;
+  const mayOverlap = run.instance !== undefined || state.job(run.name).rules.overlap === "allow";
+  if (mayOverlap || state.straysOf(run.name).length === 0) return true;
   enqueue(turn, run);
   return false;
 }
@@ -118,7 +132,7 @@ export function skipIfOverdue(turn: JobsTurn, run: WaitingRun): boolean {
 }
 
 export function hasTurn(run: LiveRun): boolean {
-  return run.state === "RUNNING" || run.wait.for === "OFFER" || run.wait.for === "RETRY";
+  return run.state === "RUNNING" || ["OFFER", "RETRY", "INSTANCES"].includes(run.wait.for);
 }
 
 /** Skips the earlier runs that could not start, in favour of this one. */

@@ -24,8 +24,14 @@ export type Rules = Pick<
   | "alarms"
   | "pauseAfterFailures"
   | "highPriority"
+  | "priority"
+  | "timeLimitSeconds"
+  | "parallel"
   | "softError"
->;
+> & {
+  /** Absent if a run has one task at a time. */
+  readonly instances?: number | undefined;
+};
 
 /** They count runs, not attempts. */
 export interface Counters {
@@ -92,6 +98,7 @@ export type SkipReason =
 export interface Attempt {
   /** As in the task's id, from 0. A launch that reached no agent leaves a gap. */
   readonly number: number;
+  readonly instance?: number | undefined;
   readonly taskId: string;
   readonly frameworkId: string;
   readonly site: Site;
@@ -111,6 +118,23 @@ export interface Attempt {
 export interface RunName {
   readonly name: string;
   readonly dueMs: number;
+  /** From 1. Set in the row of one of a run's instances (`instances.ts`), which is never a line. */
+  readonly instance?: number | undefined;
+}
+
+/** Of a run with instances. */
+export interface Progress {
+  readonly instances: number;
+  /** The instances with higher numbers have never had a row. */
+  readonly opened: number;
+  readonly succeeded: number;
+  readonly failed: number;
+  readonly killed: number;
+  /** The first failure, or else the first kill. */
+  readonly failure?: { readonly message: string; readonly exitCode?: number | undefined };
+  /** The first launch. */
+  readonly startedMs?: number | undefined;
+  readonly stop?: Stop | undefined;
 }
 
 export interface RunFacts extends RunName {
@@ -128,6 +152,7 @@ export interface RunFacts extends RunName {
   readonly launches: number;
   /** The latest ones, oldest first. */
   readonly attempts: readonly Attempt[];
+  readonly progress?: Progress | undefined;
 }
 
 export type Ending =
@@ -144,11 +169,13 @@ export type EndedRun = RunFacts &
 export type Wait =
   | { readonly for: "PARENTS"; readonly passed: readonly string[]; readonly isChecked: boolean }
   | { readonly for: "EARLIER_RUN" }
+  | { readonly for: "INSTANCES" }
   | { readonly for: "HOURS" | "RETRY" | "IMPORT"; readonly untilMs: number }
   | {
       readonly for: "OFFER";
       readonly needs: Needs;
       readonly highPriority: boolean;
+      readonly priority?: number | undefined;
       readonly sinceMs?: number | undefined;
       readonly limitSeconds?: number | undefined;
     };
@@ -158,6 +185,7 @@ export interface LiveFacts extends RunFacts, Row {
   /** Attempts since the start or restart that count against `retries`, and those that do not. */
   readonly failures: number;
   readonly losses: number;
+  readonly wasPreempted?: boolean | undefined;
   /** Lateness counts from here: `readyMs`, or the start of the allowed hours. */
   readonly expectedMs: number;
   /** It has a place in the job's queue, and so is never missed. */
@@ -228,8 +256,8 @@ export function timeKey(ms: number): string {
   return String(ms).padStart(16, "0");
 }
 
-export function runKey({ name, dueMs }: RunName): string {
-  return `${name} ${timeKey(dueMs)}`;
+export function runKey({ name, dueMs, instance }: RunName): string {
+  return `${name} ${timeKey(dueMs)}${instance === undefined ? "" : ` ${instance}`}`;
 }
 
 export function isLive(run: Run): run is LiveRun {
@@ -242,7 +270,17 @@ export function isAutomatic({ trigger }: RunFacts): boolean {
 
 /** Since its start or restart. */
 export function hasBegun(run: LiveRun): boolean {
-  return run.state === "RUNNING" || run.failures + run.losses > 0;
+  return run.state === "RUNNING" || hasTried(run);
+}
+
+/** It is past its first attempt. An instance counts as such: policies apply to its whole run. */
+export function hasTried({ failures, losses, wasPreempted, instance, progress }: LiveRun): boolean {
+  return failures + losses > 0 || (wasPreempted ?? instance ?? progress?.startedMs) !== undefined;
+}
+
+/** Unlike `state`, this also covers a run whose instances have begun. */
+export function isRunning(run: Run): boolean {
+  return run.state === "WAITING" ? run.progress?.startedMs !== undefined : run.state === "RUNNING";
 }
 
 export function awaitsParents(run: Run | undefined): boolean {
@@ -268,9 +306,11 @@ export function lastAttemptOf({ attempts }: RunningRun): Attempt {
   return defined(attempts.at(-1), "a running run has an attempt");
 }
 
-/** Of the last attempt, once it has ended. */
-export function durationMsOf({ attempts }: RunFacts): number | undefined {
+/** Of the last attempt or of all instances, once the run has ended. */
+export function durationMsOf({ attempts, progress }: RunFacts): number | undefined {
   const last = attempts.at(-1);
+  if (progress?.startedMs !== undefined)
+    return Math.max(...attempts.map(({ endedMs = 0 }) => endedMs)) - progress.startedMs;
   return last?.endedMs === undefined
     ? undefined
     : last.endedMs - (last.startedMs ?? last.launchedMs);

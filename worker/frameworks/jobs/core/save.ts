@@ -4,20 +4,21 @@ import type { Identity } from "../../../api/identity.ts";
 import type { Job } from "../../../protocol/jobs/job.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { defined } from "../../../std/assert.ts";
-import { isSameJson } from "../../../std/plain-json.ts";
+import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
 import { err, ok } from "../../../std/result.ts";
 import { authorOf } from "../../core/rights.ts";
 import { nextAuthor } from "../../core/tenants.ts";
-import { needsOf } from "../model/launch.ts";
+import { instancesOf, needsOf } from "../model/launch.ts";
 import { firstDueMs, nextDueMs } from "../model/schedule.ts";
 import { announce, pause, restartSilence } from "./alarms.ts";
 import { recheckFrom } from "./children.ts";
 import { catchUp } from "./due-times.ts";
 import { followersOf } from "./graph.ts";
+import { closeInstances } from "./instances.ts";
 import type { JobsKinds, JobsTurn, Save } from "./kinds.ts";
 import { forgetOldest, putRun } from "./lines.ts";
 import { enqueue } from "./queue.ts";
-import { type JobRow, type Rules, runKey } from "./rows.ts";
+import { hasBegun, type JobRow, type LiveRun, type Rules, runKey } from "./rows.ts";
 import { saveProblem } from "./save-rules.ts";
 import { liveTaskOf, type State } from "./state.ts";
 import { addStray } from "./updates.ts";
@@ -74,10 +75,11 @@ export function deleteJob(turn: JobsTurn, caller: Identity, job: JobRow): void {
   const { name } = job;
   recheckFrom(turn, [name]);
   for (const run of state.liveRunsOf(name)) {
-    const task = liveTaskOf(run);
+    const tasks = state.partsOf(run).flatMap((part) => liveTaskOf(part) ?? []);
+    if (run.progress) closeInstances(state, run);
     state.runs.delete(runKey(run));
     if (run.request !== undefined) state.requests.delete(run.request);
-    if (task)
+    for (const task of tasks)
       addStray(state, {
         name,
         dueMs: run.dueMs,
@@ -125,12 +127,23 @@ function putJob(turn: JobsTurn, caller: Identity, job: Job): JobRow {
   state.definitions.put(name, job);
   replaceRow(state, name, row);
   if (before?.rules.alarms.silentSeconds !== job.alarms.silentSeconds) restartSilence(turn, name);
-  for (const run of state.liveRunsOf(name)) {
-    if (run.state === "RUNNING" || run.wait.for === "RETRY") putRun(turn, run);
-    else if (run.wait.for !== "PARENTS") enqueue(turn, run);
-  }
+  for (const run of state.liveRunsOf(name)) followSave(turn, run);
   announce(turn, row, "job.saved", `${before ? "Changed" : "Created"} by ${nameOf(caller)}`);
   return row;
+}
+
+/** What has not been launched yet uses the new definition. */
+function followSave(turn: JobsTurn, run: LiveRun): void {
+  const { state } = turn;
+  if (run.progress && hasBegun(run)) {
+    putRun(turn, { ...run, role: state.job(run.name).role });
+    for (const instance of state.instancesOf(run)) followSave(turn, instance);
+    state.untended.add(run.name);
+  } else if (run.progress) {
+    closeInstances(state, run);
+    enqueue(turn, { ...run, progress: undefined });
+  } else if (run.state === "RUNNING" || run.wait.for === "RETRY") putRun(turn, run);
+  else if (run.wait.for !== "PARENTS") enqueue(turn, run);
 }
 
 function nextAfterSave(job: Job, before: JobRow | undefined, nowMs: number): number | undefined {
@@ -167,6 +180,7 @@ function countRole({ roles, tables }: State, role: string, by: 1 | -1): void {
 function rulesOf(job: Job): Rules {
   const { schedule, parents, when, missed, overlap, queueLimit, startDeadlineSeconds } = job;
   const { allowedHours, alarms, pauseAfterFailures, highPriority, softError } = job;
+  const { priority, parallel, timeLimitSeconds } = job;
   return {
     schedule,
     parents,
@@ -179,6 +193,7 @@ function rulesOf(job: Job): Rules {
     alarms,
     pauseAfterFailures,
     highPriority,
+    ...withoutUndefined({ priority, parallel, timeLimitSeconds, instances: instancesOf(job) }),
     softError,
   };
 }

@@ -7,7 +7,9 @@ import { cutText } from "../../../std/cut-text.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { maySee } from "../../core/rights.ts";
 import { parentOf, relativesOf } from "./graph.ts";
+import { progressText } from "./instances.ts";
 import type { JobRefusal } from "./kinds.ts";
+import { isAway } from "./lines.ts";
 import { durationMsOf, type JobRow, type Run, runKey, type WaitingRun } from "./rows.ts";
 import { liveTaskOf, type State } from "./state.ts";
 
@@ -79,7 +81,8 @@ export function whyAsleep(state: State, job: JobRow): string | undefined {
 }
 
 /** For an OFFER, the agents say more. */
-export function whyWaiting(state: State, { name, wait, obstacle }: WaitingRun): string {
+export function whyWaiting(state: State, run: WaitingRun): string {
+  const { name, wait, obstacle } = run;
   switch (wait.for) {
     case "PARENTS": {
       const open = state.parentsOf(name).filter((parent) => !wait.passed.includes(parent));
@@ -87,6 +90,8 @@ export function whyWaiting(state: State, { name, wait, obstacle }: WaitingRun): 
     }
     case "EARLIER_RUN":
       return whyBehind(state, name);
+    case "INSTANCES":
+      return progressText(state, run);
     case "HOURS":
       return `Waiting for the job's allowed hours, which begin at ${new Date(wait.untilMs).toISOString()}.`;
     case "RETRY":
@@ -103,7 +108,8 @@ export function whyWaiting(state: State, { name, wait, obstacle }: WaitingRun): 
 function whyBehind(state: State, name: string): string {
   const [stray] = state.straysOf(name);
   if (stray) return `Waiting for task ${stray.taskId} of an earlier run to exit.`;
-  const earlier = state.liveRunsOf(name).find(liveTaskOf);
+  const parts = state.liveRunsOf(name).flatMap((run) => state.partsOf(run));
+  const earlier = parts.find(isAway) ?? parts.find(liveTaskOf);
   const task = liveTaskOf(earlier);
   if (task?.state === "TASK_UNREACHABLE" && earlier?.state === "RUNNING" && earlier.timeLimitMs)
     return `An earlier run is on agent ${task.site.hostname}, which is unreachable. This run is pending until that run's time limit has passed.`;

@@ -38,6 +38,8 @@ export class State {
   readonly edges: ColdTable<0>;
   /** The due times of the runs that were started with a key. */
   readonly requests: ColdTable<number>;
+  /** By the key of a live run, the `each` that it began with. */
+  readonly parameters: ColdTable<readonly string[]>;
   /** Under "invented": the latest due time that no schedule gave. */
   readonly times: ColdTable<number>;
   readonly imports: Table<ImportRow>;
@@ -54,6 +56,7 @@ export class State {
   /** While memory is crowded: the agenda's last entry that was left to wait. */
   passedOver: AgendaEntry | undefined;
   readonly #runsOfJob = new SetIndex();
+  readonly #instancesOfRun = new SetIndex();
   readonly #straysOfJob = new SetIndex();
 
   constructor(stored: Stored) {
@@ -66,6 +69,7 @@ export class State {
     this.edges = stored.cold("edge");
     this.times = stored.cold("time");
     this.requests = stored.cold("request");
+    this.parameters = stored.cold("parameter");
     this.imports = this.tables.open<ImportRow>("import", () => "last");
     this.roles = this.tables.open<RoleRow>("role", ({ role }) => role);
     this.runs = this.tables.open<LiveRun>("run", runKey, [
@@ -78,7 +82,10 @@ export class State {
       this.queues.follower((run) =>
         run.state === "WAITING" && run.wait.for === "OFFER" ? [run.role] : [],
       ),
-      this.#runsOfJob.follower(({ name }) => [name]),
+      this.#runsOfJob.follower(({ name, instance }) => (instance ? [] : [name])),
+      this.#instancesOfRun.follower(({ name, dueMs, instance }) =>
+        instance ? [runKey({ name, dueMs })] : [],
+      ),
       (_, before, after) => this.usage.followRun(before, after),
       (_, before, after) => this.#followTask(before, after),
     ]);
@@ -120,6 +127,12 @@ export class State {
     return isCurrent ? needs : needsOf(this.definitionOf(name));
   }
 
+  /** The rules that earlier releases stored lack it. Those of a job with instances do not. */
+  timeLimitOf(name: string): number | undefined {
+    const { rules } = this.job(name);
+    return (rules.instances ? rules : this.definitionOf(name)).timeLimitSeconds;
+  }
+
   line(named: RunName): Run | undefined {
     return this.runs.get(runKey(named)) ?? this.history.get(runKey(named));
   }
@@ -127,6 +140,16 @@ export class State {
   /** Oldest first. */
   liveRunsOf(name: string): readonly LiveRun[] {
     return [...this.#runsOfJob.get(name)].sort().flatMap((key) => this.runs.get(key) ?? []);
+  }
+
+  /** The rows of a run's pending and running instances, by number. */
+  instancesOf(run: RunName): readonly LiveRun[] {
+    return [...this.#instancesOfRun.get(runKey(run))].flatMap((key) => this.runs.get(key) ?? []);
+  }
+
+  /** The run itself, or its instances if it has any. */
+  partsOf(run: LiveRun): readonly LiveRun[] {
+    return run.progress ? this.instancesOf(run) : [run];
   }
 
   liveCountOf(name: string): number {

@@ -28,7 +28,7 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
   const { state } = turn;
   const taskId = status.task_id.value;
   const named = parseTaskId(taskId);
-  const line = named && state.line(named);
+  const line = named && (state.line(named) ?? state.line({ ...named, instance: undefined }));
   if (line?.state === "RUNNING" && isAwaited(line, status)) {
     follow(turn, line, status);
     return;
@@ -43,7 +43,7 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
     return;
   }
   // An attempt that was given up must not run beside its successor. Others are somebody's work.
-  const isKilled = named.attempt < (line?.launches ?? 0);
+  const isKilled = named.attempt < (state.line({ ...named, instance: undefined })?.launches ?? 0);
   addStray(state, {
     name: named.name,
     dueMs: named.dueMs,
@@ -86,7 +86,10 @@ function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): v
     { state, startedMs: last.startedMs ?? (isRunning ? nowMs : undefined) },
   );
   if (isTerminal(state))
-    concludeAttempt(turn, withAttempt(run, { ...resultOf(status), endedMs: nowMs }), reason);
+    concludeAttempt(turn, withAttempt(run, { ...resultOf(status), endedMs: nowMs }), {
+      reason,
+      isPreempted: status.rimrock_preempted_by !== undefined,
+    });
   else if (state === "TASK_UNKNOWN" && run.stop?.cause === "PERSON") stopRun(turn, run, run.stop);
   else putRun(turn, run);
 }

@@ -5,9 +5,10 @@ import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { checkRole } from "../../../resources/roles.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatBytes } from "../../../std/readable.ts";
+import { eachProblems } from "../../task/queue-fields.ts";
 import { hasDuplicates, type Problems } from "../../task/refusal.ts";
 import { isOnHost, taskProblems } from "../../task/task-rules.ts";
-import { GIVEN_VARIABLE } from "./launch.ts";
+import { GIVEN_VARIABLE, instancesOf } from "./launch.ts";
 import { firstDueMs, readTimetable } from "./schedule.ts";
 
 /** Short variables grow fourfold in a TaskInfo, which must stay below TASK_INFO_BYTES. */
@@ -23,6 +24,7 @@ export function* jobProblems(job: Job, nowMs: number, before: Job | undefined): 
   if (!isSameJson(job.schedule, before?.schedule)) yield* scheduleProblems(job, nowMs);
   yield* parentProblems(job, before);
   yield* parameterProblems(job);
+  yield* instanceProblems(job);
   if (allowedHours !== undefined && allowedHours.from === allowedHours.to) {
     yield ["/allowedHours/to", "must differ from 'from'; a whole day is 00:00 to 24:00"];
   }
@@ -80,6 +82,16 @@ function* jobTaskProblems(job: Job): Problems {
       ];
     }
   }
+}
+
+function* instanceProblems(job: Job): Problems {
+  const { parallel, chronos } = job;
+  yield* eachProblems(job);
+  if (instancesOf(job) === undefined) {
+    if (parallel !== undefined && job.instances === undefined)
+      yield ["/parallel", "needs 'instances' or 'each'; for runs that overlap, set 'overlap'"];
+  } else if (chronos?.reportsResult || chronos?.dataProcessingJobType)
+    yield ["/instances", "must be 1 in a job that reports its result or progress to Chronos' API"];
 }
 
 function* parentProblems({ name, parents, schedule }: Job, before: Job | undefined): Problems {

@@ -13,6 +13,7 @@ import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { nearest } from "../../../std/nearest.ts";
 import { SHORT_FIELDS } from "../../task/long-form.ts";
+import * as queue from "../../task/queue-fields.ts";
 import {
   amount,
   duration,
@@ -146,6 +147,12 @@ export const jobSchema = fields(
     ),
     pauseAfterFailures: v.optional(whole(1)),
     highPriority: v.optional(flag),
+    priority: queue.priority,
+    requeue: queue.requeue,
+    placement: queue.placement,
+    instances: queue.instances,
+    each: queue.each,
+    parallel: queue.parallel,
     softError: v.optional(flag),
     chronos: v.optional(
       fields(

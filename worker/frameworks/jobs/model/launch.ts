@@ -24,6 +24,15 @@ interface Attempt {
   /** From 0. */
   readonly attempt: number;
   readonly input?: RunInput | undefined;
+  readonly instance?: Instance | undefined;
+}
+
+interface Instance {
+  /** From 1. */
+  readonly number: number;
+  /** Its own attempts, from 0. */
+  readonly attempt: number;
+  readonly parameter: string | undefined;
 }
 
 type NamedAttempt = Attempt & { readonly name: string };
@@ -42,7 +51,13 @@ export function needsOf(job: Job): Needs {
       ...taskAbilities(job, { isExecutor: job.chronos?.executor !== undefined }),
       ...(secretsOf(job).length > 0 ? (["secrets"] as const) : []),
     ],
+    ...(job.placement && { placement: job.placement }),
   };
+}
+
+/** Undefined for a job whose runs have one task at a time, without a parameter. */
+export function instancesOf({ instances = 1, each }: Job): number | undefined {
+  return each?.length ?? (instances > 1 ? instances : undefined);
 }
 
 /** The names of the stored secrets that it uses. */
@@ -58,10 +73,13 @@ export function retryDelayMs({ backoff }: Pick<Job, "backoff">, retry: number): 
     : Math.round(Math.min(seconds * factor ** (retry - 1), maxSeconds) * 1_000);
 }
 
-/** `ct:DUE:ATTEMPT:NAME:ARGUMENTS`, with as much of the arguments as an id can hold. */
-export function taskIdOf({ name, dueMs, attempt, input }: NamedAttempt): string {
+/** `ct:DUE:ATTEMPT:NAME:[INSTANCE:]ARGUMENTS`, with as much of the arguments as an id can hold. */
+export function taskIdOf({ name, dueMs, attempt, input, instance }: NamedAttempt): string {
   const words = (input?.arguments ?? []).join(" ").replace(/[^\w.=-]/g, "_");
-  return `ct:${dueMs}:${attempt}:${name}:${words}`.slice(0, ID_BYTES);
+  return `ct:${dueMs}:${attempt}:${name}:${instance ? `${instance.number}:` : ""}${words}`.slice(
+    0,
+    ID_BYTES,
+  );
 }
 
 export { parseTaskId };
@@ -74,13 +92,16 @@ export function taskOf(
   const taskId = taskIdOf({ ...launch, name: job.name });
   const ports = bindPorts(portsOf(job), part?.ports ?? []);
   const refusal = choiceRefusal(job, launch.input);
+  const { instance } = launch;
   const env = {
     ...job.env,
     ...(!refusal && parameterVariables(job, launch.input)),
+    ...((instance ?? job.instances) && { RIMROCK_RUN_INSTANCE: String(instance?.number ?? 1) }),
+    ...(instance?.parameter !== undefined && { RIMROCK_RUN_PARAMETER: instance.parameter }),
     CHRONOS_JOB_NAME: job.name,
     CHRONOS_JOB_OWNER: job.owner ?? "",
     CHRONOS_JOB_RUN_TIME: String(launch.dueMs),
-    CHRONOS_JOB_RUN_ATTEMPT: String(launch.attempt),
+    CHRONOS_JOB_RUN_ATTEMPT: String((instance ?? launch).attempt),
     CHRONOS_RESOURCE_CPU: decimal(job.cpus),
     CHRONOS_RESOURCE_MEM: decimal(job.mem),
     CHRONOS_RESOURCE_DISK: decimal(job.disk),

@@ -102,8 +102,10 @@ function attemptColumns({ job, due }: JobRun, nowMs: number): readonly Column<Jo
   return [
     {
       head: "Log",
-      cell: ({ number }) => (
-        <a href={jobLink(job, { tab: "logs", due, attempt: number })}>{`attempt ${number}`}</a>
+      cell: ({ number, instance }) => (
+        <a
+          href={jobLink(job, { tab: "logs", due, attempt: number })}
+        >{`attempt ${number}${instance ? ` (instance ${instance})` : ""}`}</a>
       ),
     },
     { head: "State", cell: ({ state }) => <State state={state} /> },
