@@ -21,6 +21,8 @@ export const CLAIM_AFTER_MS = 5_000;
 /** One for each size. The later ones count if the earlier ones can never fit. */
 const CLAIMS_PER_ROLE = 8;
 const CLAIMS_MAX = 256;
+/** Well within the share of one principal in the master's memory. */
+const CLAIMS_LENGTH_MAX = 256 * 1024;
 /** With more items than this, steps share a review. */
 const CHEAP_REVIEW_ITEMS = 64;
 const REVIEW_PAUSE_MS = 250;
@@ -37,6 +39,8 @@ export interface Wishes {
   readonly budgets?: readonly sharing.Budget[] | undefined;
   /** The framework handles the inverse offers that announce a preemption. */
   readonly wantsNotice?: boolean | undefined;
+  /** How many rows were read for this, if that is more than it lists. */
+  readonly work?: number | undefined;
 }
 
 /** What the master was last sent. Absent until the first REQUEST. */
@@ -121,16 +125,20 @@ export class Claims {
       if (atMs + CLAIM_AFTER_MS > nowMs) break;
       this.#launchedMs.delete(shape);
     }
-    const { pending, budgets = [], wantsNotice } = wishesOf();
+    const { pending, budgets = [], wantsNotice, work = 0 } = wishesOf();
     const { chosen, backfillRoles, items, dueMs } = this.#choose(pending, nowMs);
     const claims: sharing.Claim[] = [];
     const authors: Author[] = [];
     const standing: Standing[] = [];
+    let lengthLeft = CLAIMS_LENGTH_MAX;
     for (const each of chosen) {
       const { id, author } = each;
       const avoided = lasting(this.#standing.get(id)?.avoided, nowMs);
       const claim = claimOf(each, { avoided: avoided?.agents ?? [], homeRegion });
-      if (claim === undefined) continue;
+      if (claim === undefined || claims.some((it) => it.id === id)) continue;
+      const { length } = JSON.stringify(claim);
+      if (length > lengthLeft) continue;
+      lengthLeft -= length;
       claims.push(claim);
       authors.push(author);
       standing.push(avoided ? { id, avoided } : { id });
@@ -139,7 +147,7 @@ export class Claims {
     for (const each of standing) this.#standing.set(each.id, each);
     const ends = standing.map(({ avoided }) => (avoided?.agents[0] ? avoided.untilMs : undefined));
     this.#dueMs = least([dueMs, ...ends]);
-    const isCheap = items + budgets.length <= CHEAP_REVIEW_ITEMS;
+    const isCheap = items + budgets.length + work <= CHEAP_REVIEW_ITEMS;
     this.#pausedUntilMs = isCheap ? 0 : nowMs + REVIEW_PAUSE_MS;
     const requests = {
       ...(claims.length > 0 && { claims }),
@@ -151,8 +159,8 @@ export class Claims {
   }
 
   #choose(pending: Iterable<Pending>, nowMs: number) {
-    const sizesOfRole = new Map<string, Set<string>>();
-    const byRank: Pending[][] = Array.from({ length: CLAIMS_PER_ROLE }, () => []);
+    /** By role and size, the first in launch order. */
+    const firsts = new Map<string, Map<string, { readonly first: Pending; isDue: boolean }>>();
     const backfillRoles = new Set<string>();
     let dueMs: number | undefined;
     let items = 0;
@@ -164,19 +172,28 @@ export class Claims {
     for (const each of pending) {
       const { id, needs, sinceMs, together, limitSeconds } = each;
       items++;
-      if (limitSeconds !== undefined && isDue(sinceMs)) backfillRoles.add(needs.role);
-      const sizes = sizesOfRole.get(needs.role) ?? new Set<string>();
-      sizesOfRole.set(needs.role, sizes);
-      if (sizes.size >= CLAIMS_PER_ROLE) continue;
+      if (limitSeconds !== undefined && !backfillRoles.has(needs.role) && isDue(sinceMs)) backfillRoles.add(needs.role);
+      const sizes = firsts.get(needs.role) ?? new Map();
+      firsts.set(needs.role, sizes);
+      if (sizes.size >= CLAIMS_PER_ROLE && !this.has(id)) continue;
       const shape = shapeOf(needs);
       const size = `${together && each.count} ${each.perAgent} ${each.agents} ${shape}`;
-      if (sizes.has(size)) continue;
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
-      if (together || this.has(id) || isDue(stalledMs, each.claimAfterMs))
-        byRank[sizes.size]?.push(each);
-      sizes.add(size);
+      const entry = sizes.get(size) ?? {
+        first: each,
+        isDue: together || this.has(id) || isDue(stalledMs, each.claimAfterMs),
+      };
+      // Work that overtakes a claim of its own size takes it over, so nothing is released.
+      entry.isDue ||= this.has(id);
+      sizes.set(size, entry);
     }
-    const chosen = byRank.flat().slice(0, CLAIMS_MAX);
+    const ranked = [...firsts.values()].flatMap((sizes) =>
+      [...sizes.values()].filter((it) => it.isDue).map(({ first }, rank) => ({ first, rank })),
+    );
+    const chosen = ranked
+      .sort((a, b) => a.rank - b.rank)
+      .slice(0, CLAIMS_MAX)
+      .map(({ first }) => first);
     return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
   }
 

@@ -1,6 +1,7 @@
 /** Pending work as the built-in frameworks describe it, and the claim that stands for it. */
 
 import { compileExpression } from "../../protocol/expression.ts";
+import { CLAIM_AMOUNT_MAX, CLAIM_COUNT_MAX, CLAIM_KINDS_MAX, CLAIM_LIMIT_SECONDS_MAX, CLAIM_NAME_LENGTH_MAX } from "../../protocol/claim-limits.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { type Constraint, type Needs, totalScalars } from "../../sdk/placement/needs.ts";
@@ -36,6 +37,10 @@ export interface Pending {
   readonly spread?: (() => Spread) | undefined;
 }
 
+/** Less than the master takes. A claim that says less only has more deliveries declined. */
+const LISTED_AGENTS_MAX = 1_000;
+const CONSTRAINTS_LENGTH_MAX = 8_000;
+
 const shapes = new WeakMap<Needs, string>();
 
 /** Equal for equal needs. */
@@ -45,7 +50,10 @@ export function shapeOf(needs: Needs): string {
   return shape;
 }
 
-/** Undefined if the work needs nothing that can be held. */
+/**
+ * Undefined if nothing can be held for the work. The master rejects a whole REQUEST for one claim
+ * beyond its limits, so what a definition may exceed is cut here.
+ */
 export function claimOf(
   pending: Pending,
   {
@@ -55,26 +63,35 @@ export function claimOf(
 ): sharing.Claim | undefined {
   const { id, needs, count, together, agents, limitSeconds } = pending;
   const resources = Object.fromEntries(totalScalars(needs));
-  if (Object.keys(resources).length === 0) return undefined;
+  const amounts = Object.entries(resources);
+  const isHoldable =
+    amounts.length > 0 &&
+    amounts.length <= CLAIM_KINDS_MAX &&
+    amounts.every(([name, it]) => it <= CLAIM_AMOUNT_MAX && name.length <= CLAIM_NAME_LENGTH_MAX);
+  if (!isHoldable || id.length > CLAIM_NAME_LENGTH_MAX) return undefined;
+  const usable = agents?.filter((it) => !avoided.includes(it)).slice(0, LISTED_AGENTS_MAX);
+  if (usable?.length === 0) return undefined;
   const perHost = perHostOf(needs);
-  const perAgent = Math.min(pending.perAgent ?? Infinity, perHost);
+  const perAgent = Math.min(pending.perAgent ?? needs.perAgent ?? Infinity, perHost);
   const crowded = perHost < Infinity ? (pending.spread?.().agentsWith(perHost) ?? []) : [];
-  const avoidedAgents = [...new Set([...avoided, ...crowded])].sort();
+  const avoidedAgents = usable ? [] : [...new Set([...avoided, ...crowded])];
+  const constraints = constraintsOf(needs.constraints ?? [], homeRegion);
+  const isShort = JSON.stringify(constraints ?? "").length <= CONSTRAINTS_LENGTH_MAX;
   return withoutUndefined({
     id,
     name: pending.name,
     author: pending.author.value,
     user: pending.user || undefined,
     role: needs.role,
-    count,
+    count: Math.min(count, usable?.length ?? CLAIM_COUNT_MAX),
     resources,
-    per_agent: perAgent < Infinity ? perAgent : undefined,
+    per_agent: perAgent <= CLAIM_COUNT_MAX ? perAgent : undefined,
     together: together || undefined,
-    constraints: constraintsOf(needs.constraints ?? [], homeRegion),
-    agents,
-    avoided_agents: avoidedAgents.length > 0 ? avoidedAgents : undefined,
+    constraints: isShort ? constraints : undefined,
+    agents: usable,
+    avoided_agents: avoidedAgents.length > 0 ? avoidedAgents.slice(0, LISTED_AGENTS_MAX).sort() : undefined,
     abilities: needs.abilities,
-    limit_seconds: limitSeconds,
+    limit_seconds: (limitSeconds ?? 0) <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
   });
 }
 

@@ -49,8 +49,9 @@ interface Queued {
   readonly wait: Extract<Wait, { readonly for: "OFFER" }>;
 }
 
-export function claimIdOf({ name, dueMs }: RunName): string {
-  return `job:${name}:${dueMs}`;
+/** One for all runs of a job, so that a run that supersedes a pending one keeps its place. */
+export function claimIdOf({ name }: RunName): string {
+  return `job:${name}`;
 }
 
 function pendingOf(state: State, { run, wait }: Queued): Pending {

@@ -104,7 +104,7 @@ export function askForOffer(turn: JobsTurn, run: WaitingRun): void {
     highPriority: rules.highPriority,
     priority: rules.priority,
     sinceMs: nowMs,
-    limitSeconds: state.timeLimitOf(name),
+    limitSeconds: rules.limitSeconds,
   });
   state.session.revive(role);
 }

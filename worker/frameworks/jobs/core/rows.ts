@@ -25,12 +25,13 @@ export type Rules = Pick<
   | "pauseAfterFailures"
   | "highPriority"
   | "priority"
-  | "timeLimitSeconds"
   | "parallel"
   | "softError"
 > & {
   /** Absent if a run has one task at a time. */
   readonly instances?: number | undefined;
+  /** The time limit, if the agent enforces it. Earlier releases did not store it here. */
+  readonly limitSeconds?: number | undefined;
 };
 
 /** They count runs, not attempts. */

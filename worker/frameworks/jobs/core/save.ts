@@ -180,7 +180,8 @@ function countRole({ roles, tables }: State, role: string, by: 1 | -1): void {
 function rulesOf(job: Job): Rules {
   const { schedule, parents, when, missed, overlap, queueLimit, startDeadlineSeconds } = job;
   const { allowedHours, alarms, pauseAfterFailures, highPriority, softError } = job;
-  const { priority, parallel, timeLimitSeconds } = job;
+  const { priority, parallel } = job;
+  const limitSeconds = job.chronos?.executor ? undefined : job.timeLimitSeconds;
   return {
     schedule,
     parents,
@@ -193,7 +194,7 @@ function rulesOf(job: Job): Rules {
     alarms,
     pauseAfterFailures,
     highPriority,
-    ...withoutUndefined({ priority, parallel, timeLimitSeconds, instances: instancesOf(job) }),
+    ...withoutUndefined({ priority, parallel, limitSeconds, instances: instancesOf(job) }),
     softError,
   };
 }

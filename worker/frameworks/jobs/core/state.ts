@@ -127,12 +127,6 @@ export class State {
     return isCurrent ? needs : needsOf(this.definitionOf(name));
   }
 
-  /** The rules that earlier releases stored lack it. Those of a job with instances do not. */
-  timeLimitOf(name: string): number | undefined {
-    const { rules } = this.job(name);
-    return (rules.instances ? rules : this.definitionOf(name)).timeLimitSeconds;
-  }
-
   line(named: RunName): Run | undefined {
     return this.runs.get(runKey(named)) ?? this.history.get(runKey(named));
   }

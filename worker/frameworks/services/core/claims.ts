@@ -1,6 +1,7 @@
 /** What pending services claim from the master. */
 
 import { Spread } from "../../../sdk/placement/spread.ts";
+import type { Wishes } from "../../core/claims.ts";
 import type { Pending } from "../../core/pending.ts";
 import { needsFor } from "../../core/tenants.ts";
 import { needsOf } from "../model/needs.ts";
@@ -23,15 +24,19 @@ export function serviceOfClaim(claimId: string): string {
 }
 
 /** In each role, those that have been pending longest. */
-export function pendingServices(state: State, nowMs: number): readonly Pending[] {
+export function pendingServices(state: State, nowMs: number): Pick<Wishes, "pending" | "work"> {
   const { wantingOfRole } = state.index;
   const queuedMs = (id: string) => state.targets.get(id)?.queuedMs ?? nowMs;
-  return [...wantingOfRole.headings()].sort().flatMap((role) =>
+  const wanting = [...wantingOfRole.headings()].sort().flatMap((role) =>
     [...wantingOfRole.get(role)]
       .sort((a, b) => queuedMs(a) - queuedMs(b) || (a < b ? -1 : 1))
       .slice(0, SERVICES_MAX)
-      .flatMap((id) => pendingOf(state, { id, role }, nowMs) ?? []),
+      .map((id) => ({ id, role })),
   );
+  return {
+    pending: wanting.flatMap((each) => pendingOf(state, each, nowMs) ?? []),
+    work: wanting.reduce((sum, { id }) => sum + state.index.instancesOfService.get(id).size, 0),
+  };
 }
 
 function pendingOf(

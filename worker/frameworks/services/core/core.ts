@@ -56,7 +56,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
       wanting: isCut ? index.usage.roles.inFairOrder(first) : first,
     };
   },
-  wishes: (state, nowMs) => ({ pending: pendingServices(state, nowMs), budgets: budgetsOf(state) }),
+  wishes: (state, nowMs) => ({ ...pendingServices(state, nowMs), budgets: budgetsOf(state) }),
   begin: (turn, input) => ({
     ...turn,
     dirty: new Set(),
