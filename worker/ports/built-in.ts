@@ -22,7 +22,7 @@ export type News = Announcement | { readonly audit: AuditedCommand };
 
 export interface AuthoredCall {
   readonly call: scheduler.Call;
-  /** One for each operation of an ACCEPT. */
+  /** One for each operation of an ACCEPT, or each claim of a REQUEST. */
   readonly authors?: readonly Author[] | undefined;
 }
 

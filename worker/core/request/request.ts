@@ -2,6 +2,7 @@
 
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
+import { authorInRole } from "../facts/authors.ts";
 import type { BudgetRow, ClaimRow } from "../state/claim-rows.ts";
 import { countFor } from "../state/counters.ts";
 import type { FrameworkRow } from "../state/rows.ts";
@@ -10,12 +11,13 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 import { type AskedClaim, validateRequests } from "./validate.ts";
 
-/** Without `requests`, the call is ignored, as in Mesos. */
+/** Without `sent`, the call is ignored, as in Mesos. */
 export function request(
   turn: Turn,
   framework: FrameworkRow,
-  requests: sharing.Requests | undefined,
+  sent: sharing.Requests | undefined,
 ): void {
+  const requests = sent && turn.authors ? permitted(turn, framework, sent) : sent;
   const claims = requests && validateRequests(turn.state, framework, requests);
   if (claims?.ok === false) {
     refuse(turn, { code: "REQUEST_INVALID", problem: claims.error });
@@ -27,6 +29,23 @@ export function request(
   replaceClaims(turn, framework.id, claims.value);
   replaceBudgets(turn.state, framework.id, requests.budgets ?? []);
   replaceSettings(turn.state, framework, requests);
+}
+
+/**
+ * A built-in framework claims with the rights of each definition's author. Work that could not be
+ * launched holds and preempts nothing, and does not fail the other authors' claims.
+ */
+function permitted(
+  { state, authors = [] }: Turn,
+  { roles }: FrameworkRow,
+  requests: sharing.Requests,
+): sharing.Requests {
+  const claims = requests.claims?.filter(({ role }, at) => {
+    const author = authors[at];
+    return author !== undefined && roles.includes(role) && authorInRole(state, author, role).ok;
+  });
+  const backfill_roles = requests.backfill_roles?.filter((role) => roles.includes(role));
+  return { ...requests, claims, backfill_roles };
 }
 
 /** Keeps the claims in these roles only. */

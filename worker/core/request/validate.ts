@@ -2,6 +2,13 @@
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Ability, AGENT_FEATURES } from "../../protocol/abilities.ts";
+import {
+  CLAIM_AMOUNT_MAX,
+  CLAIM_COUNT_MAX,
+  CLAIM_KINDS_MAX,
+  CLAIM_LIMIT_SECONDS_MAX,
+  CLAIM_NAME_LENGTH_MAX,
+} from "../../protocol/claim-limits.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import type { Quantities } from "../../resources/resource.ts";
@@ -21,12 +28,7 @@ export type AskedClaim = Omit<
 
 /** The most agents that one claim holds. */
 export const CLAIM_AGENTS_MAX = 1_000;
-const COUNT_MAX = 100_000;
-const KINDS_MAX = 16;
-const AMOUNT_MAX = 1e9;
-const LIMIT_SECONDS_MAX = 10 * 365 * 86_400;
-/** For ids of claims and agents, keys of budgets, units, and names of resources. */
-export const NAME_LENGTH_MAX = 512;
+export const NAME_LENGTH_MAX = CLAIM_NAME_LENGTH_MAX;
 const LISTED_AGENTS_MAX = 10_000;
 const CONSTRAINTS_LENGTH_MAX = 16_000;
 const ABILITIES: readonly Ability[] = [...AGENT_FEATURES, "any_image"];
@@ -124,10 +126,10 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
 function checkNumbers(claim: sharing.Claim): string | undefined {
   const { count = 1, per_agent, together, limit_seconds: limit } = claim;
   for (const [field, value = 1] of Object.entries({ count, per_agent })) {
-    if (!Number.isInteger(value) || value < 1 || value > COUNT_MAX)
-      return `has ${field} ${value}; use a whole number from 1 to ${formatNumber(COUNT_MAX)}`;
+    if (!Number.isInteger(value) || value < 1 || value > CLAIM_COUNT_MAX)
+      return `has ${field} ${value}; use a whole number from 1 to ${formatNumber(CLAIM_COUNT_MAX)}`;
   }
-  if (limit !== undefined && !(limit > 0 && limit <= LIMIT_SECONDS_MAX))
+  if (limit !== undefined && !(limit > 0 && limit <= CLAIM_LIMIT_SECONDS_MAX))
     return `has limit_seconds ${limit}; use a number above 0 and up to 10 years, or omit it`;
   const agents = Math.ceil(count / (per_agent ?? count));
   if (!together || agents <= CLAIM_AGENTS_MAX) return undefined;
@@ -146,12 +148,12 @@ function checkAgents({ agents = [], avoided_agents = [] }: sharing.Claim): strin
 
 function readResources(amounts: Readonly<Record<string, number>>): Result<Quantities, string> {
   const entries = Object.entries(amounts);
-  if (entries.length > KINDS_MAX) return err(`names more than ${KINDS_MAX} resources`);
+  if (entries.length > CLAIM_KINDS_MAX) return err(`names more than ${CLAIM_KINDS_MAX} resources`);
   for (const [name, amount] of entries) {
     if (!isName(name) || name === "__proto__") return err("has a resource with an invalid name");
     if (name === "ports") return err("asks for ports; claim only amounts, such as cpus and mem");
-    if (amount !== 0 && !(amount >= 0.001 && amount <= AMOUNT_MAX))
-      return err(`asks for ${amount} ${name}; use 0.001 to ${formatNumber(AMOUNT_MAX)}`);
+    if (amount !== 0 && !(amount >= 0.001 && amount <= CLAIM_AMOUNT_MAX))
+      return err(`asks for ${amount} ${name}; use 0.001 to ${formatNumber(CLAIM_AMOUNT_MAX)}`);
   }
   const wanted = entries.filter(([, amount]) => amount > 0).sort(([a], [b]) => (a < b ? -1 : 1));
   if (wanted.length === 0) return err("asks for no resources; set an amount, such as cpus: 1");

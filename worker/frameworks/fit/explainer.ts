@@ -3,6 +3,7 @@
  * an agent made none.
  */
 
+import type { ListedClaim } from "../../protocol/records/claims.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { WhyAnswer, WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { Obstacle } from "../../protocol/services/answers.ts";
@@ -32,6 +33,7 @@ export class Explainer<Context extends FitContext> {
   readonly context: Context;
   readonly #messages = new Map<string, Promise<string>>();
   readonly #responses = new Map<string, Promise<WhyAnswer>>();
+  #claims: Promise<readonly ListedClaim[]> | undefined;
   #inactive: Promise<readonly Pick<ListedAgent, "id" | "state">[]> | undefined;
 
   constructor(context: Context) {
@@ -42,6 +44,24 @@ export class Explainer<Context extends FitContext> {
   queued(needs: Needs, recorded: string | undefined, gangSize = 1): Promise<string> | undefined {
     const ask = () => this.#whyQueued(needs, recorded, gangSize);
     return askOnce(this.#messages, [needs, recorded, gangSize], ask);
+  }
+
+  /** Adds what the master is holding for the work's own claim, if anything. */
+  async withHold(
+    claimId: string,
+    reason: Promise<string> | string | undefined,
+  ): Promise<string | undefined> {
+    const { session } = this.context.state();
+    const framework = session.frameworkId;
+    if (framework === undefined || !session.claims.has(claimId)) return await reason;
+    this.#claims ??= this.context.operator.allocation.claims({ framework }).then(
+      ({ claims }) => claims,
+      // An older master has no claims, and `reason` reports a master that does not answer.
+      (error) => (SchedulerError.is(error) ? [] : Promise.reject(error)),
+    );
+    const [claims, text] = await Promise.all([this.#claims, reason]);
+    const own = claims.find(({ id, status }) => id === claimId && status === "HOLDING");
+    return own && text ? `${text} ${own.reason}` : (text ?? own?.reason);
   }
 
   /** Undefined unless an operator has taken the agent out of service, as far as the master says. */

@@ -6,8 +6,6 @@ import {
   GANG_MEMBERS_MAX,
   GANG_PER_AGENT_MAX,
   RUN_FILES_BYTES,
-  RUN_INSTANCES_MAX,
-  RUN_PARAMETER_BYTES,
   RUN_PARAMETERS_BYTES,
   RUN_RETRIES_MAX,
   type RunDefinition,
@@ -29,7 +27,7 @@ import {
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { formatBytes, formatNumber } from "../../std/readable.ts";
 import type { Result } from "../../std/result.ts";
-import { placement, priority, requeue } from "../task/queue-fields.ts";
+import * as queue from "../task/queue-fields.ts";
 import {
   below,
   checked,
@@ -51,7 +49,6 @@ import {
   spelled,
   text,
   textThat,
-  textUpTo,
   whole,
 } from "../task/schema.ts";
 import * as short from "../task/short-fields.ts";
@@ -109,17 +106,17 @@ const settings = {
   user: v.optional(
     v.pipe(filledText, v.maxBytes(USER_BYTES, `must not exceed ${USER_BYTES} bytes`)),
   ),
-  instances: v.optional(whole(1, RUN_INSTANCES_MAX)),
-  each: v.optional(listOf(spelled(textUpTo(RUN_PARAMETER_BYTES)), RUN_INSTANCES_MAX)),
-  parallel: v.optional(whole(1, RUN_INSTANCES_MAX)),
-  priority,
+  instances: queue.instances,
+  each: queue.each,
+  parallel: queue.parallel,
+  priority: queue.priority,
   retries: v.optional(whole(0, RUN_RETRIES_MAX)),
   timeLimitSeconds: v.optional(duration(amount(0.001))),
-  requeue,
+  requeue: queue.requeue,
   gang: v.optional(
     fields({ perAgent: v.optional(whole(1, GANG_PER_AGENT_MAX)), launcher: v.optional(flag) }),
   ),
-  placement,
+  placement: queue.placement,
   attributes: v.optional(mapOf(text)),
   timeoutSeconds: v.optional(duration(amount(0.001))),
 };
@@ -236,11 +233,7 @@ function* runProblems(definition: RunDefinition): Problems {
 
 function* arrayProblems({ each, instances = 1, gang, parallel }: RunDefinition): Problems {
   const count = formatNumber(instances);
-  if (each?.length === 0) yield ["/each", "must not be empty"];
-  else if (each && each.length !== instances) {
-    const given = formatNumber(each.length);
-    yield ["/instances", `is ${count}, but 'each' has ${given}; leave 'instances' out`];
-  }
+  yield* queue.eachProblems({ each, instances });
   if (each && utf8Length(each.join("")) > RUN_PARAMETERS_BYTES)
     yield ["/each", `must not exceed ${formatBytes(RUN_PARAMETERS_BYTES)} in total`];
   if (gang && instances > GANG_MEMBERS_MAX)

@@ -48,7 +48,8 @@ export async function explainRun(visit: RunsVisit, run: RunRow): Promise<string 
   const state = visit.state();
   const own = heldBack(state, run);
   if (own !== undefined) return own;
-  return await whyPending(new Explainer(visit), run);
+  const explainer = new Explainer(visit);
+  return await explainer.withHold(claimIdOf(run), whyPending(explainer, run));
 }
 
 function heldBack(state: State, run: RunRow): string | undefined {

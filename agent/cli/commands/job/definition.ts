@@ -21,8 +21,6 @@ import { queueFlags, queueSettings } from "../run/queue-flags.ts";
 
 type Fields = Omit<JobDefinition, "name">;
 
-const placements = ["spread", "pack"] as const;
-
 function duration(help: string) {
   return { kind: "duration", placeholder: "TIME", minimum: 1, help } as const;
 }
@@ -84,7 +82,7 @@ export const definitionFlags = {
     kind: "switch",
     help: "let a preempted attempt fail instead of queuing it again",
   },
-  placement: choice(placements, "spread tasks over agents, or pack them onto few"),
+  pack: { kind: "switch", help: "fill the busiest agents first, so that whole agents stay free" },
   ...settingFlags,
 } as const satisfies Flags;
 
@@ -106,7 +104,7 @@ export async function definitionOf(
     parallel,
     priority,
     requeue,
-    placement: placements.find((rule) => rule === values.placement),
+    placement: values.pack ? "pack" : undefined,
     description,
     cmd,
     schedule: schedule === undefined ? undefined : { ...scheduleOf(schedule), zone },

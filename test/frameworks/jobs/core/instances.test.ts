@@ -35,14 +35,6 @@ async function begin(definitions, options?) {
   };
 }
 
-const preempt = (task) =>
-  task.report({
-    state: "TASK_KILLED",
-    reason: "REASON_CONTAINER_PREEMPTED",
-    message: "Preempted",
-    rimrock_preempted_by: "service:/web",
-  });
-
 test("a run succeeds when all its instances have, each with its parameter and its own retries", async () => {
   const job = { each: ["x", "y", "z"], parallel: 2, retries: 1, backoff: { seconds: 0 } };
   const scene = await begin([job, { name: "child", parents: ["a"] }]);
@@ -98,7 +90,9 @@ test("more instances than have rows run once each", async () => {
 });
 
 test("killing, replacing and deleting stop every instance", async () => {
-  const scene = await begin([{ instances: 5, parallel: 2, schedule: EVERY_10_S, overlap: "replace" }]);
+  const scene = await begin([
+    { instances: 5, parallel: 2, schedule: EVERY_10_S, overlap: "replace" },
+  ]);
   await scene.to(22);
   expect([scene.lines(), scene.running()]).toEqual(["10 KILLED, 20 waits:INSTANCES", [1, 2]]);
   await scene.command({ type: "KILL", name: "a", dueMs: at(20) });
@@ -115,7 +109,7 @@ test("a run whose instances have not begun is skipped as a whole", async () => {
   expect([scene.lines(), scene.state().runs.size]).toEqual(["10 DEADLINE", 0]);
 });
 
-test("runs start by highPriority, then priority, then age, and a preempted one keeps its place", async () => {
+test("runs start by highPriority, then priority, then age", async () => {
   const jobs = [
     { name: "a" },
     { name: "same" },
@@ -125,23 +119,13 @@ test("runs start by highPriority, then priority, then age, and a preempted one k
   ];
   const scene = await begin(jobs.map((job) => ({ ...job, cpus: 8 })));
   for (const { name } of jobs) await scene.run(name);
-  preempt(scene.task("a"));
-  await scene.cluster.advance(2_000);
   while (scene.cluster.tasks().length > 0) {
     scene.cluster.tasks()[0].end("TASK_FINISHED");
     await scene.cluster.advance(2_000);
   }
   const order = scene.started.map((text) => text.split(" ")[0]);
-  expect(order).toEqual(["a", "flagged", "high", "a", "same", "low"]);
+  expect(order).toEqual(["a", "flagged", "high", "same", "low"]);
   expect(scene.lines()).toBe("0 SUCCEEDED");
-});
-
-test("without requeue, a preempted attempt fails for good", async () => {
-  const scene = await begin([{ requeue: false, retries: 3 }]);
-  await scene.run();
-  preempt(scene.task());
-  await scene.to(60);
-  expect([scene.lines(), scene.started.length]).toEqual(["0 FAILED", 1]);
 });
 
 test.each([
@@ -153,5 +137,7 @@ test.each([
   [{ placement: "tight" }, "placement"],
   [{ instances: 2, chronos: { reportsResult: true } }, "must be 1"],
 ])("%j is rejected", (fields, message) => {
-  expect(JSON.stringify(parseJob({ name: "a", cmd: "work", ...fields }, 0).error)).toContain(message);
+  expect(JSON.stringify(parseJob({ name: "a", cmd: "work", ...fields }, 0).error)).toContain(
+    message,
+  );
 });

@@ -2,6 +2,7 @@
 
 import type { JobRun, ListedJob } from "../../../protocol/jobs/answers.ts";
 import type { Explainer } from "../../fit/explainer.ts";
+import { claimIdOf } from "../core/offers.ts";
 import type { JobRow, Run } from "../core/rows.ts";
 import type { JobsVisit } from "./asking.ts";
 import { listedJob, shownRun } from "./shapes.ts";
@@ -32,8 +33,11 @@ async function explained(
   return reason === undefined ? why : `${why} ${reason}`;
 }
 
-function ask(explainer: Explainer<JobsVisit>, run: Run | undefined): Promise<string> | undefined {
+function ask(
+  explainer: Explainer<JobsVisit>,
+  run: Run | undefined,
+): Promise<string | undefined> | undefined {
   if (run?.state !== "WAITING" || run.wait.for !== "OFFER") return undefined;
   if (explainer.context.nowMs() - run.readyMs < USUAL_WAIT_MS) return undefined;
-  return explainer.queued(run.wait.needs, run.obstacle);
+  return explainer.withHold(claimIdOf(run), explainer.queued(run.wait.needs, run.obstacle));
 }

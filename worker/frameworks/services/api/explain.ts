@@ -2,6 +2,7 @@
 
 import { sizesOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
+import { claimIdOf } from "../core/claims.ts";
 import { isWaiting } from "../core/instance-facts.ts";
 import { offerStatisticsOf } from "../core/queue.ts";
 import { instancesOfService } from "../core/selectors.ts";
@@ -35,7 +36,8 @@ export async function explain(
     return { why: pinnedText(pinned, agentState.toLowerCase()), obstacles: [] };
   // Services of one role and size share a question.
   const needs = { role: spec.role, parts: [{ scalars: { ...sizesOf(spec) } }] };
-  return explainer.declined(needs, latest, sentence);
+  const { why, obstacles } = await explainer.declined(needs, latest, sentence);
+  return { why: await explainer.withHold(claimIdOf(id), why), obstacles };
 }
 
 function waitsForOffers(visit: ServicesVisit, id: string): boolean {
