@@ -1,4 +1,4 @@
-/** The pending runs in launch order, with the master's view of those that it holds resources for. */
+/** The pending runs in launch order, with what the master says about their claims. */
 
 import type { ListedClaim } from "../../protocol/records/claims.ts";
 import type { QueuedRun, QueueFilter, RunQueue } from "../../protocol/runs.ts";

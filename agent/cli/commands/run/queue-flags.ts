@@ -107,14 +107,14 @@ async function readParameters(path: string, context: CommandContext): Promise<re
   return parameters.ok ? parameters.value : failUsage(`--each ${path}: ${parameters.error}`);
 }
 
-/** Skips blank lines, and leaves the others as they are. */
+/** Drops blank lines and trailing spaces, which nobody sees. A trailing tab may end a column. */
 export function parametersIn(text: string): Result<readonly string[], string> {
   const parameters: string[] = [];
   let bytes = 0;
   // Files that were concatenated have a byte-order mark each, and DOS ends one with Ctrl-Z.
   const lines = (text.endsWith("\x1a") ? text.slice(0, -1) : text).split(/\r*\n|\r/);
   for (const [at, written] of lines.entries()) {
-    const line = written.replace(/^\ufeff+/, "");
+    const line = written.replace(/^\ufeff+|(?<! ) +$/g, "");
     if (line.trim() === "") continue;
     if (/[\0\ufffd]/.test(line))
       return err(

@@ -1,6 +1,6 @@
 /**
- * The pure core of runs. An attempt starts at most once: its launch is stored before it is sent, and
- * is repeated only if the master shows that it never reached an agent. An instance gets another
+ * The pure core of runs. An attempt starts at most once: its launch is stored before it is sent,
+ * and is repeated only if the master shows that it never reached an agent. An instance gets another
  * attempt only after the last one has ended.
  */
 
