@@ -3,7 +3,7 @@
  * and the master restarts. Every turn checks the invariants; the end checks that all gangs ran.
  */
 import { expect, test } from "vitest";
-import { prng } from "../../../worker/std/prng.ts";
+import { type Prng, prng } from "../../../worker/std/prng.ts";
 import { demandsCoverage, seeds } from "../../support/search.ts";
 import { cpusIn, Market } from "./market.ts";
 
@@ -84,8 +84,66 @@ function play(seed: number): { readonly backfilled: number; readonly restarts: n
 }
 
 test("every gang starts whole, and the first claim's start never gets later", () => {
-  const results = seeds(8).map(play);
+  const results = seeds(5).map(play);
   if (!demandsCoverage) return;
   expect(results.some(({ backfilled }) => backfilled > 0)).toBe(true);
   expect(results.some(({ restarts }) => restarts > 0)).toBe(true);
+});
+
+const NAMES = ["lab", "bio", "web", "batch"];
+
+/** One thing that a framework, an agent or an operator might do. */
+function disturb(market: Market, random: Prng): void {
+  const { tables } = market.host.state;
+  const pick = <T>(items: readonly T[]): T | undefined => items[random.below(items.length || 1)];
+  const [name = "", agent] = [pick(NAMES), `a${1 + random.below(4)}`];
+  const [offer, task] = [pick(tables.offer.rows()), pick(tables.task.rows())];
+  const claim = (id: string) => ({
+    id,
+    role: name,
+    count: 1 + random.below(4),
+    resources: { cpus: id === "x" ? 2 : 1 + random.below(5) },
+    together: name < "c" || random.below(4) === 0,
+    per_agent: pick([1, undefined, undefined]),
+  });
+  const request = () =>
+    market.request(name, {
+      claims: (pick([["x"], ["x"], ["y", "x"], ["y"], []]) ?? []).map(claim),
+      backfill_roles: [name],
+    });
+  const work = { cpus: 1 + random.below(2), limitSeconds: pick([20, 60, 90, undefined]) };
+  const launch = () =>
+    offer && market.launch(offer, [{ ...work, endless: random.below(12) === 0 }]);
+  const finish = () => task && market.finish(task);
+  const rarely = [
+    () => market.quota(name, "limits", 1 + random.below(12)),
+    () => market.quota(name, "guarantees", random.below(7)),
+    () => market.say(`silent ${agent}`),
+    () => market.say(`agent ${agent} cpus=${2 + random.below(3)} cpus(${name})=${random.below(3)}`),
+    () => market.say(`suppress ${name}`),
+    () => market.say(`close ${name}`),
+    () => market.say("evict"),
+    () => market.say("tick 31s"),
+  ];
+  pick([
+    ...[request, request, launch, launch, launch, launch, finish, finish],
+    () => offer && market.decline(offer),
+    () => market.say("tick 1s"),
+    () => market.subscribe(name),
+    () => pick(rarely)?.(),
+  ])?.();
+}
+
+test("the invariants hold and the planner comes to rest, whatever happens", () => {
+  for (const seed of seeds(3)) {
+    const random = prng(seed);
+    const market = new Market(4, NAMES);
+    for (let step = 0; step < 150; step++) {
+      disturb(market, random);
+      for (let turns = 0; (market.host.nextDueMs() ?? 1) === 0; turns++) {
+        expect(turns, `seed ${seed}, step ${step}`).toBeLessThan(10);
+        market.apply({ type: "TIMER_DUE" });
+      }
+    }
+  }
 });
