@@ -116,7 +116,8 @@ export interface ContainerGroup {
 
 /** Descriptors that the command inherits. The caller closes them. */
 export interface StandardStreams {
-  readonly stdin: number;
+  /** Default: no input. */
+  readonly stdin?: number;
   readonly stdout: number;
   readonly stderr: number;
 }

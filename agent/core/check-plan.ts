@@ -111,6 +111,8 @@ export function isHealthy(
         : err(`the response had HTTP status ${result.code}`);
     case "CONNECTION":
       return result.succeeded ? ok(undefined) : err(result.why ?? "connection failed");
+    case "NUMBER":
+      return ok(undefined);
     case "NONE":
       return err(result.why);
     default:
@@ -125,7 +127,7 @@ function isGoodStatus(code: number, statuses: readonly number[] | undefined): bo
 }
 
 /** Names one of a task's checks, which all run independently. */
-export type CheckKind = "CHECK" | "HEALTH" | `${"HEALTH" | "READINESS"}-${number}`;
+export type CheckKind = "CHECK" | "HEALTH" | `${"HEALTH" | "READINESS" | "GAUGE"}-${number}`;
 
 export type HttpContent = Omit<HttpResponse, "status">;
 
@@ -139,6 +141,8 @@ type CheckOutcome =
   | { readonly kind: "STATUS_CODE"; readonly code: number; readonly content?: HttpContent }
   /** `why`: the reason for a failed connection. */
   | { readonly kind: "CONNECTION"; readonly succeeded: boolean; readonly why?: string }
+  /** Only for a gauge. */
+  | { readonly kind: "NUMBER"; readonly value: number }
   /** The check timed out or could not run. `why` continues a sentence. */
   | { readonly kind: "NONE"; readonly why: string };
 

@@ -5,6 +5,7 @@
  * Only the last reported result is stored. After a restart, the checks go on from there.
  */
 
+import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { defined } from "../../worker/std/assert.ts";
@@ -28,6 +29,7 @@ import {
 } from "./check-results.ts";
 import { killRun } from "./container-life.ts";
 import { taskInfo } from "./facts.ts";
+import { gaugeKind, gaugesIn, nextReading } from "./gauges.ts";
 import type { Input } from "./input.ts";
 import { CHECK_PAUSE_MIN_MS } from "./limits.ts";
 import type { RunRow } from "./rows.ts";
@@ -43,7 +45,7 @@ const EAGER_PAUSE_MIN_MS = 20;
 export function startChecks(state: AgentState, context: StepContext, run: RunRow): void {
   if (run.stage.state !== "RUNNING" || run.entrustedBy !== undefined) return;
   const checks = plannedChecks(taskInfo(state, run));
-  if (checks.length === 0) return;
+  if (checks.length === 0 && run.gauges === undefined) return;
   state.checkProgress.set(run.containerId, {
     kinds: checks.map(({ kind }) => kind),
     failures: 0,
@@ -58,6 +60,61 @@ export function startChecks(state: AgentState, context: StepContext, run: RunRow
     const dueMs = isOverdue ? context.nowMs + context.random.next() * plan.intervalMs : firstMs;
     state.checkTimers.set(timerKey(run.containerId, kind), Math.ceil(dueMs));
   }
+  for (const gauge of run.gauges?.list ?? []) {
+    const spreadMs = Math.ceil(context.random.next() * gauge.interval_seconds * 1_000);
+    state.checkTimers.set(timerKey(run.containerId, gaugeKind(gauge)), context.nowMs + spreadMs);
+  }
+}
+
+/**
+ * Replaces the gauges of a running task, and confirms that with an update. A gauge that keeps its
+ * name keeps its reading. False if the message is not such a request.
+ */
+export function setGauges(
+  state: AgentState,
+  context: StepContext,
+  { framework_id, data }: link.CommandFrameworkMessage,
+): boolean {
+  const { task_id, gauges: list = [] } = gaugesIn(data) ?? {};
+  const run = [...state.run.values()].find(
+    (it) =>
+      it.frameworkId === framework_id.value &&
+      it.taskId === task_id?.value &&
+      it.stage.state === "RUNNING",
+  );
+  if (run === undefined || run.entrustedBy !== undefined) return false;
+  const { containerId, gauges: old } = run;
+  for (const gauge of old?.list ?? []) stopCheck(state, context, containerId, gaugeKind(gauge));
+  for (const gauge of list)
+    state.checkTimers.set(timerKey(containerId, gaugeKind(gauge)), context.nowMs);
+  const readings = list.map(({ name }) => old?.readings.find((it) => it.name === name) ?? { name });
+  const gauges = { list, readings, number: (old?.number ?? 0) + 1 };
+  reportRunning(state, context, { ...run, gauges }, { reason: "REASON_TASK_CHECK_STATUS_UPDATED" });
+  return true;
+}
+
+function gaugeIndex({ gauges }: RunRow, kind: CheckKind): number {
+  return gauges?.list.findIndex((gauge) => gaugeKind(gauge) === kind) ?? -1;
+}
+
+function gaugeDone(
+  state: AgentState,
+  context: StepContext,
+  run: RunRow,
+  { index, result }: { readonly index: number; readonly result: CheckResult },
+): void {
+  const old = defined(run.gauges, "a measured run has gauges");
+  const gauge = defined(old.list[index], "only gauges that are set are measured");
+  const last = defined(old.readings[index], "each gauge has a reading");
+  const reading = nextReading(gauge, last, result);
+  // Measuring CPU use takes the interval itself.
+  const hasWaited = gauge.cpus_step !== undefined && result.kind === "NUMBER";
+  const pauseMs = Math.max(hasWaited ? 0 : gauge.interval_seconds * 1_000, CHECK_PAUSE_MIN_MS);
+  const key = timerKey(run.containerId, gaugeKind(gauge));
+  state.checkTimers.set(key, context.nowMs + Math.ceil(pauseMs));
+  if (reading === last) return;
+  const gauges = { ...old, number: old.number + 1, readings: old.readings.with(index, reading) };
+  reportRunning(state, context, { ...run, gauges }, { reason: "REASON_TASK_CHECK_STATUS_UPDATED" });
 }
 
 /** At the end of each step: starts and stops the checks of runs, and runs those that are due. */
@@ -74,6 +131,7 @@ export function runDueChecks(state: AgentState, context: StepContext): void {
     const check = plannedCheck(task, kind);
     const mayFail = isAwaited(context, run, check);
     const target = check && isAtAddress(task, check) && targetOf(state, run, task, check);
+    const gauge = run.gauges?.list[gaugeIndex(run, kind)];
     context.effects.push({
       type: "CHECK",
       containerId,
@@ -82,6 +140,7 @@ export function runDueChecks(state: AgentState, context: StepContext): void {
       pid: run.pid,
       mayFail,
       ...target,
+      ...(gauge && { gauge }),
     });
   }
 }
@@ -109,20 +168,30 @@ function followRuns(state: AgentState, context: StepContext): void {
     // A Change of this table holds run rows.
     const [was, is] = [before, after] as readonly (RunRow | undefined)[];
     if (was?.stage.state === is?.stage.state) continue;
-    if (was?.stage.state === "RUNNING") stopChecks(state, context, was.containerId);
+    if (was?.stage.state === "RUNNING") stopChecks(state, context, was);
     if (is?.stage.state === "RUNNING") startChecks(state, context, is);
   }
 }
 
 /** Also cancels the checks in progress. */
-function stopChecks(state: AgentState, context: StepContext, containerId: ContainerId): void {
-  for (const kind of state.checkProgress.get(containerId)?.kinds ?? []) {
-    const key = timerKey(containerId, kind);
-    state.checkTimers.delete(key);
-    if (!state.runningChecks.delete(key)) continue;
-    context.effects.push({ type: "CANCEL_CHECK", containerId, kind });
-  }
+function stopChecks(state: AgentState, context: StepContext, run: RunRow): void {
+  const { containerId, gauges } = run;
+  const kinds = state.checkProgress.get(containerId)?.kinds ?? [];
+  for (const kind of [...kinds, ...(gauges?.list ?? []).map(gaugeKind)])
+    stopCheck(state, context, containerId, kind);
   state.checkProgress.delete(containerId);
+}
+
+function stopCheck(
+  state: AgentState,
+  context: StepContext,
+  containerId: ContainerId,
+  kind: CheckKind,
+): void {
+  const key = timerKey(containerId, kind);
+  state.checkTimers.delete(key);
+  if (state.runningChecks.delete(key))
+    context.effects.push({ type: "CANCEL_CHECK", containerId, kind });
 }
 
 export function checkDone(
@@ -133,6 +202,11 @@ export function checkDone(
   const key = timerKey(containerId, kind);
   const run = state.run.get(containerId);
   if (!state.runningChecks.delete(key) || run?.stage.state !== "RUNNING") return;
+  const index = gaugeIndex(run, kind);
+  if (index >= 0) {
+    gaugeDone(state, context, run, { index, result });
+    return;
+  }
   const task = taskInfo(state, run);
   const check = defined(plannedCheck(task, kind), "only planned checks run");
   const progress = defined(state.checkProgress.get(containerId), "a checked run has progress");

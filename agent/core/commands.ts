@@ -2,10 +2,12 @@
  * The master's commands. A command may arrive late or twice, so it must be safe to repeat. A
  * command that lacks the field for its type does nothing.
  */
+
 import type { FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
+import { setGauges } from "./checks.ts";
 import { complete } from "./completed.ts";
 import { killRun, shutDownExecutor } from "./container-life.ts";
 import type { ExitReason } from "./effect.ts";
@@ -173,6 +175,10 @@ function messageToExecutor(state: AgentState, context: StepContext, command: lin
   const message = command.framework_message;
   if (message === undefined) return;
   const id = customExecutors(state).find((row) => isOfExecutor(row, message))?.containerId;
+  if (id === undefined && setGauges(state, context, message)) {
+    state.executorTraffic.messagesPassed++;
+    return;
+  }
   if (id === undefined || !state.executorStreams.has(id)) {
     state.executorTraffic.messagesDropped++;
     return;

@@ -2,8 +2,10 @@
  * Things to do outside, in this order, after the step's Changes are on disk.
  * Each says why losing it (a crash between the checkpoint and the effect) is harmless.
  */
+
 import type { AgentId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
+import type { Gauge } from "../../worker/protocol/rimrock/checks.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId, ResourceLimits } from "../containerizer/containerizer.ts";
@@ -61,6 +63,8 @@ export type Effect =
   /** Runs one check or health check. `pid` is in the container. Lost: recovery restarts it. */
   | {
       readonly type: "CHECK";
+      /** Set if `kind` names a gauge. */
+      readonly gauge?: Gauge;
       readonly containerId: ContainerId;
       readonly kind: CheckKind;
       readonly task: mesos.TaskInfo;

@@ -7,7 +7,7 @@
  * 3. An update row lives from the moment it is made until it is acknowledged.
  */
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
-import type { CheckResults } from "../../worker/protocol/rimrock/checks.ts";
+import type { CheckResults, Gauge, GaugeResults } from "../../worker/protocol/rimrock/checks.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
@@ -110,6 +110,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly checkStatus?: string;
   /** As last reported. Present if the task has the `rimrock` field. */
   readonly checkResults?: CheckResults;
+  /** Set by its framework's last message. The readings are as last reported, one for each gauge. */
+  readonly gauges?: { readonly list: readonly Gauge[] } & Required<GaugeResults>;
   /** The uuids of its custom executor's most recent updates, in base64, oldest first. */
   readonly receivedUuids?: readonly string[];
   /** TaskInfo as wire JSON. */

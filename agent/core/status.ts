@@ -114,10 +114,14 @@ export function runningStatus(
 function checkStatus({
   checkStatus,
   checkResults,
+  gauges,
 }: RunRow): Pick<StatusFacts, "check_status" | "rimrock"> {
   return {
     ...(checkStatus && { check_status: decodeStored("mesos.v1.CheckStatusInfo", checkStatus) }),
     ...(checkResults && { rimrock: checkResults }),
+    ...(gauges && {
+      rimrock: { ...checkResults, gauges: { number: gauges.number, readings: gauges.readings } },
+    }),
   };
 }
 

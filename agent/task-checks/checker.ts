@@ -2,6 +2,7 @@
  * Runs single checks, with timeout and cancellation; the core schedules them and acts on the
  * results. A result is dropped if the task has ended, since that may be why the check failed.
  */
+
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,7 +17,8 @@ import {
 } from "../containerizer/containerizer.ts";
 import type { CheckKind, CheckResult } from "../core/check-plan.ts";
 import type { Effect } from "../core/effect.ts";
-import { type Check, checkOf, type Target } from "./definition.ts";
+import { type Check, checkOf, checkOfGauge, type Target } from "./definition.ts";
+import { measureCommand, measureCpus } from "./gauges.ts";
 import { checkNetwork, type NetworkCheck } from "./network.ts";
 
 export interface CheckerOptions {
@@ -41,7 +43,7 @@ export class Checker {
   /** Undefined if the check was cancelled or the task has ended. */
   async make(request: CheckRequest): Promise<CheckResult | undefined> {
     const key = keyOf(request.containerId, request.kind);
-    const check = checkOf(request.task, request.kind);
+    const check = request.gauge ? checkOfGauge(request.gauge) : checkOf(request.task, request.kind);
     if (check === undefined) return { kind: "NONE", why: "the task has no such check" };
     const cancelled = new AbortController();
     this.#running.set(key, cancelled);
@@ -94,8 +96,18 @@ export class Checker {
       case "COMMAND": {
         const { containerizer, specInside } = this.#options;
         const spec = specInside(request.containerId, definition.command);
-        return await checkCommand(containerizer, spec, signal);
+        const { reads } = definition;
+        if (reads === undefined) return await checkCommand(containerizer, spec, signal);
+        return await measureCommand(
+          (streams, ended) => checkCommand(containerizer, { ...spec, streams }, ended),
+          { reads, signal },
+        );
       }
+      case "CPUS":
+        return await measureCpus(this.#options.containerizer, request.containerId, {
+          windowMs: definition.windowMs,
+          signal,
+        });
       case "HTTP":
       case "TCP":
         return await checkNetwork(
@@ -135,6 +147,7 @@ function isFailure(result: CheckResult): boolean {
     case "EXIT_CODE":
       return result.code !== 0;
     case "STATUS_CODE":
+    case "NUMBER":
       return false;
     case "CONNECTION":
       return !result.succeeded;

@@ -1,4 +1,5 @@
 /** A common form for checks and health checks. */
+import type { Gauge } from "../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { type CheckKind, type PlannedCheck, plannedCheck } from "../core/check-plan.ts";
@@ -32,7 +33,13 @@ export interface TcpCheck {
 }
 
 export type CheckDefinition =
-  | { readonly type: "COMMAND"; readonly command: mesos.CommandInfo }
+  /** `reads`: what a gauge takes as its number. */
+  | {
+      readonly type: "COMMAND";
+      readonly command: mesos.CommandInfo;
+      readonly reads?: "OUTPUT" | "EXIT_CODE";
+    }
+  | { readonly type: "CPUS"; readonly windowMs: number }
   | HttpCheck
   | TcpCheck;
 
@@ -47,6 +54,20 @@ export function checkOf(task: mesos.TaskInfo, kind: CheckKind): Check | undefine
   const planned = plannedCheck(task, kind);
   const definition = planned && definitionOf(task, planned);
   return definition && { definition, timeoutMs: planned.plan.timeoutMs };
+}
+
+export function checkOfGauge(gauge: Gauge): Check {
+  const { output_of, exit_code_of, interval_seconds, timeout_seconds = 20 } = gauge;
+  const value = output_of ?? exit_code_of;
+  if (value === undefined) {
+    const windowMs = Math.min(interval_seconds * 1_000, 2 ** 31 - 1);
+    return { definition: { type: "CPUS", windowMs }, timeoutMs: undefined };
+  }
+  const reads = output_of === undefined ? "EXIT_CODE" : "OUTPUT";
+  return {
+    definition: { type: "COMMAND", command: { value }, reads },
+    timeoutMs: timeout_seconds * 1_000,
+  };
 }
 
 function definitionOf(task: mesos.TaskInfo, planned: PlannedCheck): CheckDefinition | undefined {

@@ -534,7 +534,11 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.operator.IssuerRule.ClaimsEntry": [["key",1,"string","optional","",false], ["value",2,"string","optional","",false]],
   "rimrock.checks.TaskChecks": [["health_checks",1,"message:mesos.v1.HealthCheck","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessCheck","repeated","",false], ["ignoring_http_1xx",3,"uint32","repeated","",false], ["at_address",4,"uint32","repeated","",false], ["readiness_at_address",5,"bool","optional","",false], ["allows_loopback",6,"bool","optional","",false]],
   "rimrock.checks.ReadinessCheck": [["name",1,"string","required","",false], ["http",2,"message:mesos.v1.HealthCheck.HTTPCheckInfo","required","",false], ["interval_seconds",3,"double","optional","30",false], ["timeout_seconds",4,"double","optional","10",false], ["preserve_last_response",5,"bool","optional","",false]],
-  "rimrock.checks.CheckResults": [["health_checks",1,"message:rimrock.checks.HealthResult","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessResult","repeated","",false], ["ready",3,"bool","optional","",false]],
+  "rimrock.checks.CheckResults": [["health_checks",1,"message:rimrock.checks.HealthResult","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessResult","repeated","",false], ["ready",3,"bool","optional","",false], ["gauges",10,"message:rimrock.checks.GaugeResults","optional","",false]],
+  "rimrock.checks.SetGauges": [["task_id",1,"message:mesos.v1.TaskID","required","",false], ["gauges",2,"message:rimrock.checks.Gauge","repeated","",false]],
+  "rimrock.checks.Gauge": [["name",1,"string","required","",false], ["interval_seconds",2,"double","required","",false], ["timeout_seconds",3,"double","optional","",false], ["output_of",4,"string","optional","",false], ["exit_code_of",5,"string","optional","",false], ["cpus_step",6,"double","optional","",false]],
+  "rimrock.checks.GaugeResults": [["number",1,"uint32","required","",false], ["readings",2,"message:rimrock.checks.GaugeReading","repeated","",false]],
+  "rimrock.checks.GaugeReading": [["name",1,"string","required","",false], ["value",2,"double","optional","",false], ["failure",3,"string","optional","",false]],
   "rimrock.checks.HealthResult": [["healthy",1,"bool","optional","",false], ["consecutive_failures",2,"uint32","optional","",false], ["first_success",3,"double","optional","",false], ["last_success",4,"double","optional","",false], ["last_failure",5,"double","optional","",false], ["last_failure_cause",6,"string","optional","",false], ["only_on_loopback",7,"bool","optional","",false]],
   "rimrock.checks.ReadinessResult": [["name",1,"string","required","",false], ["ready",2,"bool","required","",false], ["last_failure_cause",3,"string","optional","",false], ["last_response",4,"message:rimrock.checks.HttpResponse","optional","",false]],
   "rimrock.checks.HttpResponse": [["status",1,"uint32","required","",false], ["content_type",2,"string","required","",false], ["body",3,"string","required","",false]],
@@ -1100,6 +1104,10 @@ export interface Messages {
   "rimrock.checks.TaskChecks": checks.TaskChecks;
   "rimrock.checks.ReadinessCheck": checks.ReadinessCheck;
   "rimrock.checks.CheckResults": checks.CheckResults;
+  "rimrock.checks.SetGauges": checks.SetGauges;
+  "rimrock.checks.Gauge": checks.Gauge;
+  "rimrock.checks.GaugeResults": checks.GaugeResults;
+  "rimrock.checks.GaugeReading": checks.GaugeReading;
   "rimrock.checks.HealthResult": checks.HealthResult;
   "rimrock.checks.ReadinessResult": checks.ReadinessResult;
   "rimrock.checks.HttpResponse": checks.HttpResponse;

@@ -5,6 +5,7 @@ import type * as mesos from "./v1/mesos.ts";
 /** Of health checks, and again of readiness checks. */
 export const CHECKS_PER_TASK = 16;
 export const CHECK_NAME_BYTES = 256;
+export const GAUGES_PER_TASK = 32;
 
 /** A framework that sets this label to `true` sees in offers what an agent cannot run. */
 export const AGENT_LIMITS_LABEL = "rimrock.agent_limits";
@@ -27,8 +28,15 @@ export function checkCommandsOf(
 }
 
 /** Drops causes and responses, so that the rest has a bounded size. */
-export function verdictsOf({ health_checks, readiness_checks, ready }: CheckResults): CheckResults {
+export function verdictsOf(results: CheckResults): CheckResults {
+  const { health_checks, readiness_checks, ready, gauges } = results;
+  const readings = gauges?.readings?.slice(0, GAUGES_PER_TASK).map(({ name, value, failure }) => ({
+    name: name.slice(0, CHECK_NAME_BYTES),
+    value,
+    failure: failure?.slice(0, CHECK_NAME_BYTES),
+  }));
   return {
+    ...(gauges && { gauges: { number: gauges.number, readings } }),
     health_checks: health_checks
       ?.slice(0, CHECKS_PER_TASK)
       .map(({ last_failure_cause: _, ...rest }) => rest),

@@ -12,6 +12,7 @@ import type {
   MarathonExport,
   Page,
   PageRequest,
+  PoolStatus,
   Service,
   ServiceFilter,
   ServiceInstance,
@@ -104,6 +105,11 @@ export class Services extends RouteGroup {
   /** Sets a service's number of instances. */
   scale(id: string, instances: number, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/scale", { ...options, id, instances });
+  }
+
+  /** Reports the current demand to a service with `rimrock.pool` and no demand command. */
+  demand(id: string, demand: number, options: CallOptions = {}): Promise<PoolStatus> {
+    return this.routes.call("POST /services/demand", { ...options, id, demand });
   }
 
   /** Scales a service to 0 and keeps its volumes. `start` restores the number of instances. */

@@ -288,7 +288,7 @@ function execBody(spec: ContainerSpec): Json {
       ? ["/bin/sh", "-c", command.value]
       : [command.value, ...command.arguments.slice(1)],
     Env: Object.entries(all).map(([name, value]) => `${name}=${value}`),
-    AttachStdin: streams !== undefined,
+    AttachStdin: streams?.stdin !== undefined,
     AttachStdout: true,
     AttachStderr: true,
     Tty: terminal !== undefined,

@@ -27,7 +27,7 @@ export interface SupervisorStart {
   readonly tools: HostTools;
   /** Path of its records without suffix. */
   readonly record: string;
-  readonly streams: Omit<StandardStreams, "stdin"> & { readonly stdin?: number };
+  readonly streams: StandardStreams;
   /** Passed as descriptors 5 and up. */
   readonly descriptors?: readonly number[];
 }

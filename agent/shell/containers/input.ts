@@ -85,7 +85,7 @@ export class TerminalInputs {
  */
 export interface CommandPipes {
   /** The command's ends; close them with `closeStreams` once it is launched. */
-  readonly streams: StandardStreams;
+  readonly streams: Required<StandardStreams>;
   readonly stdin: Socket;
   readonly stdout: Socket;
   readonly stderr: Socket;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { CheckKind, CheckResult } from "../../../agent/core/check-plan.ts";
 import type { Effect } from "../../../agent/core/effect.ts";
+import type { Gauge } from "../../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { Bench, framework, PID, reported, signaled, statuses, task, types } from "./bench.ts";
 
@@ -353,5 +354,51 @@ describe("several checks", () => {
     expect(done(bench, "READINESS-1", answer(204))).toMatchObject([
       { healthy: true, rimrock: { ready: true } },
     ]);
+  });
+});
+
+describe("gauges", () => {
+  const queue = { name: "queue", interval_seconds: 2, output_of: "./length" };
+  const number = (value: number): CheckResult => ({ kind: "NUMBER", value });
+  const readings = (sent: readonly mesos.TaskStatus[]) =>
+    sent.map(({ rimrock }) => rimrock?.gauges?.readings);
+
+  function set(bench: Bench, gauges: readonly Gauge[], frameworkId = "f1"): readonly Effect[] {
+    const data = Buffer.from(JSON.stringify({ task_id: { value: "t1" }, gauges }));
+    const ids = { framework_id: { value: frameworkId }, executor_id: { value: "t1" } };
+    const effects = bench.commands({
+      type: "FRAMEWORK_MESSAGE",
+      framework_message: { ...ids, data },
+    });
+    settle(bench, effects);
+    return effects;
+  }
+
+  test("are confirmed, reported only on change, and measured after a restart", () => {
+    const bench = running({});
+    expect(made(set(bench, [queue], "other"))).toEqual([]);
+    expect(made(set(bench, [{ ...queue, interval_seconds: 0 }]))).toEqual([]);
+    const effects = set(bench, [queue]);
+    const [kind] = made(effects);
+    expect(readings(statuses(effects))).toEqual([[{ name: "queue" }]]);
+    expect(readings(done(bench, kind, number(3)))).toEqual([[{ name: "queue", value: 3 }]]);
+    bench.crash([{ containerId: bench.containerOf(1), state: "RUNNING", pid: PID }]);
+    bench.register();
+    expect(next(bench, kind, number(3))).toEqual([]);
+    const failed = next(bench, kind, { kind: "NONE", why: "timed out" });
+    expect(readings(failed)).toEqual([[{ name: "queue", failure: "timed out" }]]);
+    bench.pass(2_000);
+    expect(types(set(bench, [{ ...queue, name: "new" }]))).toContain("CANCEL_CHECK");
+    expect(done(bench, kind, number(1))).toEqual([]);
+  });
+
+  test("of CPU use ignore noise", () => {
+    const bench = running({});
+    const [kind] = made(set(bench, [{ name: "cpu", interval_seconds: 2, cpus_step: 0.25 }]));
+    done(bench, kind, number(0.01));
+    const values = [0.13, 0.02, 0.9, 1.1, 0.85, 0.05].map(
+      (value) => readings(next(bench, kind, number(value)))[0]?.[0]?.value,
+    );
+    expect(values).toEqual([undefined, undefined, 1, undefined, undefined, 0]);
   });
 });

@@ -1,5 +1,6 @@
 /** An emulated agent on virtual time. It speaks the link protocol to the master and its relay. */
 
+import { gaugesIn } from "../../../agent/core/gauges.ts";
 import { agentCapabilities } from "../../../agent/core/registration.ts";
 import type { AgentId, RelayId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
@@ -27,6 +28,8 @@ export class TestAgent {
   limits: link.RegisterRequest["limits"];
   /** Set it to keep one archive for all volumes. Without it, the agent is too old for that. */
   archive: Buffer | undefined;
+  /** Like an agent of an earlier release, or one whose messages are lost. */
+  ignoresGauges = false;
   readonly #site: AgentSite;
   readonly #info: mesos.AgentInfo;
   readonly #unsent = new Set<TestTask>();
@@ -191,6 +194,9 @@ export class TestAgent {
       this.#kill(
         ({ launch }) => frameworkIdOf(launch).value === shutdown_framework.framework_id.value,
       );
+    const asked = command.framework_message && gaugesIn(command.framework_message.data);
+    if (asked && !this.ignoresGauges)
+      this.tasks.get(asked.task_id.value)?.setGauges(asked.gauges ?? []);
     if (command.drain) this.#kill(() => true);
     if (acknowledge) this.#acknowledge(acknowledge);
     if (command.resume_updates) this.#send(this.tasks.values());

@@ -1,6 +1,7 @@
 /** A task on an emulated agent. Nothing runs: the test says what becomes of it. */
 
 import { randomBytes } from "node:crypto";
+import type { Gauge, GaugeReading } from "../../../worker/protocol/rimrock/checks.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { passedChecks } from "../../support/passed-checks.ts";
@@ -20,6 +21,7 @@ export class TestTask {
   readonly id: string;
   readonly unacknowledged: mesos.TaskStatus[] = [];
   state: mesos.TaskState = "TASK_STAGING";
+  gauges: readonly Gauge[] = [];
   #checks: Pick<mesos.TaskStatus, "healthy" | "rimrock"> = {};
 
   constructor(agent: TestAgent, launch: Launch) {
@@ -64,6 +66,24 @@ export class TestTask {
       ...this.#checks,
       rimrock: { ...this.#checks.rimrock, readiness_checks, ready },
     };
+    this.report({ reason: "REASON_TASK_CHECK_STATUS_UPDATED" });
+  }
+
+  setGauges(gauges: readonly Gauge[]): void {
+    this.gauges = gauges;
+    this.measure("", {});
+  }
+
+  /** Reports a reading of the gauges whose names begin with the word `purpose`. */
+  measure(purpose: string, reading: Omit<GaugeReading, "name">): void {
+    const { number = 0, readings: old = [] } = this.#checks.rimrock?.gauges ?? {};
+    const readings = this.gauges.map(({ name }) =>
+      name.startsWith(`${purpose} `)
+        ? { name, ...reading }
+        : (old.find((it) => it.name === name) ?? { name }),
+    );
+    const gauges = { number: number + 1, readings };
+    this.#checks = { ...this.#checks, rimrock: { ...this.#checks.rimrock, gauges } };
     this.report({ reason: "REASON_TASK_CHECK_STATUS_UPDATED" });
   }
 

@@ -76,6 +76,11 @@ export interface ServiceRoutes {
     query: ServiceChange & { readonly instances: number };
     response: services.Changed;
   };
+  /** Report the current demand to an autoscaled service */
+  "POST /services/demand": {
+    query: { readonly id: string; readonly demand: number };
+    response: services.PoolStatus;
+  };
   /** Stop all instances of a service, and remember the instance count */
   "POST /services/stop": { query: ServiceChange; response: services.Changed };
   /** Start a stopped service with its previous instance count */

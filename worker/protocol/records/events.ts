@@ -78,6 +78,8 @@ const verbs = {
     "member_held",
     "member_replaced",
     "stray_found",
+    "scaled",
+    "demand_failed",
   ],
   run: ["created", "finished", "failed", "killed"],
   job: [

@@ -28,6 +28,36 @@ export interface CheckResults {
   readonly health_checks?: readonly HealthResult[];
   readonly readiness_checks?: readonly ReadinessResult[];
   readonly ready?: boolean;
+  readonly gauges?: GaugeResults;
+}
+
+/** `rimrock.checks.SetGauges` */
+export interface SetGauges {
+  readonly task_id: mesos.TaskID;
+  readonly gauges?: readonly Gauge[];
+}
+
+/** `rimrock.checks.Gauge` */
+export interface Gauge {
+  readonly name: string;
+  readonly interval_seconds: number;
+  readonly timeout_seconds?: number;
+  readonly output_of?: string;
+  readonly exit_code_of?: string;
+  readonly cpus_step?: number;
+}
+
+/** `rimrock.checks.GaugeResults` */
+export interface GaugeResults {
+  readonly number: number;
+  readonly readings?: readonly GaugeReading[];
+}
+
+/** `rimrock.checks.GaugeReading` */
+export interface GaugeReading {
+  readonly name: string;
+  readonly value?: number;
+  readonly failure?: string;
 }
 
 /** `rimrock.checks.HealthResult` */

@@ -38,6 +38,28 @@ export interface InstanceCounts {
   readonly outdated: number;
 }
 
+/** The state of autoscaling. */
+export interface PoolStatus {
+  readonly min: number;
+  readonly max: number;
+  /** The instance count that autoscaling has set. More run until they are idle. */
+  readonly desired: number;
+  /** Measured or pushed. Absent while it is unknown. */
+  readonly demand?: number | undefined;
+  /** The service in which the demand command runs. */
+  readonly demand_from?: string | undefined;
+  readonly per_instance: number;
+  /** The average over the ready instances, as a percentage of their `cpus`. */
+  readonly cpu_percent?: number | undefined;
+  readonly cpu_target_percent?: number | undefined;
+  /** With a `busy` command: the running instances that are not known to be idle. */
+  readonly busy?: number | undefined;
+  readonly idle_seconds: number;
+  readonly last_scaling?:
+    | { readonly at: Time; readonly from: number; readonly to: number; readonly reason: string }
+    | undefined;
+}
+
 export interface ListedService {
   readonly id: string;
   readonly kind: "app" | "pod";
@@ -45,6 +67,8 @@ export interface ListedService {
   readonly role: string;
   readonly version: Time;
   readonly counts: InstanceCounts;
+  /** Present if the service is autoscaled. */
+  readonly pool?: PoolStatus | undefined;
   /** Of one instance. */
   readonly resources: Sizes;
   readonly labels: Labels;

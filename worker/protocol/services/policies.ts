@@ -36,6 +36,49 @@ export interface RimrockOptions {
    * like a StatefulSet. It cannot be added or removed later.
    */
   readonly set?: SetOptions | undefined;
+  /** Sets the number of instances automatically. `instances` is then 1, or 0 to stop it. */
+  readonly pool?: PoolOptions | undefined;
+}
+
+export interface PoolOptions {
+  /** The fewest instances. Default: 0, or 1 with `cpu` and without `demand`. */
+  readonly min: number;
+  /** The most instances. Required. */
+  readonly max: number;
+  /** A command that prints the demand. Default: push it with `rimrock service demand`. */
+  readonly demand?: PoolDemand | undefined;
+  /** The demand that one instance handles. Default: 1. */
+  readonly perInstance: number;
+  /** Scales on CPU use, which cannot scale up from 0 instances. The higher count wins. */
+  readonly cpu?: PoolCpu | undefined;
+  /** A command that exits with 1 in an idle instance. Any other result means busy. */
+  readonly busy?: PoolCommand | undefined;
+  /**
+   * Scaling down stops only instances that have been idle for this long. Without `busy`, or with
+   * `cpu`, fewer instances must have been needed for this long. Default: 300.
+   */
+  readonly idleSeconds: number;
+}
+
+export interface PoolCommand {
+  /** A shell command. It runs in the instance's container, or in a pod's first one. */
+  readonly cmd: string;
+  /** The pause between two runs. Default: 5. */
+  readonly intervalSeconds: number;
+  /** A run that takes longer fails. Default: 20. */
+  readonly timeoutSeconds: number;
+}
+
+export interface PoolDemand extends PoolCommand {
+  /** The ID of another service, whose oldest ready instance runs the command. Required. */
+  readonly from: string;
+}
+
+export interface PoolCpu {
+  /** The average CPU use to aim for, as a percentage of an instance's `cpus`. Required. */
+  readonly targetPercent: number;
+  /** CPU use is averaged over this long. Default: 15. */
+  readonly intervalSeconds: number;
 }
 
 export interface SetOptions {

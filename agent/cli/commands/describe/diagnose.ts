@@ -18,6 +18,7 @@ import {
 } from "../../toolkit/print.ts";
 import { findTask } from "../../toolkit/task-lookup.ts";
 import { surplusText } from "../service/list.ts";
+import { poolFacts } from "../service/pool.ts";
 import { nextSteps } from "../service/show.ts";
 import { type Found, runOn } from "./find.ts";
 import { instancesNamed, type Kind, servicesOf } from "./kinds.ts";
@@ -233,6 +234,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
     facts: {
       ready: why && `${counts.ready} of ${counts.wanted} instances`,
       note: surplusText(counts),
+      ...poolFacts(service.pool),
       warning: warnings.join(" "),
       "last deployment": setback,
       "last failure":

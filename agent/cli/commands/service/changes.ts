@@ -125,8 +125,8 @@ ${WAIT_HELP}`,
 export const scale = defineCommand({
   name: "service scale",
   summary: "Set the number of instances of a service",
-  description:
-    "Scaling to 0 suspends the service. Stopped instances keep their persistent volumes.",
+  description: `Scaling to 0 suspends the service. Stopped instances keep their persistent volumes.
+An autoscaled service ("rimrock.pool") can only be scaled to 0.`,
   flags: { ...changeFlags, ...anywayFlag },
   operands: { kind: "words", placeholder: "SERVICE COUNT" },
   examples: ["rimrock service scale web 5 --wait"],

@@ -7,6 +7,7 @@ import { importServices } from "./import.ts";
 import { kill } from "./kill.ts";
 import { instances, list, strays } from "./list.ts";
 import { logs } from "./logs.ts";
+import { demand } from "./pool.ts";
 import { serviceProxy } from "./proxy.ts";
 import { show } from "./show.ts";
 import { versions } from "./versions.ts";
@@ -20,6 +21,7 @@ export const serviceCommands = [
   serviceEndpoints,
   serviceProxy,
   scale,
+  demand,
   stop,
   start,
   restart,

@@ -12,6 +12,7 @@ import { type Columns, printListing } from "../../toolkit/list/listing.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
 import { warn } from "../../toolkit/print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
+import { poolText } from "./pool.ts";
 
 const STATE_HELP: { readonly [S in ServiceState]: string } = {
   stopped: "crashed repeatedly and is no longer restarted",
@@ -68,8 +69,8 @@ export const list = defineList({
         CPUS: ({ resources }) => String(resources.cpus),
         MEM: ({ resources }) => String(resources.mem),
         CHANGED: ({ version }) => version,
-        REASON: ({ why, counts, warnings = [] }) =>
-          [why, surplusText(counts), ...warnings].filter(Boolean).join(" "),
+        REASON: ({ why, counts, pool, warnings = [] }) =>
+          [why, pool && poolText(pool), surplusText(counts), ...warnings].filter(Boolean).join(" "),
       },
       wide: {
         KIND: ({ kind }) => kind,

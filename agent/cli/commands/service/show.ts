@@ -21,6 +21,7 @@ import {
 import { volumeColumns } from "../volume.ts";
 import { instanceColumns, surplusText } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
+import { poolFacts } from "./pool.ts";
 import { versionColumns } from "./versions.ts";
 
 export const show = defineCommand({
@@ -82,6 +83,7 @@ function factsOf(service: Service): Page["facts"] {
       ?.toString()
       .concat(service.author ? `, saved by ${service.author}` : ""),
     ready: `${counts.ready} of ${counts.wanted}`,
+    ...poolFacts(service.pool),
     command: scriptLines(programOf(service.definition)),
     "per instance": formatAmounts(
       Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0)),

@@ -34,6 +34,13 @@ export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> 
   const { id, instances, ...how } = parametersOf(asking, { ...OF_ONE, instances: count });
   return apply(visit, how, () => {
     const { spec } = serviceNamed(visit, id);
+    if (spec.rimrock.pool && required(instances, "instances") > 0) {
+      refuse(
+        409,
+        `Service '${spec.id}' is autoscaled, so its instance count cannot be set. Change rimrock.pool.min ` +
+          "or rimrock.pool.max, or use 'rimrock service demand', 'service stop' or 'service start'.",
+      );
+    }
     return { change: changeTo(visit, withInstances(spec, required(instances, "instances"))) };
   });
 }
@@ -53,7 +60,7 @@ export function start(asking: Asking<"POST /services/start">): Promise<Changed> 
   return apply(visit, how, () => {
     const service = serviceNamed(visit, id);
     const { spec } = service;
-    const count = instancesOf(spec) || (spec.rimrock.everyAgent ? 1 : lastCount(visit, service));
+    const count = instancesOf(spec) || (setsOwnCount(spec) ? 1 : lastCount(visit, service));
     return { change: changeTo(visit, withInstances(spec, count)) };
   });
 }
@@ -103,6 +110,11 @@ export function remove(asking: Asking<"POST /services/delete">): Promise<Changed
   }));
 }
 
+/** Its `instances` is 1, or 0 while it is suspended. */
+function setsOwnCount({ rimrock }: RunSpec): boolean {
+  return rimrock.everyAgent || rimrock.pool !== undefined;
+}
+
 function changeTo(visit: ServicesVisit, spec: RunSpec): TreeChange {
   return valid(changeSpecs([spec], readingOf(visit)));
 }
@@ -119,7 +131,7 @@ function previous(visit: ServicesVisit, service: ServiceRow): RunSpec {
   );
   for (const version of versionsOf(state, service).filter((it) => !unproved.has(it))) {
     const old = seenVersion(visit, service, version)?.spec ?? service.spec;
-    const isSameKind = old.rimrock.everyAgent === service.spec.rimrock.everyAgent;
+    const isSameKind = setsOwnCount(old) === setsOwnCount(service.spec);
     const spec = isSameKind ? withInstances(old, instancesOf(service.spec)) : old;
     if (changeKind(service.spec, spec) !== "NONE") return spec;
   }

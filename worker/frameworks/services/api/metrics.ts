@@ -20,6 +20,14 @@ const ready = gauge(
   "Instances that are running and pass all their checks.",
 );
 
+const POOL_GAUGES = [
+  ["min", gauge("service_pool_min", "Minimum instances of an autoscaled service.")],
+  ["max", gauge("service_pool_max", "Maximum instances of an autoscaled service.")],
+  ["demand", gauge("service_pool_demand", "Measured or pushed demand; absent while unknown.")],
+  ["busy", gauge("service_pool_busy", "Instances that are not known to be idle.")],
+  ["cpu_percent", gauge("service_pool_cpu_percent", "Average CPU use, in percent of 'cpus'.")],
+] as const;
+
 export function metrics(asking: Asking<"GET /services/metrics">): Response {
   parametersOf(asking, {});
   const { env: visit } = asking;
@@ -35,9 +43,13 @@ export function metrics(asking: Asking<"GET /services/metrics">): Response {
     ...services.filter(({ counts }) => counts.ready < counts.wanted),
     ...services.filter(({ counts }) => counts.ready >= counts.wanted),
   ].slice(0, SERVICES_MAX);
-  for (const { id: service, role, counts } of shown) {
+  for (const { id: service, role, counts, pool } of shown) {
     into.add(wanted, counts.wanted, { service, role });
     into.add(ready, counts.ready, { service, role });
+    for (const [field, metric] of POOL_GAUGES) {
+      const value = pool?.[field];
+      if (value !== undefined) into.add(metric, value, { service, role });
+    }
   }
   into.add(omitted, services.length - shown.length);
   return new Response(into.text(), { headers: { "Content-Type": EXPOSITION_TYPE } });

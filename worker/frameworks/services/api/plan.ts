@@ -129,18 +129,24 @@ function titleOf(
   { outdated, isEdited }: { readonly outdated: number; readonly isEdited: boolean },
 ): string {
   const [from, to] = [countOf(before?.spec), countOf(spec)];
-  const { set, everyAgent } = spec.rimrock;
-  const size = everyAgent && to > 0 ? "one instance per agent" : counted(to);
+  const { set, everyAgent, pool } = spec.rimrock;
+  const fixed = everyAgent && to > 0 ? "one instance per agent" : counted(to);
+  const size = pool && to > 0 ? `autoscaled from ${pool.min} to ${counted(pool.max)}` : fixed;
   if (kind === "CREATE") return `Create ${id} (${size})`;
   if (kind === "RESTART") {
     const verb = isRollBack ? "Roll back" : isEdited ? "Update" : "Restart";
     if (outdated === 0) return `${verb} ${id} (${size}, no restarts needed)`;
-    const count = everyAgent ? outdated : to;
+    const count = everyAgent || pool ? outdated : to;
     const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, outdated);
     const pace = kept > 0 ? `keeping at least ${kept} running` : "with possible downtime";
     return `${verb} ${id} (replaces ${counted(outdated)}, ${set ? "one at a time" : pace})`;
   }
   const effect = to < from && isResident(spec) ? "keeps all volumes" : "no restarts";
+  if (pool && to === 0 && from > 0) return `Stop ${id} (also its busy instances)`;
+  if (pool && to > 0 && (from === 0 || !before?.spec.rimrock.pool))
+    return `${from === 0 ? "Start" : "Update"} ${id} (${size})`;
+  if (!pool && before?.spec.rimrock.pool && from > 0)
+    return `Stop autoscaling ${id}, and scale it to ${size}`;
   if (from !== to && everyAgent) return `${to > 0 ? "Start" : "Stop"} ${id} on every agent`;
   if (from !== to) return `Scale ${id} from ${formatNumber(from)} to ${size} (${effect})`;
   return kind === "SCALE" && to > 0

@@ -10,6 +10,7 @@ import { endpointEvents, endpoints } from "./endpoints.ts";
 import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
 import { metrics } from "./metrics.ts";
+import { pushDemand } from "./pool.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
 import { attachVolumes, createVolumes, deleteVolumes, listVolumes, oneVolume } from "./volumes.ts";
 
@@ -26,6 +27,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services/endpoints": endpoints,
   "GET /services/endpoints/events": endpointEvents,
   "POST /services/scale": scale,
+  "POST /services/demand": pushDemand,
   "POST /services/stop": stop,
   "POST /services/start": start,
   "POST /services/restart": restart,

@@ -24,6 +24,7 @@ import { wantedCount } from "../core/queue.ts";
 import type * as rows from "../core/rows.ts";
 import { instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { poolStatus } from "./pool.ts";
 
 /** A deployment without a deadline may wait for ever, and must not look as if it were moving. */
 const STUCK_MS = 10_000;
@@ -45,6 +46,7 @@ export function listedService(
     role: spec.role,
     version,
     counts: countsOf(state, id),
+    pool: poolStatus(state, id, nowMs),
     resources: sizesOf(spec),
     labels: spec.labels,
     deployment: lockOf(state, id)?.id,
@@ -52,7 +54,7 @@ export function listedService(
 }
 
 export function stateOf(state: State, id: string, nowMs: number): ServiceState {
-  const { backoff, rollout } = state.targets.get(id) ?? {};
+  const { backoff, rollout, pool } = state.targets.get(id) ?? {};
   const { wanted, ready, waiting } = countsOf(state, id);
   if (backoff?.isCrashLoop && waiting > 0) return "stopped";
   if (rollout?.isPaused) return "paused";
@@ -62,7 +64,7 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   if (lockOf(state, id) && !instancesOfService(state, id).some(isStuck)) return "deploying";
   if (waiting > 0) return "waiting";
   if (ready < wanted) return "degraded";
-  return wanted === 0 ? "suspended" : "running";
+  return wanted === 0 && !pool?.isOn ? "suspended" : "running";
 }
 
 /** Also for a deleted service whose tasks still run. */
@@ -72,7 +74,10 @@ export function countsOf(state: State, id: string, isReady = isServing): Instanc
   const [spec, target] = [state.services.get(id)?.spec, state.targets.get(id)];
   const defined = spec ? instancesOf(spec) : 0;
   return {
-    wanted: target && spec?.rimrock.everyAgent ? wantedCount(state, target) : defined,
+    wanted:
+      target && (spec?.rimrock.everyAgent || spec?.rimrock.pool)
+        ? wantedCount(state, target)
+        : defined,
     running: count(isRunning),
     ready: count(isReady),
     unhealthy: count((it) => isRunning(it) && healthOf(it) === false),

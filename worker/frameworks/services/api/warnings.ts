@@ -8,6 +8,7 @@ import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import type { ServicesVisit } from "./asking.ts";
+import { poolWarnings } from "./pool.ts";
 
 export function readSecrets(
   visit: ServicesVisit,
@@ -56,5 +57,6 @@ export function serviceWarnings(
         "Listen on 0.0.0.0, or use the health check protocol MESOS_HTTP, MESOS_HTTPS or MESOS_TCP.",
     );
   }
+  warnings.push(...poolWarnings(state, spec.id));
   return warnings.length > 0 ? warnings : undefined;
 }

@@ -72,6 +72,8 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
       return ["ATTACH_SERVICE_VOLUMES", [action(`volumes ${command.key}`, "attached")]];
     case "RESET_DELAY":
       return ["RESET_SERVICE_DELAY", [action(`service ${command.serviceId}`, "delay reset")]];
+    // A demand is a measurement, which may arrive every second.
+    case "PUSH_DEMAND":
     case "REMARK":
       return undefined;
     default:

@@ -60,6 +60,7 @@ export type Command =
       readonly key: string;
       readonly replacedId?: string | undefined;
     }
+  | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** Also ends a crash-loop stop. */
   | { readonly type: "RESET_DELAY"; readonly serviceId: string }
   | { readonly type: "REMARK"; readonly remark: Remark };

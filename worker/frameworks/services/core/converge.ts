@@ -13,9 +13,11 @@ import { hasPassed } from "./deadlines.ts";
 import { advanceDeployment } from "./deployments.ts";
 import { keepOnePerAgent } from "./every-agent.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
+import { gaugeTimesOf, setGauges } from "./gauges.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
 import { retire } from "./instances.ts";
 import { move } from "./moves.ts";
+import { poolTimesOf, steerPool } from "./pool.ts";
 import { adoptFromStrayTasks } from "./reservations.ts";
 import { failDeployment } from "./roll-back.ts";
 import { replace, updateInPlace } from "./rolling.ts";
@@ -37,9 +39,11 @@ export function converge(turn: Turn, serviceId: string): void {
   for (const stage of [
     tendAll,
     detachUnusable,
+    steerPool,
     keepCount,
     adoptFromStrayTasks,
     updateOld,
+    setGauges,
     judgeRollout,
     rest,
   ]) {
@@ -103,6 +107,12 @@ function isReached(fleet: Fleet): boolean {
   const { target, definition, old, leaving, isUpdating } = fleet;
   if (leaving.length > 0 || (isUpdating && old.length > 0)) return false;
   const counted = [...awaitedOf(fleet), ...old];
+  // A pool's deployment waits neither for busy surplus instances, nor for room to grow.
+  if (target.pool?.isOn) {
+    const needed = Math.min(target.count, definition.spec.rimrock.pool?.min || 1);
+    const launched = counted.filter((it) => it.incarnation > 0);
+    return launched.length >= needed && launched.every(isDone);
+  }
   // The successors of displaced instances may never find room.
   if (fleet.displaced.size > 0) return counted.filter(isDone).length === target.count;
   const isOpenEnded = definition.spec.rimrock.everyAgent && target.count > 0;
@@ -140,6 +150,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const gatheredMs = gatheringEndMs(fleet, queuedMs);
   const times = all.filter(needsTending).flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs);
+  for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet)]) times.push(ms);
   const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
   const rested = {
     ...target,

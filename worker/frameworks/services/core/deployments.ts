@@ -1,12 +1,12 @@
 /** The life of a deployment. Each step hands its services new targets, and waits for them. */
 
-import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { uuid } from "../../../std/uuid.ts";
 import { recordDeployment } from "./history.ts";
 import { isWaiting } from "./instance-facts.ts";
 import { decommission, putInstance, retire } from "./instances.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
+import { aimPool, releaseSource } from "./pool.ts";
 import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "./rows.ts";
 import { affectedIds, definitionAt, instancesOfService, ownedOf, straysOf } from "./selectors.ts";
 import { endStray, killStrayTasks } from "./strays.ts";
@@ -103,6 +103,7 @@ function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
   turn.dirty.add(id);
   if (type === "STOP") {
     const target = state.targets.get(id);
+    releaseSource(turn, target);
     if (target)
       state.targets.put({ seq: target.seq, id, version: target.version, count: 0, rollout });
     state.cold.offers.delete(id);
@@ -117,7 +118,7 @@ function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
   const service = defined(state.services.get(id), "a locked service keeps its definition");
   const target = aimedAt(turn, service);
   if (type === "START") {
-    state.targets.put({ ...target, count: 0 });
+    state.targets.put({ ...target, count: 0, pool: undefined });
     return;
   }
   if (type === "RESTART") handDownDelay(turn, id);
@@ -141,10 +142,11 @@ function handDownDelay(turn: Turn, id: string): void {
 }
 
 /** A new definition starts without a backoff; a new count does not. */
-function aimedAt({ state }: Turn, service: Definition): TargetRow {
+function aimedAt(turn: Turn, service: Definition): TargetRow {
+  const { state } = turn;
   const { id, version, spec, lastConfigChangeAt } = service;
-  const aim = { id, version, count: instancesOf(spec) };
   const target = state.targets.get(id);
+  const aim = { id, version, ...aimPool(turn, target, spec) };
   if (target === undefined) return { ...aim, seq: state.tables.newSeq() };
   const isSame = definitionAt(state, id, target.version).lastConfigChangeAt === lastConfigChangeAt;
   return { ...target, ...aim, backoff: isSame ? target.backoff : undefined };

@@ -15,7 +15,12 @@ const ERRORS = {
   NO_CANARIES: ({ id }: { id: string }) => `Deployment '${id}' has no canary instances to promote.`,
   CANNOT_SHRINK: ({ id }: { id: string }) =>
     `Service '${id}' cannot be scaled down by removing this instance: a set removes its highest-numbered members first, and ` +
-    "an `everyAgent` service always has one instance per agent.",
+    "an `everyAgent` service always has one instance per agent. An autoscaled service sets its own count.",
+  NO_DEMAND_SOURCE: ({ id, sourceId }: { id: string; sourceId: string }) =>
+    `The demand command of '${id}' runs in service '${sourceId}', which does not exist. ` +
+    "Deploy that service first, or in the same file.",
+  DEMAND_NOT_TAKEN: ({ id, reason }: { id: string; reason: string }) =>
+    `Cannot set the demand of service '${id}': ${reason}.`,
   VOLUME_CONFLICT: ({ reason }: { reason: string }) => reason,
   CANNOT_ROLL_BACK: ({ reason }: { reason: string }) => `Cannot roll back: ${reason}`,
 };
@@ -31,6 +36,8 @@ export const ERROR_STATUS = {
   DEPLOYMENT_NOT_FOUND: 404,
   NO_CANARIES: 409,
   CANNOT_SHRINK: 422,
+  NO_DEMAND_SOURCE: 422,
+  DEMAND_NOT_TAKEN: 409,
   VOLUME_CONFLICT: 409,
   CANNOT_ROLL_BACK: 409,
 } as const satisfies Record<CommandError["code"], number>;

@@ -51,6 +51,8 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return createVolumes(turn, caller, command);
     case "ATTACH_VOLUMES":
       return attachVolumes(turn, caller, command);
+    case "PUSH_DEMAND":
+      return pushDemand(turn, caller, command);
     case "RESET_DELAY":
       return resetDelay(turn, caller, command.serviceId);
     case "REMARK":
@@ -177,6 +179,27 @@ function resetDelay(turn: Turn, caller: Identity, id: string): Reply {
   if (!mayChangeAll(caller, [ownedOf(service)])) return FORBIDDEN;
   const target = state.targets.get(id);
   if (target?.backoff !== undefined) state.targets.put({ ...target, backoff: undefined });
+  turn.dirty.add(id);
+  return ok({});
+}
+
+function pushDemand(turn: Turn, caller: Identity, command: Of<"PUSH_DEMAND">): Reply {
+  const { state } = turn;
+  const { serviceId: id, demand: pushed } = command;
+  const service = findService(state, caller, id);
+  if (service === undefined) return err({ code: "SERVICE_NOT_FOUND", id });
+  if (!mayChangeAll(caller, [ownedOf(service)])) return FORBIDDEN;
+  const { pool: options } = service.spec.rimrock;
+  const target = state.targets.get(id);
+  const refuse = (reason: string): Reply => err({ code: "DEMAND_NOT_TAKEN", id, reason });
+  if (options === undefined)
+    return refuse("it is not autoscaled. Add 'rimrock.pool', or use 'rimrock service scale'");
+  if (options.demand)
+    return refuse("it has a demand command. Remove 'rimrock.pool.demand' to push numbers instead");
+  if (target?.pool === undefined)
+    return refuse(`its deployment has not reached it yet. See: rimrock service wait ${id}`);
+  if (target.pool.pushed === pushed) return ok({});
+  state.targets.put({ ...target, pool: { ...target.pool, pushed } });
   turn.dirty.add(id);
   return ok({});
 }

@@ -4,7 +4,7 @@
  * 1. Every service and group lies in a group.
  * 2. At most one deployment locks a service. A deployment has a pending service, and a rollout
  *    belongs to the current step of its deployment.
- * 3. An unlocked service's target is its definition.
+ * 3. An unlocked service's target is its definition. A pool's count is within its bounds.
  * 4. A deleted service has only instances that are going for good, or that keep volumes.
  * 5. Every instance has a target, and every version that either of them names is stored.
  * 6. A launch has a site on a known agent, and a task that has not ended. A launch whose instance
@@ -13,6 +13,7 @@
  *    a launch is DECOMMISSIONED.
  * 8. No two instances share a volume, or a number in a set. No instance's reservation is released.
  * 9. A service with a waiting instance wants offers, has a timer, is in a crash loop, or is a set.
+ * 10. A pool stops no instance that was last seen busy in order to shrink.
  */
 
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
@@ -20,6 +21,7 @@ import { isTerminal } from "../../../protocol/task-state.ts";
 import { parentOf } from "../model/ids.ts";
 import { isWaiting } from "./instance-facts.ts";
 import { hasVolumes, holdsItsPlace } from "./instances.ts";
+import { wasLastSeenBusy } from "./pool-readings.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { agentOf, instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -41,7 +43,9 @@ function* breaches(state: State): Iterable<string> {
   for (const { id, version, spec } of services.values()) {
     const locks = index.deploymentsOfService.get(id).size;
     const target = targets.get(id);
-    const isAimed = target?.version === version && target.count === instancesOf(spec);
+    const count = instancesOf(spec);
+    const { min = count, max = count } = (count > 0 && spec.rimrock.pool) || {};
+    const isAimed = target?.version === version && min <= target.count && target.count <= max;
     if (locks > 1) yield `2: ${id} is locked twice`;
     if (locks === 0 && !isAimed) yield `3: the target of ${id} is not its definition`;
   }
@@ -84,5 +88,6 @@ function* instanceBreaches(state: State, instance: InstanceRow): Iterable<string
   if (goal === "STOPPED" && !holdsItsPlace(instance))
     yield `7: ${id} is stopped, and holds nothing`;
   if (goal === "DECOMMISSIONED" && !launch) yield `7: ${id} should be gone`;
+  if (launch?.isScaledIn && wasLastSeenBusy(instance)) yield `10: ${id} was stopped while busy`;
   if (state.releases.has(id)) yield `8: the reservation of ${id} is being released`;
 }

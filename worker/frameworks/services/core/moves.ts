@@ -6,7 +6,7 @@ import type { Fleet } from "./fleet.ts";
 import { isDone } from "./instance-facts.ts";
 import { stopInstance } from "./instances.ts";
 import { canSpareOne } from "./preemption.ts";
-import { addInstances, isInformed, retireSurplus, scale } from "./scale.ts";
+import { addInstances, isInformed, retireSurplus, scale, shrink } from "./scale.ts";
 import type { Turn } from "./turn.ts";
 
 /** A move never stops a service's only instance before its successor runs. */
@@ -26,7 +26,7 @@ export function move(turn: Turn, fleet: Fleet): void {
   const staying = active.filter((it) => !displaced.has(it));
   const room = Math.max(count, maxCapacity - leaving.length) - active.length;
   addInstances(turn, fleet, Math.min(count - staying.length, room));
-  retireSurplus(turn, fleet, staying, count);
+  shrink(turn, fleet, staying);
   retireSurplus(turn, fleet, [...displaced], Math.max(0, count - staying.filter(isDone).length));
 }
 

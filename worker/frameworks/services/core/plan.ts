@@ -21,6 +21,7 @@ import { overShares } from "./admission.ts";
 import type { ChangeRequest } from "./commands.ts";
 import type { CommandError } from "./errors.ts";
 import { replacedDeployments } from "./failing.ts";
+import { demandGrantOf, demandRefusal } from "./pool-rights.ts";
 import type { Action, ActionType, Definition, Version } from "./rows.ts";
 import {
   definitionAt,
@@ -70,6 +71,10 @@ export function planChange(
   const plan = planOfRequest(state, caller, request);
   const reason = changeRefusal(state, caller, { ...change, groups: plan.groups });
   if (reason !== undefined) return err({ code: "FORBIDDEN", reason });
+  for (const spec of change.specs) {
+    const refusal = demandRefusal(state, caller, { spec, specs: change.specs });
+    if (refusal !== undefined) return err(refusal);
+  }
   const id = unshrinkable(state, request);
   if (id !== undefined) return err({ code: "CANNOT_SHRINK", id });
   const full = overShares(state, caller.value, plan);
@@ -83,7 +88,10 @@ function planOfRequest(state: State, caller: Identity, request: ChangeRequest): 
   const restart = new Set(request.restart);
   const planWithout = (replaced: readonly string[]): ChangePlan => {
     const changed = change.specs.flatMap(
-      (spec) => serviceChange(state, spec, restart, replaced) ?? [],
+      (spec) =>
+        serviceChange(state, spec, restart, replaced) ??
+        newGrant(state, caller, spec, change) ??
+        [],
     );
     return planOf(state, change, changed, () => request.keepsVolumes);
   };
@@ -192,6 +200,19 @@ function serviceChange(
   return isUndone ? { ...kept, kind: "SCALE" } : undefined;
 }
 
+/** Deploying an unchanged pool authorizes its demand command for a source that has changed. */
+function newGrant(
+  state: State,
+  caller: Identity,
+  spec: RunSpec,
+  { specs }: TreeChange,
+): ServiceChange | undefined {
+  const before = state.services.get(spec.id);
+  if (isSameJson(before?.demandGrant, demandGrantOf(state, caller, { spec, specs })))
+    return undefined;
+  return { id: spec.id, before, spec, kind: "IN_PLACE", revision: before?.revision };
+}
+
 /** The revision of instances that already run what `spec` asks for. */
 function liveRevision(state: State, spec: RunSpec): Version | undefined {
   const live = instancesOfService(state, spec.id).filter(({ goal }) => goal === "RUNNING");
@@ -248,6 +269,7 @@ function unshrinkable(state: State, { change, kill = [] }: ChangeRequest): strin
     .flatMap((id) => state.instances.get(id) ?? [])
     .find(({ serviceId, member = Infinity }) => {
       const spec = specs.get(serviceId);
-      return spec !== undefined && (spec.rimrock.everyAgent || member < instancesOf(spec));
+      const { everyAgent, pool } = spec?.rimrock ?? {};
+      return spec !== undefined && (everyAgent || pool !== undefined || member < instancesOf(spec));
     })?.serviceId;
 }

@@ -5,7 +5,7 @@ import { awaitedOf, type Fleet, patienceEndMs, usedCapacity } from "./fleet.ts";
 import { isDone, isServing } from "./instance-facts.ts";
 import { retire, stopInstance } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
-import { addInstances, inKillOrder, isInformed, retireSurplus } from "./scale.ts";
+import { addInstances, inKillOrder, isInformed, retireSurplus, shrink } from "./scale.ts";
 import { definitionAt } from "./selectors.ts";
 import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
@@ -17,7 +17,7 @@ export function replace(turn: Turn, fleet: Fleet): void {
   const { minHealthy, maxCapacity } = rollingBounds(definition.spec, { count, isRollBack });
   const wanted = Math.min(count, canaries ?? count);
   addInstances(turn, fleet, Math.min(wanted - fresh.length, maxCapacity - usedCapacity(fleet)));
-  retireSurplus(turn, fleet, fresh, count);
+  shrink(turn, fleet, fresh);
   const failed = new Set(failedAttempts(turn.state, fleet));
   for (const instance of failed) retire(turn, instance);
   const needed = Math.max(0, minHealthy - fresh.filter(isDone).length);

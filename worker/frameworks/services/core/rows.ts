@@ -1,6 +1,6 @@
 /** What the services framework stores. Every row is plain JSON. */
 
-import type { ReadinessResult } from "../../../protocol/rimrock/checks.ts";
+import type { Gauge, GaugeReading, ReadinessResult } from "../../../protocol/rimrock/checks.ts";
 import type { Group } from "../../../protocol/services/group.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
@@ -36,6 +36,8 @@ export interface Definition {
   readonly restoredBy?: string | undefined;
   /** While it is scaled to 0: the number of instances that it had before. */
   readonly stoppedCount?: number | undefined;
+  /** For a pool: the service of its demand command, as it was when the command was authorized. */
+  readonly demandGrant?: Owned | undefined;
 }
 
 /** The newest definition. The row goes as soon as a deletion is accepted. */
@@ -73,6 +75,7 @@ export interface TargetRow extends Row {
   readonly provedVersion?: Version | undefined;
   /** In a set, by number: the `seq` of the instance that last ran as that member. */
   readonly ranAs?: Readonly<Record<number, number>> | undefined;
+  readonly pool?: Pool | undefined;
   readonly rollout?: Rollout | undefined;
   readonly backoff?: Backoff | undefined;
   readonly lastFailure?: Failure | undefined;
@@ -83,6 +86,46 @@ export interface TargetRow extends Row {
   /** It was last looked at during a reconciliation, and needs another look after it. */
   readonly isUninformed?: boolean | undefined;
   readonly dueMs?: number | undefined;
+}
+
+/** The state of autoscaling. */
+export interface Pool {
+  /** False while the service is suspended. */
+  readonly isOn: boolean;
+  readonly pushed?: number | undefined;
+  readonly source?: DemandSource | undefined;
+  readonly measured?: Demand | undefined;
+  readonly hasMeasured?: boolean | undefined;
+  /** The count that demand and CPU use ask for now, and the higher ones that they lately did. */
+  readonly needed?: number | undefined;
+  readonly peaks?: readonly { readonly count: number; readonly untilMs: number }[] | undefined;
+  readonly scaled?: Scaling | undefined;
+  /** The count before the scalings that no event has reported yet. */
+  readonly unannouncedFrom?: number | undefined;
+  readonly scaledEventMs?: number | undefined;
+  readonly isFailureAnnounced?: boolean | undefined;
+  readonly failedEventMs?: number | undefined;
+}
+
+/** The service in which a pool's demand command runs. */
+export interface DemandSource {
+  readonly id: string;
+  readonly gauge: Gauge;
+  readonly grant: Owned | undefined;
+}
+
+export interface Demand {
+  readonly value?: number | undefined;
+  readonly problem?: string | undefined;
+  /** The problem is that the source has no instance to ask. */
+  readonly isAway?: boolean | undefined;
+}
+
+export interface Scaling {
+  readonly atMs: number;
+  readonly from: number;
+  readonly to: number;
+  readonly reason: string;
 }
 
 /** A service needs offers. */
@@ -197,6 +240,8 @@ export interface Launch {
   readonly isProved: boolean;
   /** Set once it has left the list of endpoints. */
   readonly stop?: Stop | undefined;
+  /** A pool with a `busy` command has stopped it in order to shrink. */
+  readonly isScaledIn?: boolean | undefined;
 }
 
 export type Stop =
@@ -219,6 +264,17 @@ export interface Task {
   readonly readiness?: readonly ReadinessResult[] | undefined;
   /** The last result of the definition's `check`. */
   readonly check?: mesos.CheckStatusInfo | undefined;
+  /** As last reported before its launch was stopped. `number` counts the agent's reports. */
+  readonly gauges?: { readonly number: number; readonly readings: readonly Reading[] } | undefined;
+  /** The gauges that its agent has yet to confirm. */
+  readonly gaugeRequest?:
+    | { readonly digest: number; readonly tries: number; readonly dueMs: number }
+    | undefined;
+}
+
+export interface Reading extends GaugeReading {
+  /** When this value was first reported. */
+  readonly sinceMs: number;
 }
 
 /** Agents report failures and recoveries, not every success. */

@@ -16,6 +16,7 @@ import {
   versionsInUse,
 } from "./old-versions.ts";
 import type { ChangePlan, ServiceChange } from "./plan.ts";
+import { demandGrantOf } from "./pool-rights.ts";
 import type { Definition, Version } from "./rows.ts";
 import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -43,10 +44,11 @@ export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version 
   for (const owner of new Set([...owners, ...oldGroups.map((group) => group.owner)]))
     trimOldVersions(state, owner);
   for (const group of oldGroups) noteOldGroup(state, group, version);
+  const specs = plan.services.flatMap(({ spec }) => spec ?? []);
   for (const change of plan.services) {
     const { id, spec, before } = change;
     if (before) noteOldService(state, before, version);
-    const after = spec && nextDefinition(state, change, spec, version, saving);
+    const after = spec && nextDefinition(state, change, spec, version, { ...saving, specs });
     state.cold.definitions.put(`${id} ${version}`, after ?? "DELETED");
     if (after === undefined) {
       state.services.delete(id);
@@ -82,7 +84,7 @@ function nextDefinition(
   change: ServiceChange,
   spec: RunSpec,
   version: Version,
-  saving: Saving,
+  saving: Saving & { readonly specs: readonly RunSpec[] },
 ): Definition {
   const { id, before, revision = version } = change;
   const restored = saving.restored?.get(id);
@@ -104,6 +106,9 @@ function nextDefinition(
     owner,
     author: nextAuthor((restored ?? saving).author, before?.author),
     restoredBy: restored && saving.author.value,
+    demandGrant: restored
+      ? restored.demandGrant
+      : demandGrantOf(state, saving.author, { spec, specs: saving.specs }),
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount

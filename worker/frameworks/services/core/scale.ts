@@ -7,6 +7,8 @@ import { forbidsOverlap } from "./bounds.ts";
 import { type Fleet, usedCapacity } from "./fleet.ts";
 import { isDone, isRunning, isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
 import { createInstance, putInstance, retire } from "./instances.ts";
+import { releaseTimes } from "./pool.ts";
+import { wasLastSeenBusy } from "./pool-readings.ts";
 import type { InstanceRow } from "./rows.ts";
 import { agentOf, isOutdated } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -19,7 +21,7 @@ export function scale(turn: Turn, fleet: Fleet): void {
   const { active, target, definition } = fleet;
   const used = forbidsOverlap(definition.spec, target.count) ? usedCapacity(fleet) : active.length;
   addInstances(turn, fleet, target.count - used);
-  retireSurplus(turn, fleet, active, target.count);
+  shrink(turn, fleet, active);
 }
 
 /** Instances that keep volumes come back first. */
@@ -35,6 +37,20 @@ export function addInstances(turn: Turn, fleet: Fleet, count: number): void {
 
 export function resume(turn: Turn, instance: InstanceRow): void {
   putInstance(turn, { ...instance, goal: "RUNNING", isUpdating: true });
+}
+
+/** Retires the instances beyond the target's count. A pool waits until they have been idle. */
+export function shrink(turn: Turn, fleet: Fleet, instances: readonly InstanceRow[]): void {
+  const { target, definition, nowMs } = fleet;
+  if (!target.pool?.isOn || !definition.spec.rimrock.pool?.busy) {
+    retireSurplus(turn, fleet, instances, target.count);
+    return;
+  }
+  const releaseMsOf = releaseTimes(fleet);
+  const idle = instances
+    .filter((it) => releaseMsOf(it) <= nowMs)
+    .map((it) => (it.launch ? { ...it, launch: { ...it.launch, isScaledIn: true } } : it));
+  retireSurplus(turn, fleet, idle, Math.max(0, target.count - (instances.length - idle.length)));
 }
 
 /** Those that do not serve go first; then outdated ones, then those in crowded places. */
@@ -71,7 +87,10 @@ export function inKillOrder(
   const sign = schedulingOf(definition.spec).killSelection === "YOUNGEST_FIRST" ? -1 : 1;
   const ranked = instances.map((instance) => ({
     instance,
-    worth: 2 * worthOf(instance) + Number(!isOutdated(state, instance)),
+    worth:
+      4 * worthOf(instance) +
+      2 * Number(wasLastSeenBusy(instance)) +
+      Number(!isOutdated(state, instance)),
     place: instance.member === undefined ? sign * startedMsOf(instance) : -instance.member,
   }));
   ranked.sort(

@@ -64,6 +64,7 @@ function emptyIndex() {
     servicesOfRole: new SetIndex(),
     budgeted: new Set<string>(),
     wantingOfRole: new SetIndex(),
+    poolsOfSource: new SetIndex(),
     rolloutsOfDeployment: new SetIndex(),
     deploymentsOfService: new SetIndex(),
     instancesOfService: new SetIndex(),
@@ -107,6 +108,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.usage.followVersions,
     ]),
     targets: tables.open<rows.TargetRow>("target", idOf, [
+      index.poolsOfSource.follower(({ pool }) => (pool?.source ? [pool.source.id] : [])),
       index.wantingOfRole.follower(({ want }) => want?.roles ?? []),
       (id, before, after) => index.line.follow(id, before?.want, after?.want),
       index.rolloutsOfDeployment.follower(({ rollout }) => (rollout ? [rollout.deploymentId] : [])),

@@ -3,7 +3,7 @@
  * may repeat a task's first updates, which must not take it out of the endpoints.
  */
 
-import type { HealthResult } from "../../../protocol/rimrock/checks.ts";
+import type { GaugeResults, HealthResult } from "../../../protocol/rimrock/checks.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import type { Health, Task } from "./rows.ts";
@@ -32,6 +32,16 @@ export function withStatus(task: Task, status: mesos.TaskStatus, nowMs: number):
     readiness: results?.readiness_checks ?? task.readiness,
     check: status.check_status ?? task.check,
   };
+}
+
+/** An update may be repeated after later ones, so each set of readings has a number. */
+export function withReadings(task: Task, results: GaugeResults | undefined, nowMs: number): Task {
+  if (results === undefined || results.number <= (task.gauges?.number ?? 0)) return task;
+  const readings = (results.readings ?? []).map((reading) => {
+    const old = task.gauges?.readings.find(({ name }) => name === reading.name);
+    return { ...reading, sinceMs: old && old.value === reading.value ? old.sinceMs : nowMs };
+  });
+  return { ...task, gauges: { number: results.number, readings } };
 }
 
 function reportedHealth(result: HealthResult, before: Health, nowMs: number): Health {

@@ -13,7 +13,7 @@ import { isBeingDrained } from "./maintenance.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import { unknownTask } from "./strays.ts";
-import { withStatus } from "./task-status.ts";
+import { withReadings, withStatus } from "./task-status.ts";
 import { notifyOfTask, type Turn } from "./turn.ts";
 
 export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
@@ -23,7 +23,8 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
     unknownTask(turn, status);
     return;
   }
-  const task = withStatus(old, status, turn.nowMs);
+  const gauges = before.launch.stop ? undefined : status.rimrock?.gauges;
+  const task = withReadings(withStatus(old, status, turn.nowMs), gauges, turn.nowMs);
   if (isTerminal(old.state) || isSameJson(old, task)) return;
   const tasks = before.launch.tasks.map((each) => (each === old ? task : each));
   const launch = { ...before.launch, tasks };

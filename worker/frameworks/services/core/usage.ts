@@ -7,6 +7,7 @@ import { memorySize } from "../../../std/memory-size.ts";
 import { RoleTally } from "../../core/role-tally.ts";
 import type { Follower } from "../../core/tables.ts";
 import { ROOT } from "../model/ids.ts";
+import { mostInstancesOf } from "../model/pool.ts";
 import { isAssignable, servicePortsOf } from "../model/service-ports.ts";
 import type { DeploymentRow, GroupRow, ServiceRow, VersionUsageRow } from "./rows.ts";
 
@@ -31,7 +32,7 @@ export class ServiceUsage {
   }
 
   ofSpec(spec: RunSpec): Usage {
-    const instances = instancesOf(spec) * (spec.rimrock.everyAgent ? this.#agents : 1);
+    const instances = mostInstancesOf(spec) * (spec.rimrock.everyAgent ? this.#agents : 1);
     return {
       services: 1,
       serviceTasks: instances * tasksOf(spec).length,

@@ -62,6 +62,7 @@ export function defaultInstances(
   const count = stored ? instancesOf(stored) : 1;
   const allowsOne =
     rimrock.everyAgent ||
+    rimrock.pool !== undefined ||
     isSingleInstance(labels) ||
     volumes.some((it) => it.external?.shared === false);
   return allowsOne ? Math.min(1, count) : count;
@@ -113,6 +114,7 @@ export function defaultPolicies(
   const mustNotRunTwice =
     instances <= 1 &&
     !rimrock.everyAgent &&
+    (rimrock.pool?.max ?? 1) === 1 &&
     upgrade.minimumHealthCapacity === 0 &&
     upgrade.maximumOverCapacity === 0;
   const waits = staysPut || (mustNotRunTwice && dialect === "RIMROCK");

@@ -157,7 +157,8 @@ function scale(draft: Draft, specs: readonly RunSpec[], factor: number): void {
   for (const spec of specs) {
     // Without the rounding, 100 times 1.1 would give 111.
     const count = Math.ceil(Number((instancesOf(spec) * factor).toPrecision(12)));
-    const scaled = withInstances(spec, spec.rimrock.everyAgent ? Math.min(count, 1) : count);
+    const isSwitch = spec.rimrock.everyAgent || spec.rimrock.pool !== undefined;
+    const scaled = withInstances(spec, isSwitch ? Math.min(count, 1) : count);
     draft.specs.set(spec.id, { path: spec.id, read: () => ok(scaled) });
   }
 }

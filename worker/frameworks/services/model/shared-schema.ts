@@ -17,6 +17,7 @@ import {
 } from "../../task/schema.ts";
 import { name, word } from "../../task/task-schema.ts";
 import { segmentsOf } from "./ids.ts";
+import { poolSchema } from "./pool.ts";
 
 /** A task's id has 255 bytes, and also holds a UUID, a container's name and a count. */
 export const ID_LENGTH = 180;
@@ -106,6 +107,7 @@ export const rimrock = fields({
   keep: v.optional(whole(0)),
   placement: v.optional(oneOf("spread", "pack")),
   set: v.optional(setOptions),
+  pool: v.optional(poolSchema(id, INSTANCES_MAX)),
 });
 
 export const script = v.pipe(word, v.nonEmpty("must not be empty"));

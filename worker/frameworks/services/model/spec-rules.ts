@@ -21,6 +21,7 @@ import { decimal } from "../../task/schema.ts";
 import { appProblems, marathonAppProblems } from "./app-rules.ts";
 import { enforcedRole, isSingleInstance } from "./defaults.ts";
 import { podProblems } from "./pod-rules.ts";
+import { mostInstancesOf, poolProblems } from "./pool.ts";
 import { INSTANCES_MAX } from "./shared-schema.ts";
 import type { Reading, Tree } from "./tree.ts";
 
@@ -38,6 +39,7 @@ export function* specProblems(spec: RunSpec, { dialect, tree }: Reading): Proble
   if (dialect === "MARATHON" && marathonProblems(stored).length === 0)
     yield* marathonProblems(spec);
   yield* roleProblems(spec, tree);
+  yield* poolProblems(spec);
   yield* countProblems(spec);
   yield* policyProblems(spec);
   if (spec.rimrock.placement === "pack") yield* packingProblems(spec);
@@ -91,7 +93,7 @@ function* countProblems(spec: RunSpec): Problems {
   if (everyAgent && count > 1)
     yield [path, "must be 1 for a service on every agent, or 0 to suspend it"];
   if (everyAgent && set) yield ["/rimrock", "must not have both everyAgent and set"];
-  if (count <= 1 && !everyAgent) return;
+  if (mostInstancesOf(spec) <= 1 && !everyAgent) return;
   if (isSingleInstance(spec.labels)) yield ["", "Single instance app may only have one instance"];
   if (exclusiveVolumesOf(spec).length > 0) {
     yield [

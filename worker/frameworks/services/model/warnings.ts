@@ -8,6 +8,13 @@ import { hostNameWarnings, taskWarnings } from "../../task/warnings.ts";
 export function specWarnings(spec: RunSpec): string[] {
   const ports = portsOf(spec);
   const warnings = isPod(spec) ? hostNameWarnings(podTexts(spec)) : taskWarnings(spec);
+  const { cpu, demand, min } = spec.rimrock.pool ?? {};
+  if (cpu && !demand && min === 0) {
+    warnings.push(
+      "CPU use cannot scale a service up from 0 instances. " +
+        "Set rimrock.pool.min to 1, add a demand command, or start it with 'rimrock service demand'.",
+    );
+  }
   const vip = ports
     .flatMap(({ labels }) => Object.keys(labels))
     .find((name) => /^vip_?\d{0,5}$/i.test(name));

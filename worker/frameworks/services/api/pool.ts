@@ -1,0 +1,80 @@
+/** Shows the state of autoscaling, and takes a pushed demand. */
+
+import { anyText, single } from "../../../api/parameters.ts";
+import type { PoolStatus } from "../../../protocol/services/answers.ts";
+import { sizesOf } from "../../../protocol/services/run-spec.ts";
+import { defined } from "../../../std/assert.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { parametersOf, required } from "../../route.ts";
+import { fleetOf } from "../core/fleet.ts";
+import { isRunning } from "../core/instance-facts.ts";
+import { cpuUseOf, demandFailureText } from "../core/pool.ts";
+import { idleSinceMs, measuringProblem } from "../core/pool-readings.ts";
+import { definitionAt, instancesOfService } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import { busyGauge, sourceIdOf } from "../model/pool.ts";
+import { type Asking, accepted, serviceNamed } from "./asking.ts";
+
+const demandNumber = single("a number of 0 or more", (text) =>
+  /^\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text) && Number(text) <= Number.MAX_SAFE_INTEGER
+    ? Number(text)
+    : undefined,
+);
+
+export function pushDemand(asking: Asking<"POST /services/demand">): PoolStatus {
+  const { env: visit } = asking;
+  const { id, demand } = parametersOf(asking, { id: anyText, demand: demandNumber });
+  const serviceId = serviceNamed(visit, id).id;
+  accepted(visit.command({ type: "PUSH_DEMAND", serviceId, demand: required(demand, "demand") }));
+  return defined(poolStatus(visit.state(), serviceId, visit.nowMs()), "only a pool takes a demand");
+}
+
+/** Undefined unless the service is a pool. */
+export function poolStatus(state: State, id: string, nowMs: number): PoolStatus | undefined {
+  const { pool, count = 0 } = state.targets.get(id) ?? {};
+  if (pool === undefined) return undefined;
+  const fleet = fleetOf(state, id, nowMs);
+  const { spec } = fleet.definition;
+  const options = defined(spec.rimrock.pool, "a pool's target has a pool's definition");
+  const { cpus, instances } = cpuUseOf(fleet);
+  const gauge = busyGauge(spec);
+  const running = fleet.active.filter(isRunning);
+  const { scaled } = pool;
+  return {
+    min: options.min,
+    max: options.max,
+    desired: count,
+    demand: options.demand ? pool.measured?.value : pool.pushed,
+    demand_from: sourceIdOf(spec),
+    per_instance: options.perInstance,
+    cpu_percent:
+      instances > 0 ? Math.round((100 * cpus) / instances / sizesOf(spec).cpus) : undefined,
+    cpu_target_percent: options.cpu?.targetPercent,
+    busy: gauge && running.filter((it) => idleSinceMs(gauge, it) === Infinity).length,
+    idle_seconds: options.idleSeconds,
+    last_scaling: scaled && {
+      at: new Date(scaled.atMs).toISOString(),
+      from: scaled.from,
+      to: scaled.to,
+      reason: scaled.reason,
+    },
+  };
+}
+
+/** What keeps a pool from scaling. */
+export function poolWarnings(state: State, id: string): readonly string[] {
+  const target = state.targets.get(id);
+  if (!target?.pool?.isOn) return [];
+  const { spec } = definitionAt(state, id, target.version);
+  const { cpu, demand } = spec.rimrock.pool ?? {};
+  const warnings = target.pool.measured?.problem ? [demandFailureText(target.pool)] : [];
+  const problems = instancesOfService(state, id).flatMap((it) => measuringProblem(spec, it) ?? []);
+  if (problems.length > 0)
+    warnings.push(`Cannot scale down ${formatCount(problems.length, "instance")}: ${problems[0]}.`);
+  if (cpu && !demand && target.count === 0) {
+    warnings.push(
+      `CPU use cannot scale a service up from 0 instances. To start one, run: rimrock service demand ${id} 1`,
+    );
+  }
+  return warnings;
+}
