@@ -69,7 +69,7 @@ export interface KeyRange {
 export interface StampedInput<K extends Kinds> {
   readonly nowMs: number;
   readonly seed: number;
-  /** A new text at each call. Unlike what follows from the 32 bits of `seed`, nobody can guess it. */
+  /** A new text at each call. Unlike what follows from the 32-bit `seed`, it cannot be guessed. */
   readonly newSecret?: () => string;
   readonly input: Input<K>;
 }
