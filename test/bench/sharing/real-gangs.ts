@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RunDefinition } from "../../../worker/protocol/runs.ts";
-import { Cluster } from "../../../worker/sdk/cluster.ts";
+import { Operator } from "../../../worker/sdk/operator.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { endEverything, startCluster, until } from "../../e2e/harness.ts";
 import type { Benchmark, Measured } from "../figure.ts";
@@ -25,7 +25,7 @@ export const realGangs: Benchmark = {
     try {
       const args = ["--cpus", "1", "--mem", "1024"];
       const { url } = await startCluster({ agents: MACHINES, args });
-      const { runs } = new Cluster({ master: url });
+      const { runs } = new Operator({ master: url });
       const rounds: (number | undefined)[] = [];
       while (rounds.length < ROUNDS) rounds.push(await playRound(runs, rounds.length));
       const times = rounds.filter((ms) => ms !== undefined);
@@ -54,7 +54,7 @@ export const realGangs: Benchmark = {
 };
 
 /** Returns the time after the last machine became free; undefined for a deadlock. */
-async function playRound(runs: Cluster["runs"], round: number): Promise<number | undefined> {
+async function playRound(runs: Operator["runs"], round: number): Promise<number | undefined> {
   const submit = async (run: RunDefinition): Promise<string> => (await runs.create(run)).id;
   const statesOf = (ids: readonly string[]): Promise<readonly string[]> =>
     Promise.all(ids.map(async (id) => (await runs.get(id)).state));
