@@ -105,7 +105,9 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
       runningProcesses().filter(({ command }) => /^\S*(?:\/sum|orted|mpirun\S*) /.test(command));
     expect(ofTasks().length).toBe(6);
     // Only member 0 runs rsh, and the other member has the other work directory.
-    const launchers = runningProcesses().filter(({ command }) => /^\S+ \S+main\.mjs /.test(command));
+    const launchers = runningProcesses().filter(({ command }) =>
+      /^\S+ \S+main\.mjs /.test(command),
+    );
     const home = [0, 1].find((at) =>
       launchers.some(({ command }) => command.includes(workOf(at)) && command.includes(" rsh ")),
     );

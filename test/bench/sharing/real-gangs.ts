@@ -17,7 +17,8 @@ const ROLES = ["physics", "biology"];
 const PAUSE_MS = 200;
 const DEADLOCK_MS = 30_000;
 /** Succeeds only if all members run at the same time. */
-const ROLL_CALL = 'for host in $(cat "$PBS_NODEFILE"); do "$RIMROCK_RSH" -n $host true || exit; done';
+const ROLL_CALL =
+  'for host in $(cat "$PBS_NODEFILE"); do "$RIMROCK_RSH" -n $host true || exit; done';
 
 export const realGangs: Benchmark = {
   name: "sharing/real-gangs",
