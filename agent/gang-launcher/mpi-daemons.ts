@@ -43,12 +43,12 @@ export async function adaptToMpi(request: RunRequest, place: Place): Promise<Ada
 export const ENTER_PATH = ".rimrock/enter";
 
 /**
- * Open MPI starts each rank through this. It has entered mpirun's directory, if that exists on this
- * machine, or else the home directory. Any other directory is the user's choice, and stays.
+ * Open MPI starts each rank through this. If mpirun's directory is missing, Open MPI uses the home
+ * directory, so its daemon gets the right one as HOME. If it exists, it is another member's.
  */
 export const ENTER_SCRIPT = `#!/bin/sh
-if [ . -ef "$RIMROCK_RSH_FROM" ] || [ . -ef "$HOME" ]; then cd "$RIMROCK_RSH_TO" || exit; fi
-case $1 in "$RIMROCK_RSH_FROM"/*) program=.\${1#"$RIMROCK_RSH_FROM"}; shift; exec "$program" "$@";; esac
+if [ . -ef "$RIMROCK_RSH_FROM" ]; then cd "$RIMROCK_RSH_TO" || exit; fi
+if [ -n "$RIMROCK_RSH_HOME" ]; then HOME=$RIMROCK_RSH_HOME; else unset HOME; fi
 exec "$@"
 `;
 
@@ -60,16 +60,18 @@ function adaptOpenMpi(request: RunRequest, { sandbox, cwd }: Place): Adapted {
     rmSync(scratch, { recursive: true, force: true, maxRetries: 3 });
   };
   process.on("exit", release);
-  const isMoved = translate(request.directory, { from: request.sandbox, to: sandbox });
+  const moved = translate(request.directory, { from: request.sandbox, to: sandbox });
   const variables = {
     OMPI_MCA_orte_tmpdir_base: scratch,
     OMPI_MCA_btl_vader_backing_directory: scratch,
     OMPI_MCA_osc_sm_backing_directory: scratch,
     OMPI_MCA_osc_rdma_backing_directory: scratch,
-    ...(isMoved !== undefined && {
+    ...(moved !== undefined && {
       OMPI_MCA_orte_fork_agent: join(sandbox, ENTER_PATH),
       RIMROCK_RSH_FROM: request.directory,
       RIMROCK_RSH_TO: cwd,
+      RIMROCK_RSH_HOME: process.env.HOME ?? "",
+      HOME: cwd,
     }),
   };
   // Its options name the host file and rsh of member 0, and it checks that rsh exists.

@@ -48,7 +48,9 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
     chmodSync(folder, 0o755);
     for (const machine of [0, 1]) mkdirSync(workOf(machine));
     for (const machine of [0, 1]) {
-      const script = 'mount -t tmpfs none "$0" && ip link set lo up && echo up && exec sleep 600';
+      // MPICH finds the network's devices in /sys.
+      const mounts = 'mount -t tmpfs none "$0" && mount -t sysfs none /sys';
+      const script = `${mounts} && ip link set lo up && echo up && exec sleep 600`;
       const argv = ["--net", "--mount", "sh", "-c", script, workOf(1 - machine)];
       const holder = startProcess("unshare", argv);
       await says(holder, "up");
@@ -103,7 +105,7 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
     const run = await startSum("openmpi");
     const ofTasks = () =>
       runningProcesses().filter(({ command }) => /^\S*(?:\/sum|orted|mpirun\S*) /.test(command));
-    expect(ofTasks().length).toBe(6);
+    expect(ofTasks().filter(({ command }) => command === "./sum finish")).toHaveLength(4);
     // Only member 0 runs rsh, and the other member has the other work directory.
     const launchers = runningProcesses().filter(({ command }) =>
       /^\S+ \S+main\.mjs /.test(command),

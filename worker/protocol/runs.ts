@@ -4,6 +4,8 @@ import type { HostPort } from "./services/task-fields.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as const;
+/** MB for a member with a launcher, which cannot start MPI in `RUN_DEFAULTS.mem`. */
+export const LAUNCHER_DEFAULT_MEM = 256;
 export const RUN_INSTANCES_MAX = 100_000;
 export const GANG_MEMBERS_MAX = 1_000;
 /** One call to the master launches all members of an agent. */
@@ -22,7 +24,7 @@ export interface RunTask {
   /** A line for `sh -c`, or a program and its arguments. An empty list runs the image's own. */
   readonly command: string | readonly string[];
   readonly cpus?: number;
-  /** MB. */
+  /** MB. Default: 32, or 256 with `gang.launcher`. */
   readonly mem?: number;
   /** MB. */
   readonly disk?: number;

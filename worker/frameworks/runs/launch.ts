@@ -1,7 +1,12 @@
 /** From a run's definition to its needs and its launches. Pure. */
 
 import { containerAbilities } from "../../protocol/abilities.ts";
-import { RUN_DEFAULTS, type RunDefinition, type RunTask } from "../../protocol/runs.ts";
+import {
+  LAUNCHER_DEFAULT_MEM,
+  RUN_DEFAULTS,
+  type RunDefinition,
+  type RunTask,
+} from "../../protocol/runs.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
@@ -57,8 +62,9 @@ export function withoutContents(definition: RunDefinition): RunDefinition {
 
 export function needsOf(definition: RunDefinition): Needs {
   const { role = RUN_DEFAULTS.role, attributes = {} } = definition;
+  const defaultMem = definition.gang?.launcher ? LAUNCHER_DEFAULT_MEM : RUN_DEFAULTS.mem;
   const parts = tasksOf(definition).map((task) => {
-    const { cpus = RUN_DEFAULTS.cpus, mem = RUN_DEFAULTS.mem, disk = 0, gpus = 0 } = task;
+    const { cpus = RUN_DEFAULTS.cpus, mem = defaultMem, disk = 0, gpus = 0 } = task;
     const ports = task.ports?.map(({ port }) => port);
     return { scalars: { cpus, mem, disk, gpus }, ...(ports && { ports }) };
   });

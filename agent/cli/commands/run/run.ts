@@ -4,7 +4,12 @@ import {
   lackOf,
   limitsLacking,
 } from "../../../../worker/protocol/abilities.ts";
-import { RUN_DEFAULTS, RUN_FILES_BYTES, type RunTask } from "../../../../worker/protocol/runs.ts";
+import {
+  LAUNCHER_DEFAULT_MEM,
+  RUN_DEFAULTS,
+  RUN_FILES_BYTES,
+  type RunTask,
+} from "../../../../worker/protocol/runs.ts";
 import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { longLived } from "../../../../worker/sdk/long-lived.ts";
@@ -103,9 +108,8 @@ Exits with the command's exit code (with several instances, the first nonzero on
     mem: {
       kind: "size",
       placeholder: "SIZE",
-      help: "memory per task, such as 512M; a plain number means MB",
+      help: `memory per task, such as 512M; a plain number means MB (default ${RUN_DEFAULTS.mem}MB, or ${LAUNCHER_DEFAULT_MEM}MB with --launcher)`,
       minimum: 1,
-      fallback: RUN_DEFAULTS.mem,
     },
     disk: {
       kind: "size",
@@ -151,7 +155,8 @@ Exits with the command's exit code (with several instances, the first nonzero on
   run: async (values, context) => {
     const refuse = (problem: string) =>
       failUsage(`${problem}\nRun "rimrock run --help" for usage.`);
-    const { cpus, mem, disk, role, timeout, user, workdir } = values;
+    const { cpus, disk, role, timeout, user, workdir } = values;
+    const mem = values.mem ?? (values.launcher ? LAUNCHER_DEFAULT_MEM : RUN_DEFAULTS.mem);
     const { words, afterDashes } = context.operands;
     const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
     const task: RunTask = {
