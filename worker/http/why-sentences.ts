@@ -295,13 +295,13 @@ function lackWords(finding: Of<"TOO_SMALL" | "RESERVED" | "NOT_UNDERSTOOD" | "IN
   }
 }
 
-function heldWords({ holder, until_seconds }: Of<"HELD_FOR_CLAIM">): Words {
-  const start = until_seconds === undefined ? "" : `, expected to start in ${span(until_seconds)}`;
+function heldWords({ claim, holder, until_seconds: until }: Of<"HELD_FOR_CLAIM">): Words {
+  const role = holder.role === HIDDEN_NAME ? "" : ` in the role '${holder.role}'`;
+  const start = until === undefined ? "" : `, which is expected to start within ${span(until)}`;
+  const backfill = until === undefined ? "" : ", or set a time limit that ends before then";
   return {
-    text: `The free resources are held for queued work of ${client(holder)}${start}.`,
-    help:
-      "Wait for that work to start; to see the queue, run: rimrock claim list" +
-      (start && ". Tasks with a time limit that ends before then can use the resources meanwhile."),
+    text: `The free resources are held for ${claim === HIDDEN_NAME ? "other work" : claim}${role}${start}.`,
+    help: `Other work must wait its turn${backfill}. To see the queue, run: rimrock claim list`,
   };
 }
 

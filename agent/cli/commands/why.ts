@@ -69,9 +69,11 @@ function agentLines({
   name,
   total,
   free,
+  held,
   unavailable_in_seconds: away,
 }: rimrock.WhyAgent): string[] {
   const lines = [`agent ${agentText(name)}: ${total}`, `  free: ${free}`];
+  if (held !== undefined) lines.push(`  held for claims: ${held}`);
   if (away === undefined) return lines;
   const when = away > 0 ? `begins in ${span(away)}` : `began ${span(-away)} ago`;
   return [...lines, `  scheduled maintenance ${when}; the agent's resources are still offered`];

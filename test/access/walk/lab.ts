@@ -143,6 +143,8 @@ export class Lab {
       resources: [scalar("cpus", 0.5), scalar("mem", 32)],
     };
     await this.launch(TASK, { executor });
+    const claims = [{ id: `${MARK}-claim`, role: ROLE, resources: { cpus: 1_000 } }];
+    await this.json("/api/v1/scheduler", this.schedulerCall("REQUEST", { rimrock: { claims } }));
   }
 
   /** A service, two jobs and a run of the owner. None gets a task. */

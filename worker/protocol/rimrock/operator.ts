@@ -154,6 +154,7 @@ export interface WhyGroup {
   readonly outstanding_offers?: number;
   readonly amount?: string;
   readonly obstacle?: string;
+  readonly claim?: string;
 }
 
 /** `rimrock.operator.WhyGuarantee` */
@@ -168,6 +169,7 @@ export interface WhyAgent {
   readonly name: AgentName;
   readonly total: string;
   readonly free: string;
+  readonly held?: string;
   readonly unavailable_in_seconds?: number;
 }
 

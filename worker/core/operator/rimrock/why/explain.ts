@@ -22,8 +22,8 @@ import { holdsResources } from "../../../facts/task.ts";
 import type { AgentStanding } from "../../../state/agent-connection.ts";
 import type { AgentRow, Client, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import { claimKey } from "../../../state/tables.ts";
 import { ANY_FRAMEWORK, type Finding, type NamedClient, type Problem } from "./finding.ts";
+import { type Held, Holds } from "./held.ts";
 import { findingSeen } from "./hidden.ts";
 import { Standings } from "./standings.ts";
 
@@ -41,6 +41,7 @@ export interface Scene {
   readonly seen: MasterState;
   readonly nowMs: number;
   readonly standings: Standings;
+  readonly holds: Holds;
   nameOf(client: { readonly frameworkId: string; readonly role: string }): NamedClient;
 }
 
@@ -59,7 +60,8 @@ export function* sceneOf(
     const builtIn = builtInOfPrincipal(row?.principal);
     return { framework_id: frameworkId, framework_name: name, role, ...(builtIn && { builtIn }) };
   };
-  return { state, seen, nowMs, standings: yield* Standings.read(state), nameOf };
+  const holds = new Holds(state, seen, nowMs);
+  return { state, seen, nowMs, holds, standings: yield* Standings.read(state), nameOf };
 }
 
 /** The facts about an agent that are the same for all clients. */
@@ -68,14 +70,16 @@ export interface AgentScene {
   readonly offers: readonly OfferRow[];
   /** Undefined if the agent is over-committed. */
   readonly free: Resources | undefined;
+  readonly held: Held | undefined;
   /** What prevents all offers of the agent. */
   readonly finding: Finding | undefined;
 }
 
-export function agentScene({ state, nowMs }: Scene, agent: AgentRow): AgentScene {
+export function agentScene({ state, nowMs, holds, nameOf }: Scene, agent: AgentRow): AgentScene {
   const offers = state.index.offersOfAgent(agent.id);
   const free = state.allocation.free(agent);
-  return { agent, offers, free, finding: agentFinding(agent, free, nowMs) };
+  const held = holds.on(agent.id, nameOf);
+  return { agent, offers, free, held, finding: agentFinding(agent, free, nowMs) };
 }
 
 function agentFinding(
@@ -153,29 +157,10 @@ function explainLack(scene: Scene, asker: Asker, place: AgentScene): Finding {
     const [own] = offers;
     if (own !== undefined) return offeredSince(own, scene.nowMs);
   } else if (rejection.reason !== "BELOW_MINIMUM") return rejection;
-  const held = heldFinding(scene, asker, place);
-  if (held !== undefined) return held;
-  const facts = shortest(minimumOf(framework, role), resourcesFor(freeWithoutOffers(place), role));
+  const unused = resourcesFor(add(freeWithoutOffers(place), place.held?.resources ?? []), role);
+  if (place.held && isAllocatable(framework, role, unused)) return place.held.finding;
+  const facts = shortest(minimumOf(framework, role), unused);
   return { reason: "IN_USE", amount, ...facts, holder: mainHolder(scene, agent) };
-}
-
-/** Names a claim if the client could have an offer but for the room that claims hold. */
-function heldFinding(
-  scene: Scene,
-  { framework, role }: Asker,
-  place: AgentScene,
-): Finding | undefined {
-  const { state, nowMs, nameOf } = scene;
-  let room = freeWithoutOffers(place);
-  for (const hold of state.index.holdsOfAgent(place.agent.id)) {
-    room = add(room, hold.resources);
-    if (!isAllocatable(framework, role, strip(framework, resourcesFor(room, role)))) continue;
-    const startMs = state.claims.starts.get(claimKey(hold.frameworkId, hold.claimId));
-    const until = startMs !== undefined &&
-      startMs > nowMs && { until_seconds: (startMs - nowMs) / 1_000 };
-    return { reason: "HELD_FOR_CLAIM", holder: nameOf(hold), ...until };
-  }
-  return undefined;
 }
 
 /** Why even the whole agent would not suffice; undefined if it would. */

@@ -23,8 +23,8 @@ export type Finding =
   | Because<"NOT_UNDERSTOOD", "amount" | "capability">
   /** As TOO_SMALL, but `free` is what tasks have left. */
   | (Because<"IN_USE", "amount" | "kind" | "wanted" | "free"> & Pick<rimrock.WhyGroup, "holder">)
-  /** The room is kept for a claim of `holder`, which is due in `until_seconds` if that is known. */
-  | (Because<"HELD_FOR_CLAIM", "holder"> & Pick<rimrock.WhyGroup, "until_seconds">)
+  /** Enough is free, but kept for `claim`, which starts within `until_seconds` if that is known. */
+  | (Because<"HELD_FOR_CLAIM", "claim" | "holder"> & Pick<rimrock.WhyGroup, "until_seconds">)
   /** Another client has the offer. The shares are those of `Standings.compare`. */
   | Because<"LOWER_SHARE" | "EQUAL_SHARE", Lost | "share" | "other_share" | "difference">
   | Because<"HIGHER_PRIORITY", Lost | "priority" | "other_priority">
@@ -62,6 +62,7 @@ export function keyOf(finding: Finding): string {
     "capability" in finding ? finding.capability : "",
     "region" in finding ? finding.region : "",
     "obstacle" in finding ? finding.obstacle : "",
+    "claim" in finding ? finding.claim : "",
     "isSinceStart" in finding ? finding.isSinceStart : "",
     holder === undefined ? "" : `${holder.framework_id} ${holder.role}`,
   ];

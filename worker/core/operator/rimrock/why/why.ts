@@ -124,13 +124,17 @@ function standingOf(scene: Scene, asker: Asker): StandingFacts {
   };
 }
 
-function agentFacts({ state, seen, nowMs }: Scene, { agent, free }: AgentScene): rimrock.WhyAgent {
+function agentFacts(
+  { state, seen, nowMs }: Scene,
+  { agent, free, held }: AgentScene,
+): rimrock.WhyAgent {
   const start = unavailabilityOf(state, agent)?.start;
   const startMs = start === undefined ? undefined : Number(start.nanoseconds / 1_000_000n);
   return {
     name: { id: agent.id, hostname: agent.hostname },
     total: formatResources(resourcesSeen(seen.sees, agent.total)),
     free: formatResources(resourcesSeen(seen.sees, free ?? [])),
+    held: held && formatResources(resourcesSeen(seen.sees, held.resources)),
     unavailable_in_seconds: startMs === undefined ? undefined : (startMs - nowMs) / 1_000,
   };
 }

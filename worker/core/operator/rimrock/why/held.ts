@@ -1,0 +1,56 @@
+/** Names the claim for which an agent's free resources are held. */
+
+import { add, isEmpty, NO_RESOURCES } from "../../../../resources/algebra.ts";
+import type { Resources } from "../../../../resources/resource.ts";
+import { defined } from "../../../../std/assert.ts";
+import { readyMsOf } from "../../../claim/standing.ts";
+import { ClaimView } from "../../../records/claim.ts";
+import type { MasterState } from "../../../state/state.ts";
+import { claimKey } from "../../../state/tables.ts";
+import type { Finding, NamedClient } from "./finding.ts";
+import { HIDDEN_NAME } from "./hidden.ts";
+
+/** What all claims hold of one agent, and a finding about the oldest of them. */
+export interface Held {
+  readonly resources: Resources;
+  readonly finding: Extract<Finding, { readonly reason: "HELD_FOR_CLAIM" }>;
+}
+
+/** Lasts for one question. A claim may hold a thousand agents, so its finding is made once. */
+export class Holds {
+  readonly #state: MasterState;
+  readonly #view: ClaimView;
+  readonly #nowMs: number;
+  readonly #findings = new Map<string, Held["finding"]>();
+
+  constructor(state: MasterState, seen: MasterState, nowMs: number) {
+    this.#state = state;
+    this.#view = new ClaimView(state, seen.sees);
+    this.#nowMs = nowMs;
+  }
+
+  on(
+    agentId: string,
+    nameOf: (client: { readonly frameworkId: string; readonly role: string }) => NamedClient,
+  ): Held | undefined {
+    const { index, tables } = this.#state;
+    const holds = index.holdsOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
+    const [first] = holds;
+    if (first === undefined) return undefined;
+    const resources = holds.reduce((sum, hold) => add(sum, hold.resources), NO_RESOURCES);
+    const key = claimKey(first.frameworkId, first.claimId);
+    let finding = this.#findings.get(key);
+    if (finding === undefined) {
+      const record = this.#view.record(defined(tables.claim.get(key), "a hold has its claim"));
+      const startMs = readyMsOf(index.holdsOfClaim(key));
+      finding = {
+        reason: "HELD_FOR_CLAIM",
+        claim: record?.name ?? HIDDEN_NAME,
+        holder: nameOf(first),
+        until_seconds: startMs === undefined ? startMs : Math.max(0, startMs - this.#nowMs) / 1_000,
+      };
+      this.#findings.set(key, finding);
+    }
+    return { resources, finding };
+  }
+}
