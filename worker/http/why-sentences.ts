@@ -301,7 +301,7 @@ function heldWords({ claim, holder, until_seconds: until }: Of<"HELD_FOR_CLAIM">
   const backfill = until === undefined ? "" : ", or set a time limit that ends before then";
   return {
     text: `The free resources are held for ${claim === HIDDEN_NAME ? "other work" : claim}${role}${start}.`,
-    help: `Other work must wait its turn${backfill}. To see the queue, run: rimrock claim list`,
+    help: `Wait for that work to start${backfill}. To see the queue, run: rimrock claim list`,
   };
 }
 

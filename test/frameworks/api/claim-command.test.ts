@@ -14,7 +14,7 @@ async function busyCluster({ secure = false } = {}) {
   onTestFinished(() => clock.mockRestore());
   const submit = async (run: object, token?: string): Promise<string> => {
     const body = { command: "work", mem: 64, ...run };
-    const { json, text } = await cluster.request("POST", "/runs?anyway=true", body, { token });
+    const { json, text } = await cluster.request("POST", "/runs", body, { token });
     expect(json?.id, text).toBeDefined();
     await cluster.advance(6_000);
     return json.id;
@@ -147,15 +147,14 @@ test("the guide's framework starts both tasks once both agents are free", async 
   );
   const claims = async () => (await operator.allocation.claims({ framework: "mine" })).claims;
   const solvers = () => cluster.tasks().filter(({ info }) => info.name === "solver");
-  const statuses = async () => (await claims()).map(({ status }) => status);
-  await expect.poll(statuses, { interval: 1 }).toEqual(["HOLDING"]);
+  while ((await claims()).length === 0) await cluster.settle();
   const [first, second] = cluster.tasks();
   first?.end("TASK_FINISHED");
   await cluster.advance(2_000);
   expect(await claims()).toMatchObject([{ held: { cpus: 5 }, blocker_count: 1 }]);
   expect(solvers()).toEqual([]);
   second?.end("TASK_FINISHED");
-  await expect.poll(statuses, { interval: 1 }).toEqual([]);
+  while ((await claims()).length > 0) await cluster.settle();
   expect(new Set(solvers().map(({ agent }) => agent.id)).size).toBe(2);
   await cluster.until(scheduler.teardown());
   await ran;

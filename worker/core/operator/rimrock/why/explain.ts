@@ -158,7 +158,7 @@ function explainLack(scene: Scene, asker: Asker, place: AgentScene): Finding {
     if (own !== undefined) return offeredSince(own, scene.nowMs);
   } else if (rejection.reason !== "BELOW_MINIMUM") return rejection;
   const unused = resourcesFor(add(freeWithoutOffers(place), place.held?.resources ?? []), role);
-  if (place.held && isAllocatable(framework, role, unused)) return place.held.finding;
+  if (place.held && isAllocatable(framework, role, strip(framework, unused))) return place.held.finding;
   const facts = shortest(minimumOf(framework, role), unused);
   return { reason: "IN_USE", amount, ...facts, holder: mainHolder(scene, agent) };
 }

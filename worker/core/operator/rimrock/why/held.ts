@@ -3,20 +3,19 @@
 import { add, isEmpty, NO_RESOURCES } from "../../../../resources/algebra.ts";
 import type { Resources } from "../../../../resources/resource.ts";
 import { defined } from "../../../../std/assert.ts";
-import { readyMsOf } from "../../../claim/standing.ts";
 import { ClaimView } from "../../../records/claim.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { claimKey } from "../../../state/tables.ts";
 import type { Finding, NamedClient } from "./finding.ts";
 import { HIDDEN_NAME } from "./hidden.ts";
 
-/** What all claims hold of one agent, and a finding about the oldest of them. */
+/** What all claims hold of one agent, and a finding about the first of them. */
 export interface Held {
   readonly resources: Resources;
   readonly finding: Extract<Finding, { readonly reason: "HELD_FOR_CLAIM" }>;
 }
 
-/** Lasts for one question. A claim may hold a thousand agents, so its finding is made once. */
+/** Lasts for one question. A claim may hold a thousand agents; its finding is made once. */
 export class Holds {
   readonly #state: MasterState;
   readonly #view: ClaimView;
@@ -33,7 +32,7 @@ export class Holds {
     agentId: string,
     nameOf: (client: { readonly frameworkId: string; readonly role: string }) => NamedClient,
   ): Held | undefined {
-    const { index, tables } = this.#state;
+    const { index, tables, claims } = this.#state;
     const holds = index.holdsOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
     const [first] = holds;
     if (first === undefined) return undefined;
@@ -42,12 +41,12 @@ export class Holds {
     let finding = this.#findings.get(key);
     if (finding === undefined) {
       const record = this.#view.record(defined(tables.claim.get(key), "a hold has its claim"));
-      const startMs = readyMsOf(index.holdsOfClaim(key));
+      const startMs = claims.starts.get(key) ?? 0;
       finding = {
         reason: "HELD_FOR_CLAIM",
         claim: record?.name ?? HIDDEN_NAME,
         holder: nameOf(first),
-        until_seconds: startMs === undefined ? startMs : Math.max(0, startMs - this.#nowMs) / 1_000,
+        until_seconds: startMs > this.#nowMs ? (startMs - this.#nowMs) / 1_000 : undefined,
       };
       this.#findings.set(key, finding);
     }
