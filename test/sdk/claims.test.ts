@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ClaimOffers, fitsOffer, taskTerms } from "../../worker/sdk/claim-offers.ts";
 import type { ResourceClaim } from "../../worker/sdk/claims.ts";
 import { anOffer, FakeMaster } from "./fake-master.ts";
-import { start } from "./start-scheduler.ts";
+import { gate, start } from "./start-scheduler.ts";
 
 const JOB: ResourceClaim = { id: "job-7", role: "lab", count: 4, resources: { cpus: 8 } };
 
@@ -96,6 +96,22 @@ test("a withdrawn offer releases the rest of its delivery, and a reconnection fo
     resumed: true,
   });
   expect(offers.collect({ type: "OFFERS", offers: [part("O6")] })).toEqual(NOTHING);
+});
+
+test("an offer that is withdrawn while the scheduler is busy still completes its delivery", async () => {
+  const { master, scheduler, run, events, seen } = await subscribed();
+  await scheduler.claim([JOB]);
+  const busy = gate();
+  run.onEvent = () => busy.opened;
+  master.offer(part("O1"));
+  await master.until(() => seen("OFFERS").length === 1);
+  master.offer(part("O2"), part("O3"));
+  master.send({ type: "RESCIND", rescind: { offer_id: { value: "O2" } } });
+  await scheduler.revive();
+  busy.open();
+  await master.until(() => seen("RESCIND").length === 1);
+  const offers = new ClaimOffers();
+  expect(events.flatMap((event) => offers.collect(event).deliveries)).toHaveLength(1);
 });
 
 test("only a task that ends in time fits a backfill offer", () => {

@@ -1,6 +1,7 @@
 /** A framework's claims: their checks, their wire form, and keeping the master's copy current. */
 
 import type * as sharing from "../protocol/rimrock/sharing.ts";
+import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import type { Connection } from "./connection.ts";
 import { SchedulerError } from "./error.ts";
@@ -100,6 +101,15 @@ export class Claims {
       };
       await this.#connection.whileLive(callOf(this.#requests), {});
     });
+  }
+
+  /**
+   * Whether the offer is one of several for a claim that is not a gang. The master withdraws such
+   * an offer without the others, so `ClaimOffers` has to see it, or it would wait for it.
+   */
+  isCounted({ rimrock_terms: { claim_id, claim_offers = 1 } = {} }: mesos.Offer): boolean {
+    const isLoose = ({ id, together }: sharing.Claim): boolean => id === claim_id && !together;
+    return claim_offers > 1 && (this.#requests?.claims ?? []).some(isLoose);
   }
 
   #inTurn(send: () => Promise<void>): Promise<void> {

@@ -10,7 +10,7 @@
  *
  * What it does by itself:
  * 1. Subscribes again when the stream is lost, with jittered back-off, the same framework id,
- *    suppressed roles, offer constraints and claims; a DISCONNECTED event says so. Offers that were
+ *    suppressed roles, constraints and claims; a DISCONNECTED event says so. Offers that were
  *    withdrawn, or are of a lost stream, before the author's code saw them are thrown away.
  * 2. Then asks about every task and operation it believes alive (reconciliation), again with
  *    back-off until each is answered; the answers are ordinary events. A scheduler that starts with
@@ -387,7 +387,7 @@ export class Scheduler {
         return true;
       }
       case "RESCIND":
-        return !withdrawWaiting(inbox, event.offer_id.value);
+        return !withdrawWaiting(inbox, event.offer_id.value, this.#claims);
       case "UPDATE":
         if (!this.#reconciliation.taskUpdated(event.status)) return false;
         return this.#isNew(event.status.uuid, () => this.acknowledge(event.status));
@@ -444,11 +444,11 @@ export class Scheduler {
 }
 
 /** Removes an offer from the inbox. Returns false if it was not queued. */
-function withdrawWaiting(inbox: Inbox<SchedulerEvent>, offerId: string): boolean {
+function withdrawWaiting(inbox: Inbox<SchedulerEvent>, offerId: string, claims: Claims): boolean {
   let found = false;
   inbox.amend((event) => {
     if (event.type !== "OFFERS") return event;
-    const offers = event.offers.filter(({ id }) => id.value !== offerId);
+    const offers = event.offers.filter((it) => it.id.value !== offerId || claims.isCounted(it));
     if (offers.length === event.offers.length) return event;
     found = true;
     return offers.length === 0 ? undefined : { ...event, offers };

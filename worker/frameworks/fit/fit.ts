@@ -106,6 +106,9 @@ export class FitCheck {
   }
 }
 
+/** The reasons of agents whose free resources are in an offer. */
+const OFFERED = /^OFFERED|_SHARE$|^HIGHER_PRIORITY$|^CAME_LATER$|^DRAWN$/;
+
 /** When and where instances would start that may run one after the other. */
 export async function fitOf(context: FitContext, needs: Needs, instances: number): Promise<RunFit> {
   const check = await FitCheck.read(context, "first");
@@ -115,10 +118,12 @@ export async function fitOf(context: FitContext, needs: Needs, instances: number
   if (fit.starts !== "NOW" && check.isPartial)
     fit = fitOn(await FitCheck.read(context, "all"), needs, instances);
   if (fit.starts !== "NOW") return fit;
-  // Other frameworks' offers pass in a moment, so only quota counts here.
+  // Other frameworks' offers pass in a moment, so only quota and holds count here.
   const reasons = await mastersReasons(context, needs);
   const quota = reasons.find(({ reason }) => reason.startsWith("QUOTA"));
-  const sentence = check.overQuota(needs, instances) ?? quota?.text;
+  const isPassing = reasons.some(({ reason }) => OFFERED.test(reason));
+  const held = isPassing ? undefined : reasons.find(({ reason }) => reason === "HELD_FOR_CLAIM");
+  const sentence = check.overQuota(needs, instances) ?? quota?.text ?? held?.text;
   return sentence === undefined ? fit : { starts: "LATER", sentence, agents: [] };
 }
 
