@@ -17,6 +17,8 @@
  * 9. Every hold can be filled beside endless tasks and earlier holds, and none waits for a later
  *    one. So claims cannot deadlock.
  * 10. What a hold lacks is neither free nor offered, except as backfill that ends before the start.
+ * 11. Until its kill is sent, a victim is preemptible, and has one claim of another role that holds
+ *    its room. Its notice is in its row, so by 6 a restart chooses no second victims.
  */
 
 import { isTerminal } from "../protocol/task-state.ts";

@@ -33,6 +33,11 @@ export interface ResourceClaim {
   readonly abilities?: readonly string[];
   /** The time limit that the tasks will have. */
   readonly limitSeconds?: number;
+  /**
+   * How many further instances of this size are pending. The claim grows by as many of them as fit
+   * into a guarantee that its role has lent. Ignored with `together`.
+   */
+  readonly backlog?: number;
 }
 
 /** The settings that `Scheduler.claim` sends with the claims. An omitted one keeps its value. */

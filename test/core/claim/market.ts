@@ -12,6 +12,7 @@ export interface Work {
   readonly cpus: number;
   readonly limitSeconds?: number | undefined;
   readonly endless?: boolean;
+  readonly terms?: sharing.TaskTerms;
 }
 
 /** Each framework has the role of its own name. */
@@ -91,14 +92,14 @@ export class Market extends World {
   launch(offer: OfferRow | undefined, works: readonly Work[]): string {
     const { id, agentId, frameworkId } = defined(offer, "there is an offer");
     const task_infos = works.map(
-      ({ cpus, limitSeconds, endless }): mesos.TaskInfo => ({
+      ({ cpus, limitSeconds, endless, terms }): mesos.TaskInfo => ({
         name: "task",
         task_id: { value: `t${++this.#tasks}` },
         agent_id: { value: agentId },
         resources: resourceMessages([`cpus=${cpus}`]),
         command: { value: "true" },
         ...(limitSeconds && { max_completion_time: { nanoseconds: BigInt(limitSeconds * 1e9) } }),
-        ...(endless && { rimrock_terms: { endless } }),
+        ...((endless || terms) && { rimrock_terms: { endless, ...terms } }),
       }),
     );
     const operations = [{ type: "LAUNCH" as const, launch: { task_infos } }];

@@ -184,6 +184,15 @@ export class QuotaLedger {
     return this.#freeBeyond(kind, this.headroomOf(kind) - lent);
   }
 
+  /** The role's surplus once preemptible roles have given up so much. */
+  surplusAfter(kind: number, freed: { readonly thousandths: number; readonly role: string }): number {
+    const widest = this.widestSurplusOf(kind) + freed.thousandths;
+    if (this.#borrows(freed.role)) return widest;
+    const left = Math.max(0, (this.#reclaimable[kind] ?? 0) - freed.thousandths);
+    const covered = Math.min(this.#lent[kind] ?? 0, left);
+    return this.#freeBeyond(kind, this.headroomOf(kind) - covered) + freed.thousandths;
+  }
+
   /** Whether `role` may use the headroom of the top-level role `lender`. */
   lendsTo(lender: string, role: string): boolean {
     return this.#accounts.get(lender)?.lends === true && this.#borrows(role);

@@ -13,6 +13,7 @@ import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { deliveryEnded } from "./deliver.ts";
 import { REVIEW_INTERVAL_MS, release, reshapeSoon } from "./plans.ts";
+import { notePreemption } from "./preempt.ts";
 
 type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
 
@@ -37,7 +38,9 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
   cluster: settingsChanged,
 };
 
-export function noteChange(turn: Turn, { table, before, after }: Change): void {
+export function noteChange(turn: Turn, change: Change): void {
+  const { table, before, after } = change;
+  if (turn.state.claims.mayPreempt) notePreemption(turn, change);
   // The table name determines the row type.
   (noters[table as TableName] as Noter<unknown> | undefined)?.(turn, before, after);
 }
@@ -62,6 +65,7 @@ function mayHaveRoom({ claims }: MasterState): void {
 function settingsChanged({ state }: Turn): void {
   state.claims.lineDueMs = 0;
   state.claims.shapeDueMs = 0;
+  state.claims.preemptDueMs = 0;
 }
 
 function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): void {
@@ -76,6 +80,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   if (claims.scan?.key === key && !isSame) claims.scan = undefined;
   if (claims.survey?.key === key) claims.survey = undefined;
   claims.tried.delete(key);
+  claims.openings.delete(key);
   if (after === undefined) return;
   claims.changed.add(key);
   claims.unsure.add(key);

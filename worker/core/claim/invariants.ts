@@ -1,15 +1,18 @@
-/** The invariants 8 to 10 of `../invariants.ts`. They read the tables, not the planner's sums. */
+/** The invariants 8 to 11 of `../invariants.ts`. They read the tables, not the planner's sums. */
 
+import { isTerminal } from "../../protocol/task-state.ts";
 import { add, common, contains, isEmpty, resourcesFor, subtract } from "../../resources/algebra.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { isInService } from "../facts/agent.ts";
+import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
+import { unitOf } from "./candidates.ts";
 import { rankOf, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { HOLDING_MAX } from "./search.ts";
@@ -33,6 +36,34 @@ export function* checkClaims(state: MasterState): Faults {
   }
   for (const agentId of new Set(tables.hold.rows().map(({ agentId }) => agentId)))
     yield* checkAgent(state, agentId);
+  yield* checkVictims(state);
+}
+
+/** A kill that was sent stays, whatever becomes of its claim. */
+function* checkVictims(state: MasterState): Faults {
+  const { tables, index, claims } = state;
+  const victims = tables.task.rows().filter((it) => it.preemption && !isTerminal(it.state));
+  if (victims.length !== index.victimKeys.size)
+    yield { invariant: 7, fact: "the index does not list the victims" };
+  const isReviewed = claims.preemptDueMs === undefined && !claims.hasWork;
+  for (const task of victims) {
+    const { id, role, preemption } = task;
+    if (preemption?.stage !== "NOTIFIED") continue;
+    const key = claimKey(preemption.frameworkId, preemption.claimId);
+    const claim = tables.claim.get(key);
+    if (claim === undefined || noticeOf(tables.role, role) === undefined) {
+      yield { invariant: 11, fact: `victim ${id} has no claim, or is not preemptible` };
+      continue;
+    }
+    if (!isReviewed) continue;
+    const unit = victims.filter((other) => unitOf(other) === unitOf(task));
+    const isHeld = index
+      .holdsOfClaim(key)
+      .some((hold) => unit.some((it) => it.agentId === hold.agentId));
+    if (!isHeld && unit.every((it) => it.preemption?.stage === "NOTIFIED"))
+      yield { invariant: 11, fact: `${key} does not hold the room of its victim ${id}` };
+    if (claim.role === role) yield { invariant: 11, fact: `${key} preempts ${id} of its own role` };
+  }
 }
 
 function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow[]): Faults {

@@ -117,7 +117,7 @@ export class Fitter {
 
   /** How many instances the empty agent could take. */
   capacityOf(agent: AgentRow): number {
-    const count = this.instancesIn(this.#usableOf(agent));
+    const count = this.instancesIn(this.usableOf(agent));
     return count < this.#least ? 0 : count;
   }
 
@@ -152,7 +152,7 @@ export class Fitter {
     if (this.capacityOf(agent) === 0) return [];
     const occupants = occupantsOf(this.#state, agent.id);
     const openings: Opening[] = [];
-    let room = this.#paperOf(agent);
+    let room = this.paperOf(agent);
     let count = this.instancesIn(room);
     // Goes back in time: each occupant takes away the instances that have to wait for it.
     for (let at = 0; count >= this.#least; at++) {
@@ -171,7 +171,7 @@ export class Fitter {
 
   /** What to hold for so many instances: the resources that will be free first. */
   wantedOn(agent: AgentRow, instances: number): Resources {
-    let room = this.#paperOf(agent);
+    let room = this.paperOf(agent);
     for (const { resources } of occupantsOf(this.#state, agent.id)) {
       const less = without(room, resources);
       if (this.instancesIn(less) < instances) break;
@@ -182,7 +182,7 @@ export class Fitter {
 
   /** When all of `wanted` is free: 0, a time, `UNKNOWN` or `NEVER`. */
   readyMsOf(agent: AgentRow, wanted: Resources, occupants: readonly Occupant[]): number {
-    let room = this.#paperOf(agent);
+    let room = this.paperOf(agent);
     if (!contains(room, wanted)) return NEVER;
     for (const { resources, endMs } of occupants) {
       room = without(room, resources);
@@ -191,17 +191,24 @@ export class Fitter {
     return 0;
   }
 
-  #paperOf(agent: AgentRow): Resources {
+  /** Whether an instance fits on the agent while these tasks stay. */
+  fitsBeside(agent: AgentRow, tasks: readonly TaskRow[]): boolean {
+    const room = tasks.reduce((rest, it) => without(rest, it.resources), this.paperOf(agent));
+    return this.instancesIn(room) > 0;
+  }
+
+  /** What earlier claims leave of the empty agent. */
+  paperOf(agent: AgentRow): Resources {
     const state = this.#state;
     const rank = state.claims.ranks.get(this.key) ?? state.claims.ranks.size;
-    let room = this.#usableOf(agent);
+    let room = this.usableOf(agent);
     for (const hold of state.index.holdsOfAgent(agent.id))
       if (rankOf(state, hold) < rank) room = without(room, hold.wanted);
     return room;
   }
 
   /** Volumes, mounted disks and revocable resources are never held. Equal agents share a total. */
-  #usableOf({ total }: AgentRow): Resources {
+  usableOf({ total }: AgentRow): Resources {
     let usable = this.#usable.get(total);
     if (usable === undefined) {
       usable = strip(this.#framework, resourcesFor(total, this.claim.role)).filter(

@@ -35,7 +35,9 @@ export function survey(state: MasterState, { spare }: { readonly spare: number }
   const claim = tables.claim.get(walk.key);
   if (claim === undefined) return;
   const fitter = new Fitter(state, claim);
-  const count = claim.together ? claim.count : Math.min(claim.count, CLAIM_AGENTS_MAX);
+  const count = claim.together
+    ? claim.count
+    : Math.min(claim.count, claim.asked?.count ?? claim.count, CLAIM_AGENTS_MAX);
   const found = { ...walk.found };
   for (let { at } = walk; at < walk.agents.length && found.instances < count; at++) {
     if (at > walk.at && claims.work <= spare) {
@@ -120,6 +122,8 @@ export function scan(turn: Turn, first: ClaimRow): void {
   if (isOutdated && walk !== start) return;
   // More room may have appeared on the agents that earlier turns have passed.
   claims.tried.add(key);
+  if (obstacle.type === "NO_ROOM")
+    claims.openings.set(key, [...new Set(best.map((it) => it.agentId))]);
   if (walk !== start && claims.hasGrown) reshapeSoon(turn);
   if (isFinal(obstacle)) claims.lineDueMs = 0;
   if (!isUnfit(state, key)) setObstacle(state, first, obstacle);

@@ -25,6 +25,7 @@ import { Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { instancesOf, neededBy, placeClaim } from "./place.ts";
 import { release, setObstacle } from "./plans.ts";
+import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { HOLDING_MAX, nextToScan, scan, survey } from "./search.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
@@ -38,6 +39,7 @@ const LINE_WORK = 8;
 /** Returns the part of the turn's budget that it has used, from 0 to 1/2. */
 export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolean }): number {
   const { state } = turn;
+  settleNotices(turn);
   if (state.tables.claim.size === 0 && state.claims.isNew) return 0;
   state.claims.isNew = false;
   const budget = mayPlan ? PLANNING_WORK_PER_TURN : 0;
@@ -97,7 +99,7 @@ class Planner {
 
   hasWork(): boolean {
     const { unsure, survey, unfilled, freed, ripe, lendable, capped, isQuotaFreed } = this.#claims;
-    const sets = [unsure, unfilled, freed, ripe, lendable];
+    const sets = [unsure, unfilled, freed, ripe, lendable, this.#claims.preempting];
     if (survey || sets.some(({ size }) => size > 0) || (isQuotaFreed && capped.size > 0))
       return true;
     return nextToScan(this.#state) !== undefined;
@@ -121,6 +123,8 @@ class Planner {
     else if (isUnsure() && claims.work > spare) {
       while (isUnsure() && claims.work > spare) survey(state, { spare });
     } else if (next !== undefined) scan(turn, next);
+    else if ((claims.preemptDueMs ?? Infinity) <= turn.nowMs) beginReview(turn);
+    else if (claims.preempting.size > 0) this.#preemptFirst();
     else if (claims.lendable.size > 0) this.#lend();
     else if (isUnsure()) while (isUnsure() && claims.work > 0) survey(state, { spare: 0 });
     else return false;
@@ -257,6 +261,13 @@ class Planner {
     claims.ripe.delete(key ?? "");
     const claim = this.#state.tables.claim.get(key ?? "");
     if (claim !== undefined) deliver(this.#turn, claim, this.#outbox);
+  }
+
+  #preemptFirst(): void {
+    const [key = ""] = this.#claims.preempting;
+    this.#claims.preempting.delete(key);
+    const claim = this.#state.tables.claim.get(key);
+    if (claim !== undefined) preemptFor(this.#turn, claim);
   }
 
   /** Moves the first claim that can use them to agents that have room now. */

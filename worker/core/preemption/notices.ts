@@ -10,8 +10,8 @@
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { renderResources } from "../../resources/render.ts";
+import { defined } from "../../std/assert.ts";
 import { wantsNotice } from "../facts/framework.ts";
-import { strictIsolation } from "../facts/isolation.ts";
 import { executorOf, holdsResources } from "../facts/task.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
@@ -22,33 +22,35 @@ import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
 import { enqueueKill } from "../task/kill.ts";
 
 /** Between SIGTERM and SIGKILL, for a task that has outlasted an inverse offer. */
-export const LAST_GRACE_MS = 1_000;
+const LAST_GRACE_MS = 1_000;
 const NOTICES_PER_EVENT = 100;
 
-export interface Victim {
-  readonly task: TaskRow;
-  readonly noticeMs: number;
-  readonly ground: Preemption["ground"];
+/** Stores the notice. `announce` must follow in this turn, unless the notice is removed again. */
+export function markVictim(
+  { state }: Turn,
+  task: TaskRow,
+  { claim, ground, endsMs }: { readonly claim: ClaimRow } & Pick<Preemption, "ground" | "endsMs">,
+): void {
+  const { frameworkId, id: claimId, seq } = claim;
+  const alias = isHidden(state, claim, task) && { alias: `claim-${seq}` };
+  const preemption = { frameworkId, claimId, ...alias, ground, endsMs, stage: "NOTIFIED" } as const;
+  state.tables.task.put({ ...task, preemption });
 }
 
-export function giveNotice(turn: Turn, claim: ClaimRow, victims: readonly Victim[]): void {
-  const { state, nowMs } = turn;
+/** Sends each marked task's inverse offer or kill. */
+export function announce(turn: Turn, victims: readonly TaskRow[]): void {
+  const { tables } = turn.state;
   const notified: TaskRow[] = [];
-  for (const { task, noticeMs, ground } of victims) {
-    const framework = state.tables.framework.get(task.frameworkId);
-    const isTold =
-      noticeMs > 0 && framework?.connection.state === "CONNECTED" && wantsNotice(framework);
-    const preemption: Preemption = {
-      frameworkId: claim.frameworkId,
-      claimId: claim.id,
-      ...(isHidden(state, claim, task) && { alias: `claim-${claim.seq}` }),
-      ground,
-      endsMs: nowMs + noticeMs,
-      stage: isTold ? "NOTIFIED" : killingStage(task),
-    };
-    const row = state.tables.task.put({ ...task, preemption });
-    if (isTold) notified.push(row);
-    else kill(turn, row, noticeMs);
+  for (const task of victims) {
+    const preemption = defined(task.preemption, "a victim is marked");
+    const noticeMs = preemption.endsMs - turn.nowMs;
+    const framework = tables.framework.get(task.frameworkId);
+    if (noticeMs > 0 && framework?.connection.state === "CONNECTED" && wantsNotice(framework)) {
+      notified.push(task);
+      continue;
+    }
+    tables.task.put({ ...task, preemption: { ...preemption, stage: killingStage(task) } });
+    enqueueKill(turn, task, { grace_period: nanoseconds(noticeMs) });
   }
   sendNotices(turn, notified);
 }
@@ -56,8 +58,8 @@ export function giveNotice(turn: Turn, claim: ClaimRow, victims: readonly Victim
 /** A claim's id may name a tenant's work. */
 function isHidden({ tables }: MasterState, claim: ClaimRow, task: TaskRow): boolean {
   const [ours, theirs] = [claim, task].map(({ frameworkId }) => tables.framework.get(frameworkId));
-  if (ours?.principal === (task.author ?? theirs?.principal)) return false;
-  return theirs?.isTenant === true || strictIsolation(tables) !== undefined;
+  if ((claim.author ?? ours?.principal) === (task.author ?? theirs?.principal)) return false;
+  return theirs?.isTenant === true || task.author !== undefined;
 }
 
 /** The task stays. Possible only while its kill is unsent. */

@@ -1,7 +1,7 @@
 /**
- * Chooses the tasks to preempt for one claim. It knows no rows: `candidates.ts` describes them.
+ * Chooses the tasks to preempt for a claim. It knows no rows: `claim/candidates.ts` describes them.
  *
- * 1. The result makes room for the whole claim, or there is no result.
+ * 1. The result makes room for the whole claim, or there is no result, unless it `acceptsFewer`.
  * 2. Every victim is needed: without any one of them, the claim would not fit.
  * 3. No budget loses more than it can spare.
  * 4. Every victim's role is above its guarantee even if that victim goes last. So a victim's
@@ -11,7 +11,7 @@
  * priority, then by tasks per instance, then by work lost. Then it puts back whoever is not needed.
  */
 
-import { addQuantities, quantityOf, subtractQuantities } from "../../resources/quantities.ts";
+import { quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 
 /** Tasks that are preempted together, or a single task. */
@@ -33,8 +33,10 @@ export interface Shortage<U extends Unit> {
   /** What each instance needs. */
   readonly shape: Quantities;
   readonly count: number;
+  /** If not all instances can fit, as many as possible are placed. */
+  readonly acceptsFewer?: boolean;
   readonly perAgent: number;
-  /** The agents that the claim may use, with what it has there without further victims. */
+  /** The agents that the claim may use, with what it has there without further victims, or owes. */
   readonly room: ReadonlyMap<string, Quantities>;
   readonly units: readonly U[];
   /** By budget: how many more healthy members may go. Absent: any number. */
@@ -45,7 +47,7 @@ export interface Shortage<U extends Unit> {
 
 export interface Choice<U extends Unit> {
   readonly victims: readonly U[];
-  /** By agent: how many instances go there. They add up to the claim's count. */
+  /** By agent: how many instances go there. */
   readonly places: ReadonlyMap<string, number>;
 }
 
@@ -72,7 +74,8 @@ export function chooseVictims<U extends Unit>(shortage: Shortage<U>): Choice<U> 
   for (const agent of unitsOn.keys()) line.set(agent, optionOn(agent));
   while (draft.missing() > 0) {
     const first = line.take();
-    if (first === undefined) return undefined;
+    if (first === undefined && !shortage.acceptsFewer) return undefined;
+    if (first === undefined) break;
     // Victims on other agents may have used up a budget since.
     const option = optionOn(first.agent);
     if (option === undefined || compareCosts(option, first.option) > 0) {
@@ -83,7 +86,8 @@ export function chooseVictims<U extends Unit>(shortage: Shortage<U>): Choice<U> 
     const touched = new Set(option.units.flatMap(({ frees }) => [...frees.keys()]));
     for (const agent of touched) line.set(agent, optionOn(agent));
   }
-  putBack(draft, [...draft.victims], () => draft.missing() <= 0);
+  const missing = Math.max(0, draft.missing());
+  putBack(draft, [...draft.victims], () => draft.missing() <= missing);
   return { victims: [...draft.victims], places: draft.places() };
 }
 
@@ -182,7 +186,7 @@ class Draft<U extends Unit> {
     let fits = Math.min(this.#shortage.perAgent, this.#shortage.count);
     for (const [kind, need] of this.#needs)
       fits = Math.min(fits, Math.floor(quantityOf(room, kind) / need));
-    return fits;
+    return Math.max(0, fits);
   }
 
   /** What the unit frees of the kinds that the agent's next instance lacks, in instances. */
@@ -233,7 +237,10 @@ class Draft<U extends Unit> {
       const room = this.#room.get(agent);
       if (room === undefined) continue;
       this.#fitted -= this.fitsOn(agent);
-      this.#room.set(agent, (sign > 0 ? addQuantities : subtractQuantities)(room, freed));
+      const changed: Record<string, number> = {};
+      for (const [kind] of this.#needs)
+        changed[kind] = quantityOf(room, kind) + sign * quantityOf(freed, kind);
+      this.#room.set(agent, changed);
       this.#fitted += this.fitsOn(agent);
     }
     for (const [key, count] of disrupts) {

@@ -9,6 +9,7 @@ import type { FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
+import { sized } from "./size.ts";
 import { type AskedClaim, validateRequests } from "./validate.ts";
 
 /** Without `sent`, the call is ignored, as in Mesos. */
@@ -84,7 +85,7 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
     const row: ClaimRow = {
       seq: known?.seq ?? newSeq(state),
       frameworkId,
-      ...claim,
+      ...sized(state, claim),
       position,
       createdMs: known?.createdMs ?? nowMs,
       ticket: known?.ticket ?? (last === undefined ? newSeq(state) : undefined),

@@ -97,7 +97,7 @@ function isName(name: string): boolean {
 
 /** The error continues "claim 'ID' ". */
 export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
-  const { id, role, count = 1, per_agent, together, limit_seconds } = claim;
+  const { id, role, count = 1, per_agent, together, limit_seconds, backlog = 0 } = claim;
   const { agents = [], avoided_agents = [], abilities = [] } = claim;
   const problem = checkNumbers(claim) ?? checkAgents(claim);
   if (problem !== undefined) return err(problem);
@@ -112,6 +112,8 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
     id,
     role,
     count,
+    ...(backlog > 0 &&
+      !together && { asked: { count, most: Math.min(count + backlog, COUNT_MAX) } }),
     resources: resources.value,
     ...(per_agent !== undefined && { perAgent: per_agent }),
     ...(together && { together }),

@@ -1,6 +1,7 @@
 /** What the planner of claims has still to do (`claim/settle.ts`). A restart begins afresh. */
 
 import type { AgentId } from "../../protocol/ids.ts";
+import { least } from "../../std/least.ts";
 import type { AgentRow } from "./rows.ts";
 
 /** Room for `count` more instances of a claim on an agent. A lower `score` is better. */
@@ -30,6 +31,10 @@ export class ClaimAgenda {
   lineDueMs: number | undefined = 0;
   shapeDueMs: number | undefined = 0;
   shapedMs = Number.NEGATIVE_INFINITY;
+  /** When to review preemption, when that last began, and whether any role is preemptible. */
+  preemptDueMs: number | undefined = 0;
+  preemptedMs = Number.NEGATIVE_INFINITY;
+  mayPreempt = false;
   scan: Walk<readonly Opening[]> | undefined;
   survey: Walk<{ readonly agents: number; readonly instances: number }> | undefined;
   /** There may be more room than when `scan` began. */
@@ -54,6 +59,10 @@ export class ClaimAgenda {
   tried = new Set<string>();
   /** Claims that have held for an hour without progress. */
   stalled = new Set<string>();
+  /** Claims whose victims are to be reviewed. */
+  preempting = new Set<string>();
+  /** By claim that found too little room: the agents that have some. */
+  openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */
   starts = new Map<string, number | undefined>();
 
@@ -71,8 +80,7 @@ export class ClaimAgenda {
   /** When the planner needs a turn, provided that there are claims. */
   wakeAtMs(): number | undefined {
     if (this.hasWork) return 0;
-    const { lineDueMs, shapeDueMs } = this;
-    return lineDueMs === undefined ? shapeDueMs : Math.min(lineDueMs, shapeDueMs ?? lineDueMs);
+    return least([this.lineDueMs, this.shapeDueMs, this.preemptDueMs]);
   }
 
   /** For what-if. */
@@ -86,11 +94,13 @@ export class ClaimAgenda {
       "broken",
       "tried",
       "stalled",
+      "preempting",
     ] as const)
       copy[name] = new Set(this[name]);
     for (const name of ["urgent", "unfilled", "freed", "lendable", "capped"] as const)
       copy[name] = new Set(this[name]);
     copy.starts = new Map(this.starts);
+    copy.openings = new Map(this.openings);
     copy.answers = new Map(this.answers);
     return copy;
   }

@@ -21,6 +21,8 @@ export interface ClaimRow extends Row {
   /** Lower numbers are served first. Drawn when it enters the line, and when sent to the back. */
   readonly ticket?: number;
   readonly count: number;
+  /** What the framework sent, and how far `count` may grow; see `request/size.ts`. */
+  readonly asked?: { readonly count: number; readonly most: number };
   /** Thousandths, for each instance. */
   readonly resources: Quantities;
   /** The most instances on one agent; absent = any number. */

@@ -31,6 +31,8 @@ export interface Allocator {
   free(agent: Rows["agent"]): Resources | undefined;
   /** The small number that indexes the agent in arrays. Undoing its removal restores it. */
   slotOf(agentId: AgentId): number;
+  /** Thousandths that the tasks, executors and reservations of top-level roles use. */
+  roleUse(): { usedBy(top: string, kind: string): number };
   /** Queues every agent. Any number of calls in one turn cost one pass. */
   queueAll(): void;
   hasWork(): boolean;

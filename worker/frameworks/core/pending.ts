@@ -19,6 +19,8 @@ export interface Pending {
   readonly needs: Needs;
   /** How many instances to hold resources for. */
   readonly count: number;
+  /** Further instances, which are claimed only to take back a lent guarantee. */
+  readonly backlog?: number | undefined;
   /** The claim is made with these rights. */
   readonly author: Author;
   readonly user?: string | undefined;
@@ -40,6 +42,8 @@ export interface Pending {
 /** Less than the master takes. A claim that says less only has more deliveries declined. */
 const LISTED_AGENTS_MAX = 1_000;
 const CONSTRAINTS_LENGTH_MAX = 8_000;
+/** A claim holds for no more instances at once. */
+const BACKLOG_MAX = 1_000;
 
 const shapes = new WeakMap<Needs, string>();
 
@@ -92,6 +96,7 @@ export function claimOf(
     avoided_agents: avoidedAgents.length > 0 ? avoidedAgents.slice(0, LISTED_AGENTS_MAX).sort() : undefined,
     abilities: needs.abilities,
     limit_seconds: (limitSeconds ?? 0) <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
+    backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
   });
 }
 

@@ -95,7 +95,8 @@ export function launchQueue<Item>(
           const { operation, author, tasks, bytes } = request.launch(placement, frameworkId, gang);
           pool.launch(placement, operation, author);
           batch.unused.delete(id);
-          session.claims.launched(pending, batch.nowMs);
+          // The master may still be freeing room for the rest of a claim that it has delivered.
+          if (!batch.deliveries.has(id)) session.claims.launched(pending, batch.nowMs);
           bytesLeft -= bytes + tasks * TASK_BYTES;
         } else search.isUnmet = true;
       }

@@ -23,6 +23,7 @@ export interface Claim {
   readonly avoided_agents?: readonly string[];
   readonly abilities?: readonly string[];
   readonly limit_seconds?: number;
+  readonly backlog?: number;
   readonly name?: string;
   readonly author?: string;
   readonly user?: string;

@@ -29,7 +29,11 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
 }
 
 export function wishesOf(state: State): Wishes {
-  return { pending: queueOf(state, [...state.roles.keys()]).map(pendingOf) };
+  const pending = queueOf(state, [...state.roles.keys()]).map((run) => ({
+    ...pendingOf(run),
+    backlog: run.gang ? 0 : Math.max(0, state.wantedCount(run) - 1),
+  }));
+  return { pending };
 }
 
 function queueOf(state: State, roles: readonly string[]): readonly RunRow[] {

@@ -1,0 +1,221 @@
+/** Which tasks a claim may preempt, described for `preemption/victims.ts`. */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { common } from "../../resources/algebra.ts";
+import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { noticeOf } from "../facts/role.ts";
+import { holdsResources } from "../facts/task.ts";
+import { healthyMembers } from "../preemption/budgets.ts";
+import type { Unit } from "../preemption/victims.ts";
+import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { executorKey } from "../state/tables.ts";
+import { isWithinGuarantee } from "./line.ts";
+import { type Fitter, occupantsOf } from "./openings.ts";
+
+export interface Candidate extends Unit {
+  readonly members: readonly TaskRow[];
+}
+
+/** What the planner's steps cost for each task that it passes, and for each that it weighs. */
+const PASSED_WORK = 1;
+const WEIGHED_WORK = 60;
+
+/** Decides by role what one claim may take. */
+export class Entitlement {
+  readonly ground: Preemption["ground"];
+  readonly #state: MasterState;
+  readonly #role: string;
+  readonly #notices = new Map<string, number | undefined>();
+
+  constructor(state: MasterState, claim: ClaimRow) {
+    this.ground = isWithinGuarantee(state, claim) ? "GUARANTEE" : "PRIORITY";
+    this.#state = state;
+    this.#role = claim.role;
+  }
+
+  /** Undefined if the claim may not preempt the role's tasks. */
+  noticeOf(role: string): number | undefined {
+    if (!this.#notices.has(role))
+      this.#notices.set(role, this.#beats(role) ? noticeOf(this.#state.tables.role, role) : undefined);
+    return this.#notices.get(role);
+  }
+
+  /** False only if no role's tasks can be taken, which saves reading them. */
+  isPossible(): boolean {
+    const roles = this.#state.tables.role.rows();
+    if (!roles.some(({ noticeMs }) => noticeMs !== undefined)) return false;
+    return this.ground === "GUARANTEE" || roles.some(({ priority }) => priority !== undefined);
+  }
+
+  /** Priorities count between siblings only, so a team's subroles cannot outrank other teams. */
+  #beats(role: string): boolean {
+    if (this.ground === "GUARANTEE") return topRole(role) !== topRole(this.#role);
+    const [ours, theirs] = [this.#role.split("/"), role.split("/")];
+    let depth = 0;
+    while (depth < ours.length && ours[depth] === theirs[depth]) depth++;
+    return priorityAt(this.#state, ours, depth) > priorityAt(this.#state, theirs, depth);
+  }
+}
+
+function priorityAt({ tables }: MasterState, parts: readonly string[], depth: number): number {
+  if (depth >= parts.length) return 0;
+  return tables.role.get(parts.slice(0, depth + 1).join("/"))?.priority ?? 0;
+}
+
+/** Orders roles by the top-level priority, and then by that of the first subrole. */
+export function rankOfRole(state: MasterState, role: string): number {
+  const parts = role.split("/");
+  return priorityAt(state, parts, 0) * 2 ** 22 + priorityAt(state, parts, 1);
+}
+
+/** Equal for the tasks that are preempted together. */
+export function unitOf({ frameworkId, terms, group, run, seq }: TaskRow): string | number {
+  if (terms?.unit !== undefined) return `${frameworkId}/${terms.unit}`;
+  return group ? `${frameworkId}/${run}/` : seq;
+}
+
+/** By agent, the units that may be taken whole and have no notice yet. It reads every task. */
+export function unitsByAgent(
+  state: MasterState,
+  entitlement: Entitlement,
+): ReadonlyMap<AgentId, readonly (readonly TaskRow[])[]> {
+  const mayGo = (task: TaskRow): boolean =>
+    entitlement.noticeOf(task.role) !== undefined && !task.preemption && !task.killedBy;
+  const byAgent = new Map<AgentId, TaskRow[][]>();
+  const add = (agentId: AgentId, members: TaskRow[]): void => {
+    const known = byAgent.get(agentId);
+    if (known) known.push(members);
+    else byAgent.set(agentId, [members]);
+  };
+  const larger = new Map<string, TaskRow[]>();
+  for (const task of state.tables.task.values()) {
+    if (!holdsResources(task)) continue;
+    const unit = unitOf(task);
+    if (typeof unit === "number") {
+      if (mayGo(task)) add(task.agentId, [task]);
+    } else if (!larger.get(unit)?.push(task)) larger.set(unit, [task]);
+  }
+  for (const members of larger.values()) {
+    if (!members.every(mayGo)) continue;
+    for (const agentId of new Set(members.map((task) => task.agentId))) add(agentId, members);
+  }
+  state.claims.work -= PASSED_WORK * state.tables.task.size;
+  return byAgent;
+}
+
+export function candidateOf(
+  { state, nowMs }: { readonly state: MasterState; readonly nowMs: number },
+  fitter: Fitter,
+  members: readonly TaskRow[],
+): Candidate {
+  const frees = new Map<string, Quantities>();
+  const consumes = new Map<string, Quantities>();
+  // A group's executor exits with it.
+  const executors = members.flatMap(({ agentId, frameworkId, id, group }) =>
+    group?.taskIds.find((each) => members.some((task) => task.id === each)) === id
+      ? (state.tables.executor.get(executorKey(agentId, frameworkId, group.executorId)) ?? [])
+      : [],
+  );
+  for (const { agentId, role, resources } of [...members, ...new Set(executors)]) {
+    const agent = state.tables.agent.get(agentId);
+    const usable = quantitiesOf(agent ? common(resources, fitter.usableOf(agent)) : []);
+    frees.set(agentId, addQuantities(frees.get(agentId) ?? {}, usable));
+    const top = topRole(role);
+    consumes.set(top, addQuantities(consumes.get(top) ?? {}, meteredIn(resources)));
+  }
+  state.claims.work -= WEIGHED_WORK * members.length;
+  return {
+    members,
+    priority: members.reduce((most, { role }) => Math.max(most, rankOfRole(state, role)), -Infinity),
+    tasks: members.length,
+    lost: members.reduce((sum, task) => sum + lostBy(task, nowMs), 0),
+    frees,
+    disrupts: healthyMembers(state, members),
+    consumes,
+  };
+}
+
+/** CPU time. A task that is being killed has nothing left to lose. */
+function lostBy({ state, launchedMs = 0, resources }: TaskRow, nowMs: number): number {
+  if (state === "TASK_KILLING") return 0;
+  return Math.max(1, nowMs - launchedMs) * Math.max(1, quantityOf(quantitiesOf(resources), "cpus"));
+}
+
+/** What the claim has on the agent by then. Negative while earlier claims still lack it. */
+export function roomBy(
+  state: MasterState,
+  fitter: Fitter,
+  { agent, atMs }: { readonly agent: AgentRow; readonly atMs: number },
+): Quantities {
+  const room: Record<string, number> = { ...quantitiesOf(fitter.paperOf(agent)) };
+  for (const { resources, endMs } of occupantsOf(state, agent.id)) {
+    if (endMs <= atMs) break;
+    for (const [kind, used] of Object.entries(quantitiesOf(common(resources, fitter.usableOf(agent)))))
+      room[kind] = quantityOf(room, kind) - used;
+  }
+  return room;
+}
+
+/** By top-level role with a guarantee: how far it is above that once its victims have gone. */
+export function excessOf(state: MasterState): ReadonlyMap<string, Quantities> {
+  const excess = new Map<string, Record<string, number>>();
+  for (const { name, quota } of state.tables.role.values()) {
+    const amounts = Object.entries(quota?.guarantees ?? {}).map(([kind, guarantee]) => [
+      kind,
+      allocationOf(state).roleUse().usedBy(name, kind) - guarantee,
+    ]);
+    if (amounts.length > 0) excess.set(name, Object.fromEntries(amounts));
+  }
+  for (const task of state.index.victims().filter(holdsResources)) {
+    const amounts = excess.get(topRole(task.role)) ?? {};
+    for (const kind of Object.keys(amounts))
+      amounts[kind] = quantityOf(amounts, kind) - quantityOf(meteredIn(task.resources), kind);
+  }
+  return excess;
+}
+
+/**
+ * Whether quota lets the claim have so many instances once these tasks have gone. If not, their
+ * room would go back to their successors, and the claim would preempt those too.
+ */
+export function isCoveredByQuota(
+  state: MasterState,
+  claim: ClaimRow,
+  { count, victims }: { readonly count: number; readonly victims: readonly TaskRow[] },
+): boolean {
+  const allocation = allocationOf(state);
+  const quota = allocation.quota();
+  if (quota === undefined) return true;
+  const top = topRole(claim.role);
+  const gone = [...victims, ...state.index.victims().filter(holdsResources)];
+  const limits = state.tables.role.get(top)?.quota?.limits ?? {};
+  return Object.entries(claim.resources).every(([kind, each]) => {
+    const sum = (rows: Iterable<Pick<TaskRow, "resources">>): number => {
+      let all = 0;
+      for (const { resources } of rows) all += quantityOf(meteredIn(resources), kind);
+      return all;
+    };
+    const wanted = count * each;
+    const used = allocation.roleUse().usedBy(top, kind);
+    const ownGone = sum(gone.filter(({ role }) => topRole(role) === top));
+    if (Object.hasOwn(limits, kind) && used - ownGone + wanted > quantityOf(limits, kind))
+      return false;
+    const number = quota.kinds.numberOf(kind);
+    if (quota.headroomOf(number) === 0 || isWithinGuarantee(state, claim)) return true;
+    const isOurs = (it: { frameworkId: string; claimId: string }) =>
+      it.frameworkId === claim.frameworkId && it.claimId === claim.id;
+    const held = sum(state.tables.hold.rows().filter(isOurs));
+    const offered = sum(
+      state.tables.offer
+        .rows()
+        .filter((it) => !it.delivery && quota.isAboveGuarantee(topRole(it.role), number)),
+    );
+    const freed = { thousandths: sum(gone) + offered, role: claim.role };
+    return quota.surplusAfter(number, freed) + held >= wanted;
+  });
+}

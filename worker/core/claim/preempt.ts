@@ -1,0 +1,322 @@
+/**
+ * Preempts tasks for a claim, and withdraws the notices that it no longer needs.
+ *
+ * A notice only gives a task an end (`endMsOf`), so the planner holds its room as it does for a
+ * task with a time limit. The notice is in the task's row, so a restart finds the same plan. Nobody
+ * is told before the claim's holds are known to need the victim.
+ */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import type { Change } from "../../std/table.ts";
+import { noticeOf } from "../facts/role.ts";
+import { spareOf } from "../preemption/budgets.ts";
+import { announce, markVictim, repeatNotices, withdrawNotice } from "../preemption/notices.ts";
+import { type Choice, chooseVictims } from "../preemption/victims.ts";
+import { sized } from "../request/size.ts";
+import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
+import type { FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import {
+  type Candidate,
+  candidateOf,
+  Entitlement,
+  excessOf,
+  isCoveredByQuota,
+  rankOfRole,
+  roomBy,
+  unitOf,
+  unitsByAgent,
+} from "./candidates.ts";
+import { Fitter } from "./openings.ts";
+import { neededBy, placeClaim } from "./place.ts";
+import { HOLDING_MAX } from "./search.ts";
+
+/** How long disruption budgets keep a claim from its role's guarantee. */
+const BUDGET_PATIENCE_MS = 600_000;
+/** A claim whose framework keeps declining what was freed for it preempts no more. */
+const DECLINES_MAX = 3;
+/** Victims are chosen among so many agents more than the claim has instances. */
+const SPARE_AGENTS = 100;
+/** Each review reads all tasks, so reviews are rarer in a large cluster. */
+const REVIEW_MS = 250;
+const REVIEWED_TASKS_PER_MS = 20;
+
+/** Schedules a review if the Change may allow a preemption, or make one needless. */
+export function notePreemption({ state }: Turn, { table, key, before, after }: Change): void {
+  const { claims, tables } = state;
+  if (table === "claim" && before === undefined) claims.preempting.add(key);
+  // The table name determines the row type.
+  const differs = <R>(field: (row: R) => unknown): boolean =>
+    !before || !after || field(before as R) !== field(after as R);
+  const matters =
+    (table === "task" && differs(({ state, statusUuid }: TaskRow) => `${state} ${statusUuid}`)) ||
+    (table === "hold" && differs(({ instances }: HoldRow) => instances)) ||
+    (table === "plan" && differs((it: PlanRow) => `${it.obstacle?.type} ${it.pausedMs}`)) ||
+    ["claim", "budget", "agent", "framework"].includes(table);
+  const pauseMs = Math.max(REVIEW_MS, tables.task.size / REVIEWED_TASKS_PER_MS);
+  if (matters) reviewAt(claims, Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
+}
+
+function reviewAt(claims: MasterState["claims"], atMs: number): void {
+  claims.preemptDueMs = Math.min(atMs, claims.preemptDueMs ?? atMs);
+}
+
+/** Puts the first claims of the line on the agenda, and all that have victims. */
+export function beginReview({ state, nowMs }: Turn): void {
+  const { claims, index, tables } = state;
+  const isPreemptible = tables.role.rows().some(({ noticeMs }) => noticeMs !== undefined);
+  claims.preemptDueMs = undefined;
+  claims.preemptedMs = nowMs;
+  claims.mayPreempt = isPreemptible;
+  claims.work -= tables.claim.size;
+  for (const claim of tables.claim.rows()) {
+    const { offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
+    const resized = offered + served === 0 ? sized(state, claim) : claim;
+    if (resized.count !== claim.count) tables.claim.put(resized);
+  }
+  if (!isPreemptible) return;
+  const victims = index.victims().map(claimOf);
+  const first = [...claims.ranks.keys()].slice(0, HOLDING_MAX);
+  // A review that takes several turns goes on, so that no claim is left out.
+  for (const key of [...first, ...victims]) claims.preempting.add(key);
+}
+
+function claimOf({ preemption }: TaskRow): string {
+  return preemption ? claimKey(preemption.frameworkId, preemption.claimId) : "";
+}
+
+/** What cannot wait for a review. It comes before the planner, which stops with the last claim. */
+export function settleNotices(turn: Turn): void {
+  const { index, tables, changes } = turn.state;
+  if (index.victimKeys.size === 0) return;
+  let hasLostGround = false;
+  for (const { table, before, after } of [...changes]) {
+    hasLostGround ||= table === "role" || (table === "claim" && after === undefined);
+    if (table !== "framework") continue;
+    // The table name determines the row type.
+    const [old, now] = [before as FrameworkRow | undefined, after as FrameworkRow | undefined];
+    if (now?.connection.state === "CONNECTED" && old?.connection !== now.connection)
+      repeatNotices(turn, now);
+  }
+  for (const members of hasLostGround ? unitsIn(index.victims()) : []) {
+    const isGroundless = (task: TaskRow): boolean =>
+      !tables.claim.has(claimOf(task)) || noticeOf(tables.role, task.role) === undefined;
+    if (members.some(isGroundless)) for (const task of members) withdrawNotice(turn, task);
+  }
+}
+
+export function preemptFor(turn: Turn, claim: ClaimRow): void {
+  const { state } = turn;
+  const key = keyOf.claim(claim);
+  const fitter = new Fitter(state, claim);
+  const entitlement = new Entitlement(state, claim);
+  const isInLine = state.claims.ranks.has(key);
+  const victims = () => state.index.victims().filter((task) => claimOf(task) === key);
+  for (const members of unitsIn(victims())) {
+    if (isInLine && members.every(({ role }) => entitlement.noticeOf(role) !== undefined)) continue;
+    for (const task of members) withdrawNotice(turn, task);
+  }
+  const fresh =
+    isInLine && mayPreempt(state, claim, entitlement)
+      ? mark(turn, fitter, entitlement, victims())
+      : [];
+  const isFresh = new Set(fresh.map(({ seq }) => seq));
+  for (const task of unneeded(turn, fitter, victims())) {
+    if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
+    else withdrawNotice(turn, task);
+  }
+  announce(
+    turn,
+    victims().filter(({ seq }) => isFresh.has(seq)),
+  );
+}
+
+function mayPreempt(state: MasterState, claim: ClaimRow, entitlement: Entitlement): boolean {
+  const key = keyOf.claim(claim);
+  const { declines = 0, obstacle } = state.tables.plan.get(key) ?? {};
+  return (
+    neededBy(state, claim) > 0 &&
+    state.claims.starts.get(key) !== 0 &&
+    state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
+    declines < DECLINES_MAX &&
+    (obstacle === undefined || obstacle.type === "NO_ROOM") &&
+    entitlement.isPossible()
+  );
+}
+
+/** Chooses further victims and plans the claim on their room. Nobody is told yet. */
+function mark(
+  turn: Turn,
+  fitter: Fitter,
+  entitlement: Entitlement,
+  known: readonly TaskRow[],
+): readonly TaskRow[] {
+  const { state, nowMs } = turn;
+  const { claim } = fitter;
+  const choice = choose(turn, fitter, entitlement, known);
+  if (choice === undefined) return [];
+  const victims = choice.victims.flatMap(({ members }) => members);
+  const count = [...choice.places.values()].reduce((sum, each) => sum + each, 0);
+  if (count < neededBy(state, claim) && !state.claims.starts.has(fitter.key)) {
+    narrow(state, claim, count);
+    return [];
+  }
+  if (victims.length > 0 && !isCoveredByQuota(state, claim, { count, victims })) return [];
+  for (const { members } of choice.victims) {
+    const noticeMs = members.reduce(
+      (ms, it) => Math.max(ms, entitlement.noticeOf(it.role) ?? 0),
+      0,
+    );
+    for (const task of members)
+      markVictim(turn, task, { claim, ground: entitlement.ground, endsMs: nowMs + noticeMs });
+  }
+  const places = [...choice.places.keys()].flatMap((id) => state.tables.agent.get(id)?.id ?? []);
+  const held = new Set(state.index.holdsOfClaim(fitter.key).map(({ agentId }) => agentId));
+  const isPlanned = victims.length === 0 && places.every((id) => held.has(id));
+  if (!isPlanned) placeClaim(turn, claim, { agentIds: places, aim: "SOONEST" });
+  return victims;
+}
+
+/** The claim cannot have all of its lent guarantee now, so it asks for the part that it can. */
+function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): void {
+  const { obstacle, offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
+  const count = Math.max(freeable, obstacle?.type === "NO_ROOM" ? obstacle.instances : 0);
+  if (claim.asked === undefined || count === 0 || count >= claim.count || offered + served > 0)
+    return;
+  tables.claim.put({ ...claim, count, asked: { ...claim.asked, most: count } });
+}
+
+function choose(
+  turn: Turn,
+  fitter: Fitter,
+  entitlement: Entitlement,
+  known: readonly TaskRow[],
+): Choice<Candidate> | undefined {
+  const { state, nowMs } = turn;
+  const { claim, key } = fitter;
+  const count = neededBy(state, claim);
+  const byAgent = unitsByAgent(state, entitlement);
+  const holds = state.index.holdsOfClaim(key).map(({ agentId }) => agentId);
+  const planned = [...holds, ...(state.claims.openings.get(key) ?? [])];
+  const agentIds = new Set([...planned, ...likelyAgents(turn, fitter, byAgent)]);
+  const units = new Set([...agentIds].flatMap((id) => byAgent.get(id) ?? []));
+  if (units.size === 0 && claim.asked === undefined) return undefined;
+  // Tasks that end by themselves within the shortest notice need none.
+  let noticeMs = units.size === 0 ? 0 : Infinity;
+  for (const [task] of units)
+    noticeMs = Math.min(noticeMs, entitlement.noticeOf(task?.role ?? "") ?? 0);
+  const atMs = Math.max(nowMs + noticeMs, lastEndOf(known));
+  const room = new Map<string, Quantities>();
+  for (const id of new Set([...agentIds, ...known.map(({ agentId }) => agentId)])) {
+    const agent = state.tables.agent.get(id);
+    if (agent && fitter.mayHold(agent, nowMs)) room.set(id, roomBy(state, fitter, { agent, atMs }));
+  }
+  const candidates = [...units]
+    .filter((members) => members.every(({ terms }) => (terms?.endsMs ?? Infinity) > atMs))
+    .map((members) => candidateOf(turn, fitter, members));
+  const spare = spareOf(state, new Set(candidates.flatMap(({ disrupts }) => [...disrupts.keys()])));
+  const shortage = {
+    shape: claim.resources,
+    count,
+    perAgent: claim.perAgent ?? Infinity,
+    room,
+    units: candidates,
+    spare,
+    excess: excessOf(state),
+  };
+  const whole = chooseVictims(shortage);
+  if (whole !== undefined) return whole;
+  const lapsesMs =
+    entitlement.ground === "GUARANTEE" ? claim.createdMs + BUDGET_PATIENCE_MS : Infinity;
+  if (spare.size > 0 && nowMs < lapsesMs && lapsesMs < Infinity) reviewAt(state.claims, lapsesMs);
+  // The other instances keep their holds and wait for their blockers, or are claimed later.
+  const isSized = claim.asked !== undefined && entitlement.ground === "GUARANTEE";
+  const acceptsFewer = !claim.together && (holds.length > 0 || isSized);
+  if (nowMs >= lapsesMs) return chooseVictims({ ...shortage, acceptsFewer, spare: new Map() });
+  return acceptsFewer ? chooseVictims({ ...shortage, acceptsFewer }) : undefined;
+}
+
+/** Bounds the search: the agents with the lowest priorities, and then the youngest tasks. */
+function likelyAgents(
+  { state, nowMs }: Turn,
+  fitter: Fitter,
+  byAgent: ReturnType<typeof unitsByAgent>,
+): readonly AgentId[] {
+  const most = neededBy(state, fitter.claim) + SPARE_AGENTS;
+  if (byAgent.size <= most) return [...byAgent.keys()];
+  const ranks = new Map<string, number>();
+  const rankOf = ({ role }: TaskRow): number =>
+    ranks.get(role) ?? ranks.set(role, rankOfRole(state, role)).get(role) ?? 0;
+  const sorted = Array.from(byAgent, ([id, units]) => {
+    let [rank, seq] = [Infinity, 0];
+    for (const [task] of units)
+      if (task) [rank, seq] = [Math.min(rank, rankOf(task)), Math.max(seq, task.seq)];
+    return { id, units, rank, seq };
+  }).sort((a, b) => a.rank - b.rank || b.seq - a.seq);
+  const likely: AgentId[] = [];
+  for (const { id, units } of sorted) {
+    if (likely.length === most) break;
+    const agent = state.tables.agent.get(id);
+    if (agent === undefined || !fitter.mayHold(agent, nowMs)) continue;
+    const others = new Set(units.flat());
+    const rest = state.index
+      .tasksOfAgent(id)
+      .filter((task) => !others.has(task) && !task.preemption);
+    if (fitter.fitsBeside(agent, rest)) likely.push(id);
+  }
+  return likely;
+}
+
+/** The victims that the claim's holds would be full without, by the end of the last notice. */
+function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): readonly TaskRow[] {
+  const { state } = turn;
+  const atMs = lastEndOf(victims);
+  const slack = new Map<string, Record<string, number>>();
+  for (const { agentId, instances } of victims.length > 0
+    ? state.index.holdsOfClaim(fitter.key)
+    : []) {
+    const agent = state.tables.agent.get(agentId);
+    const room = agent ? roomBy(state, fitter, { agent, atMs }) : {};
+    // Instances that wait for other tasks need no victim.
+    const size = Object.entries(fitter.claim.resources);
+    const fitting = Math.min(
+      instances,
+      ...size.map(([kind, each]) => Math.floor(quantityOf(room, kind) / each)),
+    );
+    if (fitting <= 0) continue;
+    slack.set(
+      agentId,
+      Object.fromEntries(
+        size.map(([kind, each]) => [kind, quantityOf(room, kind) - fitting * each]),
+      ),
+    );
+  }
+  return unitsIn(victims)
+    .filter((members) => members.every(({ preemption }) => preemption?.stage === "NOTIFIED"))
+    .map((members) => candidateOf(turn, fitter, members))
+    .sort((a, b) => b.priority - a.priority || b.lost - a.lost)
+    .flatMap(({ members, frees }) => {
+      const parts = [...frees].flatMap(([id, freed]) => {
+        const left = slack.get(id);
+        return left ? Object.entries(freed).map(([kind, amount]) => ({ left, kind, amount })) : [];
+      });
+      if (parts.some(({ left, kind, amount }) => amount > quantityOf(left, kind))) return [];
+      for (const { left, kind, amount } of parts) left[kind] = quantityOf(left, kind) - amount;
+      return members;
+    });
+}
+
+function lastEndOf(victims: readonly TaskRow[]): number {
+  return victims.reduce((ms, { preemption }) => Math.max(ms, preemption?.endsMs ?? 0), 0);
+}
+
+function unitsIn(tasks: readonly TaskRow[]): readonly (readonly TaskRow[])[] {
+  const units = new Map<string | number, TaskRow[]>();
+  for (const task of tasks)
+    if (!units.get(unitOf(task))?.push(task)) units.set(unitOf(task), [task]);
+  return [...units.values()];
+}
