@@ -1,7 +1,13 @@
 /** Pending work as the built-in frameworks describe it, and the claim that stands for it. */
 
+import {
+  CLAIM_AMOUNT_MAX,
+  CLAIM_COUNT_MAX,
+  CLAIM_KINDS_MAX,
+  CLAIM_LIMIT_SECONDS_MAX,
+  CLAIM_NAME_LENGTH_MAX,
+} from "../../protocol/claim-limits.ts";
 import { compileExpression } from "../../protocol/expression.ts";
-import { CLAIM_AMOUNT_MAX, CLAIM_COUNT_MAX, CLAIM_KINDS_MAX, CLAIM_LIMIT_SECONDS_MAX, CLAIM_NAME_LENGTH_MAX } from "../../protocol/claim-limits.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { type Constraint, type Needs, totalScalars } from "../../sdk/placement/needs.ts";
@@ -93,7 +99,8 @@ export function claimOf(
     together: together || undefined,
     constraints: isShort ? constraints : undefined,
     agents: usable,
-    avoided_agents: avoidedAgents.length > 0 ? avoidedAgents.slice(0, LISTED_AGENTS_MAX).sort() : undefined,
+    avoided_agents:
+      avoidedAgents.length > 0 ? avoidedAgents.slice(0, LISTED_AGENTS_MAX).sort() : undefined,
     abilities: needs.abilities,
     limit_seconds: (limitSeconds ?? 0) <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
