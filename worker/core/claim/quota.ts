@@ -7,6 +7,7 @@ import { addQuantities, isMetered, meteredIn, quantityOf } from "../../resources
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { holdsResources } from "../facts/task.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -49,9 +50,16 @@ export function quotaObstacle(
   const role = topRole(claim.role);
   const limits = state.tables.role.get(role)?.quota?.limits ?? {};
   const isGuaranteed = isWithinGuarantee(state, claim);
+  // Endless tasks that are being preempted end after all.
+  const ending: Promised = new Map();
+  for (const task of state.index.victims())
+    if (task.terms?.endless && holdsResources(task))
+      promise(ending, task.role, meteredIn(task.resources));
   for (const [kind, wanted] of Object.entries(metered)) {
     const takenBy = (top: string): number =>
-      use.lastingIn(top, kind) + quantityOf(promised.get(top) ?? {}, kind);
+      use.lastingIn(top, kind) -
+      quantityOf(ending.get(top) ?? {}, kind) +
+      quantityOf(promised.get(top) ?? {}, kind);
     const limit = Object.hasOwn(limits, kind) ? quantityOf(limits, kind) : undefined;
     if (limit !== undefined && takenBy(role) + wanted > limit)
       return { type: "QUOTA_LIMIT", role, kind, wanted, taken: takenBy(role), limit };

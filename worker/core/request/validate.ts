@@ -113,7 +113,7 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
     role,
     count,
     ...(backlog > 0 &&
-      !together && { asked: { count, most: Math.min(count + backlog, COUNT_MAX) } }),
+      !together && { asked: { count, most: Math.min(count + backlog, CLAIM_COUNT_MAX) } }),
     resources: resources.value,
     ...(per_agent !== undefined && { perAgent: per_agent }),
     ...(together && { together }),
