@@ -44,6 +44,14 @@ test("each member gets its index, the count, the addresses of all, and one unit"
   }
 });
 
+test("no member starts until all fit, and the wait is explained", async () => {
+  const { cluster, started, after } = await startGang({ gang: { perAgent: 1 } }, { agents: 2 });
+  expect((await after()).why).toMatch(/^The gang of 3 cannot start on this cluster. Only 2 of 3/);
+  expect(started).toEqual([]);
+  await cluster.addAgent();
+  expect((await after()).counts.RUNNING).toBe(3);
+});
+
 test("a gang that does not fit holds up no smaller run", async () => {
   const { api, cluster, started } = await startGang({}, { agents: 2 });
   const { id } = await api.create({ ...GANG, instances: 2 });
@@ -87,6 +95,26 @@ test("a failure ends all members, and a retry begins when the last has ended", a
   await api.retry(id);
   await after();
   expect(ids()).toEqual([".1_try3", ".2_try3", ".3_try3"]);
+});
+
+test.each([
+  [true, [".1_try2", ".2_try2", ".3_try2"]],
+  [false, []],
+])("with requeue: %s, a preempted gang becomes %j", async (requeue, expected) => {
+  const { cluster, operator, api, live, ids, after } = await startGang({ role: "lab", requeue });
+  await operator.allocation.setPreemptible([{ role: "lab", notice_seconds: 0 }]);
+  await operator.allocation.setPriorities([{ role: "urgent", priority: 1 }]);
+  const { id } = await api.create({ name: "urgent", role: "urgent", command: "x", cpus: 6 });
+  await cluster.advance(10_000);
+  expect(ids()).toEqual([id]);
+  live()[0].end("TASK_FINISHED");
+  await after();
+  expect(ids()).toEqual(expected);
+});
+
+test("members spread over idle agents", async () => {
+  const { live } = await startGang({ cpus: 1 });
+  expect(new Set(live().map(({ agent }) => agent)).size).toBe(3);
 });
 
 test("an unreachable member ends the attempt, and is killed when its agent returns", async () => {
