@@ -167,6 +167,8 @@ export interface ListedRun {
   readonly message?: string;
   /** Absent if it is 0. */
   readonly priority?: number;
+  /** Set for a gang. Until the run has ended, members that have ended may start again. */
+  readonly gang?: Gang;
 }
 
 export interface Run extends ListedRun {

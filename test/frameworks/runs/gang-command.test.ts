@@ -29,3 +29,18 @@ test("contradictory flags of a gang are usage errors", async () => {
     expect([code, err]).toEqual([2, expect.stringContaining(message)]);
   }
 });
+
+test("an attached gang follows a member that had ended into the next attempt", async () => {
+  const { cluster, start } = await openShell({ agents: 2 });
+  cluster.onKill = () => {};
+  cluster.onLaunch = (task) => {
+    if (/\.2(_try2)?$/.test(task.id)) task.end("TASK_ERROR", "no such user");
+  };
+  const run = start("run --gang 2 --retries 1 -- solve");
+  for (const said of [".2 on agent-", ".2_try2 on agent-"]) {
+    await run.says(said);
+    for (const task of cluster.tasks()) task.end("TASK_ERROR");
+    await cluster.advance(3_000);
+  }
+  expect(await run.end()).toMatchObject({ code: 125, err: expect.stringContaining("Member 1 on") });
+});

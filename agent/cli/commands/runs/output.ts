@@ -33,8 +33,8 @@ export async function printOutput(
   choice: OutputChoice,
   signal: AbortSignal,
 ): Promise<number> {
-  const { definition, ...run } = await context.operator.runs.get(id, { signal });
-  const isOneProgram = run.instances === 1 || choice.instance || definition?.gang?.launcher;
+  const run = await context.operator.runs.get(id, { signal });
+  const isOneProgram = run.instances === 1 || choice.instance || run.gang?.launcher;
   const reader = new OutputReader(context, run, { ...choice, isPrefixed: !isOneProgram }, signal);
   if (choice.follow) {
     const explain = waitExplainer(context, signal);
@@ -148,7 +148,8 @@ class OutputReader {
       if (seen.state !== task.state && follow) this.#report(instance, task);
       seen.state = task.state;
     }
-    if (follow && (state === "WAITING" || state === "RUNNING")) return;
+    // A member that has ended starts again if its gang does.
+    if (follow && (this.#run.gang || state === "WAITING" || state === "RUNNING")) return;
     for (const seen of known.values()) seen.end?.();
     this.#open.delete(number);
   }
@@ -211,7 +212,9 @@ class OutputReader {
 
   /** Task ids are `RUN[.INSTANCE][_tryN][.TASK]`. */
   #labelOf({ id }: LaunchedTask): string {
-    return id.slice(this.#run.id.length + 1);
+    const label = id.slice(this.#run.id.length + 1);
+    // Members are counted from 0.
+    return this.#run.gang ? label.replace(/^\d+/, (number) => `member ${+number - 1}`) : label;
   }
 
   #isInGroup({ id }: LaunchedTask): boolean {
@@ -229,6 +232,7 @@ class OutputReader {
     const isRepeated = earlierTasks.includes(task);
     // Like a local command, a single task reports its own failure.
     const isPlain = state === "TASK_KILLED" || (this.#run.instances === 1 && task.exitCode);
+    if (reason === "GANG_ENDED" && state === "TASK_KILLED") return;
     if (!isBad || (isPlain && !isRepeated && !reason)) return;
     const what = reason === "PREEMPTED" ? "was preempted" : `is ${state}`;
     const more = `${message ? `: ${message}` : ""}${isRepeated ? "; queued again" : ""}`;

@@ -71,6 +71,7 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     ended: endedMs === undefined ? undefined : time(endedMs),
     message: run.stop?.message ?? firstFailure(state, run),
     priority: run.priority || undefined,
+    gang: run.gang,
   };
 }
 
