@@ -172,7 +172,8 @@ export class Claims {
     for (const each of pending) {
       const { id, needs, sinceMs, together, limitSeconds } = each;
       items++;
-      if (limitSeconds !== undefined && !backfillRoles.has(needs.role) && isDue(sinceMs)) backfillRoles.add(needs.role);
+      if (limitSeconds !== undefined && !backfillRoles.has(needs.role) && isDue(sinceMs))
+        backfillRoles.add(needs.role);
       const sizes = firsts.get(needs.role) ?? new Map();
       firsts.set(needs.role, sizes);
       if (sizes.size >= CLAIMS_PER_ROLE && !this.has(id)) continue;

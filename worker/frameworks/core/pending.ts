@@ -72,7 +72,7 @@ export function claimOf(
   }: { readonly avoided: readonly string[]; readonly homeRegion: string | undefined },
 ): sharing.Claim | undefined {
   const { id, needs, count, together, agents, limitSeconds } = pending;
-  const resources = Object.fromEntries(totalScalars(needs));
+  const resources = resourcesOf(needs);
   const amounts = Object.entries(resources);
   const isHoldable =
     amounts.length > 0 &&
@@ -105,6 +105,13 @@ export function claimOf(
     limit_seconds: (limitSeconds ?? 0) <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
   });
+}
+
+/** A new volume on the root disk takes its size from the same amount as the sandbox. */
+function resourcesOf({ parts, volumes = [] }: Needs): Record<string, number> {
+  const disks = volumes.filter(({ type }) => type === "root").map(({ sizeMb }) => sizeMb);
+  const all = [...parts, ...disks.map((disk) => ({ scalars: { disk } }))];
+  return Object.fromEntries(totalScalars({ parts: all }));
 }
 
 /** A limit for any field is also one for each agent, and a fixed port can be used once. */

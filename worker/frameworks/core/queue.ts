@@ -130,12 +130,14 @@ function endsInTime({ limitSeconds = Infinity }: Pending, { nowMs, untilMs }: Op
 function newSearch(
   session: Session,
   pool: OfferPool<Author>,
-  { needs, sinceMs }: Pending,
+  { id, needs, sinceMs }: Pending,
   request: LaunchRequest,
 ): Search {
   const { peers } = request;
   const failures = request.failures && { ...request.failures, agents: session.recentAgents() };
-  const record = ({ misfit }: Verdict) => {
+  const record = ({ site, misfit }: Verdict) => {
+    if (misfit === undefined) session.batch.unused.get(id)?.add(site.agentId);
+    if (misfit?.isMomentary) session.batch.unused.delete(id);
     if (misfit?.isMomentary) search.hasPostponed = true;
     if (misfit?.isOnlyInOffers)
       search.reason = `No suitable agent yet: the last agent checked is ${misfit.phrase}.`;

@@ -33,8 +33,11 @@ interface SessionRow extends Row {
 /** The batch of offers that is being answered. */
 export interface OpenBatch extends Batch {
   readonly nowMs: number;
-  /** The ids of the delivered claims whose work has launched nothing yet. */
-  readonly unused: Set<string>;
+  /**
+   * By the id of each delivered claim whose work has launched nothing yet, the agents on which an
+   * instance did fit. A gang leaves those unused because of the others.
+   */
+  readonly unused: Map<string, Set<string>>;
 }
 
 type Use = (pool: OfferPool<Author>, offers: readonly mesos.Offer[]) => void;
@@ -114,13 +117,14 @@ export class Session {
   answer<K extends Kinds>(turn: Turn<K>, offers: readonly mesos.Offer[], use: Use): void {
     const { nowMs } = turn;
     for (const batch of this.#batches.sort(offers, nowMs)) {
-      const unused = new Set(batch.deliveries.keys());
+      const unused = new Map(Array.from(batch.deliveries.keys(), (id) => [id, new Set<string>()]));
       this.#current = { ...batch, nowMs, unused };
       this.#answerBatch(turn, batch.offers, use);
       this.#current = undefined;
-      for (const id of unused) {
-        const agentIds = batch.deliveries.get(id)?.map(({ agent_id }) => agent_id.value);
-        this.claims.avoid(id, agentIds ?? [], nowMs);
+      for (const [id, suitable] of unused) {
+        const held = batch.deliveries.get(id)?.map(({ agent_id }) => agent_id.value) ?? [];
+        const unsuitable = held.filter((agentId) => !suitable.has(agentId));
+        this.claims.avoid(id, unsuitable.length > 0 ? unsuitable : held, nowMs);
       }
     }
   }

@@ -98,6 +98,9 @@ export function rulesOf(job: Job): Record<string, string | undefined> {
     "If still running": job.schedule || job.parents ? overlaps[job.overlap] : undefined,
     "After an outage": job.schedule && misses[job.missed],
     Retries: retries > 0 ? `${retries}, the first after ${span(backoff.seconds) ?? "0 s"}` : "None",
+    Instances: (job.each?.length ?? job.instances)?.toString(),
+    "Parallel instances": job.parallel?.toString(),
+    Priority: job.priority?.toString(),
     "Time limit": span(job.timeLimitSeconds),
     "Must start within": span(job.startDeadlineSeconds),
     "Allowed hours":

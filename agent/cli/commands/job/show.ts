@@ -66,6 +66,11 @@ function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"]
     user: job.user,
     owner: job.owner,
     policies: `missed: ${job.missed}, overlap: ${job.overlap}, retries: ${job.retries}`,
+    instances: joined(
+      (job.each?.length ?? job.instances)?.toString(),
+      job.parallel === undefined ? undefined : `(${job.parallel} at a time)`,
+    ),
+    priority: joined(job.highPriority ? "high" : undefined, job.priority?.toString()),
     "time limit": spanOf(job.timeLimitSeconds),
     "start deadline": spanOf(job.startDeadlineSeconds),
     "dependent jobs": lastOf(shown.children, LISTED),
