@@ -41,7 +41,11 @@ export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
 
 export function wishesOf(state: State): Wishes {
   const queue = queueOf(state, [...state.queues.headings()]);
-  return { pending: queue.map((item) => pendingOf(state, item)) };
+  const counts = new Map<string, number>();
+  for (const { run } of queue) counts.set(run.name, (counts.get(run.name) ?? 0) + 1);
+  const backlogOf = ({ run }: Queued) => ({ backlog: (counts.get(run.name) ?? 1) - 1 });
+  // Spreading would run the getters.
+  return { pending: queue.map((item) => Object.assign(pendingOf(state, item), backlogOf(item))) };
 }
 
 interface Queued {
