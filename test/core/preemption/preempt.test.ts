@@ -163,6 +163,26 @@ test.each<[string, (cluster: Cluster) => string]>([
   expect([cluster.victims(), cluster.kills()]).toEqual([[], []]);
 });
 
+test("a custom executor that ignores the kill is shut down after the notice", () => {
+  const cluster = new Cluster();
+  cluster.say("suppress prod");
+  cluster.say("agent a1 cpus=4");
+  const cpus = (value: number) => [{ name: "cpus", type: "SCALAR", scalar: { value } }];
+  const executor = { executor_id: { value: "e" }, command: { value: "x" }, resources: cpus(1) };
+  const task = { name: "t", task_id: { value: "t" }, agent_id: { value: "$a1" }, executor };
+  const operations = [
+    { type: "LAUNCH", launch: { task_infos: [{ ...task, resources: cpus(3) }] } },
+  ];
+  const accept = { offer_ids: [{ value: cluster.offers("batch")[0]?.id }], operations };
+  cluster.say(`scheduler batch ${JSON.stringify({ type: "ACCEPT", accept })}`);
+  cluster.say("revive prod");
+  cluster.lend("prod", 4);
+  cluster.claim("prod", { resources: { cpus: 3 } });
+  expect(cluster.kills()).toEqual(["t:30"]);
+  expect(cluster.say("tick 34s")).not.toContain("SHUTDOWN_EXECUTOR");
+  expect(cluster.say("tick 1s")).toContain("SHUTDOWN_EXECUTOR");
+});
+
 test("a unit goes whole", () => {
   const member = { cpus: 4, terms: { unit: "gang" } };
   const cluster = new Cluster([member], [member]);

@@ -62,7 +62,8 @@ export const agentDrain = defineCommand({
   description: `Each service instance is stopped after its replacement is healthy on another agent. Then the
 remaining tasks are stopped: instances that cannot move, jobs, runs and tasks of other
 frameworks. The agent is DRAINED when its last task has exited. "rimrock agent reactivate"
-cancels the moves, or puts a drained agent back in service.
+cancels the moves, or puts a drained agent back in service. Until the deadline, the drain waits
+for disruption budgets, such as a service's "rimrock.keep".
 
 In a terminal, the command asks for confirmation in two cases: if moving the instances would
 disrupt a service, and with --mark-gone. -y skips that prompt. --now does not check for
