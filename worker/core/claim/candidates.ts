@@ -41,7 +41,10 @@ export class Entitlement {
   /** Undefined if the claim may not preempt the role's tasks. */
   noticeOf(role: string): number | undefined {
     if (!this.#notices.has(role))
-      this.#notices.set(role, this.#beats(role) ? noticeOf(this.#state.tables.role, role) : undefined);
+      this.#notices.set(
+        role,
+        this.#beats(role) ? noticeOf(this.#state.tables.role, role) : undefined,
+      );
     return this.#notices.get(role);
   }
 
@@ -131,7 +134,10 @@ export function candidateOf(
   state.claims.work -= WEIGHED_WORK * members.length;
   return {
     members,
-    priority: members.reduce((most, { role }) => Math.max(most, rankOfRole(state, role)), -Infinity),
+    priority: members.reduce(
+      (most, { role }) => Math.max(most, rankOfRole(state, role)),
+      -Infinity,
+    ),
     tasks: members.length,
     lost: members.reduce((sum, task) => sum + lostBy(task, nowMs), 0),
     frees,
@@ -155,7 +161,9 @@ export function roomBy(
   const room: Record<string, number> = { ...quantitiesOf(fitter.paperOf(agent)) };
   for (const { resources, endMs } of occupantsOf(state, agent.id)) {
     if (endMs <= atMs) break;
-    for (const [kind, used] of Object.entries(quantitiesOf(common(resources, fitter.usableOf(agent)))))
+    for (const [kind, used] of Object.entries(
+      quantitiesOf(common(resources, fitter.usableOf(agent))),
+    ))
       room[kind] = quantityOf(room, kind) - used;
   }
   return room;

@@ -12,7 +12,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { deliveryEnded } from "./deliver.ts";
-import { REVIEW_INTERVAL_MS, release, reshapeSoon } from "./plans.ts";
+import { mayHaveRoom, REVIEW_INTERVAL_MS, release, reshapeSoon } from "./plans.ts";
 import { notePreemption } from "./preempt.ts";
 
 type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
@@ -30,7 +30,7 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
   agent(turn, before, after) {
     const row = after ?? before;
     if (row) touch(turn.state, row.id, { isFreed: true });
-    mayHaveRoom(turn.state);
+    mayHaveRoom(turn);
     reshapeSoon(turn);
   },
   role: settingsChanged,
@@ -55,11 +55,6 @@ function touch(
   if (!isFreed) return;
   claims.freed.add(agentId);
   claims.isQuotaFreed = true;
-}
-
-function mayHaveRoom({ claims }: MasterState): void {
-  claims.tried.clear();
-  claims.hasGrown = true;
 }
 
 function settingsChanged({ state }: Turn): void {
@@ -93,21 +88,23 @@ function shapeOf(claim: ClaimRow): string {
 }
 
 /** What a hold no longer wants is open to later claims. */
-function holdChanged({ state }: Turn, before?: HoldRow, after?: HoldRow): void {
+function holdChanged(turn: Turn, before?: HoldRow, after?: HoldRow): void {
+  const { state } = turn;
   if (before === undefined || (after && contains(after.wanted, before.wanted))) return;
   const { claims, index } = state;
   touch(state, before.agentId, { isFreed: true });
   if (index.offersOfAgent(before.agentId).some(({ untilMs }) => untilMs !== undefined))
     claims.urgent.add(before.agentId);
-  mayHaveRoom(state);
+  mayHaveRoom(turn);
 }
 
-function taskChanged({ state, nowMs }: Turn, before?: TaskRow, after?: TaskRow): void {
+function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
+  const { state, nowMs } = turn;
   const row = after ?? before;
   const [old, now] = [before, after].map((it) => (it && holdsResources(it) ? endMsOf(it) : 0));
   if (row === undefined || old === now) return;
   touch(state, row.agentId, { isFreed: now === 0 });
-  if (old === NEVER) mayHaveRoom(state);
+  if (old === NEVER) mayHaveRoom(turn);
   if (state.claims.guaranteed.has(topRole(row.role)))
     state.claims.lineDueMs = Math.min(state.claims.lineDueMs ?? NEVER, nowMs + REVIEW_INTERVAL_MS);
 }

@@ -16,6 +16,19 @@ export function reshapeSoon({ state: { claims } }: Turn): void {
   claims.shapeDueMs = Math.max(0, claims.shapedMs + REVIEW_INTERVAL_MS);
 }
 
+/** Up to here, one scan takes about one turn. */
+const FEW_AGENTS = 200;
+
+/**
+ * Lets the claims without a plan look again. In a large cluster that waits until all have had their
+ * scan, or the first ones would scan again and again while the others never do.
+ */
+export function mayHaveRoom({ state: { claims, tables }, nowMs }: Turn): void {
+  if (tables.agent.size <= FEW_AGENTS) claims.tried.clear();
+  const isAwaited = claims.tried.size > 0 || claims.scan !== undefined;
+  if (isAwaited) claims.retryDueMs ??= nowMs + REVIEW_INTERVAL_MS;
+}
+
 export function updatePlan(state: MasterState, claim: ClaimRow, changes: Partial<PlanRow>): void {
   const { frameworkId, id } = claim;
   const plan = state.tables.plan.get(keyOf.claim(claim));

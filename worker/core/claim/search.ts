@@ -7,7 +7,7 @@ import type { Turn } from "../state/turn.ts";
 import { isFinal } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import { bestOf, neededBy, placeClaim, scoredOpenings } from "./place.ts";
-import { release, reshapeSoon, setObstacle } from "./plans.ts";
+import { release, setObstacle } from "./plans.ts";
 import { overLimit } from "./quota.ts";
 
 /** So many claims hold at once. */
@@ -98,7 +98,6 @@ export function scan(turn: Turn, first: ClaimRow): void {
   const start = { key, agents: tables.agent.rows(), at: 0, found: [] };
   const walk = claims.scan?.key === key ? claims.scan : start;
   claims.work -= CLAIM_WORK;
-  if (walk === start) claims.hasGrown = false;
   const found = [...walk.found];
   let free = found.reduce((sum, { score, count }) => sum + (score <= 0 ? count : 0), 0);
   for (let { at } = walk; at < walk.agents.length && free < needed; at++) {
@@ -120,11 +119,9 @@ export function scan(turn: Turn, first: ClaimRow): void {
   const isOutdated =
     obstacle.type === "NO_ROOM" && best.reduce((sum, { count }) => sum + count, 0) === needed;
   if (isOutdated && walk !== start) return;
-  // More room may have appeared on the agents that earlier turns have passed.
   claims.tried.add(key);
   if (obstacle.type === "NO_ROOM")
     claims.openings.set(key, [...new Set(best.map((it) => it.agentId))]);
-  if (walk !== start && claims.hasGrown) reshapeSoon(turn);
   if (isFinal(obstacle)) claims.lineDueMs = 0;
   if (!isUnfit(state, key)) setObstacle(state, first, obstacle);
 }

@@ -24,7 +24,7 @@ import { drawTicket, lineOf } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { instancesOf, neededBy, placeClaim } from "./place.ts";
-import { release, setObstacle } from "./plans.ts";
+import { mayHaveRoom, release, setObstacle } from "./plans.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { HOLDING_MAX, nextToScan, scan, survey } from "./search.ts";
@@ -127,7 +127,11 @@ class Planner {
     else if (claims.preempting.size > 0) this.#preemptFirst();
     else if (claims.lendable.size > 0) this.#lend();
     else if (isUnsure()) while (isUnsure() && claims.work > 0) survey(state, { spare: 0 });
-    else return false;
+    else if ((claims.retryDueMs ?? Infinity) <= turn.nowMs) {
+      claims.retryDueMs = undefined;
+      claims.scan = undefined;
+      claims.tried.clear();
+    } else return false;
     return true;
   }
 
@@ -163,7 +167,7 @@ class Planner {
     for (const claim of tables.claim.values()) claims.unsure.add(keyOf.claim(claim));
     for (const { agentId } of tables.hold.values()) claims.unfilled.add(agentId);
     claims.work -= tables.claim.size;
-    claims.tried.clear();
+    mayHaveRoom(this.#turn);
     claims.shapedMs = nowMs;
     claims.shapeDueMs = tables.machine.size > 0 ? nowMs + MAINTENANCE_REVIEW_MS : undefined;
   }
@@ -188,8 +192,9 @@ class Planner {
       claims.lineDueMs = Math.min(endMs, claims.lineDueMs ?? endMs);
     }
     for (const key of claims.tried) {
-      const hasMovedUp = (ranks.get(key) ?? -1) < (claims.ranks.get(key) ?? 0);
-      if (hasMovedUp) claims.tried.delete(key);
+      const rank = ranks.get(key);
+      if (rank === undefined) claims.tried.delete(key);
+      else if (rank < (claims.ranks.get(key) ?? 0)) mayHaveRoom(this.#turn);
     }
     const old = claims.ranks;
     claims.ranks = ranks;
@@ -197,7 +202,7 @@ class Planner {
     for (const key of before) {
       if (!ranks.has(key)) release(state, key);
       // A claim that it has been ahead of may now take its room.
-      else if ((ranks.get(key) ?? 0) > (old.get(key) ?? 0)) claims.tried.clear();
+      else if ((ranks.get(key) ?? 0) > (old.get(key) ?? 0)) mayHaveRoom(this.#turn);
     }
     const holders = this.#holders();
     const isReordered = before.filter((key) => ranks.has(key)).some((it, at) => it !== holders[at]);

@@ -37,8 +37,8 @@ export class ClaimAgenda {
   mayPreempt = false;
   scan: Walk<readonly Opening[]> | undefined;
   survey: Walk<{ readonly agents: number; readonly instances: number }> | undefined;
-  /** There may be more room than when `scan` began. */
-  hasGrown = false;
+  /** When the claims in `tried` may look again. */
+  retryDueMs: number | undefined;
   /** Something was freed since `capped` was last looked at. */
   isQuotaFreed = false;
   /** No turn has seen a claim yet. */
@@ -80,7 +80,7 @@ export class ClaimAgenda {
   /** When the planner needs a turn, provided that there are claims. */
   wakeAtMs(): number | undefined {
     if (this.hasWork) return 0;
-    return least([this.lineDueMs, this.shapeDueMs, this.preemptDueMs]);
+    return least([this.lineDueMs, this.shapeDueMs, this.preemptDueMs, this.retryDueMs]);
   }
 
   /** For what-if. */

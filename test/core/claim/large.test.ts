@@ -1,0 +1,40 @@
+/** A cluster in which a search of all agents takes several turns. Tasks have half of each agent. */
+import { expect, test } from "vitest";
+import { claimStandings } from "../../../worker/core/claim/standing.ts";
+import { checkInvariants } from "../../../worker/core/invariants.ts";
+import { nextDueMs, step } from "../../../worker/core/master.ts";
+import type { Input } from "../../../worker/core/state/input.ts";
+import { assert } from "../../../worker/std/assert.ts";
+import { BenchCluster } from "../../bench/allocator-cluster.ts";
+
+test("a search goes on in later turns, and a claim without room looks again within a second", () => {
+  const cluster = new BenchCluster({ agents: 500, frameworks: 2, roleEach: true, halfUsed: true });
+  const { state } = cluster;
+  cluster.wantOffers();
+  const turnsOf = (first: Input, nowMs: number): number => {
+    let turns = 0;
+    do {
+      const input: Input = turns === 0 ? first : { type: "TIMER_DUE" };
+      step(state, { turn: ++turns, nowMs, seed: turns, principal: {}, input });
+    } while ((nextDueMs(state) ?? Number.POSITIVE_INFINITY) <= nowMs && turns < 100);
+    return turns;
+  };
+  const claim = (at: number, counts: readonly number[]): number => {
+    const { id, connection } = cluster.frameworks()[at] ?? {};
+    assert(id !== undefined && connection?.state === "CONNECTED", "it is subscribed");
+    const role = `role-${at}`;
+    const claims = counts.map((count) => ({ id: "c", role, count, resources: { cpus: 24 } }));
+    const request = { rimrock: { claims } };
+    const call = { type: "REQUEST", framework_id: { value: id }, request } as const;
+    return turnsOf({ type: "SCHEDULER_CALL", streamId: connection.streamId, call }, 1_000);
+  };
+  const holds = () => claimStandings(state, 1_000).map((it) => it.holds.length);
+  claim(0, [300]);
+  expect(claim(1, [300])).toBeGreaterThan(1);
+  expect(holds()).toEqual([300, 0]);
+  claim(0, []);
+  expect(nextDueMs(state)).toBeLessThanOrEqual(2_000);
+  expect(turnsOf({ type: "TIMER_DUE" }, 2_000)).toBeLessThan(100);
+  expect(holds()).toEqual([300]);
+  expect(checkInvariants(state).filter(({ invariant }) => invariant >= 8)).toEqual([]);
+});
