@@ -36,6 +36,11 @@ import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
 import { servicesBehindProxy } from "./services/proxy.ts";
 import { servicesSpeed } from "./services/speed.ts";
+import { largeArray } from "./sharing/array.ts";
+import { planning } from "./sharing/planning.ts";
+import { sharingPreemption } from "./sharing/preemption.ts";
+import { sharingQueue } from "./sharing/queue.ts";
+import { realGangs } from "./sharing/real-gangs.ts";
 import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
 import { ui } from "./ui.ts";
@@ -63,6 +68,11 @@ const benchmarks: readonly Benchmark[] = [
   jobsSpeed,
   jobsAtRest,
   jobsDueTimes,
+  sharingQueue,
+  sharingPreemption,
+  largeArray,
+  planning,
+  realGangs,
   cost,
   historyEvents,
   historyOutbox,

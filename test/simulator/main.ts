@@ -10,6 +10,7 @@ const USAGE = `npm run sim -- [--seeds N] [--from S] [--long]       run N seeds 
 npm run sim -- --seed N [--trace] [--long]           run one seed; --trace prints every line of it
                [--without fault,fault] [--restarts]  leave faults out; the run with restarts only
                [--built-ins services,runs,jobs]      any of these in place of scripted frameworks
+               [--sharing]                           or gangs, a queue and preemption among three roles
 Faults: ${faultKinds.join(" ")}
 `;
 
@@ -18,6 +19,7 @@ interface Arguments {
   from: number;
   long: boolean;
   builtIns?: BuiltInName[];
+  sharing?: boolean;
   trace: boolean;
   restarts: boolean;
   without: FaultKind[];
@@ -46,6 +48,7 @@ function parse(words: readonly string[]): Arguments | undefined {
   for (let at = 0; at < words.length; at++) {
     const word = words[at];
     if (word === "--long") args.long = true;
+    else if (word === "--sharing") args.sharing = true;
     else if (word === "--trace") args.trace = true;
     else if (word === "--restarts") args.restarts = true;
     else if (word === "--built-ins") {
@@ -65,11 +68,12 @@ function parse(words: readonly string[]): Arguments | undefined {
       else return undefined;
     }
   }
-  return args;
+  return args.sharing && args.builtIns ? undefined : args;
 }
 
-async function traceOne({ from, long, builtIns, without, restarts }: Arguments): Promise<number> {
-  const options = { ...optionsOf(from, { long, builtIns }, without), restartAlways: restarts };
+async function traceOne(args: Arguments): Promise<number> {
+  const { from, long, without, restarts } = args;
+  const options = { ...optionsOf(from, args, without), restartAlways: restarts };
   const onTrace = (line: Parameters<typeof traceText>[0]): void => {
     process.stdout.write(`${traceText(line)}\n`);
   };
@@ -83,7 +87,8 @@ async function traceOne({ from, long, builtIns, without, restarts }: Arguments):
   return 1;
 }
 
-async function runAll({ seeds, from, long, builtIns, without }: Arguments): Promise<number> {
+async function runAll(args: Arguments): Promise<number> {
+  const { seeds, from, long, without } = args;
   const startMs = performance.now();
   let turns = 0;
   let runs = 0;
@@ -91,9 +96,9 @@ async function runAll({ seeds, from, long, builtIns, without }: Arguments): Prom
   let slowestQuietMs = 0;
   let shownMs = startMs;
   for (let seed = from; seed < from + seeds; seed++) {
-    const simulated = await simulateSeed(optionsOf(seed, { long, builtIns }, without));
+    const simulated = await simulateSeed(optionsOf(seed, args, without));
     if (!simulated.ok) {
-      const smaller = await shrink(simulated.failure, { long, builtIns, without });
+      const smaller = await shrink(simulated.failure, args);
       process.stdout.write(failureText(smaller.failure, { long, without: smaller.without }));
       process.stdout.write(`failed at seed ${seed}, after ${seed - from} seeds in order\n`);
       process.stdout.write("With the fix, add the seed to test/support/found-seeds.ts.\n");

@@ -9,7 +9,9 @@ export function failureText(
   const left = faultKinds.filter((kind) => options.faults[kind] > 0);
   const again = [
     `npm run sim -- --seed ${options.seed} --trace`,
-    ...(options.builtIns ? [`--built-ins ${options.builtIns}`] : []),
+    ...(options.builtIns
+      ? [options.sharing ? "--sharing" : `--built-ins ${options.builtIns}`]
+      : []),
     ...(long ? ["--long"] : []),
     ...(options.restartAlways ? ["--restarts"] : []),
     ...(without.length > 0 ? [`--without ${without.join(",")}`] : []),

@@ -14,7 +14,10 @@ import type { Benchmark, Measured } from "../figure.ts";
 const SHAPE = { agents: 10_000, frameworks: 1_000, roleEach: true, halfUsed: true } as const;
 const WITHDRAWN = 20;
 
-export const planning: Benchmark = { name: "planning", measure: async () => planningFigures() };
+export const planning: Benchmark = {
+  name: "sharing/planning",
+  measure: async () => planningFigures(),
+};
 
 export function planningFigures(): readonly Measured[] {
   const cluster = new BenchCluster(SHAPE);
@@ -32,7 +35,7 @@ export function planningFigures(): readonly Measured[] {
         budget: { atMost: 1 },
       },
       samples: [planMs.p99 / cycleMs.p99],
-      workload: { name: "planning", agents, frameworks },
+      workload: { name: "sharing/planning", agents, frameworks },
       facts: {
         turns: turnsMs.length,
         median_turn_ms: planMs.median,

@@ -189,7 +189,12 @@ export class TestAgent {
     this.#acknowledged = number ?? this.#acknowledged;
     if (run_task) this.#launch([{ ...run_task, executor: run_task.task.executor }]);
     if (group) this.#launch((group.task_group.tasks ?? []).map((task) => ({ ...group, task })));
-    if (kill_task) this.#kill(({ id }) => id === kill_task.task_id.value);
+    if (kill_task) {
+      const graceNs = kill_task.kill_policy?.grace_period?.nanoseconds;
+      const task = this.tasks.get(kill_task.task_id.value);
+      if (task && graceNs !== undefined) task.graceMs = Number(graceNs / 1_000_000n);
+      this.#kill((each) => each === task);
+    }
     if (shutdown_framework)
       this.#kill(
         ({ launch }) => frameworkIdOf(launch).value === shutdown_framework.framework_id.value,

@@ -22,6 +22,8 @@ export class TestTask {
   readonly unacknowledged: mesos.TaskStatus[] = [];
   state: mesos.TaskState = "TASK_STAGING";
   gauges: readonly Gauge[] = [];
+  /** The grace period of the latest kill that named one. */
+  graceMs: number | undefined;
   #checks: Pick<mesos.TaskStatus, "healthy" | "rimrock"> = {};
 
   constructor(agent: TestAgent, launch: Launch) {

@@ -7,6 +7,7 @@ import type { World } from "../world.ts";
 import { Process } from "./process.ts";
 
 export const FEWEST_AGENTS = 3;
+export const AGENT_CPUS = 16;
 const CRASH_CODE = 139;
 
 interface Watcher {
@@ -108,7 +109,7 @@ export class Fleet {
 
   #join(): void {
     const name = `agent${++this.#joined}`;
-    const info = agentInfo(name, { cpus: 16, mem: 8_192, disk: 4_096, ports: 1_000 });
+    const info = agentInfo(name, { cpus: AGENT_CPUS, mem: 8_192, disk: 4_096, ports: 1_000 });
     const agent = new AgentNode(this.#world, {
       name,
       info,

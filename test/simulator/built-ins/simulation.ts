@@ -17,6 +17,7 @@ import { JobsWorkload } from "./jobs.ts";
 import { Observer } from "./observer.ts";
 import { RunsWorkload } from "./runs.ts";
 import { ServicesWorkload } from "./services/workload.ts";
+import { SharingWorkload } from "./sharing.ts";
 import type { Stage, Workload } from "./workload.ts";
 
 const workloads: Readonly<Record<BuiltInName, new (stage: Stage) => Workload>> = {
@@ -52,7 +53,8 @@ export class BuiltInSimulation {
     });
     for (const name of this.#names) {
       const client = new Client(visits(plane.cluster, name), world);
-      const workload = new workloads[name]({ world, client, plane, fleet: this.#fleet });
+      const Users = world.options.sharing ? SharingWorkload : workloads[name];
+      const workload = new Users({ world, client, plane, fleet: this.#fleet });
       this.#workloads.set(name, workload);
       observers.set(name, new Observer({ name, world, plane, workload }));
     }

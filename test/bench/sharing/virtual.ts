@@ -1,0 +1,64 @@
+/** A cluster on virtual time whose tasks take as many seconds as their command says. */
+import type { ShortRun } from "../../../worker/protocol/short-form.ts";
+import { startCluster, type TestCluster } from "../../frameworks/support/cluster.ts";
+import type { TestTask } from "../../frameworks/support/task.ts";
+
+export interface Started {
+  readonly task: TestTask;
+  readonly cpus: number;
+  readonly startMs: number;
+  endMs?: number;
+}
+
+export class VirtualCluster {
+  readonly started: Started[] = [];
+  readonly cluster: TestCluster;
+
+  static async start(agents: number, cpus: number): Promise<VirtualCluster> {
+    const resources = `cpus:${cpus};mem:65536;disk:100000;ports:[31000-32000]`;
+    return new VirtualCluster(await startCluster({ agents: Array(agents).fill({ resources }) }));
+  }
+
+  constructor(cluster: TestCluster) {
+    this.cluster = cluster;
+    const { clock } = cluster.site;
+    const run = cluster.onLaunch;
+    const records = new Map<TestTask, Started>();
+    const end = (task: TestTask, state: "TASK_FINISHED" | "TASK_KILLED") => {
+      if (task.isLive) Object.assign(records.get(task) ?? {}, { endMs: clock.nowMs });
+      task.end(state);
+    };
+    cluster.onLaunch = (task) => {
+      run(task);
+      const cpus = task.info.resources?.find(({ name }) => name === "cpus")?.scalar?.value ?? 0;
+      const record = { task, cpus, startMs: clock.nowMs };
+      records.set(task, record);
+      this.started.push(record);
+      const seconds = /^sleep (\d+)/.exec(task.info.command?.value ?? "")?.[1];
+      if (seconds) clock.after(Number(seconds) * 1_000, () => end(task, "TASK_FINISHED"));
+    };
+    cluster.onKill = (task) => end(task, "TASK_KILLED");
+  }
+
+  async send(method: string, path: string, body?: unknown) {
+    const { status, text, json } = await this.cluster.request(method, path, body);
+    if (status >= 300) throw new Error(`${method} ${path} gets ${status}: ${text}`);
+    return json;
+  }
+
+  submit(run: ShortRun) {
+    return this.send("POST", "/runs", run);
+  }
+
+  named(prefix: string): Started[] {
+    return this.started.filter(({ task }) => task.id.startsWith(prefix));
+  }
+
+  /** Lets whole seconds pass until `isDone`. */
+  async until(isDone: () => boolean, what: string, mostSeconds = 3_600): Promise<void> {
+    for (let seconds = 0; !isDone(); seconds++) {
+      if (seconds === mostSeconds) throw new Error(`not in ${mostSeconds} s: ${what}`);
+      await this.cluster.advance(1_000);
+    }
+  }
+}
