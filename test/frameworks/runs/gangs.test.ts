@@ -97,6 +97,21 @@ test("a failure ends all members, and a retry begins when the last has ended", a
   expect(ids()).toEqual([".1_try3", ".2_try3", ".3_try3"]);
 });
 
+test.each([
+  [true, [".1_try2", ".2_try2", ".3_try2"]],
+  [false, []],
+])("with requeue: %s, a preempted gang becomes %j", async (requeue, expected) => {
+  const { cluster, operator, api, live, ids, after } = await startGang({ role: "lab", requeue });
+  await operator.allocation.setPreemptible([{ role: "lab", notice_seconds: 0 }]);
+  await operator.allocation.setPriorities([{ role: "urgent", priority: 1 }]);
+  const { id } = await api.create({ name: "urgent", role: "urgent", command: "x", cpus: 6 });
+  await cluster.advance(10_000);
+  expect(ids()).toEqual([id]);
+  live()[0].end("TASK_FINISHED");
+  await after();
+  expect(ids()).toEqual(expected);
+});
+
 test("members spread over idle agents", async () => {
   const { live } = await startGang({ cpus: 1 });
   expect(new Set(live().map(({ agent }) => agent)).size).toBe(3);
