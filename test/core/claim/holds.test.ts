@@ -264,3 +264,14 @@ test("a backfill offer is rescinded when the blocker ends early", () => {
   expect(market.offers("bio")).toEqual([]);
   expect(market.delivered("lab")).toHaveLength(2);
 });
+
+test("an agent's room is not lent if a later claim there might need it sooner", () => {
+  const market = busy([{ cpus: 4 }], [{ cpus: 4, limitSeconds: 100 }], [{ cpus: 4 }]);
+  for (const [name, other] of Object.entries({ lab: "a2", bio: "a3" })) {
+    const agents = ["a1", other].map((agent) => market.idOf(agent));
+    market.claim(name, { ...GANG, resources: { cpus: 2 }, agents });
+  }
+  market.request("batch", { backfill_roles: ["batch"] });
+  market.finish(market.tasksOn("a1")[0]);
+  expect([market.held("lab"), market.held("bio")]).toEqual(["a1:2 a2:0", "a1:2 a3:0"]);
+});

@@ -4,7 +4,7 @@
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import { add, common, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
+import { add, common, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { notShared } from "../../resources/shared.ts";
 import { allocationOf } from "../allocator/allocation.ts";
@@ -41,7 +41,7 @@ export function rescindLateBackfill(turn: Turn, agent: AgentRow): void {
     if (untilMs === undefined) continue;
     const lenders = state.index
       .holdsOfAgent(agent.id)
-      .filter((hold) => !isEmpty(common(subtract(hold.wanted, hold.resources), offer.resources)));
+      .filter((hold) => !isEmpty(common(hold.wanted, offer.resources)));
     if (lenders.length === 0 || lenders.some((hold) => neededMsOf(state, hold, agent) < untilMs))
       rescindOffer(turn, offer);
   }
@@ -63,10 +63,8 @@ export function backfill(turn: Turn, agentId: AgentId, outbox: Outbox): void {
   const lenders = times.filter(isLent).map(({ hold }) => hold);
   const lent = lenders.reduce((sum, { resources }) => add(sum, resources), NO_RESOURCES);
   const room = add(lent, notShared(state.allocation.free(agent) ?? []));
-  // Also a hold that lends nothing waits for what it lacks of this room.
-  const waiting = times.filter(
-    (it) => isLent(it) || !isEmpty(common(subtract(it.hold.wanted, it.hold.resources), room)),
-  );
+  // A hold that lends nothing counts too: an earlier one that lends may take its room.
+  const waiting = times.filter(({ hold }) => !isEmpty(common(hold.wanted, room)));
   const untilMs = Math.min(...waiting.map(({ neededMs }) => neededMs));
   if (lenders.length === 0 || untilMs < nowMs + SHORTEST_LOAN_MS) return;
   // The rules must see the room as free, also in the quota of the claim's role.
