@@ -96,10 +96,25 @@ test("what-if says when a claim would start, and leaves the queue as it was", as
   await rimrock("role preemptible batch=30s");
   const queue = async () => [await rimrock("claim list"), await eventTypes()];
   const before = await queue();
+  expect(await rimrock("what-if --priority prod=5 --claim 2xcpus:4@prod")).toMatch(
+    /number 1 in the queue\n.*preempting 2 tasks.*within 30 s\.\n.*\n {2}would preempt\n +old/,
+  );
   await rimrock("what-if --gone agent-1 --gone agent-2");
   await cluster.advance(40_000);
   expect(await queue()).toEqual(before);
   expect(cluster.tasks()).toHaveLength(2);
+});
+
+test("the victims of a claim are listed and counted", async () => {
+  const { cluster, submit, rimrock } = await busyCluster();
+  cluster.onKill = () => {};
+  await rimrock("role preemptible batch=30s");
+  await rimrock("role priority prod=5");
+  const id = await submit({ name: "urgent", role: "prod", cpus: 4 });
+  expect(await rimrock(`claim show ${id}`)).toMatch(/preempting 1 task\..*preempts\n {2}old/s);
+  await cluster.advance(31_000);
+  const { text } = await cluster.request("GET", "/metrics?shard=master");
+  expect(text).toContain("rimrock_preemptions_total 1\n");
 });
 
 test("a tenant sees its own claims, and no name of another's", async () => {

@@ -50,7 +50,7 @@ export function announce(turn: Turn, victims: readonly TaskRow[]): void {
       continue;
     }
     tables.task.put({ ...task, preemption: { ...preemption, stage: killingStage(task) } });
-    enqueueKill(turn, task, { grace_period: nanoseconds(noticeMs) });
+    kill(turn, task, noticeMs);
   }
   sendNotices(turn, notified);
 }
