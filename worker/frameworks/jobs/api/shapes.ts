@@ -8,8 +8,8 @@ import type {
   ListedJob,
 } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
-import { attemptsOf } from "../core/instances.ts";
 import { isAway } from "../core/lines.ts";
+import { attemptsOf } from "../core/progress.ts";
 import {
   type Alarm,
   type Attempt,

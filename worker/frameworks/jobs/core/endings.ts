@@ -3,9 +3,9 @@
 import { formatCount } from "../../../std/readable.ts";
 import { pause, raise, recover, runText } from "./alarms.ts";
 import { informChildren } from "./children.ts";
-import { closeInstances, endInstance, tendInstances } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { factsOf, putEnded, putRun } from "./lines.ts";
+import { closeInstances, endInstance, endingOf, wholeOf } from "./progress.ts";
 import type { EndedRun, Ending, LiveRun, RunFacts, SkipReason, Stop } from "./rows.ts";
 import { liveTaskOf } from "./state.ts";
 
@@ -22,7 +22,8 @@ export function stopRun(turn: JobsTurn, run: LiveRun, stop: Stop): void {
     if (progress.stop?.cause !== "PERSON")
       putRun(turn, { ...run, progress: { ...progress, stop } });
     for (const instance of turn.state.instancesOf(run)) stopRun(turn, instance, stop);
-    if (turn.state.instancesOf(run).length === 0) tendInstances(turn, run);
+    const after = wholeOf(turn.state, run);
+    if (turn.state.instancesOf(run).length === 0) endRun(turn, after.run, endingOf(after.progress));
     return;
   }
   const task = liveTaskOf(run);

@@ -2,6 +2,7 @@
 
 import { least } from "../../../std/least.ts";
 import { askAgainAtMs } from "../../core/launches.ts";
+import { needsFor } from "../../core/tenants.ts";
 import { after } from "./alarms.ts";
 import { isExpected } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
@@ -70,6 +71,20 @@ export function inventDueMs({ state, nowMs }: JobsTurn, job: JobRow): number {
 export function putWaiting(turn: JobsTurn, run: LiveFacts, wait: Wait): void {
   const { role } = turn.state.job(run.name);
   putRun(turn, { ...liveFactsOf(run), role, state: "WAITING", wait });
+}
+
+export function askForOffer(turn: JobsTurn, run: WaitingRun): void {
+  const { state, nowMs } = turn;
+  const { name, role, author, rules } = state.job(run.name);
+  putWaiting(turn, run, {
+    for: "OFFER",
+    needs: needsFor(author, state.needsOf(name)),
+    highPriority: rules.highPriority,
+    priority: rules.priority,
+    sinceMs: nowMs,
+    limitSeconds: rules.limitSeconds,
+  });
+  state.session.revive(role);
 }
 
 export function putRun({ state, nowMs }: JobsTurn, run: LiveRun): void {

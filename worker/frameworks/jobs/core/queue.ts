@@ -3,14 +3,13 @@
 import { shareOf } from "../../../api/totals.ts";
 import { memorySize } from "../../../std/memory-size.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
-import { needsFor } from "../../core/tenants.ts";
 import { nextAllowedMs } from "../model/allowed-hours.ts";
 import { runText } from "./alarms.ts";
 import { skip, stopRun } from "./endings.ts";
 import { openInstances, tendInstances } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { BACKLOG_RUNS, IMPORT_WAIT_MS, JOB_LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
-import { putWaiting, timesOf } from "./lines.ts";
+import { askForOffer, putWaiting, timesOf } from "./lines.ts";
 import {
   awaitsParents,
   hasBegun,
@@ -93,20 +92,6 @@ export function tendJob(turn: JobsTurn, name: string): void {
     else openInstances(turn, run, rules.instances);
     isTaken = true;
   }
-}
-
-export function askForOffer(turn: JobsTurn, run: WaitingRun): void {
-  const { state, nowMs } = turn;
-  const { name, role, author, rules } = state.job(run.name);
-  putWaiting(turn, run, {
-    for: "OFFER",
-    needs: needsFor(author, state.needsOf(name)),
-    highPriority: rules.highPriority,
-    priority: rules.priority,
-    sinceMs: nowMs,
-    limitSeconds: rules.limitSeconds,
-  });
-  state.session.revive(role);
 }
 
 /** The last look before a launch. If it returns false, the run no longer waits for an offer. */

@@ -7,9 +7,9 @@ import { cutText } from "../../../std/cut-text.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { maySee } from "../../core/rights.ts";
 import { parentOf, relativesOf } from "./graph.ts";
-import { progressText } from "./instances.ts";
 import type { JobRefusal } from "./kinds.ts";
 import { isAway } from "./lines.ts";
+import { progressText } from "./progress.ts";
 import { durationMsOf, type JobRow, type Run, runKey, type WaitingRun } from "./rows.ts";
 import { liveTaskOf, type State } from "./state.ts";
 
