@@ -51,7 +51,8 @@ test("a waiting run shows in the list, in why, in the metrics and in the events"
   const shown = await rimrock(`claim show ${id}`);
   expect(shown).toContain("waiting for up to 1 task to finish. Expected to start within 10 min.");
   expect(shown).toMatch(/waits for\n {2}old\S+ +role batch +on agent-\d +ends by/);
-  expect(await rimrock(`why claim ${id}`)).toBe(shown);
+  expect(await rimrock("why claim solver")).toBe(shown);
+  expect(await rimrock("claim show old")).toContain("Only work that is waiting has a claim.");
   expect(await rimrock(`describe run:${id}`)).toBe(shown);
   expect(await rimrock(`why ${id}`)).toContain(`run ${id} is pending`);
   expect(await rimrock("why task cpus:1")).toContain(

@@ -127,7 +127,9 @@ async function findByPrefix(
         ? `Did you mean the ${meant.kind} "${near}"?`
         : kindsCalled(word)
           ? `Add a name, as in "rimrock ${verb} ${word} NAME".`
-          : 'To find names, run "rimrock service list", "rimrock job list" or "rimrock task list --all".',
+          : kinds.join() === "claim"
+            ? 'Only work that is waiting has a claim. To list the claims, run "rimrock claim list".'
+            : 'To find names, run "rimrock service list", "rimrock job list" or "rimrock task list --all".',
       denied.length > 0 ? `You do not have permission to list ${denied.join(", ")}.` : [],
     ]
       .flat()

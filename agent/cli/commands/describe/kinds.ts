@@ -98,7 +98,13 @@ export const KINDS = {
       const { id, name, framework, status } = claim;
       // "service /shop/web" is also "/shop/web", "shop/web" and "web".
       const subject = pathNames(name.slice(name.indexOf(" ") + 1));
-      const names = [[id, `${framework.name}/${id}`], [name, subject.id], ...(subject.names ?? [])];
+      const runName = name.replace(/^run (.+)-[\da-f]{8}$/, "$1");
+      const names = [
+        [id, `${framework.name}/${id}`],
+        [name, subject.id],
+        ...(subject.names ?? []),
+        [runName],
+      ];
       return { id: claimRef(claim), names, state: status.toLowerCase() };
     }),
 } as const satisfies Readonly<Record<string, Lister>>;
