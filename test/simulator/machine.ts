@@ -162,10 +162,15 @@ export class Machine {
         return this.#later(() => this.#reportRemovals());
       case "CHECK": {
         const { containerId, kind } = effect;
-        const result = this.#containers.get(containerId)?.task?.check?.() ?? {
-          kind: "EXIT_CODE",
-          code: this.#world.dice("check").below(2),
-        };
+        // As a `busy` command: busy, idle or a failure.
+        const codes = this.#world.faultsOn ? [0, 0, 1, 1, 1, 1, 1, 2] : [1];
+        const value = effect.gauge && this.#world.pick("gauge", codes);
+        const measured = value === undefined ? undefined : ({ kind: "NUMBER", value } as const);
+        const result = measured ??
+          this.#containers.get(containerId)?.task?.check?.() ?? {
+            kind: "EXIT_CODE",
+            code: this.#world.dice("check").below(2),
+          };
         return this.#later(({ submit }) =>
           submit({ type: "CHECK_DONE", containerId, kind, result }),
         );

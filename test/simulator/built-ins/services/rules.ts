@@ -228,6 +228,8 @@ export class Rules {
   }
 
   #least(aim: Aim, { member }: Launch): number {
+    // A pool keeps its busy instances, whichever are healthy.
+    if (aim.pool) return 0;
     const count =
       instancesOf(aim.spec) * (aim.spec.rimrock.everyAgent ? this.#coveredAgents(aim.id) : 1);
     // A set shrinks from its end, whatever the health of the others.

@@ -1,4 +1,5 @@
 /** Users who deploy, scale, roll back, kill and delete services at any moment. */
+
 import { brokenInvariant } from "../../../../worker/frameworks/services/core/invariants.ts";
 import type { ServicesKinds, State } from "../../../../worker/frameworks/services/core/state.ts";
 import type { KillMode, Service, Stray } from "../../../../worker/protocol/services/answers.ts";
@@ -14,17 +15,21 @@ import {
   randomShapes,
   type Shape,
 } from "./definitions.ts";
+import { PoolUser } from "./pool.ts";
 import { Rules } from "./rules.ts";
 
 export class ServicesWorkload implements Workload<ServicesKinds> {
   readonly #stage: Stage;
   readonly #shapes: readonly Shape[];
   readonly #rules = new Rules();
+  /** In one world of five. */
+  readonly #pool: PoolUser | undefined;
   /** Hasty users interrupt deployments; patient ones let them finish. */
   readonly #pauseSeconds: number;
 
   constructor(stage: Stage) {
     this.#stage = stage;
+    this.#pool = stage.world.options.seed % 5 === 1 ? new PoolUser(stage) : undefined;
     this.#shapes = randomShapes(stage.world);
     this.#pauseSeconds = stage.world.options.busyMs / 1_000 / stage.world.pick("user", [6, 10, 16]);
   }
@@ -33,6 +38,7 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     const { world, client, fleet } = this.#stage;
     for (const { id } of fleet.agents) if (id && world.fault("agentDrained")) void fleet.drain(id);
     if (world.clock.nowMs === world.startMs) await this.#deploy(this.#shapes, "GOOD");
+    if (this.#pool) await this.#pool.act();
     if (world.dice("user").below(this.#pauseSeconds) > 0) return;
     const shape = world.pick("user", this.#shapes);
     const service = await client.get<Service>("/services/service", { id: shape.id });
@@ -47,6 +53,7 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
 
   stepped(step: Step<ServicesKinds>): void {
     this.#rules.stepped(step);
+    this.#pool?.stepped(step);
   }
 
   started(process: Process): void {
@@ -59,7 +66,7 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
 
   async unsettled(): Promise<string | undefined> {
     this.#rules.checkVolumes();
-    const problems = [];
+    const problems = this.#pool ? [await this.#pool.unsettled()] : [];
     for (const shape of this.#shapes) problems.push(await this.#unsettled(shape));
     return problems.filter(Boolean).join("; ") || undefined;
   }
