@@ -80,6 +80,7 @@ async function claimByRef({ operator }: CommandContext, ref: string): Promise<Li
 
 function claimPage(claim: ListedClaim): Page {
   const { name, status, framework, role, agents, agent_count, expected_start } = claim;
+  const { count, per_agent = count } = claim;
   const hostnames = agents.map(({ hostname }) => hostname).join(", ");
   const more = agent_count - agents.length;
   const isImpossible = status === "IMPOSSIBLE";
@@ -92,7 +93,7 @@ function claimPage(claim: ListedClaim): Page {
       role,
       place: claim.place?.toString(),
       size: claimSize(claim),
-      "per agent": claim.per_agent ? `at most ${counted(claim.per_agent, "instance")}` : undefined,
+      "per agent": per_agent < count ? `at most ${counted(per_agent, "instance")}` : undefined,
       "waiting since": claim.since,
       held: heldText(claim),
       agents: more > 0 ? `${hostnames} and ${more} more` : hostnames,

@@ -58,6 +58,7 @@ test("a waiting run shows in the list, in why, in the metrics and in the events"
   expect(await rimrock("why task cpus:1")).toContain(
     `The free resources are held for run ${id} in the role 'lab', which is expected to start within 10 min.`,
   );
+  expect(await rimrock("why role lab")).toContain(`are held for run ${id}`);
   const { text } = await cluster.request("GET", "/metrics?shard=master");
   expect(text).toContain('rimrock_claims{state="holding"} 1\n');
   expect(text).toMatch(/^rimrock_resource_held\{resource="cpus".*\} 1$/m);

@@ -127,6 +127,10 @@ function findingOf(scene: Scene, asker: Asker, place: AgentScene): Finding {
   const free = defined(place.free, "an agent without a finding is not over-committed");
   const rejection = rejectionOf(scene, asker, place.agent, free);
   if (rejection?.reason === "BELOW_MINIMUM") return explainLack(scene, asker, place);
+  // A framework declines the rest of an agent while its own claim waits there.
+  const held = place.held?.finding;
+  const isOwn = held?.holder.framework_id === framework.id && held.holder.role === role;
+  if (isOwn && rejection?.reason === "REFUSED") return held;
   return rejection ?? { reason: "AVAILABLE" };
 }
 
@@ -158,7 +162,8 @@ function explainLack(scene: Scene, asker: Asker, place: AgentScene): Finding {
     if (own !== undefined) return offeredSince(own, scene.nowMs);
   } else if (rejection.reason !== "BELOW_MINIMUM") return rejection;
   const unused = resourcesFor(add(freeWithoutOffers(place), place.held?.resources ?? []), role);
-  if (place.held && isAllocatable(framework, role, strip(framework, unused))) return place.held.finding;
+  if (place.held && isAllocatable(framework, role, strip(framework, unused)))
+    return place.held.finding;
   const facts = shortest(minimumOf(framework, role), unused);
   return { reason: "IN_USE", amount, ...facts, holder: mainHolder(scene, agent) };
 }
