@@ -185,7 +185,10 @@ export class QuotaLedger {
   }
 
   /** The role's surplus once preemptible roles have given up so much. */
-  surplusAfter(kind: number, freed: { readonly thousandths: number; readonly role: string }): number {
+  surplusAfter(
+    kind: number,
+    freed: { readonly thousandths: number; readonly role: string },
+  ): number {
     const widest = this.widestSurplusOf(kind) + freed.thousandths;
     if (this.#borrows(freed.role)) return widest;
     const left = Math.max(0, (this.#reclaimable[kind] ?? 0) - freed.thousandths);

@@ -1,6 +1,11 @@
 /** One run: why it waits, or its tasks and their log. */
 import { useEffect, useState } from "hono/jsx/dom";
-import { commandText, countsText, failuresFirst, settingsText } from "../../../protocol/run-text.ts";
+import {
+  commandText,
+  countsText,
+  failuresFirst,
+  settingsText,
+} from "../../../protocol/run-text.ts";
 import type { LaunchedTask, Run } from "../../../protocol/runs.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { formatCount } from "../../../std/readable.ts";
@@ -164,7 +169,12 @@ function Tasks({ run: { id: runId, tasks, frameworkId = "" } }: { readonly run: 
     <a href={pageLink("tasks", { label: `run=${runId}` })}>All tasks</a>
   );
   return (
-    <Section title={all ? `${TASKS_SHOWN} of its tasks, failures first` : formatCount(tasks.length, "task")} aside={all}>
+    <Section
+      title={
+        all ? `${TASKS_SHOWN} of its tasks, failures first` : formatCount(tasks.length, "task")
+      }
+      aside={all}
+    >
       <Table<LaunchedTask>
         label="Tasks"
         rows={failuresFirst(tasks).slice(0, TASKS_SHOWN)}
