@@ -278,3 +278,19 @@ test("teams that all claim come to rest: no preemption goes back and forth", () 
   }
   if (demandsCoverage) expect(victims).toBeGreaterThan(3);
 });
+
+test.each(["team/", "team"])("earlier claims in the roles %s* do not stop preemption", (prefix) => {
+  const cluster = new Cluster(HALVES);
+  const roles = Array.from({ length: 20 }, (_, at) => `${prefix}${at}`);
+  cluster.say("agent a2 cpus=4");
+  const offer = cluster.host.state.tables.offer.rows()[0];
+  cluster.launch(offer, [{ cpus: 4, endless: true }]);
+  cluster.say(`framework many --roles=${roles.join(",")}`);
+  const agents = [cluster.idOf("a2")];
+  const claims = roles.map((role) => ({ id: role, role, resources: { cpus: 4 }, agents }));
+  cluster.request("many", { claims });
+  cluster.claim("prod", { resources: { cpus: 2 }, agents: [cluster.idOf("a1")] });
+  for (const role of prefix === "team" ? roles : ["team"]) cluster.priority(role, 1);
+  cluster.priority("prod", 1);
+  expect(cluster.victims()).toHaveLength(1);
+});

@@ -10,9 +10,9 @@ import type { FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { endMsOf, NEVER } from "./blockers.ts";
+import { endMsOf, NEVER, UNKNOWN } from "./blockers.ts";
 import { deliveryEnded } from "./deliver.ts";
-import { mayHaveRoom, REVIEW_INTERVAL_MS, release, reshapeSoon } from "./plans.ts";
+import { mayHaveRoom, REVIEW_INTERVAL_MS, release, reshapeSoon, retryPaused } from "./plans.ts";
 import { notePreemption } from "./preempt.ts";
 
 type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
@@ -23,7 +23,9 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
   task: taskChanged,
   offer: offerChanged,
   framework: frameworkChanged,
-  executor({ state }, before, after) {
+  executor(turn, before, after) {
+    const { state } = turn;
+    if (after === undefined) retryPaused(turn);
     const row = after ?? before;
     if (row) touch(state, row.agentId, { isFreed: after === undefined });
   },
@@ -76,6 +78,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   if (claims.survey?.key === key) claims.survey = undefined;
   claims.tried.delete(key);
   claims.openings.delete(key);
+  if (before?.seq !== after?.seq) claims.paused.delete(key);
   if (after === undefined) return;
   claims.changed.add(key);
   claims.unsure.add(key);
@@ -105,6 +108,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (row === undefined || old === now) return;
   touch(state, row.agentId, { isFreed: now === 0 });
   if (old === NEVER) mayHaveRoom(turn);
+  if (old === UNKNOWN) retryPaused(turn);
   if (state.claims.guaranteed.has(topRole(row.role)))
     state.claims.lineDueMs = Math.min(state.claims.lineDueMs ?? NEVER, nowMs + REVIEW_INTERVAL_MS);
 }
@@ -115,7 +119,9 @@ function offerChanged(turn: Turn, before?: OfferRow, after?: OfferRow): void {
   const { state } = turn;
   state.claims.isQuotaFreed = true;
   touch(state, before.agentId, { isFreed: before.delivery !== undefined });
-  if (before.delivery) deliveryEnded(turn, before);
+  if (before.delivery === undefined) return;
+  deliveryEnded(turn, before);
+  retryPaused(turn);
 }
 
 function frameworkChanged({ state }: Turn, before?: FrameworkRow, after?: FrameworkRow): void {

@@ -91,7 +91,9 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   claims.changed.add(key);
   if (answer === "USED") {
     const served = plan.served + instances;
-    tables.plan.put({ ...plan, offered, served, servedMs: nowMs + SERVED_MS, declines: 0 });
+    const fresh = { declines: 0, stalls: 0, pauses: 0, resumesMs: undefined };
+    tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
+    claims.paused.delete(key);
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     // A silent framework keeps others waiting, so it pauses at least as long as it was silent.
     const silentMs = Math.min(ANSWER_MS, nowMs - offer.createdMs);
@@ -120,8 +122,10 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
     ...plan,
     ...(isDue(plan.servedMs) && { served: 0, servedMs: undefined }),
     ...(isDue(plan.pausedMs) && { pausedMs: undefined }),
+    ...(isDue(plan.resumesMs) && { resumesMs: undefined }),
     ...(isDue(plan.stalledMs) && { stalledMs: isStalled ? nowMs + STALL_MS : undefined }),
   });
+  if (isDue(plan.resumesMs)) claims.paused.delete(key);
   // It has had its turn, and asks for another.
   if (isDue(plan.servedMs) && plan.served >= claim.count) drawTicket(state, claim);
   if (isStalled && (claims.starts.get(key) ?? 0) < nowMs) claims.stalled.add(key);

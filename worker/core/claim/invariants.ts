@@ -15,7 +15,7 @@ import { endMsOf, NEVER } from "./blockers.ts";
 import { unitOf } from "./candidates.ts";
 import { rankOf, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
-import { HOLDING_MAX } from "./search.ts";
+import { HOLDING_MAX } from "./slots.ts";
 import { readyMsOf, waitingOf } from "./standing.ts";
 
 type Faults = Generator<{ readonly invariant: number; readonly fact: string }>;

@@ -45,7 +45,8 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   const { state, nowMs } = turn;
   state.claims.work -= 5;
   if (!fitter.mayHold(agent, nowMs)) return [];
-  const openings = fitter.openingsOf(agent);
+  const isPaused = state.claims.paused.has(fitter.key);
+  const openings = fitter.openingsOf(agent).filter((it) => !isPaused || it.readyMs !== UNKNOWN);
   const holds = state.index.holdsOfAgent(agent.id);
   if (holds.length === 0 && aim !== "NOW") return openings;
   const { frameworkId, id } = fitter.claim;

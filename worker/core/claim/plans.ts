@@ -29,6 +29,13 @@ export function mayHaveRoom({ state: { claims, tables }, nowMs }: Turn): void {
   if (isAwaited) claims.retryDueMs ??= nowMs + REVIEW_INTERVAL_MS;
 }
 
+/** Lets the paused claims look whether their blockers have ended. */
+export function retryPaused({ state: { claims, tables }, nowMs }: Turn): void {
+  if (claims.paused.size === 0) return;
+  if (tables.agent.size > FEW_AGENTS) claims.retryDueMs ??= nowMs + REVIEW_INTERVAL_MS;
+  else for (const key of claims.paused) claims.tried.delete(key);
+}
+
 export function updatePlan(state: MasterState, claim: ClaimRow, changes: Partial<PlanRow>): void {
   const { frameworkId, id } = claim;
   const plan = state.tables.plan.get(keyOf.claim(claim));

@@ -33,7 +33,7 @@ import {
 } from "./candidates.ts";
 import { Fitter } from "./openings.ts";
 import { neededBy, placeClaim } from "./place.ts";
-import { HOLDING_MAX } from "./search.ts";
+import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
 
 /** How long disruption budgets keep a claim from its role's guarantee. */
 const BUDGET_PATIENCE_MS = 600_000;
@@ -55,7 +55,8 @@ export function notePreemption({ state }: Turn, { table, key, before, after }: C
   const matters =
     (table === "task" && differs(({ state, statusUuid }: TaskRow) => `${state} ${statusUuid}`)) ||
     (table === "hold" && differs(({ instances }: HoldRow) => instances)) ||
-    (table === "plan" && differs((it: PlanRow) => `${it.obstacle?.type} ${it.pausedMs}`)) ||
+    (table === "plan" &&
+      differs((it: PlanRow) => `${it.obstacle?.type} ${it.pausedMs} ${it.resumesMs}`)) ||
     ["claim", "budget", "agent", "framework"].includes(table);
   const pauseMs = Math.max(REVIEW_MS, tables.task.size / REVIEWED_TASKS_PER_MS);
   if (matters) reviewAt(claims, Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
@@ -65,7 +66,7 @@ function reviewAt(claims: MasterState["claims"], atMs: number): void {
   claims.preemptDueMs = Math.min(atMs, claims.preemptDueMs ?? atMs);
 }
 
-/** Puts the first claims of the line on the agenda, and all that have victims. */
+/** Puts each top-level role's first claims on the agenda, and all that have victims. */
 export function beginReview({ state, nowMs }: Turn): void {
   const { claims, index, tables } = state;
   const isPreemptible = tables.role.rows().some(({ noticeMs }) => noticeMs !== undefined);
@@ -80,7 +81,10 @@ export function beginReview({ state, nowMs }: Turn): void {
   }
   if (!isPreemptible) return;
   const victims = index.victims().map(claimOf);
-  const first = [...claims.ranks.keys()].slice(0, HOLDING_MAX);
+  const counts = new RoleCounts();
+  const first = [...contendersOf(state)].flatMap(([key, claim]) =>
+    counts.add(claim) <= HOLDING_MAX ? [key] : [],
+  );
   // A review that takes several turns goes on, so that no claim is left out.
   for (const key of [...first, ...victims]) claims.preempting.add(key);
 }
@@ -144,7 +148,8 @@ function mayPreempt(state: MasterState, claim: ClaimRow, entitlement: Entitlemen
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
     declines < DECLINES_MAX &&
     (obstacle === undefined || obstacle.type === "NO_ROOM") &&
-    entitlement.isPossible()
+    entitlement.isPossible() &&
+    [...contendersOf(state)].some(([other]) => other === key)
   );
 }
 

@@ -9,11 +9,9 @@ import { Fitter } from "./openings.ts";
 import { bestOf, neededBy, placeClaim, scoredOpenings } from "./place.ts";
 import { release, setObstacle } from "./plans.ts";
 import { overLimit } from "./quota.ts";
+import { contendersOf } from "./slots.ts";
+import { pauseIfStuck } from "./stall.ts";
 
-/** So many claims hold at once. */
-export const HOLDING_MAX = 16;
-/** So many claims without a plan are passed over in search of one that has. */
-const PASSED_MAX = 64;
 /** What a survey costs for each claim and each agent, in the allocator's steps. */
 const CLAIM_WORK = 50;
 const AGENT_WORK = 6;
@@ -72,17 +70,10 @@ function isUnfit({ tables }: MasterState, key: string): boolean {
 
 /** The first claim in the line that should look for a plan. */
 export function nextToScan(state: MasterState): ClaimRow | undefined {
-  const { ranks, starts, stalled, tried } = state.claims;
-  let [holding, passed] = [0, 0];
-  for (const key of ranks.keys()) {
-    const claim = state.tables.claim.get(key);
-    if (claim === undefined) continue;
-    if (starts.has(key)) {
-      if (stalled.has(key)) return claim;
-      holding++;
-    } else if (tried.has(key)) passed++;
-    else if (neededBy(state, claim) > 0) return claim;
-    if (holding >= HOLDING_MAX || passed >= PASSED_MAX) break;
+  const { starts, stalled, tried } = state.claims;
+  for (const [key, claim] of contendersOf(state)) {
+    if (starts.has(key) ? stalled.has(key) : !tried.has(key) && neededBy(state, claim) > 0)
+      return claim;
   }
   return undefined;
 }
@@ -114,6 +105,7 @@ export function scan(turn: Turn, first: ClaimRow): void {
   claims.scan = undefined;
   claims.stalled.delete(key);
   const best = bestOf(found, needed);
+  if (aim === "AROUND" && pauseIfStuck(turn, first, best)) return;
   const obstacle = placeClaim(turn, first, { agentIds: best.map((it) => it.agentId), aim });
   if (obstacle === undefined || claims.starts.has(key)) return;
   const isOutdated =

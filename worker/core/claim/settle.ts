@@ -27,7 +27,8 @@ import { instancesOf, neededBy, placeClaim } from "./place.ts";
 import { mayHaveRoom, release, setObstacle } from "./plans.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
-import { HOLDING_MAX, nextToScan, scan, survey } from "./search.ts";
+import { nextToScan, scan, survey } from "./search.ts";
+import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
 
 const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
@@ -92,7 +93,7 @@ class Planner {
       else if (claims.urgent.size > 0) {
         for (const agentId of [...claims.urgent]) fill(turn, agentId, this.#exhausted);
       } else if (claims.advanced.size > 0) this.#each(claims.advanced, (it) => this.#restart(it));
-      else if (claims.starts.size > HOLDING_MAX) release(state, this.#holders().at(-1) ?? "");
+      else if (claims.starts.size > HOLDING_MAX) release(state, surplusOf(state) ?? "");
       else return;
     }
   }
@@ -112,7 +113,7 @@ class Planner {
     const isUnsure = (): boolean => claims.survey !== undefined || claims.unsure.size > 0;
     const refill = (id: Parameters<typeof fill>[1]): void => fill(turn, id, this.#exhausted);
     const next = nextToScan(state);
-    claims.work -= 10;
+    claims.work -= 10 + Math.floor(claims.ranks.size / 4);
     if (claims.isQuotaFreed) for (const agentId of claims.capped) claims.unfilled.add(agentId);
     claims.isQuotaFreed = false;
     if (claims.unfilled.size > 0) this.#some(claims.unfilled, refill);
@@ -154,13 +155,6 @@ class Planner {
     }
   }
 
-  /** The claims that have holds, in the order of the line. */
-  #holders(): string[] {
-    const { ranks, starts } = this.#claims;
-    const rankOf = (key: string): number => ranks.get(key) ?? ranks.size;
-    return [...starts.keys()].sort((a, b) => rankOf(a) - rankOf(b));
-  }
-
   #reshape(): void {
     const { tables } = this.#state;
     const [claims, { nowMs }] = [this.#claims, this.#turn];
@@ -175,7 +169,7 @@ class Planner {
   /** Orders the line, and ends the holds of claims that have left it or exceed a quota. */
   #order(): void {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
-    const before = this.#holders();
+    const before = holdersOf(this.#state);
     const ranks = new Map<string, number>();
     const guaranteed = new Set<string>();
     claims.lineDueMs = undefined;
@@ -204,7 +198,7 @@ class Planner {
       // A claim that it has been ahead of may now take its room.
       else if ((ranks.get(key) ?? 0) > (old.get(key) ?? 0)) mayHaveRoom(this.#turn);
     }
-    const holders = this.#holders();
+    const holders = holdersOf(this.#state);
     const isReordered = before.filter((key) => ranks.has(key)).some((it, at) => it !== holders[at]);
     if (isReordered)
       for (const { agentId } of state.tables.hold.values()) claims.urgent.add(agentId);
@@ -261,7 +255,7 @@ class Planner {
 
   #deliverFirst(): void {
     const claims = this.#claims;
-    const key = this.#holders().find((each) => claims.ripe.has(each));
+    const key = holdersOf(this.#state).find((each) => claims.ripe.has(each));
     if (key === undefined) claims.ripe.clear();
     claims.ripe.delete(key ?? "");
     const claim = this.#state.tables.claim.get(key ?? "");
@@ -278,7 +272,7 @@ class Planner {
   /** Moves the first claim that can use them to agents that have room now. */
   #move(): void {
     const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
-    const fitters = this.#holders().flatMap((key) => {
+    const fitters = holdersOf(this.#state).flatMap((key) => {
       const claim = state.tables.claim.get(key);
       return claim && claims.starts.get(key) !== 0 ? [new Fitter(state, claim)] : [];
     });

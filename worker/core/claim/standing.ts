@@ -26,7 +26,9 @@ export type ClaimStatus =
   /** Not with these agents and quotas. It holds nothing, and is not in the line. */
   | { readonly state: "NEVER_FITS"; readonly obstacle: ClaimObstacle }
   /** It holds nothing until its framework subscribes, revives the role, or has waited a while. */
-  | { readonly state: "PAUSED"; readonly cause: "DISCONNECTED" | "SUPPRESSED" | "DECLINED" };
+  | { readonly state: "PAUSED"; readonly cause: "DISCONNECTED" | "SUPPRESSED" | "DECLINED" }
+  /** It has stalled, and until `resumesMs` waits for no task without a time limit. */
+  | { readonly state: "PAUSED"; readonly cause: "STALLED"; readonly resumesMs: number };
 
 export interface ClaimStanding {
   readonly claim: ClaimRow;
@@ -67,7 +69,10 @@ export function statusOf(state: MasterState, claim: ClaimRow, nowMs: number): Cl
   if (waitingOf(claim, plan) === 0) return { state: "DELIVERED" };
   if (obstacle !== undefined && isFinal(obstacle)) return { state: "NEVER_FITS", obstacle };
   const cause = pauseOf(state, claim, nowMs);
-  return cause === undefined ? { state: "QUEUED", obstacle } : { state: "PAUSED", cause };
+  if (cause !== undefined) return { state: "PAUSED", cause };
+  const resumesMs = plan?.resumesMs;
+  if (resumesMs !== undefined) return { state: "PAUSED", cause: "STALLED", resumesMs };
+  return { state: "QUEUED", obstacle };
 }
 
 /** The tasks that the claim's holds wait for. It reads all tasks of their agents. */

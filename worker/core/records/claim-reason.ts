@@ -30,7 +30,9 @@ export function claimReason(standing: ClaimStanding, waits: Waits): string {
     case "NEVER_FITS":
       return obstacleReason(claim, status.obstacle);
     case "PAUSED":
-      return PAUSES[status.cause];
+      return status.cause === "STALLED"
+        ? stalledReason(status.resumesMs - waits.nowMs)
+        : PAUSES[status.cause];
     case "QUEUED":
       if (place === undefined) return "Earlier work of the same framework and role comes first.";
       if (status.obstacle !== undefined) return obstacleReason(claim, status.obstacle);
@@ -40,6 +42,14 @@ export function claimReason(standing: ClaimStanding, waits: Waits): string {
     default:
       return unreachable(status);
   }
+}
+
+function stalledReason(leftMs: number): string {
+  return (
+    "It waited an hour for tasks that have no time limit, so it released its resources and moved " +
+    "to the back of the queue. It starts when there is room, and holds resources again in " +
+    `${formatSpan(Math.max(1_000, leftMs))}.`
+  );
 }
 
 function holdingReason({ holds, expectedStartMs }: ClaimStanding, waits: Waits): string {

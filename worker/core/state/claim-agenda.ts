@@ -59,6 +59,8 @@ export class ClaimAgenda {
   tried = new Set<string>();
   /** Claims that have held for an hour without progress. */
   stalled = new Set<string>();
+  /** Claims whose plans have `resumesMs`. */
+  paused = new Set<string>();
   /** Claims whose victims are to be reviewed. */
   preempting = new Set<string>();
   /** By claim that found too little room: the agents that have some. */
@@ -94,6 +96,7 @@ export class ClaimAgenda {
       "broken",
       "tried",
       "stalled",
+      "paused",
       "preempting",
     ] as const)
       copy[name] = new Set(this[name]);

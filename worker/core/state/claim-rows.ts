@@ -116,6 +116,11 @@ export interface PlanRow extends Row {
   readonly pausedMs?: number | undefined;
   /** While it holds: when to look for other agents, unless it makes progress first. */
   readonly stalledMs?: number | undefined;
+  /** Since its last launch: how often it has stalled with idle holds, and was paused for that. */
+  readonly stalls?: number;
+  readonly pauses?: number;
+  /** The end of that pause; see `claim/stall.ts`. */
+  readonly resumesMs?: number | undefined;
 }
 
 /** A claim's part of one agent (volatile). The holds of a claim cover all that it waits for. */
