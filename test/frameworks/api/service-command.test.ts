@@ -109,18 +109,20 @@ test("a service that waits says why, and starts when an agent joins", async () =
   `);
 });
 
-test("a service names the framework that holds the offers", async () => {
-  const { cluster, deploy, services } = await openShell();
+test("a service names the framework that holds the offers, and then claims them", async () => {
+  const { cluster, services } = await openShell();
   const subscribe = { framework_info: { name: "hoarder", user: "" } };
   const { body } = await cluster.fetch("/api/v1/scheduler", {
     method: "POST",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify({ type: "SUBSCRIBE", subscribe }),
   });
-  await deploy(app("web"));
+  await cluster.until(services.deploy(app("web")));
   expect((await services.list()).services[0]?.why).toContain(
     "offered to framework 'hoarder' (role '*')",
   );
+  await cluster.advance(3_000);
+  expect(cluster.tasks()).toHaveLength(1);
   await body?.cancel();
 });
 
