@@ -286,7 +286,7 @@ class Link {
     });
   }
 
-  /** Whether the master took the input. */
+  /** False if the subscription cannot go on. */
   #turn(input: Input): boolean {
     if (this.#isClosed) return false;
     const reply = this.#master.turn(this.#principal, input);
@@ -302,6 +302,7 @@ class Link {
       `the master rejected an API call from the built-in ${this.#name} scheduler, so the call had no effect: ` +
         `${refusedCall(reply.error).body}`,
     );
-    return false;
+    // A new subscription would only repeat it. The master keeps the last list that it accepted.
+    return reply.error.code === "REQUEST_INVALID";
   }
 }

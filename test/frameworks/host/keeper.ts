@@ -8,6 +8,7 @@ import type { Author, MasterEvent, Stored } from "../../../worker/frameworks/cor
 import { authorOf } from "../../../worker/frameworks/core/rights.ts";
 import { Tables } from "../../../worker/frameworks/core/tables.ts";
 import { beginTurn, type Turn } from "../../../worker/frameworks/core/turn.ts";
+import type * as sharing from "../../../worker/protocol/rimrock/sharing.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { least } from "../../../worker/std/least.ts";
@@ -18,6 +19,8 @@ export interface Wish {
   readonly role?: string;
   readonly task?: Partial<mesos.TaskInfo>;
   readonly notBeforeMs?: number;
+  /** Sent in a REQUEST before each launch. */
+  readonly requests?: sharing.Requests;
   /** The step that saves it throws at its end. */
   readonly isPoison?: boolean;
 }
@@ -136,6 +139,11 @@ function accept(
   const operations = waiting.map((wish): mesos.OfferOperation => {
     const taskId = `${wish.id}.${wish.launches}`;
     wishes.put({ ...wish, taskId, launches: wish.launches + 1 });
+    if (wish.requests)
+      effects.push({
+        type: "CALL",
+        call: { type: "REQUEST", request: { rimrock: wish.requests } },
+      });
     const resources = [{ name: "cpus", type: "SCALAR", scalar: { value: 0.01 } }] as const;
     const task = {
       name: wish.id,

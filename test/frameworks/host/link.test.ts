@@ -176,3 +176,13 @@ test("a launch on which the master fails is tried again after a pause, and then 
   expect([faults, c.taskIds()]).toEqual([3, ["a.0"]]);
   expect((await c.wishes())[0]?.error).toContain("Internal error in the master while launching");
 });
+
+test("a rejected REQUEST disturbs neither the calls after it nor the subscription", async () => {
+  const c = await startKeeper();
+  await c.wish({ id: "a" });
+  const streams = c.plane.state.tables.stream.rows();
+  await c.wish({ id: "b", requests: { budgets: [{ key: "", keep: 1 }] } });
+  await c.advance(1_000);
+  expect(c.taskIds()).toEqual(["a.0", "b.0"]);
+  expect(c.plane.state.tables.stream.rows()).toEqual(streams);
+});

@@ -43,7 +43,7 @@ export function validateRequests(
   if (foreign !== undefined) return err(`backfill_roles has ${notSubscribed(foreign)}`);
   const ids = claims.map(({ id }) => id);
   const keys = budgets.map(({ key }) => key);
-  const { holdings } = state.index.usage;
+  const holdings = state.index.usage.claimHoldingsOf(framework.principal);
   const known = state.index.claimsOfFramework(framework.id);
   const problem =
     holdings.refusal(framework.principal, { claims: claims.length - known.length }) ??

@@ -24,6 +24,7 @@ export class MasterUsage {
   readonly holdings = new Holdings();
   readonly #tasks = this.holdings.tally("tasks");
   readonly #taskBytes = this.holdings.tally("taskBytes");
+  readonly #builtInClaims = new Holdings();
   readonly #accounts = new Map<string, Account>();
 
   follow({ table, before, after }: Change): void {
@@ -60,7 +61,7 @@ export class MasterUsage {
         each<Rows["claim" | "budget"]>((row, sign) => {
           const usage = { claims: Number(table === "claim"), claimBytes: claimBytesOf(row) };
           const account = this.#accountOf(row.frameworkId);
-          this.holdings.add(account.holder, usage, sign);
+          this.claimHoldingsOf(account.holder).add(account.holder, usage, sign);
           account.claims += sign * usage.claims;
           account.claimBytes += sign * usage.claimBytes;
         });
@@ -69,6 +70,11 @@ export class MasterUsage {
         each<Rows["agent"]>(({ total }, sign) => addReservations(this.holdings, total, sign));
         break;
     }
+  }
+
+  /** Built-in frameworks claim for all tenants, so they have these totals to themselves. */
+  claimHoldingsOf(holder: Holder): Holdings {
+    return builtInOfPrincipal(holder) ? this.#builtInClaims : this.holdings;
   }
 
   holderOf({ author, frameworkId = "" }: { author?: string; frameworkId?: string }): Holder {
@@ -88,10 +94,12 @@ export class MasterUsage {
   /** A principal may adopt a framework that had none. */
   #handOver({ id, principal }: FrameworkRow): void {
     const account = this.#accountOf(id);
-    const { holder, ...held } = account;
+    const { holder, claims, claimBytes, ...held } = account;
     if (holder === principal) return;
     this.holdings.add(holder, held, -1);
     this.holdings.add(principal, held, 1);
+    this.claimHoldingsOf(holder).add(holder, { claims, claimBytes }, -1);
+    this.claimHoldingsOf(principal).add(principal, { claims, claimBytes }, 1);
     account.holder = principal;
   }
 

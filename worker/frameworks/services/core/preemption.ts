@@ -1,5 +1,6 @@
 /** The services' disruption budgets, and what an instance does when it is preempted. */
 
+import { CLAIM_NAME_LENGTH_MAX } from "../../../protocol/claim-limits.ts";
 import type * as sharing from "../../../protocol/rimrock/sharing.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { parseTaskId } from "../model/ids.ts";
@@ -10,13 +11,31 @@ import { instancesOfService } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { notifyOfAllTasks, type Turn } from "./turn.ts";
 
-/** A budget's key is its service's id. */
-export function budgetsOf({ index, services, targets }: State): readonly sharing.Budget[] {
-  return [...index.budgeted].sort().flatMap((key) => {
-    const spec = services.get(key)?.spec;
-    const keep = spec && keepOf(spec, targets.get(key)?.count ?? 0);
-    return keep ? [{ key, keep }] : [];
+/** As the master counts them. Well within the share of one built-in framework. */
+const BUDGETS_BYTES_MAX = 2 * 1024 ** 2;
+const BUDGET_BYTES = 100;
+
+/** A budget's key is its service's id. If not all fit, the owners that have the most lose some. */
+export function budgetsOf(
+  { index, services, targets }: State,
+  bytesMax = BUDGETS_BYTES_MAX,
+): readonly sharing.Budget[] {
+  const bytesOfOwner = new Map<string | undefined, number>();
+  const all = [...index.budgeted].sort().flatMap((key) => {
+    const service = services.get(key);
+    const keep = service && keepOf(service.spec, targets.get(key)?.count ?? 0);
+    if (!service || !keep || key.length > CLAIM_NAME_LENGTH_MAX) return [];
+    const rank = (bytesOfOwner.get(service.owner) ?? 0) + BUDGET_BYTES + key.length;
+    bytesOfOwner.set(service.owner, rank);
+    return [{ key, keep, rank }];
   });
+  let left = bytesMax;
+  return all
+    .sort((a, b) => a.rank - b.rank)
+    .flatMap(({ key, keep }) => {
+      left -= BUDGET_BYTES + key.length;
+      return left >= 0 ? [{ key, keep }] : [];
+    });
 }
 
 /** Whether the service's `rimrock.keep` lets a drain stop a healthy instance now. */
