@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { budgetsOf } from "../../../worker/frameworks/services/core/preemption.ts";
+import type { State } from "../../../worker/frameworks/services/core/state.ts";
 import { app, openShell } from "./shell.ts";
 
 const FOUR_CPUS = "cpus:4;mem:4096;disk:1000;ports:[31000-31009]";
@@ -212,4 +214,44 @@ test.each([
   const jobs = [...launchesOf("first"), ...launchesOf("second")].sort((a, b) => a.at - b.at);
   expect(jobs.map(({ name }) => name)).toEqual(order);
   expect((await cluster.until(operator.jobs.history("first"))).runs).toMatchObject([{ state }]);
+});
+
+test("a service's tasks from before the term 'endless' are not waited for", async () => {
+  const { cluster, deploy, submit, pass, claims, launchesOf } = await open();
+  await deploy(app("/web", { cmd: "web", cpus: 1 }));
+  const { state } = cluster.plane;
+  for (const { terms: _, ...task } of state.tables.task.rows()) state.tables.task.put(task);
+  await submit("large 1", { cpus: 4 });
+  await pass(7);
+  expect(await claims()).toHaveLength(1);
+  expect(cluster.plane.state.tables.hold.size).toBe(0);
+  await submit("small 1");
+  await pass(2);
+  expect(launchesOf("small")).toHaveLength(1);
+});
+
+test("tenants that fill the totals of claims leave the built-in schedulers their room", async () => {
+  const { cluster, submit, pass, claims } = await open();
+  const { holdings } = cluster.plane.state.index.usage;
+  for (const tenant of ["a", "b"]) holdings.add(tenant, { claims: 3_000, claimBytes: 2 ** 22 }, 1);
+  await submit("first", { cpus: 4 });
+  await submit("second", { cpus: 4 });
+  await pass(7);
+  expect(await claims()).toMatchObject([{ name: expect.stringContaining("second") }]);
+  expect(holdings.tally("claims").sum).toBe(6_000);
+});
+
+test("the services' budgets are bounded, and one owner cannot crowd out another", async () => {
+  let state: State;
+  const observeFramework = (name) => (seen) => () => {
+    if (name === "services") state = seen;
+  };
+  const { cluster, deploy } = await open({ secure: true, observeFramework });
+  const kept = (id) => app(id, { cpus: 0.1, instances: 2, rimrock: { keep: 1 } });
+  await deploy(["/a", "/b", "/c"].map(kept));
+  const token = await cluster.token({ kind: "framework", principal: "team", roles: ["team"] });
+  await cluster.request("POST", "/services", kept("/z"), { token });
+  await cluster.advance(3_000);
+  expect(budgetsOf(state)).toHaveLength(4);
+  expect(budgetsOf(state, 250).map(({ key }) => key)).toEqual(["/a", "/z"]);
 });

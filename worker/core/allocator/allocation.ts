@@ -13,7 +13,7 @@ import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
 import { strictIsolation } from "../facts/isolation.ts";
 import { constraintsOf } from "../facts/offer-constraints.ts";
-import { type Holder, holderOf, holdersIn, holdsResources } from "../facts/task.ts";
+import { type Holder, holderOf, holdersIn, holdsResources, isEndless } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { Filters } from "../state/filters.ts";
 import type { AgentRow, Client, FrameworkRow, RoleRow } from "../state/rows.ts";
@@ -110,8 +110,9 @@ export class Allocation implements Allocator {
     const use = new RoleUse();
     const { agent, task, executor } = this.#tables;
     for (const row of agent.values()) use.countReserved(row, 1);
-    for (const row of task.values()) if (holdsResources(row)) use.countRunning(row, 1);
-    for (const row of executor.values()) use.countRunning(row, 1);
+    for (const row of task.values())
+      if (holdsResources(row)) use.countRunning(row, { lasts: isEndless(this.#tables, row) }, 1);
+    for (const row of executor.values()) use.countRunning(row, { lasts: false }, 1);
     this.#roleUse = use;
     return use;
   }
@@ -146,6 +147,8 @@ export class Allocation implements Allocator {
   }
 
   follow({ table, before, after }: Change): void {
+    // Whether a task is endless depends on its framework, which may be known only later.
+    if (table === "framework" && !(before && after)) this.#roleUse = undefined;
     // The table name determines the row type.
     if (table === "agent") this.#followAgent(before as AgentRow, after as AgentRow);
     else if (table === "role") this.#followRole(before as RoleRow, after as RoleRow);
@@ -171,7 +174,12 @@ export class Allocation implements Allocator {
     this.#engine?.sorter.count(holder, sign);
     this.#quota?.countHeld(role, resources, sign);
     if (table === "offer") this.queue.countOffer(frameworkId, sign);
-    else if (table !== "hold") this.#roleUse?.countRunning(holder, sign);
+    else if (table !== "hold")
+      this.#roleUse?.countRunning(
+        holder,
+        { lasts: table === "task" && isEndless(this.#tables, holder) },
+        sign,
+      );
     if (sign > 0) return;
     this.queue.noteFreed();
     const slot = this.agents.slotOf(agentId);

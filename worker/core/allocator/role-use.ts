@@ -5,7 +5,7 @@ import { isMetered } from "../../resources/quantities.ts";
 import type { Resource } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import type { Holder } from "../facts/task.ts";
-import type { AgentRow, TaskRow } from "../state/rows.ts";
+import type { AgentRow } from "../state/rows.ts";
 
 /** Amounts are thousandths. */
 export class RoleUse {
@@ -23,10 +23,14 @@ export class RoleUse {
   }
 
   /** Takes a task or an executor. */
-  countRunning({ role, resources, terms }: Holder & Pick<TaskRow, "terms">, sign: 1 | -1): void {
+  countRunning(
+    { role, resources }: Holder,
+    { lasts }: { readonly lasts: boolean },
+    sign: 1 | -1,
+  ): void {
     for (const resource of resources.filter(isMetered)) {
       count(this.#used, role, resource, sign);
-      if (terms?.endless) count(this.#lasting, role, resource, sign);
+      if (lasts) count(this.#lasting, role, resource, sign);
     }
   }
 

@@ -1,7 +1,7 @@
 /** Which tasks a hold waits for, and when they end. */
 
 import { subtract } from "../../resources/algebra.ts";
-import { holdsResources } from "../facts/task.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -11,8 +11,9 @@ export const UNKNOWN = Number.MAX_SAFE_INTEGER;
 export const NEVER = Number.POSITIVE_INFINITY;
 
 /** When the task frees its resources. The planner learns the end of a task only from here. */
-export function endMsOf({ terms, preemption }: TaskRow): number {
-  const ownMs = terms?.endsMs ?? (terms?.endless ? NEVER : UNKNOWN);
+export function endMsOf({ tables }: MasterState, task: TaskRow): number {
+  const { terms, preemption } = task;
+  const ownMs = terms?.endsMs ?? (isEndless(tables, task) ? NEVER : UNKNOWN);
   return Math.min(ownMs, preemption?.endsMs ?? ownMs);
 }
 
@@ -22,7 +23,7 @@ export function blockersOf(state: MasterState, hold: HoldRow): readonly TaskRow[
   const latestMs = hold.readyMs ?? UNKNOWN;
   return state.index
     .tasksOfAgent(hold.agentId)
-    .filter((task) => holdsResources(task) && endMsOf(task) <= latestMs)
+    .filter((task) => holdsResources(task) && endMsOf(state, task) <= latestMs)
     .filter(({ resources }) => resources.some(({ name }) => lacking.has(name)))
-    .sort((a, b) => endMsOf(a) - endMsOf(b));
+    .sort((a, b) => endMsOf(state, a) - endMsOf(state, b));
 }

@@ -104,7 +104,9 @@ function holdChanged(turn: Turn, before?: HoldRow, after?: HoldRow): void {
 function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   const { state, nowMs } = turn;
   const row = after ?? before;
-  const [old, now] = [before, after].map((it) => (it && holdsResources(it) ? endMsOf(it) : 0));
+  const [old, now] = [before, after].map((it) =>
+    it && holdsResources(it) ? endMsOf(state, it) : 0,
+  );
   if (row === undefined || old === now) return;
   touch(state, row.agentId, { isFreed: now === 0 });
   if (old === NEVER) mayHaveRoom(turn);

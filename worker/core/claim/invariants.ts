@@ -102,7 +102,7 @@ function* checkAgent(state: MasterState, agentId: HoldRow["agentId"]): Faults {
   }
   const endless = index
     .tasksOfAgent(agentId)
-    .filter((it) => holdsResources(it) && endMsOf(it) === NEVER);
+    .filter((it) => holdsResources(it) && endMsOf(state, it) === NEVER);
   let paper = endless.reduce((rest, { resources }) => without(rest, resources), agent.total);
   let lacking: Resources = [];
   const isFilled = !claims.unfilled.has(agentId) && !claims.capped.has(agentId);

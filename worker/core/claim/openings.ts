@@ -37,11 +37,15 @@ const AGENT_WORK = 40;
 const OCCUPANT_WORK = 15;
 
 /** Latest end first. */
-export function occupantsOf({ index, claims }: MasterState, agentId: AgentId): Occupant[] {
+export function occupantsOf(state: MasterState, agentId: AgentId): Occupant[] {
+  const { index, claims } = state;
   const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
-  const occupants = tasks.map((task) => ({ resources: task.resources, endMs: endMsOf(task) }));
+  const occupants = tasks.map((task) => ({
+    resources: task.resources,
+    endMs: endMsOf(state, task),
+  }));
   for (const executor of index.executorsOfAgent(agentId))
-    occupants.push({ resources: executor.resources, endMs: executorEndMs(executor, tasks) });
+    occupants.push({ resources: executor.resources, endMs: executorEndMs(state, executor, tasks) });
   for (const { resources, delivery } of index.offersOfAgent(agentId))
     if (delivery) occupants.push({ resources, endMs: UNKNOWN });
   claims.work -= AGENT_WORK + OCCUPANT_WORK * occupants.length;
@@ -49,9 +53,15 @@ export function occupantsOf({ index, claims }: MasterState, agentId: AgentId): O
 }
 
 /** An executor is expected to exit with its last task. */
-function executorEndMs({ frameworkId, id }: ExecutorRow, tasks: readonly TaskRow[]): number {
+function executorEndMs(
+  state: MasterState,
+  { frameworkId, id }: ExecutorRow,
+  tasks: readonly TaskRow[],
+): number {
   const own = tasks.filter((task) => task.frameworkId === frameworkId && task.executorId === id);
-  return own.length === 0 ? UNKNOWN : own.reduce((ms, task) => Math.max(ms, endMsOf(task)), 0);
+  return own.length === 0
+    ? UNKNOWN
+    : own.reduce((ms, task) => Math.max(ms, endMsOf(state, task)), 0);
 }
 
 /** Claims outside the line come last. */

@@ -7,7 +7,7 @@ import { addQuantities, isMetered, meteredIn, quantityOf } from "../../resources
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { holdsResources } from "../facts/task.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -53,7 +53,7 @@ export function quotaObstacle(
   // Endless tasks that are being preempted end after all.
   const ending: Promised = new Map();
   for (const task of state.index.victims())
-    if (task.terms?.endless && holdsResources(task))
+    if (isEndless(state.tables, task) && holdsResources(task))
       promise(ending, task.role, meteredIn(task.resources));
   for (const [kind, wanted] of Object.entries(metered)) {
     const takenBy = (top: string): number =>

@@ -1,5 +1,6 @@
 /** A task's executor, resources, and state as its framework sees it (semantics.md#states). */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { AgentId, ExecutorId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -52,4 +53,12 @@ export function holderOf(table: string, row: Row | undefined): Holder | undefine
   const isLiveTask = table === "task" && row !== undefined && holdsResources(row as TaskRow);
   const holds = isLiveTask || table === "offer" || table === "executor";
   return holds ? (row as Holder | undefined) : undefined;
+}
+
+/** A service's task lacks the term if an earlier release launched it, or a restore lost its row. */
+export function isEndless(
+  { framework }: Pick<Tables, "framework">,
+  { terms, frameworkId }: Pick<TaskRow, "terms" | "frameworkId">,
+): boolean {
+  return terms?.endless ?? builtInOfPrincipal(framework.get(frameworkId)?.principal) === "services";
 }

@@ -101,7 +101,7 @@ export class ClaimView {
       const { id, name, frameworkId, role, agentId, user, author } = row;
       const framework = this.#framework(frameworkId);
       if (this.#sees && !seesTask(this.#sees, { framework, user, author })) continue;
-      const endMs = Math.min(endMsOf(row), row.preemption?.endsMs ?? UNKNOWN);
+      const endMs = Math.min(endMsOf(this.#state, row), row.preemption?.endsMs ?? UNKNOWN);
       tasks.push({
         ...{ id, name: shortText(name), framework_id: frameworkId, role },
         hostname: this.#hostname(agentId),
