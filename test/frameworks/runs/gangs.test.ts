@@ -204,6 +204,7 @@ test("invalid gangs are rejected", async () => {
     [{ gang: { perAgent: 0 } }, "perAgent"],
     [{ command: [], image: "mpi", gang: { launcher: true } }, "required with 'gang.launcher'"],
     [{ instances: 20, files: [file] }, "A gang must not exceed 16"],
+    [{ instances: 1_000 }, /RIMROCK_MEMBER_ADDRESSES.*at most 590 members/],
   ] as const)
     await expect(api.create({ ...GANG, ...fields })).rejects.toThrow(message);
 });

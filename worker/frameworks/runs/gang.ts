@@ -12,6 +12,8 @@ import { LAUNCHER_ABILITIES, withLauncher } from "./launcher.ts";
 
 /** All members are launched in one step, each with its own copy of the definition. */
 const LAUNCH_BYTES = 16 * 1024 ** 2;
+/** One entry of RIMROCK_MEMBER_ADDRESSES, with an IPv6 address: the agents are not yet known. */
+const ADDRESS_BYTES = 48;
 
 export function* gangProblems(definition: RunDefinition): Problems {
   const { gang, each, instances = 1 } = definition;
@@ -21,11 +23,15 @@ export function* gangProblems(definition: RunDefinition): Problems {
   else if (gang.launcher && definition.command.length === 0)
     yield ["/command", "is required with 'gang.launcher'"];
   const bytes = utf8Length(JSON.stringify({ ...definition, each: undefined }));
-  if (bytes * instances <= LAUNCH_BYTES) return;
-  const copies = `${formatNumber(instances)} members with ${formatBytes(bytes)} of settings and files each`;
+  // The largest n with n * (bytes + n * ADDRESS_BYTES) <= LAUNCH_BYTES.
+  const root = Math.sqrt(bytes ** 2 + 4 * ADDRESS_BYTES * LAUNCH_BYTES);
+  const most = Math.floor((root - bytes) / (2 * ADDRESS_BYTES));
+  if (instances <= most) return;
+  const addresses = formatBytes(instances * ADDRESS_BYTES);
+  const copies = `${formatNumber(instances)} members with ${formatBytes(bytes)} of settings and files and up to ${addresses} of RIMROCK_MEMBER_ADDRESSES each`;
   yield [
     "",
-    `A gang must not exceed ${formatBytes(LAUNCH_BYTES)} in total, but this one has ${copies}. Put large files into an image or a volume`,
+    `A gang must not exceed ${formatBytes(LAUNCH_BYTES)} in total, but this one has ${copies}. Use at most ${formatNumber(most)} members, or put large files into an image or a volume`,
   ];
 }
 
