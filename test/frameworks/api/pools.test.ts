@@ -210,3 +210,27 @@ test("a demand command runs only in a service that its author was allowed to exe
   await it.deploy(worker(DEMAND));
   expect(it.boss().gauges).toHaveLength(1);
 });
+
+test("a demand command stops when its author's access is revoked", async () => {
+  const it = await open({}, { secure: true });
+  const { cluster } = it;
+  const grant = { kind: "framework", principal: "team", roles: ["team"] } as const;
+  const token = await cluster.token(grant);
+  const pool = app("/mine", { rimrock: { pool: { max: 1, demand: { from: "/own", cmd: "id" } } } });
+  await cluster.request("POST", "/services", [app("/own"), pool], { token });
+  await cluster.advance(200_000);
+  const own = cluster.tasks().find(({ info }) => info.name === "own");
+  const warnings = async () => (await it.services.get("/mine")).warnings?.join() ?? "";
+  expect(own?.gauges).toHaveLength(1);
+  const { id } = cluster.plane.state.tables.credential.rows().find((r) => r.principal === "team");
+  expect(await it.start(`token revoke ${id}`).end()).toMatchObject({ code: 0 });
+  cluster.restartFramework();
+  await cluster.advance(61_000);
+  expect(own?.gauges).toEqual([]);
+  await cluster.advance(200_000);
+  expect(await warnings()).toContain("saved by 'team', who no longer has access");
+  await cluster.token(grant);
+  await cluster.advance(61_000);
+  expect(own?.gauges).toHaveLength(1);
+  expect(await warnings()).not.toContain("no longer");
+});

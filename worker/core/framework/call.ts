@@ -15,6 +15,7 @@
 
 import { isGranted } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
+import { decodeExecRights } from "../../protocol/exec-rights.ts";
 import type { ExecutorId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok, type Result } from "../../std/result.ts";
@@ -29,6 +30,7 @@ import { kill } from "../task/kill.ts";
 import { reconcile } from "../task/reconcile.ts";
 import { acknowledge } from "../task/update.ts";
 import { isImpostor } from "./built-in.ts";
+import { answerExecRights } from "./exec-rights.ts";
 import { accept, decline, revive, suppress } from "./offers.ts";
 import { removeFramework } from "./remove.ts";
 import { updateFramework } from "./subscribe.ts";
@@ -148,6 +150,11 @@ export function messageToExecutor(
   framework: FrameworkRow,
   call: scheduler.CallMessage,
 ): void {
+  const asked = turn.authors && decodeExecRights(call.data);
+  if (asked) {
+    answerExecRights(turn, framework, call, asked);
+    return;
+  }
   const agent = turn.state.tables.agent.get(call.agent_id.value);
   countValidity(turn, "framework_to_executor_messages", agent?.connection.state === "CONNECTED");
   if (agent === undefined) return;

@@ -105,8 +105,8 @@ export interface Outcome<K extends Kinds> {
 export type Effect<K extends Kinds> =
   /**
    * A scheduler call; the host adds the framework's id. For an ACCEPT, `authors` has an entry for
-   * each operation, and for a REQUEST one for each claim. A task that its author may no longer run
-   * ends as TASK_ERROR.
+   * each operation, and for a REQUEST one for each claim (for a MESSAGE, see `exec-rights.ts`). A
+   * task that its author may no longer run ends as TASK_ERROR.
    */
   | { readonly type: "CALL"; readonly call: scheduler.Call; readonly authors?: readonly Author[] }
   | { readonly type: "NOTIFY"; readonly notice: K["notice"] }

@@ -31,7 +31,8 @@ export function* gangProblems(definition: RunDefinition): Problems {
   const copies = `${formatNumber(instances)} members with ${formatBytes(bytes)} of settings and files and up to ${addresses} of RIMROCK_MEMBER_ADDRESSES each`;
   yield [
     "",
-    `A gang must not exceed ${formatBytes(LAUNCH_BYTES)} in total, but this one has ${copies}. Use at most ${formatNumber(most)} members, or put large files into an image or a volume`,
+    `A gang must not exceed ${formatBytes(LAUNCH_BYTES)} in total, but this one has ${copies}. ` +
+      `Use at most ${formatNumber(most)} members, or put large files into an image or a volume`,
   ];
 }
 

@@ -12,6 +12,7 @@ import { executeAudited } from "./audit.ts";
 import { pendingServices } from "./claims.ts";
 import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
+import { hearRights } from "./demand-rights.ts";
 import { newStop, putInstance } from "./instances.ts";
 import {
   answerForVacated,
@@ -102,6 +103,10 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       break;
     case "MESSAGE": {
       const [agentId, executorId] = [event.agent_id.value, event.executor_id.value];
+      if (agentId === "") {
+        hearRights(turn, executorId, event.data);
+        break;
+      }
       notify(turn, [{ role: ANY_ROLE }], {
         type: "MESSAGE",
         agentId,

@@ -9,10 +9,11 @@ import { encodeUtf8 } from "../../../protocol/wire/utf8.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { textHash } from "../../../std/text-hash.ts";
 import { busyGauge, cpuGauge } from "../model/pool.ts";
+import { allowedGauges, askRights } from "./demand-rights.ts";
 import type { Fleet } from "./fleet.ts";
 import { putInstance } from "./instances.ts";
 import { measuredDemand, measuringInstance, poolsFedBy, sourceProblem } from "./pool-readings.ts";
-import type { InstanceRow, Task } from "./rows.ts";
+import type { DemandSource, InstanceRow, Task } from "./rows.ts";
 import { isInformed } from "./scale.ts";
 import type { Turn } from "./turn.ts";
 
@@ -27,12 +28,11 @@ export function setGauges(turn: Turn, fleet: Fleet): void {
     target.pool !== undefined || state.index.poolsOfSource.has(target.id) || all.some(hasGauges);
   if (!isConcerned) return;
   const measuring = measuringInstance(all);
-  const demands: Gauge[] = [];
+  const demands: DemandSource[] = [];
   for (const { id: poolId, pool } of poolsFedBy(state, target.id)) {
     const source = pool?.source;
     if (source === undefined) continue;
-    if (measuring && !sourceProblem(state, measuring, { poolId, source }))
-      demands.push(source.gauge);
+    if (measuring && !sourceProblem(state, measuring, { poolId, source })) demands.push(source);
     if (!isSameJson(pool?.measured, measuredDemand(state, poolId, source))) turn.dirty.add(poolId);
   }
   if (!isInformed(state)) return;
@@ -40,24 +40,29 @@ export function setGauges(turn: Turn, fleet: Fleet): void {
   for (const instance of all) {
     const { launch } = instance;
     if (launch === undefined || launch.stop || instance.lostSinceMs !== undefined) continue;
-    const ofFirst = [busy, cpu, instance === measuring ? demands : []].flat();
-    const tasks = launch.tasks.map((task, index) =>
-      request(turn, instance, task, index === 0 ? ofFirst : [cpu].flat()),
-    );
+    const sources = instance === measuring ? demands : [];
+    const tasks = launch.tasks.map((task, index) => {
+      if (index > 0) return request(turn, instance, task, [cpu].flat());
+      const gauges = [busy, cpu, allowedGauges(task, sources)].flat();
+      return request(turn, instance, askRights(turn, instance, task, sources), gauges);
+    });
     if (tasks.some((task, index) => task !== launch.tasks[index]))
       putInstance(turn, { ...instance, launch: { ...launch, tasks } });
   }
 }
 
-/** When the unconfirmed requests are repeated. */
+/** When the unconfirmed requests are repeated, and rights are checked again. */
 export function gaugeTimesOf({ all }: Fleet): readonly number[] {
   return all
     .filter(hasGauges)
-    .flatMap(({ launch }) => launch?.tasks.flatMap((it) => it.gaugeRequest?.dueMs ?? []) ?? []);
+    .flatMap(({ launch }) => launch?.tasks ?? [])
+    .flatMap(({ gaugeRequest, rights }) => [gaugeRequest, rights].flatMap((it) => it?.dueMs ?? []));
 }
 
 function hasGauges({ launch }: InstanceRow): boolean {
-  return launch?.tasks.some((it) => it.gaugeRequest || it.gauges?.readings.length) === true;
+  return (
+    launch?.tasks.some((it) => it.gaugeRequest || it.rights || it.gauges?.readings.length) === true
+  );
 }
 
 /** Returns `task` itself if there is nothing to do. */

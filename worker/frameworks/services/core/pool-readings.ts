@@ -55,6 +55,8 @@ export function measuredDemand(state: State, poolId: string, source: DemandSourc
   const [task] = instance.launch?.tasks ?? [];
   const problem = sourceProblem(state, instance, { poolId, source });
   if (problem !== undefined) return { problem };
+  const denial = task?.rights?.answers.find(({ name }) => name === source.gauge.name)?.denial;
+  if (denial !== undefined) return { problem: denial };
   const reading = readingOf(task, source.gauge);
   if (reading?.value !== undefined) return { value: reading.value };
   return { problem: reading ? reading.failure : unansweredText(instance) };

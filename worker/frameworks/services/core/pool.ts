@@ -124,9 +124,11 @@ export function cpuUseOf({ definition, active }: Fleet): { cpus: number; instanc
   return { cpus: used.reduce((sum, each) => sum + each, 0), instances: used.length };
 }
 
-function sourceOf({ spec, demandGrant: grant }: Definition): DemandSource | undefined {
+function sourceOf({ spec, author, demandGrant: grant }: Definition): DemandSource | undefined {
   const [id, gauge] = [sourceIdOf(spec), demandGauge(spec)];
-  return id === undefined || gauge === undefined ? undefined : { id, gauge, grant };
+  return id === undefined || gauge === undefined
+    ? undefined
+    : { id, gauge, grant, author, role: spec.role };
 }
 
 /** The larger of what demand and CPU use ask for. An unknown demand asks for the present count. */

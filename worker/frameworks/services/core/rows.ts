@@ -1,5 +1,6 @@
 /** What the services framework stores. Every row is plain JSON. */
 
+import type { ExecRight } from "../../../protocol/exec-rights.ts";
 import type { Gauge, GaugeReading, ReadinessResult } from "../../../protocol/rimrock/checks.ts";
 import type { Group } from "../../../protocol/services/group.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
@@ -112,6 +113,9 @@ export interface DemandSource {
   readonly id: string;
   readonly gauge: Gauge;
   readonly grant: Owned | undefined;
+  /** Of the pool. */
+  readonly author: Author;
+  readonly role: string;
 }
 
 export interface Demand {
@@ -266,6 +270,10 @@ export interface Task {
   readonly check?: mesos.CheckStatusInfo | undefined;
   /** As last reported before its launch was stopped. `number` counts the agent's reports. */
   readonly gauges?: { readonly number: number; readonly readings: readonly Reading[] } | undefined;
+  /** What the master last said about its demand commands: see `demand-rights.ts`. */
+  readonly rights?:
+    | { readonly digest: number; readonly dueMs: number; readonly answers: readonly ExecRight[] }
+    | undefined;
   /** The gauges that its agent has yet to confirm. */
   readonly gaugeRequest?:
     | { readonly digest: number; readonly tries: number; readonly dueMs: number }
