@@ -191,6 +191,20 @@ test("a unit goes whole", () => {
   expect(cluster.kills()).toEqual(["t1:30", "t2:30"]);
 });
 
+test("a unit does not reach into another role", () => {
+  const cluster = new Cluster([{ cpus: 4, terms: { unit: "u" } }]);
+  cluster.say("suppress prod");
+  cluster.say("framework batch --roles=batch,safe");
+  cluster.say("suppress batch batch");
+  cluster.say("agent a2 cpus=1");
+  cluster.launch(cluster.offers("batch")[0], [{ cpus: 1, terms: { unit: "u" } }]);
+  expect(cluster.tasks().map(({ role }) => role)).toEqual(["batch", "safe"]);
+  cluster.say("revive prod");
+  cluster.lend("prod", 4);
+  cluster.claim("prod");
+  expect(cluster.kills()).toEqual(["t1:30"]);
+});
+
 function budgeted(keep: number): Cluster {
   const member = { cpus: 4, terms: { budget: "db" } };
   const cluster = new Cluster([member], [member]);

@@ -76,9 +76,9 @@ export function rankOfRole(state: MasterState, role: string): number {
   return priorityAt(state, parts, 0) * 2 ** 22 + priorityAt(state, parts, 1);
 }
 
-/** Equal for the tasks that are preempted together. */
-export function unitOf({ frameworkId, terms, group, run, seq }: TaskRow): string | number {
-  if (terms?.unit !== undefined) return `${frameworkId}/${terms.unit}`;
+/** Equal for the tasks that are preempted together. Another role's task must not shield them. */
+export function unitOf({ frameworkId, role, terms, group, run, seq }: TaskRow): string | number {
+  if (terms?.unit !== undefined) return `${frameworkId} ${role} ${terms.unit}`;
   return group ? `${frameworkId}/${run}/` : seq;
 }
 
