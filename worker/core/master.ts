@@ -35,7 +35,7 @@ import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
 import { rimrockChange } from "./operator/rimrock/changes.ts";
-import { endNotice } from "./preemption/notices.ts";
+import { endExecutorNotice, endNotice } from "./preemption/notices.ts";
 import {
   auditAgentCall,
   auditCommands,
@@ -222,6 +222,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   offer: offerTimedOut,
   plan: planDue,
   task: endNotice,
+  executor: endExecutorNotice,
   operation: resendStatus,
   inverseAnswer: inverseFilterEnded,
   relayWatch: relaySilent,

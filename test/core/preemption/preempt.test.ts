@@ -163,24 +163,84 @@ test.each<[string, (cluster: Cluster) => string]>([
   expect([cluster.victims(), cluster.kills()]).toEqual([[], []]);
 });
 
-test("a custom executor that ignores the kill is shut down after the notice", () => {
+const cpus = (value: number) => [{ name: "cpus", type: "SCALAR", scalar: { value } }];
+
+/** "batch" has borrowed the only agent, and spends its offer on the operation. */
+function borrowed(operation: object, lent = 4): Cluster & { readonly answer: string } {
   const cluster = new Cluster();
   cluster.say("suppress prod");
+  cluster.lend("prod", lent);
   cluster.say("agent a1 cpus=4");
-  const cpus = (value: number) => [{ name: "cpus", type: "SCALAR", scalar: { value } }];
-  const executor = { executor_id: { value: "e" }, command: { value: "x" }, resources: cpus(1) };
-  const task = { name: "t", task_id: { value: "t" }, agent_id: { value: "$a1" }, executor };
-  const operations = [
-    { type: "LAUNCH", launch: { task_infos: [{ ...task, resources: cpus(3) }] } },
-  ];
-  const accept = { offer_ids: [{ value: cluster.offers("batch")[0]?.id }], operations };
-  cluster.say(`scheduler batch ${JSON.stringify({ type: "ACCEPT", accept })}`);
+  const accept = {
+    offer_ids: [{ value: cluster.offers("batch")[0]?.id }],
+    operations: [operation],
+  };
+  const answer = cluster.say(`scheduler batch ${JSON.stringify({ type: "ACCEPT", accept })}`);
   cluster.say("revive prod");
-  cluster.lend("prod", 4);
+  return Object.assign(cluster, { answer });
+}
+
+/** The tasks share the executor "e". */
+function withExecutor(size: number, tasks: Record<string, number>, more = {}): Cluster {
+  const executor = { executor_id: { value: "e" }, command: { value: "x" }, resources: cpus(size) };
+  const task_infos = Object.entries(tasks).map(([name, each]) => ({
+    name,
+    task_id: { value: name },
+    agent_id: { value: "$a1" },
+    executor,
+    resources: cpus(each),
+    ...more,
+  }));
+  return borrowed({ type: "LAUNCH", launch: { task_infos } });
+}
+
+test("a custom executor that ignores the kill is shut down after the notice", () => {
+  const cluster = withExecutor(1, { t: 3 });
   cluster.claim("prod", { resources: { cpus: 3 } });
   expect(cluster.kills()).toEqual(["t:30"]);
   expect(cluster.say("tick 34s")).not.toContain("SHUTDOWN_EXECUTOR");
   expect(cluster.say("tick 1s")).toContain("SHUTDOWN_EXECUTOR");
+});
+
+test.each([
+  ["tiny tasks", {}],
+  ["tiny tasks that end within the notice", { max_completion_time: { nanoseconds: 5e9 } }],
+])("a large custom executor goes with its %s", (_, more) => {
+  const cluster = withExecutor(3.8, { t: 0.1, u: 0.1 }, more);
+  cluster.claim("prod", { resources: { cpus: 2 } });
+  expect(cluster.kills()).toEqual(["t:30", "u:30"]);
+  cluster.endVictims();
+  expect(cluster.say("tick 29s")).not.toContain("SHUTDOWN_EXECUTOR");
+  expect(cluster.say("tick 1s")).toContain("SHUTDOWN_EXECUTOR");
+});
+
+test("a custom executor without tasks is shut down after the notice, despite a restart", () => {
+  const cluster = withExecutor(3.9, { t: 0.1 });
+  cluster.finish(cluster.tasks()[0]);
+  cluster.claim("prod");
+  expect(cluster.say("tick 10s")).not.toContain("SHUTDOWN_EXECUTOR");
+  cluster.say("evict");
+  cluster.subscribe("prod");
+  cluster.say("tick 20s");
+  const commands = cluster.host.state.tables.command.rows().map(({ command }) => command.type);
+  expect(commands.filter((it) => it === "SHUTDOWN_EXECUTOR")).toHaveLength(1);
+  cluster.say("exited a1 batch e");
+  cluster.say("tick 1s");
+  expect(cluster.delivered("prod").map(cpusIn)).toEqual([4]);
+});
+
+test.each([
+  [1, true],
+  [2, false],
+])("a borrower reserves only what is not lent: %i of 4 cpus, with 3 lent", (amount, isAllowed) => {
+  const resources = [{ ...cpus(amount)[0], reservations: [{ type: "DYNAMIC", role: "batch" }] }];
+  const cluster = borrowed({ type: "RESERVE", id: { value: "r" }, reserve: { resources } }, 3);
+  const total = cluster.host.state.tables.agent.rows()[0]?.total;
+  expect(
+    total?.some(({ reservations }) => reservations.length > 0),
+    cluster.answer,
+  ).toBe(isAllowed);
+  expect(cluster.answer.includes("OPERATION_ERROR")).toBe(!isAllowed);
 });
 
 test("a unit goes whole", () => {

@@ -99,6 +99,11 @@ export class Allocation implements Allocator {
     return quota;
   }
 
+  reservableBy(role: string, kind: string): number {
+    const quota = this.quota();
+    return quota?.reservableBy(role, quota.kinds.numberOf(kind)) ?? Number.POSITIVE_INFINITY;
+  }
+
   /** What the connected agents have. */
   get total(): Quantities {
     return this.#total;

@@ -196,6 +196,12 @@ export class QuotaLedger {
     return this.#freeBeyond(kind, this.headroomOf(kind) - covered) + freed.thousandths;
   }
 
+  /** How much the role can reserve without keeping what another role has lent. */
+  reservableBy(role: string, kind: number): number {
+    if (!this.#borrows(role) || !this.#lent[kind]) return UNLIMITED;
+    return this.unmetOf(topRole(role), kind) + Math.max(0, this.surplusOf(kind));
+  }
+
   /** Whether `role` may use the headroom of the top-level role `lender`. */
   lendsTo(lender: string, role: string): boolean {
     return this.#accounts.get(lender)?.lends === true && this.#borrows(role);

@@ -9,17 +9,22 @@ import { allocationOf } from "../allocator/allocation.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { healthyMembers } from "../preemption/budgets.ts";
+import { executorsOf, leavingIn, unitsIn } from "../preemption/units.ts";
 import type { Unit } from "../preemption/victims.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
-import type { AgentRow, TaskRow } from "../state/rows.ts";
+import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { executorKey } from "../state/tables.ts";
 import { isWithinGuarantee } from "./line.ts";
 import { type Fitter, occupantsOf } from "./openings.ts";
 
-export interface Candidate extends Unit {
+/** What is preempted together. An executor without tasks has no members. */
+export interface Members {
+  readonly role: string;
   readonly members: readonly TaskRow[];
+  readonly executors: readonly ExecutorRow[];
 }
+
+export interface Candidate extends Unit, Members {}
 
 /** What the planner's steps cost for each task that it passes, and for each that it weighs. */
 const PASSED_WORK = 1;
@@ -76,69 +81,62 @@ export function rankOfRole(state: MasterState, role: string): number {
   return priorityAt(state, parts, 0) * 2 ** 22 + priorityAt(state, parts, 1);
 }
 
-/** Equal for the tasks that are preempted together. Another role's task must not shield them. */
-export function unitOf({ frameworkId, role, terms, group, run, seq }: TaskRow): string | number {
-  if (terms?.unit !== undefined) return `${frameworkId} ${role} ${terms.unit}`;
-  return group ? `${frameworkId}/${run}/` : seq;
+/** An executor that has a notice of its own counts as room already. */
+export function membersOf(state: MasterState, members: readonly TaskRow[]): Members {
+  const executors = executorsOf(state, members).filter(({ preemption }) => !preemption);
+  return { role: members[0]?.role ?? "", members, executors };
 }
 
 /** By agent, the units that may be taken whole and have no notice yet. It reads every task. */
 export function unitsByAgent(
   state: MasterState,
   entitlement: Entitlement,
-): ReadonlyMap<AgentId, readonly (readonly TaskRow[])[]> {
-  const mayGo = (task: TaskRow): boolean =>
-    entitlement.noticeOf(task.role) !== undefined && !task.preemption && !task.killedBy;
-  const byAgent = new Map<AgentId, TaskRow[][]>();
-  const add = (agentId: AgentId, members: TaskRow[]): void => {
-    const known = byAgent.get(agentId);
-    if (known) known.push(members);
-    else byAgent.set(agentId, [members]);
-  };
-  const larger = new Map<string, TaskRow[]>();
-  for (const task of state.tables.task.values()) {
-    if (!holdsResources(task)) continue;
-    const unit = unitOf(task);
-    if (typeof unit === "number") {
-      if (mayGo(task)) add(task.agentId, [task]);
-    } else if (!larger.get(unit)?.push(task)) larger.set(unit, [task]);
+): ReadonlyMap<AgentId, readonly Members[]> {
+  const { task: allTasks, executor: allExecutors } = state.tables;
+  const isBeaten = ({ role }: TaskRow | ExecutorRow) => entitlement.noticeOf(role) !== undefined;
+  const tasks = allTasks.rows().filter((task) => holdsResources(task) && isBeaten(task));
+  const units = unitsIn(tasks)
+    .filter((members) => members.every(({ preemption, killedBy }) => !preemption && !killedBy))
+    .map((members) => membersOf(state, members));
+  const busy = new Set(executorsOf(state, tasks));
+  for (const executor of allExecutors.values()) {
+    if (isBeaten(executor) && !executor.preemption && !busy.has(executor))
+      units.push({ role: executor.role, members: [], executors: [executor] });
   }
-  for (const members of larger.values()) {
-    if (!members.every(mayGo)) continue;
-    for (const agentId of new Set(members.map((task) => task.agentId))) add(agentId, members);
+  const byAgent = new Map<AgentId, Members[]>();
+  for (const unit of units) {
+    for (const id of new Set([...unit.members, ...unit.executors].map(({ agentId }) => agentId)))
+      if (!byAgent.get(id)?.push(unit)) byAgent.set(id, [unit]);
   }
-  state.claims.work -= PASSED_WORK * state.tables.task.size;
+  state.claims.work -= PASSED_WORK * (allTasks.size + allExecutors.size);
   return byAgent;
 }
 
+/** What reaches its time limit by `atMs` frees nothing, since it counts as room already. */
 export function candidateOf(
   { state, nowMs }: { readonly state: MasterState; readonly nowMs: number },
   fitter: Fitter,
-  members: readonly TaskRow[],
+  { unit, atMs }: { readonly unit: Members; readonly atMs: number },
 ): Candidate {
+  const { members, executors } = unit;
   const frees = new Map<string, Quantities>();
   const consumes = new Map<string, Quantities>();
+  const lasting = members.filter(({ terms }) => (terms?.endsMs ?? Infinity) > atMs);
   // A group's executor exits with it.
-  const executors = members.flatMap(({ agentId, frameworkId, id, group }) =>
-    group?.taskIds.find((each) => members.some((task) => task.id === each)) === id
-      ? (state.tables.executor.get(executorKey(agentId, frameworkId, group.executorId)) ?? [])
-      : [],
-  );
-  for (const { agentId, role, resources } of [...members, ...new Set(executors)]) {
+  const isOver = lasting.length === 0 && members.length > 0 && members.every(({ group }) => group);
+  for (const { agentId, role, resources } of isOver ? [] : [...lasting, ...executors]) {
     const agent = state.tables.agent.get(agentId);
     const usable = quantitiesOf(agent ? common(resources, fitter.usableOf(agent)) : []);
     frees.set(agentId, addQuantities(frees.get(agentId) ?? {}, usable));
     const top = topRole(role);
     consumes.set(top, addQuantities(consumes.get(top) ?? {}, meteredIn(resources)));
   }
-  state.claims.work -= WEIGHED_WORK * members.length;
+  const tasks = Math.max(1, members.length);
+  state.claims.work -= WEIGHED_WORK * tasks;
   return {
-    members,
-    priority: members.reduce(
-      (most, { role }) => Math.max(most, rankOfRole(state, role)),
-      -Infinity,
-    ),
-    tasks: members.length,
+    ...unit,
+    priority: rankOfRole(state, unit.role),
+    tasks,
     lost: members.reduce((sum, task) => sum + lostBy(task, nowMs), 0),
     frees,
     disrupts: healthyMembers(state, members),
@@ -179,7 +177,7 @@ export function excessOf(state: MasterState): ReadonlyMap<string, Quantities> {
     ]);
     if (amounts.length > 0) excess.set(name, Object.fromEntries(amounts));
   }
-  for (const task of state.index.victims().filter(holdsResources)) {
+  for (const task of leavingIn(state)) {
     const amounts = excess.get(topRole(task.role)) ?? {};
     for (const kind of Object.keys(amounts))
       amounts[kind] = quantityOf(amounts, kind) - quantityOf(meteredIn(task.resources), kind);
@@ -194,13 +192,13 @@ export function excessOf(state: MasterState): ReadonlyMap<string, Quantities> {
 export function isCoveredByQuota(
   state: MasterState,
   claim: ClaimRow,
-  { count, victims }: { readonly count: number; readonly victims: readonly TaskRow[] },
+  { count, victims }: { readonly count: number; readonly victims: readonly Members[] },
 ): boolean {
   const allocation = allocationOf(state);
   const quota = allocation.quota();
   if (quota === undefined) return true;
   const top = topRole(claim.role);
-  const gone = [...victims, ...state.index.victims().filter(holdsResources)];
+  const gone = [...victims.flatMap((it) => [...it.members, ...it.executors]), ...leavingIn(state)];
   const limits = state.tables.role.get(top)?.quota?.limits ?? {};
   return Object.entries(claim.resources).every(([kind, each]) => {
     const sum = (rows: Iterable<Pick<TaskRow, "resources">>): number => {

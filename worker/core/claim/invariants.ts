@@ -7,12 +7,12 @@ import type { Resources } from "../../resources/resource.ts";
 import { isInService } from "../facts/agent.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
+import { unitsIn } from "../preemption/units.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
-import { unitOf } from "./candidates.ts";
 import { rankOf, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { HOLDING_MAX } from "./slots.ts";
@@ -46,6 +46,7 @@ function* checkVictims(state: MasterState): Faults {
   if (victims.length !== index.victimKeys.size)
     yield { invariant: 7, fact: "the index does not list the victims" };
   const isReviewed = claims.preemptDueMs === undefined && !claims.hasWork;
+  const units = unitsIn(victims);
   for (const task of victims) {
     const { id, role, preemption } = task;
     if (preemption?.stage !== "NOTIFIED") continue;
@@ -56,7 +57,7 @@ function* checkVictims(state: MasterState): Faults {
       continue;
     }
     if (!isReviewed) continue;
-    const unit = victims.filter((other) => unitOf(other) === unitOf(task));
+    const unit = units.find((members) => members.includes(task)) ?? [];
     const isHeld = index
       .holdsOfClaim(key)
       .some((hold) => unit.some((it) => it.agentId === hold.agentId));

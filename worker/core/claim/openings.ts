@@ -52,16 +52,18 @@ export function occupantsOf(state: MasterState, agentId: AgentId): Occupant[] {
   return occupants.sort((a, b) => (a.endMs === b.endMs ? 0 : a.endMs < b.endMs ? 1 : -1));
 }
 
-/** An executor is expected to exit with its last task. */
+/** A group's executor exits with its last task. Any other may stay, unless it is preempted. */
 function executorEndMs(
   state: MasterState,
-  { frameworkId, id }: ExecutorRow,
+  executor: ExecutorRow,
   tasks: readonly TaskRow[],
 ): number {
+  const { frameworkId, id, role, preemption } = executor;
   const own = tasks.filter((task) => task.frameworkId === frameworkId && task.executorId === id);
-  return own.length === 0
-    ? UNKNOWN
-    : own.reduce((ms, task) => Math.max(ms, endMsOf(state, task)), 0);
+  const exits = own.length > 0 && own.every(({ group }) => group);
+  const lastMs = own.reduce((ms, task) => Math.max(ms, endMsOf(state, task)), exits ? 0 : UNKNOWN);
+  const notice = preemption ?? own.find((it) => it.preemption && it.role === role)?.preemption;
+  return Math.min(lastMs, notice?.endsMs ?? lastMs);
 }
 
 /** Claims outside the line come last. */

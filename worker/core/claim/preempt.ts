@@ -12,11 +12,18 @@ import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
 import { noticeOf } from "../facts/role.ts";
 import { spareOf } from "../preemption/budgets.ts";
-import { announce, markVictim, repeatNotices, withdrawNotice } from "../preemption/notices.ts";
+import {
+  announce,
+  markExecutor,
+  markVictim,
+  repeatNotices,
+  withdrawNotice,
+} from "../preemption/notices.ts";
+import { unitsIn } from "../preemption/units.ts";
 import { type Choice, chooseVictims } from "../preemption/victims.ts";
 import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
-import type { FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -26,9 +33,9 @@ import {
   Entitlement,
   excessOf,
   isCoveredByQuota,
+  membersOf,
   rankOfRole,
   roomBy,
-  unitOf,
   unitsByAgent,
 } from "./candidates.ts";
 import { Fitter } from "./openings.ts";
@@ -57,7 +64,7 @@ export function notePreemption({ state }: Turn, { table, key, before, after }: C
     (table === "hold" && differs(({ instances }: HoldRow) => instances)) ||
     (table === "plan" &&
       differs((it: PlanRow) => `${it.obstacle?.type} ${it.pausedMs} ${it.resumesMs}`)) ||
-    ["claim", "budget", "agent", "framework"].includes(table);
+    ["claim", "budget", "agent", "framework", "executor"].includes(table);
   const pauseMs = Math.max(REVIEW_MS, tables.task.size / REVIEWED_TASKS_PER_MS);
   if (matters) reviewAt(claims, Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
 }
@@ -170,19 +177,26 @@ function mark(
     narrow(state, claim, count);
     return [];
   }
-  if (victims.length > 0 && !isCoveredByQuota(state, claim, { count, victims })) return [];
-  for (const { members } of choice.victims) {
-    const noticeMs = members.reduce(
-      (ms, it) => Math.max(ms, entitlement.noticeOf(it.role) ?? 0),
-      0,
-    );
+  const isFree = choice.victims.length === 0;
+  if (!isFree && !isCoveredByQuota(state, claim, { count, victims: choice.victims })) return [];
+  const idle: ExecutorRow[] = [];
+  for (const { role, members, executors } of choice.victims) {
+    const endsMs = nowMs + (entitlement.noticeOf(role) ?? 0);
     for (const task of members)
-      markVictim(turn, task, { claim, ground: entitlement.ground, endsMs: nowMs + noticeMs });
+      markVictim(turn, task, { claim, ground: entitlement.ground, endsMs });
+    for (const executor of members.length === 0 ? executors : []) {
+      markExecutor(turn, executor, endsMs);
+      idle.push(executor);
+    }
   }
   const places = [...choice.places.keys()].flatMap((id) => state.tables.agent.get(id)?.id ?? []);
   const held = new Set(state.index.holdsOfClaim(fitter.key).map(({ agentId }) => agentId));
-  const isPlanned = victims.length === 0 && places.every((id) => held.has(id));
+  const isPlanned = isFree && places.every((id) => held.has(id));
   if (!isPlanned) placeClaim(turn, claim, { agentIds: places, aim: "SOONEST" });
+  const holding = new Set(state.index.holdsOfClaim(fitter.key).map(({ agentId }) => agentId));
+  // These rows are from before the notice.
+  for (const executor of idle)
+    if (!holding.has(executor.agentId)) state.tables.executor.put(executor);
   return victims;
 }
 
@@ -212,17 +226,17 @@ function choose(
   if (units.size === 0 && claim.asked === undefined) return undefined;
   // Tasks that end by themselves within the shortest notice need none.
   let noticeMs = units.size === 0 ? 0 : Infinity;
-  for (const [task] of units)
-    noticeMs = Math.min(noticeMs, entitlement.noticeOf(task?.role ?? "") ?? 0);
-  const atMs = Math.max(nowMs + noticeMs, lastEndOf(known));
+  for (const { role } of units) noticeMs = Math.min(noticeMs, entitlement.noticeOf(role) ?? 0);
+  const executors = holds.flatMap((id) => state.index.executorsOfAgent(id));
+  const atMs = Math.max(nowMs + noticeMs, lastEndOf([...known, ...executors]));
   const room = new Map<string, Quantities>();
   for (const id of new Set([...agentIds, ...known.map(({ agentId }) => agentId)])) {
     const agent = state.tables.agent.get(id);
     if (agent && fitter.mayHold(agent, nowMs)) room.set(id, roomBy(state, fitter, { agent, atMs }));
   }
   const candidates = [...units]
-    .filter((members) => members.every(({ terms }) => (terms?.endsMs ?? Infinity) > atMs))
-    .map((members) => candidateOf(turn, fitter, members));
+    .map((unit) => candidateOf(turn, fitter, { unit, atMs }))
+    .filter(({ frees }) => frees.size > 0);
   const spare = spareOf(state, new Set(candidates.flatMap(({ disrupts }) => [...disrupts.keys()])));
   const shortage = {
     shape: claim.resources,
@@ -254,12 +268,12 @@ function likelyAgents(
   const most = neededBy(state, fitter.claim) + SPARE_AGENTS;
   if (byAgent.size <= most) return [...byAgent.keys()];
   const ranks = new Map<string, number>();
-  const rankOf = ({ role }: TaskRow): number =>
+  const rankOf = (role: string): number =>
     ranks.get(role) ?? ranks.set(role, rankOfRole(state, role)).get(role) ?? 0;
   const sorted = Array.from(byAgent, ([id, units]) => {
     let [rank, seq] = [Infinity, 0];
-    for (const [task] of units)
-      if (task) [rank, seq] = [Math.min(rank, rankOf(task)), Math.max(seq, task.seq)];
+    for (const { role, members } of units)
+      [rank, seq] = [Math.min(rank, rankOf(role)), Math.max(seq, members[0]?.seq ?? 0)];
     return { id, units, rank, seq };
   }).sort((a, b) => a.rank - b.rank || b.seq - a.seq);
   const likely: AgentId[] = [];
@@ -267,7 +281,7 @@ function likelyAgents(
     if (likely.length === most) break;
     const agent = state.tables.agent.get(id);
     if (agent === undefined || !fitter.mayHold(agent, nowMs)) continue;
-    const others = new Set(units.flat());
+    const others = new Set(units.flatMap(({ members }) => members));
     const rest = state.index
       .tasksOfAgent(id)
       .filter((task) => !others.has(task) && !task.preemption);
@@ -302,7 +316,7 @@ function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): read
   }
   return unitsIn(victims)
     .filter((members) => members.every(({ preemption }) => preemption?.stage === "NOTIFIED"))
-    .map((members) => candidateOf(turn, fitter, members))
+    .map((members) => candidateOf(turn, fitter, { unit: membersOf(state, members), atMs }))
     .sort((a, b) => b.priority - a.priority || b.lost - a.lost)
     .flatMap(({ members, frees }) => {
       const parts = [...frees].flatMap(([id, freed]) => {
@@ -315,13 +329,6 @@ function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): read
     });
 }
 
-function lastEndOf(victims: readonly TaskRow[]): number {
+function lastEndOf(victims: readonly (TaskRow | ExecutorRow)[]): number {
   return victims.reduce((ms, { preemption }) => Math.max(ms, preemption?.endsMs ?? 0), 0);
-}
-
-function unitsIn(tasks: readonly TaskRow[]): readonly (readonly TaskRow[])[] {
-  const units = new Map<string | number, TaskRow[]>();
-  for (const task of tasks)
-    if (!units.get(unitOf(task))?.push(task)) units.set(unitOf(task), [task]);
-  return [...units.values()];
 }

@@ -6,9 +6,11 @@ import { describeOperationError } from "../../operation/operation-error.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { add, subtract } from "../../resources/algebra.ts";
+import { meteredIn } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { covers } from "../../resources/shared.ts";
 import { formatResources } from "../../resources/text.ts";
+import { formatAmount } from "../../std/readable.ts";
 import { type Pool, rescindOffer } from "../offer/offer.ts";
 import { auditRefusal } from "../state/audit-log.ts";
 import { countOperation } from "../state/counters.ts";
@@ -69,6 +71,8 @@ export function performOperation(
     const [left, needed] = [formatResources(pool.resources), formatResources(consumed)];
     return fail(`The operation needs ${needed}, but the accepted offers have only ${left} left`);
   }
+  const borrowed = type === "RESERVE" && borrowedRefusal(turn, pool.role, consumed);
+  if (borrowed) return fail(borrowed);
   const { holdings } = turn.state.index.usage;
   // Giving something back must work at the limit too. Only a row with an id can stay for long.
   const isExempt = operation.id === undefined && (type === "UNRESERVE" || type === "DESTROY");
@@ -88,6 +92,21 @@ export function performOperation(
   const rest = subtract(pool.resources, consumed);
   const { usableAtOnce } = operations[type];
   return { ...pool, agent, resources: usableAtOnce ? add(rest, converted) : rest };
+}
+
+/** Preemption frees no reservation, so the lender would never get these resources back. */
+function borrowedRefusal({ state }: Turn, role: string, wanted: Resources): string | undefined {
+  for (const [name, amount] of Object.entries(meteredIn(wanted))) {
+    const most = state.allocation.reservableBy(role, name);
+    if (amount <= most) continue;
+    const [asked, left] = [amount, most].map((it) => formatAmount(name, it / 1_000));
+    return (
+      `Role '${role}' cannot reserve borrowed resources: it asked for ${asked} of '${name}', and all ` +
+      `but ${left} is lent from another role's guarantee. Launch without a reservation, or ask an ` +
+      "operator for a guarantee"
+    );
+  }
+  return undefined;
 }
 
 /** An operation without an id is refused silently. */

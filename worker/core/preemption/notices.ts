@@ -16,10 +16,12 @@ import { executorOf, holdsResources } from "../facts/task.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
 import { count } from "../state/counters.ts";
-import type { FrameworkRow, TaskRow } from "../state/rows.ts";
+import { EXECUTOR_PATIENCE_MS } from "../state/index.ts";
+import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { clusterId, type MasterState } from "../state/state.ts";
 import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
 import { enqueueKill } from "../task/kill.ts";
+import { ownExecutorOf } from "./units.ts";
 
 /** Between SIGTERM and SIGKILL, for a task that has outlasted an inverse offer. */
 const LAST_GRACE_MS = 1_000;
@@ -49,7 +51,7 @@ export function announce(turn: Turn, victims: readonly TaskRow[]): void {
       notified.push(task);
       continue;
     }
-    tables.task.put({ ...task, preemption: { ...preemption, stage: killingStage(task) } });
+    tables.task.put({ ...task, preemption: { ...preemption, stage: killingStage(turn, task) } });
     kill(turn, task, noticeMs);
   }
   sendNotices(turn, notified);
@@ -78,33 +80,50 @@ export function endNotice(turn: Turn, task: TaskRow): void {
   const { preemption } = task;
   if (preemption === undefined) return;
   const isKilled = preemption.stage !== "NOTIFIED";
-  const stage = isKilled ? "KILLED" : killingStage(task);
+  const stage = isKilled ? "KILLED" : killingStage(turn, task);
   turn.state.tables.task.put({ ...task, preemption: { ...preemption, stage } });
-  if (isKilled) shutDownExecutor(turn, task);
-  else kill(turn, task, LAST_GRACE_MS);
+  const id = executorOf(task);
+  if (!isKilled) kill(turn, task, LAST_GRACE_MS);
+  else if (id !== undefined) shutDown(turn, { ...task, id });
 }
 
 function kill(turn: Turn, task: TaskRow, graceMs: number): void {
   count(turn, "rimrock/preemptions");
   enqueueKill(turn, task, { grace_period: nanoseconds(graceMs) });
+  const executor = ownExecutorOf(turn.state, task);
+  if (executor && !executor.preemption)
+    markExecutor(turn, executor, defined(task.preemption, "a victim is marked").endsMs);
 }
 
-function killingStage(task: TaskRow): Preemption["stage"] {
-  return executorOf(task) === undefined ? "KILLED" : "LEFT_TO_EXECUTOR";
+function killingStage({ state }: Turn, task: TaskRow): Preemption["stage"] {
+  const isForeign = executorOf(task) !== undefined && ownExecutorOf(state, task) === undefined;
+  return isForeign ? "LEFT_TO_EXECUTOR" : "KILLED";
 }
 
-/** An executor may ignore a kill. It goes too, once all its tasks have outlasted their notice. */
-function shutDownExecutor(turn: Turn, task: TaskRow): void {
+/** An executor may ignore a kill, or outlive its tasks. Like a kill, its notice is final. */
+export function markExecutor({ state }: Turn, executor: ExecutorRow, endsMs: number): void {
+  state.tables.executor.put({ ...executor, preemption: { endsMs, dueMs: endsMs } });
+}
+
+/** The executor's row is due. It gets a little longer to report the end of its tasks. */
+export function endExecutorNotice(turn: Turn, executor: ExecutorRow): void {
   const { index, tables } = turn.state;
-  const { frameworkId, agentId } = task;
-  const [executorId, agent] = [executorOf(task), tables.agent.get(agentId)];
-  const isAwaited = (it: TaskRow): boolean =>
-    it.frameworkId === frameworkId &&
-    executorOf(it) === executorId &&
-    holdsResources(it) &&
-    it.preemption?.stage !== "KILLED";
-  if (!agent || !executorId || index.tasksOfAgent(agentId).some(isAwaited)) return;
-  enqueueCommand(turn, agent, { type: "SHUTDOWN_EXECUTOR", frameworkId, executorId });
+  const { endsMs } = defined(executor.preemption, "only a notice makes an executor due");
+  const dueMs = endsMs + EXECUTOR_PATIENCE_MS;
+  const isAwaited = (task: TaskRow): boolean =>
+    holdsResources(task) && ownExecutorOf(turn.state, task) === executor;
+  const waits = turn.nowMs < dueMs && index.tasksOfAgent(executor.agentId).some(isAwaited);
+  tables.executor.put({ ...executor, preemption: waits ? { endsMs, dueMs } : { endsMs } });
+  if (!waits) shutDown(turn, executor);
+}
+
+function shutDown(
+  turn: Turn,
+  { agentId, frameworkId, id }: Pick<ExecutorRow, "agentId" | "frameworkId" | "id">,
+): void {
+  const agent = turn.state.tables.agent.get(agentId);
+  if (agent)
+    enqueueCommand(turn, agent, { type: "SHUTDOWN_EXECUTOR", frameworkId, executorId: id });
 }
 
 /** Inverse offers end with their stream, so a framework that subscribes again gets them again. */

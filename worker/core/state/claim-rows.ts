@@ -71,7 +71,7 @@ export interface Preemption {
   readonly ground: "GUARANTEE" | "PRIORITY";
   /** The end of the notice. */
   readonly endsMs: number;
-  /** NOTIFIED: the kill is unsent. LEFT_TO_EXECUTOR: it is sent, but an executor may ignore it. */
+  /** NOTIFIED: the kill is unsent. LEFT_TO_EXECUTOR: another role's executor may ignore it. */
   readonly stage: "NOTIFIED" | "LEFT_TO_EXECUTOR" | "KILLED";
 }
 

@@ -28,6 +28,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   stream: (row) => row.heartbeatDueMs ?? row.rescindDueMs,
   offer: (row) => row.timeoutAtMs,
   plan: (row) => least([row.servedMs, row.pausedMs, row.stalledMs, row.resumesMs]),
+  executor: (row) => row.preemption?.dueMs,
   operation: (row) => row.resend?.dueMs,
   inverseAnswer: (row) => row.askAgainMs,
   subscriber: (row) => row.heartbeatDueMs,
@@ -35,7 +36,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
 };
 
 /** How long after its notice a task may live on before its executor is shut down. */
-const EXECUTOR_PATIENCE_MS = 5_000;
+export const EXECUTOR_PATIENCE_MS = 5_000;
 
 function noticeDueMs({ preemption }: TaskRow): number | undefined {
   if (preemption === undefined || preemption.stage === "KILLED") return undefined;

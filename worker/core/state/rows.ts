@@ -251,6 +251,8 @@ export interface ExecutorRow extends Row {
   /** The role its own resources are allocated to. */
   readonly role: string;
   readonly resources: Resources;
+  /** It is shut down after its notice. `dueMs` is absent once the shutdown is sent. */
+  readonly preemption?: { readonly endsMs: number; readonly dueMs?: number };
 }
 
 /** An offer operation that is not finished, or whose last status is not acknowledged. */

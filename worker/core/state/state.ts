@@ -33,6 +33,8 @@ export interface Allocator {
   slotOf(agentId: AgentId): number;
   /** Thousandths that the tasks, executors and reservations of top-level roles use. */
   roleUse(): { usedBy(top: string, kind: string): number };
+  /** Thousandths that the role can reserve without keeping what another role has lent. */
+  reservableBy(role: string, kind: string): number;
   /** Queues every agent. Any number of calls in one turn cost one pass. */
   queueAll(): void;
   hasWork(): boolean;
