@@ -13,6 +13,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { keepEncoded } from "../../protocol/wire/kept.ts";
 import { renderResources } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
 import { Recent } from "../../std/recent.ts";
 import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.ts";
 import { frameworkInfo, hasCapability } from "../facts/framework.ts";
@@ -49,7 +50,7 @@ export function offerToSend(
   agent: AgentRow,
 ): mesos.Offer {
   const plain = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
-  const message = withTerms(plain, offer);
+  const message = withTerms(state, plain, offer);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -60,14 +61,31 @@ export function offerToSend(
   return { ...message, executor_ids, unavailability: unavailabilityOf(state, agent) };
 }
 
-function withTerms(message: mesos.Offer, { delivery, untilMs }: OfferRow): mesos.Offer {
+function withTerms(state: MasterState, message: mesos.Offer, offer: OfferRow): mesos.Offer {
+  const { delivery, untilMs } = offer;
   if (untilMs !== undefined)
     return { ...message, rimrock_terms: { until_seconds: untilMs / 1_000 } };
-  if (delivery === undefined) return message;
+  if (delivery === undefined)
+    return isLent(state, offer) ? { ...message, rimrock_terms: { guarantee_lent: true } } : message;
   return {
     ...message,
     rimrock_terms: { claim_id: delivery.claimId, claim_offers: delivery.offers },
   };
+}
+
+/** Whether a claim for more of what is offered could take back a guarantee that the role lends. */
+function isLent({ tables, allocation }: MasterState, { role, resources }: OfferRow): boolean {
+  if (tables.role.size === 0) return false;
+  const top = topRole(role);
+  const { lends, quota } = tables.role.get(top) ?? {};
+  if (!lends) return false;
+  const guarantees = Object.entries(quota?.guarantees ?? {}).filter(
+    ([kind, amount]) => amount > 0 && resources.some(({ name }) => name === kind),
+  );
+  return (
+    guarantees.length > 0 &&
+    guarantees.every(([kind, amount]) => allocation.roleUse().usedBy(top, kind) < amount)
+  );
 }
 
 /** Names what the agent cannot run, if the framework asked for that. */

@@ -2,7 +2,8 @@
  * Tells the master what a framework is waiting for.
  *
  * 1. Work is claimed once it has waited for CLAIM_AFTER_MS while nothing of its size launched, and
- *    a gang at once. A queue that moves therefore sends and stores nothing.
+ *    a gang at once. A queue that moves therefore sends and stores nothing, unless its offers
+ *    say that its role has lent a guarantee.
  * 2. REQUEST is sent when its content changes, and again after each subscription.
  * 3. Nothing waits for a reply, so a master that ignores REQUEST schedules as it always has.
  */

@@ -72,6 +72,12 @@ export function launchQueue<Item>(
   const searches = new Map<string, Search>();
   const { batch } = session;
   let bytesLeft = STEP_BYTES;
+  // A queue that moves must still claim in these roles, or the borrowers keep the guarantee.
+  const lenders = new Set(
+    batch.offers.flatMap((it) =>
+      it.rimrock_terms?.guarantee_lent ? it.allocation_info?.role : [],
+    ),
+  );
 
   /** False if the budget was spent first. The offers that are left must then come again. */
   function serve(item: Item, pending: Pending): boolean {
@@ -96,7 +102,8 @@ export function launchQueue<Item>(
           pool.launch(placement, operation, author);
           batch.unused.delete(id);
           // The master may still be freeing room for the rest of a claim that it has delivered.
-          if (!batch.deliveries.has(id)) session.claims.launched(pending, batch.nowMs);
+          if (!batch.deliveries.has(id) && !lenders.has(needs.role))
+            session.claims.launched(pending, batch.nowMs);
           bytesLeft -= bytes + tasks * TASK_BYTES;
         } else search.isUnmet = true;
       }

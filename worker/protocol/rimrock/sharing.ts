@@ -40,6 +40,7 @@ export interface OfferTerms {
   readonly claim_id?: string;
   readonly claim_offers?: number;
   readonly until_seconds?: number;
+  readonly guarantee_lent?: boolean;
 }
 
 /** `rimrock.sharing.TaskTerms` */
