@@ -2,6 +2,7 @@
 
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
+import { topRole } from "../../resources/roles.ts";
 import { resourceNoun } from "../../sdk/placement/failure-text.ts";
 import { formatAmount } from "../../std/readable.ts";
 import { minus } from "./survey.ts";
@@ -12,8 +13,18 @@ const TOLERANCE = 0.0005;
 export class Quota {
   /** Only the limited kinds are listed. */
   readonly #roles: { readonly name: string; readonly limit: Amounts; left: Amounts }[];
+  /** By role, the unused part of a guarantee that other roles may have borrowed. */
+  readonly #lent = new Map<string, Amounts>();
 
   constructor(roles: readonly RoleDocument[]) {
+    const borrowers = roles.filter(
+      ({ rimrock, allocated }) =>
+        rimrock.notice_seconds !== undefined && Object.values(allocated).some((it) => it > 0),
+    );
+    for (const { name, quota, rimrock } of roles) {
+      if (rimrock.lends && borrowers.some((it) => topRole(it.name) !== name))
+        this.#lent.set(name, minus(quota.guarantee, quota.consumed));
+    }
     this.#roles = roles
       .filter(({ quota }) => Object.keys(quota.limit).length > 0)
       .map(({ name, quota }) => ({
@@ -55,6 +66,16 @@ export class Quota {
   /** Negative amounts give back. */
   take(role: string, amounts: Amounts): void {
     for (const each of this.#above(role)) each.left = minus(each.left, amounts);
+    const lent = this.#lent.get(topRole(role));
+    if (lent) this.#lent.set(topRole(role), minus(lent, amounts));
+  }
+
+  /** How many of the instances that were just taken lie within a guarantee that the role lends. */
+  withinLent(role: string, each: Amounts, instances: number): number {
+    const beyond = Object.entries(this.#lent.get(topRole(role)) ?? {}).flatMap(([kind, left]) =>
+      each[kind] ? Math.ceil((-left - TOLERANCE) / each[kind]) : [],
+    );
+    return beyond.length === 0 ? 0 : Math.max(0, instances - Math.max(0, ...beyond));
   }
 
   #above(role: string) {

@@ -16,6 +16,10 @@ export interface RoleDocument {
     readonly priority: number;
     readonly share: number;
     readonly dominant?: string;
+    /** Set if the role is preemptible. */
+    readonly notice_seconds?: number;
+    /** Preemptible roles may use the unused part of its guarantee. */
+    readonly lends?: boolean;
   };
 }
 

@@ -233,6 +233,8 @@ export interface PlannedService {
 export interface Misfit {
   /** True if it could not start even on empty agents. Otherwise it waits for room. */
   readonly impossible: boolean;
+  /** Set if all instances are within a guarantee that its role has lent, and can take back. */
+  readonly preempts?: boolean | undefined;
   readonly why: string;
 }
 

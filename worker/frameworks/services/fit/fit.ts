@@ -10,7 +10,7 @@ import {
   type RunSpec,
   sizesOf,
 } from "../../../protocol/services/run-spec.ts";
-import { mayUse } from "../../../resources/roles.ts";
+import { mayUse, topRole } from "../../../resources/roles.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Visit } from "../../built-in.ts";
@@ -111,9 +111,28 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
       ? []
       : [takeRoom(state, check, wish, needs), takeQuota(state, check, wish)];
     const why = never ?? room ?? quota;
-    if (why !== undefined) misfits.set(spec.id, { impossible: never !== undefined, why });
+    if (why === undefined) continue;
+    const lacksOnlyRoom = room !== undefined && room !== STUCK && quota === undefined;
+    const misfit = { impossible: never !== undefined, why };
+    misfits.set(spec.id, lacksOnlyRoom ? withPreemption(state, check, spec, misfit) : misfit);
   }
   return { misfits };
+}
+
+/** Adds that the service may take back a guarantee that its role has lent. */
+function withPreemption(state: State, { quota }: FitCheck, spec: RunSpec, misfit: Misfit): Misfit {
+  const count = instancesOf(spec);
+  const covered = quota.withinLent(spec.role, amountsOf(spec, 1), count);
+  if (covered === count) {
+    const why =
+      `Role '${topRole(spec.role)}' has lent part of its guarantee to preemptible roles. ` +
+      "The service may preempt their tasks, and then starts after their notice.";
+    return { impossible: false, preempts: true, why };
+  }
+  if (covered <= instancesOfService(state, spec.id).filter(({ launch }) => launch).length)
+    return misfit;
+  const part = `The service may preempt tasks, but its role's guarantee covers only ${covered} of its ${count} instances.`;
+  return { ...misfit, why: `${misfit.why} ${part}` };
 }
 
 function checkedNeeds({ survey }: FitCheck, spec: RunSpec): Needs {
