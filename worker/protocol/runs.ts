@@ -7,7 +7,7 @@ export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as c
 /** MB for a member with a launcher, which cannot start MPI in `RUN_DEFAULTS.mem`. */
 export const LAUNCHER_DEFAULT_MEM = 256;
 export const RUN_INSTANCES_MAX = 100_000;
-export const GANG_MEMBERS_MAX = 1_000;
+export const GANG_MEMBERS_MAX = 590;
 /** One call to the master launches all members of an agent. */
 export const GANG_PER_AGENT_MAX = 256;
 export const RUN_RETRIES_MAX = 100;
@@ -105,7 +105,7 @@ export interface RunSettings {
    * fails instead. Default: true.
    */
   readonly requeue?: boolean;
-  /** Starts all instances together or none, up to 1,000. If one fails, all are stopped. */
+  /** Starts all instances together or none, up to 590. If one fails, all are stopped. */
   readonly gang?: Gang;
   /**
    * `spread` distributes instances over zones and hosts. `pack` fills the busiest agents first, so

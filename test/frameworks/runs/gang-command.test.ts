@@ -23,7 +23,7 @@ test("contradictory flags of a gang are usage errors", async () => {
     ["--gang 2 --instances 2", "--gang and --instances both set the number"],
     ["--gang 2 --each -", "--gang and --each both set the number"],
     ["--gang 2 --parallel 1", "--parallel conflicts with --gang"],
-    ["--gang 1001", "--gang"],
+    ["--gang 591", "--gang"],
   ]) {
     const { code, err } = await start(`run ${flags} -- x`).end();
     expect([code, err]).toEqual([2, expect.stringContaining(message)]);

@@ -197,14 +197,17 @@ test("invalid gangs are rejected", async () => {
   const { api } = await startRuns();
   const file = { name: "big", base64: "A".repeat(1_000_000) };
   for (const [fields, message] of [
-    [{ instances: 1_001 }, "a gang has at most 1,000"],
+    [{ instances: 591 }, "a gang has at most 590"],
     [{ parallel: 2 }, "parallel: conflicts with 'gang'"],
     [{ each: ["a", "b", "c"] }, "each: conflicts with 'gang'"],
     [{ command: undefined, cpus: undefined, tasks: [{ command: "x" }] }, "each member is one task"],
     [{ gang: { perAgent: 0 } }, "perAgent"],
     [{ command: [], image: "mpi", gang: { launcher: true } }, "required with 'gang.launcher'"],
     [{ instances: 20, files: [file] }, "A gang must not exceed 16"],
-    [{ instances: 1_000 }, /RIMROCK_MEMBER_ADDRESSES.*at most 590 members/],
+    [
+      { instances: 590, env: { A: "x".repeat(1_000) } },
+      /RIMROCK_MEMBER_ADDRESSES.*at most 580 members/,
+    ],
   ] as const)
     await expect(api.create({ ...GANG, ...fields })).rejects.toThrow(message);
 });

@@ -1,7 +1,7 @@
 /**
- * Three teams fill the cluster with gangs, large runs and arrays. `batch` is preemptible and
- * borrows the guarantee of `prod`. The master's and the frameworks' own invariants are checked
- * after every step; this file checks the same promises from outside, on the processes:
+ * Three teams fill the cluster with gangs, large runs and arrays. `batch` is preemptible: it
+ * borrows the guarantee of `prod`, and has a lower priority than `lab`. The master's and the
+ * frameworks' invariants are checked after every step. This file checks these from outside:
  *
  * 1. The processes on an agent never have more CPUs than the agent.
  * 2. Every run ends, so nothing deadlocks or starves.
@@ -60,6 +60,7 @@ export class SharingWorkload implements Workload<RunsKinds> {
     const guarantees = { cpus: { value: AGENT_CPUS } };
     const quota_configs = [{ role: "prod", guarantees, rimrock_lend: true }];
     const roles = [{ role: "batch", notice_seconds: NOTICE_SECONDS }];
+    const priorities = [{ role: "lab", priority: 1 }];
     const results = await Promise.allSettled([
       master.apply(
         {},
@@ -71,6 +72,10 @@ export class SharingWorkload implements Workload<RunsKinds> {
       master.apply(
         {},
         { type: "OWN_CALL", call: { type: "SET_PREEMPTIBLE", set_preemptible: { roles } } },
+      ),
+      master.apply(
+        {},
+        { type: "OWN_CALL", call: { type: "SET_PRIORITIES", set_priorities: { priorities } } },
       ),
     ]);
     this.#isSetUp = results.every(

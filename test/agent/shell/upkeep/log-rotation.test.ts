@@ -66,9 +66,10 @@ test("a task that writes as fast as it can loses nothing in a rotation", () =>
       "while echo $((i += 1)); do :; done",
     );
     const path = join(folder, "stdout");
+    // The 50 MB that are kept must exceed what the task writes while slow rotations last.
     for (let round = 0; round < 20; round++) {
-      await until("it writes", () => statSync(path).size > 10_000);
-      await rotateLogs(folder, { ...options, bytesMax: 10_000, filesMax: 500 });
+      await until("it writes", () => statSync(path).size > 200_000);
+      await rotateLogs(folder, { ...options, bytesMax: 200_000, filesMax: 250 });
     }
     await lab.containerizer.destroy(containerId);
     const files = Array.from({ length: 20 }, (_, at) => `${path}.${20 - at}`).concat(path);
