@@ -41,6 +41,7 @@ import { planning } from "./sharing/planning.ts";
 import { sharingPreemption } from "./sharing/preemption.ts";
 import { sharingQueue } from "./sharing/queue.ts";
 import { realGangs } from "./sharing/real-gangs.ts";
+import { simulatedGangs } from "./sharing/simulated-gangs.ts";
 import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
 import { ui } from "./ui.ts";
@@ -72,6 +73,7 @@ const benchmarks: readonly Benchmark[] = [
   sharingPreemption,
   largeArray,
   planning,
+  simulatedGangs,
   realGangs,
   cost,
   historyEvents,

@@ -152,7 +152,7 @@ describe("the executor API refuses", () => {
 
   const invalid: [string, Partial<executor.Call>, number, RegExp][] = [
     ["no type", {}, 400, /'type' is missing/],
-    ["an unknown type", { type: "UNKNOWN" }, 501, /call type/],
+    ["an unknown type", { type: "UNKNOWN" }, 501, /'type' of the executor's call/],
     ["SUBSCRIBE without its part", { type: "SUBSCRIBE" }, 400, /'subscribe' is missing/],
     ["UPDATE without its part", { type: "UPDATE" }, 400, /'update' is missing/],
     ["MESSAGE without its part", { type: "MESSAGE" }, 400, /'message' is missing/],

@@ -11,7 +11,7 @@ function serve(items, offers = [offer("a", "", FOUR_CPUS)]) {
   const session = {
     frameworkId: "F",
     revive: (role) => seen.revived.add(role),
-    batch: { nowMs: 0, deliveries: new Map(), unused: new Map() },
+    batch: { nowMs: 0, offers, deliveries: new Map(), unused: new Map() },
     claims: { launched() {} },
   };
   launchQueue(session, poolOf(offers), {

@@ -214,7 +214,7 @@ test("a bad definition is refused with its field, and creates nothing", async ()
     [{ command, memory: 1 }, 422, "did you mean 'mem'"],
     [{ command, cpus: 0 }, 422, "cpus"],
     [{ command, instances: 100_001 }, 422, "instances"],
-    [{ command, instances: 1_001, gang: {} }, 422, "a gang has at most 1,000"],
+    [{ command, instances: 1_001, gang: {} }, 422, "a gang has at most 590"],
     [{ command, parallel: 2, gang: {} }, 422, "parallel: conflicts with 'gang'"],
     [{ command, parallel: 0 }, 422, "parallel"],
     [{ command, retries: -1 }, 422, "retries"],

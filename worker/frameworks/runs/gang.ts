@@ -1,6 +1,6 @@
 /** What a gang adds to a run's rules, needs and launches. Pure. */
 
-import { GANG_PER_AGENT_MAX, type RunDefinition } from "../../protocol/runs.ts";
+import { GANG_MEMBERS_MAX, GANG_PER_AGENT_MAX, type RunDefinition } from "../../protocol/runs.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
@@ -26,7 +26,7 @@ export function* gangProblems(definition: RunDefinition): Problems {
   // The largest n with n * (bytes + n * ADDRESS_BYTES) <= LAUNCH_BYTES.
   const root = Math.sqrt(bytes ** 2 + 4 * ADDRESS_BYTES * LAUNCH_BYTES);
   const most = Math.floor((root - bytes) / (2 * ADDRESS_BYTES));
-  if (instances <= most) return;
+  if (instances <= most || instances > GANG_MEMBERS_MAX) return;
   const addresses = formatBytes(instances * ADDRESS_BYTES);
   const copies = `${formatNumber(instances)} members with ${formatBytes(bytes)} of settings and files and up to ${addresses} of RIMROCK_MEMBER_ADDRESSES each`;
   yield [
