@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { type FollowOptions, followFile, outputPath } from "../../worker/sdk/sandbox.ts";
@@ -40,6 +40,24 @@ test("a file is shown as it grows, and to its end after its writer has ended", a
   endWriter();
   await done;
   expect(seen.text).toBe("one\ntwo\nthree");
+});
+
+test("a silent file is read less and less often, but new output is late by a fraction of the silence", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const files = new FakeFiles();
+  files.write(PATH, "a");
+  const reads = vi.spyOn(Operator.prototype, "readFile");
+  onTestFinished(() => reads.mockRestore());
+  const { seen, abort } = follow(files, { pollMs: { initial: 50, max: 5_000 } });
+  await vi.advanceTimersByTimeAsync(8_000);
+  files.write(PATH, "b");
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(seen.text).toBe("ab");
+  reads.mockClear();
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(reads.mock.calls.length).toBeLessThan(35);
+  abort.abort();
 });
 
 test("a file longer than one answer, with characters over its edges, comes whole and in order", async () => {

@@ -10,6 +10,8 @@ import { type RotatedFile, RotatedLog } from "./rotated-log.ts";
 
 /** An answer of so many bytes may have been cut short. */
 const FULL_BYTES = 32 * 1024;
+/** Longer pauses grow slowly, so that output is late by a fraction of the silence before it. */
+const SLOW_GROWTH_FROM_MS = 1_000;
 
 /** The options of `followFile`. */
 export interface FollowOptions {
@@ -102,7 +104,7 @@ async function* pieces(
     }
     if (!writer.ended) await pause(waitMs, writer.signal);
     else if (failedSinceMs !== undefined) await pause(waitMs, signal);
-    waitMs = Math.min(waitMs * 1.5, pollMs.max);
+    waitMs = Math.min(waitMs * (waitMs < SLOW_GROWTH_FROM_MS ? 1.5 : 1.1), pollMs.max);
   }
 }
 

@@ -16,7 +16,8 @@ import { paint } from "../../toolkit/print.ts";
 import { outputSink } from "../../toolkit/task-place.ts";
 import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./tasks.ts";
 
-const POLL_MS = { initial: 50, max: 1_000 };
+/** Each poll takes CPU time on the task's machine, and is a billed request on Cloudflare. */
+const POLL_MS = { initial: 50, max: 5_000 };
 /** How long to wait for the remaining output of an ended task whose agent is unreachable. */
 const DRAIN_GRACE_MS = 15_000;
 /** Misfits that one note names. */
