@@ -375,6 +375,7 @@ describe.skipIf(unmet)(unmet?.title("the Java driver") ?? "the Java driver", () 
     for (const [refused, master, message] of [
       [scheduler, `zk://${host}/mesos`, /does not use ZooKeeper/],
       [scheduler, `ftp://${host}`, /is not a master's address/],
+      [scheduler, "my_master:5050", /underscore.*IP address/],
       [scheduler, "local", /is not a master's address/],
       [puppet(jars.plain, { RIMROCK_HEADERS: "Host: a" }), host, /line 1 sets host/],
       [puppet(jars.plain, { RIMROCK_CA: BUILD }), host, /cannot use RIMROCK_CA/],

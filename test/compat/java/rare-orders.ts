@@ -1,6 +1,10 @@
 /** The Java driver's tests against a scripted master or agent. */
+import type { ServerResponse } from "node:http";
+import { hostname } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
+import { version } from "../../../package.json";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { textOf } from "../../e2e/harness.ts";
 import { java, type Puppet } from "./programs.ts";
 import { startScriptedServer } from "./scripted-server.ts";
 
@@ -74,6 +78,70 @@ export function testRareOrders(classPath: () => string, puppet: () => Puppet): v
     await expect.poll(() => count("RECONCILE")).toBeGreaterThan(1);
     respond("TASK_RUNNING");
     await scheduler.sees("update a TASK_RUNNING REASON_RECONCILIATION");
+  });
+
+  test("does not take a late response about an ended task for one that reuses its ID", async () => {
+    const { scheduler, master, update, respond, count } = await withRunningTask();
+    master.endStream();
+    await expect.poll(() => count("RECONCILE")).toBe(1);
+    respond("TASK_LOST");
+    const resources = ["cpus", "mem"].map((name) => ({ name, type: "SCALAR" as const }));
+    const offer = { id: { value: "o" }, framework_id: { value: "f" }, agent_id, hostname: "h" };
+    master.send({ type: "OFFERS", offers: { offers: [{ ...offer, resources }] } });
+    await scheduler.run("launch a true");
+    respond("TASK_LOST");
+    update({ state: "TASK_RUNNING" });
+    respond("TASK_RUNNING");
+    await scheduler.sees("update a TASK_RUNNING REASON_RECONCILIATION");
+    expect(scheduler.updatesOf("a")).toEqual([
+      "TASK_RUNNING",
+      "TASK_LOST REASON_RECONCILIATION",
+      "TASK_RUNNING",
+      "TASK_RUNNING REASON_RECONCILIATION",
+    ]);
+  });
+
+  test("a replaced scheduler whose call fails first does not displace its successor", async () => {
+    const { scheduler, master, count } = await withRunningTask();
+    master.interceptions.push({
+      type: "KILL",
+      respond: (response) =>
+        response.writeHead(400).end("The stream is not the current one", () => {
+          // The event is behind more data than the driver reads at once.
+          const data = new Uint8Array(100_000);
+          const message = { agent_id, executor_id: { value: "e" }, data };
+          for (let index = 0; index < 100; index++) master.send({ type: "HEARTBEAT", message });
+          master.send({ type: "ERROR", error: { message: "Framework failed over" } });
+          master.endStream();
+        }),
+    });
+    await scheduler.run("kill a");
+    await expect.poll(() => scheduler.process.out.join()).toMatch(/error |reregistered/);
+    expect(count("SUBSCRIBE")).toBe(1);
+    expect(scheduler.process.out).toContain("error Framework failed over");
+  });
+
+  test.each([
+    [302, { Location: "/login?secret" }],
+    [307, { Location: "/login?secret" }],
+    [307, { Location: "/only-get?secret" }],
+    [200, { "Content-Type": "text/html" }],
+    [403, { "Content-Type": "text/html" }],
+  ])("a kill outlasts an access proxy that responds with %i %j", async (status, headers) => {
+    const { scheduler, master, count } = await withRunningTask();
+    const respond = (response: ServerResponse) => response.writeHead(status, headers).end("<html>");
+    master.interceptions.push({ type: "KILL", respond }, { type: "SUBSCRIBE", respond });
+    await scheduler.run("kill a");
+    await expect.poll(() => count("KILL")).toBe(1);
+    const log = () => textOf(scheduler.process);
+    await expect.poll(() => log().match(/Reconnecting: .*RIMROCK_HEADERS/g)).toHaveLength(2);
+    expect(log()).not.toMatch(/secret|rejected/);
+  });
+
+  test("sends its host name and its version", async () => {
+    const { master } = await withRunningTask();
+    expect(master.calls[0]?.subscribe?.framework_info.hostname).toBe(hostname());
+    expect([...master.userAgents]).toEqual([`rimrock-java/${version}`]);
   });
 
   async function withRunningTask() {

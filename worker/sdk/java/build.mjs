@@ -35,6 +35,7 @@ const JDK = "a JDK, version 11 or later (on Debian: apt-get install default-jdk-
 const NEEDS = { mvn: "Maven (on Debian: apt-get install maven)", javac: JDK, jar: JDK };
 
 const here = dirname(fileURLToPath(import.meta.url));
+const { version } = JSON.parse(readFileSync(join(here, "../../../package.json"), "utf8"));
 const output = resolve(process.argv[2] ?? join(here, "../../../dist/java"));
 /** A later JDK may have new warnings. They must not stop the build in an installed package. */
 const lint = existsSync(join(here, "../../../test")) ? ["-Xlint:all", "-Werror"] : [];
@@ -61,7 +62,8 @@ function build({ jar, against, protobuf }) {
     const copy = join(work, jar, "src", name);
     const text = readFileSync(join(here, "src", name), "utf8");
     mkdirSync(dirname(copy), { recursive: true });
-    writeFileSync(copy, text.replaceAll("com.google.protobuf", protobuf));
+    const versioned = text.replaceAll("@VERSION@", version);
+    writeFileSync(copy, versioned.replaceAll("com.google.protobuf", protobuf));
     return copy;
   });
   const classes = join(work, jar, "classes");

@@ -20,6 +20,8 @@ import java.util.concurrent.Flow;
 final class Body implements HttpResponse.BodySubscriber<Body> {
   private static final int RECORD_BYTES_MAX = 256 << 20;
   private static final int TEXT_BYTES_MAX = 4_000;
+  /** How long {@link #drain} waits for data, in total. */
+  private static final long DRAIN_MS = 2_000;
 
   private final URI url;
   private final String name;
@@ -27,6 +29,9 @@ final class Body implements HttpResponse.BodySubscriber<Body> {
   private Flow.Subscription subscription;
   private boolean isRequested;
   private Failure end;
+  /** Not null once the body is being drained. */
+  private Failure drainReason;
+  private long drainedMs;
   private long silenceMsMax = Endpoint.TIMEOUT_MS;
 
   Body(URI url) {
@@ -80,20 +85,27 @@ final class Body implements HttpResponse.BodySubscriber<Body> {
     if (open != null) open.cancel();
   }
 
+  /** Reads go on until the body ends or has kept them waiting briefly, and then throw. */
+  synchronized void drain(Failure reason) {
+    drainReason = reason;
+    notifyAll();
+  }
+
   /** Returns a buffer that is not empty. The HTTP client is never called with the lock held. */
   private ByteBuffer data() throws Failure, InterruptedException {
-    for (long sinceMs = Threads.nowMs(); ; ) {
+    for (long silentMs = 0; ; ) {
       Flow.Subscription source;
       synchronized (this) {
         while (!buffers.isEmpty() && !buffers.peek().hasRemaining()) buffers.remove();
         if (!buffers.isEmpty()) return buffers.peek();
         if (end != null) throw end;
         if (isRequested) {
-          long leftMs = silenceMsMax - (Threads.nowMs() - sinceMs);
-          if (leftMs <= 0) {
+          if (drainedMs >= DRAIN_MS) throw drainReason;
+          if (silentMs >= silenceMsMax) {
             throw Failure.temporary("no data from " + name + " for " + silenceMsMax / 1e3 + " s");
           }
-          wait(leftMs);
+          if (drainReason == null) silentMs += waitPartOf(silenceMsMax);
+          else drainedMs += waitPartOf(DRAIN_MS);
           continue;
         }
         isRequested = true;
@@ -103,8 +115,20 @@ final class Body implements HttpResponse.BodySubscriber<Body> {
     }
   }
 
+  /**
+   * Returns the time waited. A pause of the process counts for only a part of the limit, so that
+   * the data that arrived during the pause is still read.
+   */
+  private long waitPartOf(long limitMs) throws InterruptedException {
+    long partMs = limitMs / 4 + 1;
+    long sinceMs = Threads.nowMs();
+    wait(partMs);
+    return Math.min(partMs, Threads.nowMs() - sinceMs);
+  }
+
   private synchronized void finish(Failure reason) {
-    if (end == null) end = reason;
+    boolean isDrained = drainReason != null && reason.kind == Failure.Kind.TEMPORARY;
+    if (end == null) end = isDrained ? drainReason : reason;
     notifyAll();
   }
 

@@ -70,8 +70,10 @@ abstract class Connection<C> {
    * no longer take effect behind a later one.
    */
   void unanswered(C call, Failure why) {
+    isEnding = true;
+    // The stream may still hold "Framework failed over": subscribing would displace the successor.
     // If the credentials are invalid, the next SUBSCRIBE fails too, and that is final.
-    disconnect(Failure.temporary(why.getMessage()));
+    stream.body().drain(Failure.temporary(why.getMessage()));
   }
 
   /** Whether the call may share a request with others. It must be harmless to repeat. */

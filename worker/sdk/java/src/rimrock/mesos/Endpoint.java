@@ -24,9 +24,13 @@ import java.util.concurrent.TimeoutException;
 /** The URL of a scheduler or executor API. Adds credentials, and follows redirects. */
 final class Endpoint {
   static final long TIMEOUT_MS = 30_000;
+  private static final String SCHEDULER_PATH = "/api/v1/scheduler";
   private static final String STREAM_ID = "Mesos-Stream-Id";
   private static final String PROTOBUF = "application/x-protobuf";
+  /** build.mjs fills in the version. Cloudflare's browser check rejects some default agents. */
+  private static final String USER_AGENT = "rimrock-java/@VERSION@";
   private static final int REDIRECTS_MAX = 5;
+  private static final String NOT_THE_API = "The response is not from the Mesos API.";
   /** The response to this many fits into the text that a Body reads. */
   private static final int BATCH_CALLS_MAX = 250;
   /** From Java 26 on, a request's timeout also covers the response body (JDK-8208693). */
@@ -35,10 +39,11 @@ final class Endpoint {
   final URI url;
   private final Access access;
   private final HttpClient client;
+  private volatile boolean hasSubscribed;
 
   /** Throws IllegalArgumentException for an invalid address or setting. */
   static Endpoint ofMaster(String master, Access access) {
-    URI url = URI.create(baseUrl(master) + "/api/v1/scheduler");
+    URI url = URI.create(baseUrl(master) + SCHEDULER_PATH);
     HttpClient.Builder client = HttpClient.newBuilder();
     String caFile = Access.variable("RIMROCK_CA");
     if (caFile != null) client.sslContext(Trust.including(caFile));
@@ -71,6 +76,11 @@ final class Endpoint {
       throw new IllegalArgumentException(
           "the master's address must not contain credentials: set RIMROCK_TOKEN");
     }
+    if (text.replaceFirst("^\\w+://", "").matches("[^/]*_.*")) {
+      throw new IllegalArgumentException(
+          "Java's HTTP client does not accept an underscore in the host name of '" + master
+              + "': use another name or the IP address");
+    }
     String invalid = "'" + master + "' is not a master's address: " + forms;
     try {
       boolean hasScheme = text.contains("://");
@@ -87,12 +97,18 @@ final class Endpoint {
 
   /** Returns a 2xx response with its body unread. Its URL is the leader's, for later calls. */
   HttpResponse<Body> subscribe(byte[] call) throws Failure, InterruptedException {
-    return post(url, Map.of("Content-Type", PROTOBUF), call);
+    HttpResponse<Body> stream = post(url, Map.of("Content-Type", PROTOBUF), call);
+    hasSubscribed = true;
+    return stream;
   }
 
   /** Sends a call that belongs to the stream that {@link #subscribe} returned. */
   void call(HttpResponse<Body> stream, byte[] call) throws Failure, InterruptedException {
-    post(stream.uri(), headersOf(stream), call).body().text();
+    HttpResponse<Body> response = post(stream.uri(), headersOf(stream), call);
+    // The status is not enough: Mesos accepts UPDATE_FRAMEWORK with 200, as a sign-in page would.
+    if (!response.body().text().isEmpty() && !hasType(response, PROTOBUF)) {
+      throw intercepted(response.uri(), response.statusCode(), NOT_THE_API);
+    }
   }
 
   /** A Rimrock master announces that it takes batches. Mesos and agents do not. */
@@ -132,16 +148,19 @@ final class Endpoint {
     for (int redirects = 0; redirects <= REDIRECTS_MAX; ) {
       HttpResponse<Body> response = send(target, headers, call);
       int status = response.statusCode();
-      if (status / 100 == 2) return response;
+      boolean isForeign = isForeign(response, first);
+      if (status / 100 == 2 && !isForeign) return response;
       String text = response.body().text();
       String location = response.headers().firstValue("Location").orElse(null);
-      if (status == 429) {
+      if (status / 100 == 3 && location != null) {
+        target = redirect(target, status, location);
+        redirects++;
+      } else if (isForeign || status / 100 == 3) {
+        throw intercepted(target, status, NOT_THE_API);
+      } else if (status == 429) {
         // The server has not processed the call, so any call can be repeated.
         String seconds = response.headers().firstValue("Retry-After").orElse("");
         Thread.sleep(1_000L * (seconds.matches("[1-9]\\d{0,3}") ? Integer.parseInt(seconds) : 1));
-      } else if (status / 100 == 3 && location != null) {
-        target = redirect(target, status, location);
-        redirects++;
       } else if (status == 401 && !isOwnOrigin(target)) {
         String hint = "Credentials are not sent after a redirect. Use its target as the master.";
         throw Failure.of(target, status, hint);
@@ -153,7 +172,29 @@ final class Endpoint {
         "too many redirects from " + Failure.describe(first) + ": no master is the leader");
   }
 
-  private static URI redirect(URI from, int status, String location) throws Failure {
+  /** Whether a proxy or a sign-in page responded in place of the master. */
+  private static boolean isForeign(HttpResponse<Body> response, URI first) {
+    if (response.headers().firstValue(STREAM_ID).isPresent()) return false;
+    URI from = response.uri();
+    if (!from.equals(first) && !from.getPath().endsWith(SCHEDULER_PATH)) return true;
+    // A proxy's limits and outages mean the same as the master's. 202 has no body to judge by.
+    int status = response.statusCode();
+    if (status == 202 || status == 413 || status == 429 || status >= 500) return false;
+    return hasType(response, "text/html");
+  }
+
+  private static boolean hasType(HttpResponse<Body> response, String type) {
+    return response.headers().firstValue("Content-Type").orElse("").startsWith(type);
+  }
+
+  /** Before the first subscription, a refusal means that a setting is wrong, and is final. */
+  private Failure intercepted(URI from, int status, String what) {
+    String hint = "set RIMROCK_HEADERS to the headers that your access proxy requires.";
+    Failure failure = Failure.of(from, status, what + " If that is a sign-in page, " + hint);
+    return hasSubscribed || status / 100 == 2 ? Failure.temporary(failure.getMessage()) : failure;
+  }
+
+  private URI redirect(URI from, int status, String location) throws Failure {
     // The query of a sign-in page may contain a token.
     String page = location.replaceFirst("\\?.*", "");
     try {
@@ -163,11 +204,7 @@ final class Endpoint {
     } catch (URISyntaxException error) {
       page = "an invalid URL";
     }
-    throw Failure.of(
-        from,
-        status,
-        "The request was redirected to " + page + ". If that is a sign-in page, set "
-            + "RIMROCK_HEADERS to the headers that your access proxy requires.");
+    throw intercepted(from, status, "The request was redirected to " + page + ".");
   }
 
   private HttpResponse<Body> send(URI target, Map<String, String> headers, byte[] call)
@@ -175,8 +212,9 @@ final class Endpoint {
     HttpRequest.Builder request =
         HttpRequest.newBuilder(target)
             .header("Accept", PROTOBUF)
+            .header("User-Agent", USER_AGENT)
             .POST(HttpRequest.BodyPublishers.ofByteArray(call));
-    if (isOwnOrigin(target)) access.headers().forEach(request::header);
+    if (isOwnOrigin(target)) access.headers().forEach(request::setHeader);
     headers.forEach(request::setHeader);
     Body body = new Body(target);
     try {

@@ -1,6 +1,10 @@
 package rimrock.mesos;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Collection;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -18,6 +22,8 @@ final class Registration {
    */
   static final double FAILOVER_SECONDS = 120;
   private static final String CONSTRAINTS = "offer_constraints";
+  /** Empty if it is unknown. */
+  private static final String HOSTNAME = hostname();
 
   private final Set<String> suppressed;
   private FrameworkInfo framework;
@@ -103,10 +109,23 @@ final class Registration {
 
   private static FrameworkInfo complete(FrameworkInfo given) {
     FrameworkInfo.Builder info = given.toBuilder();
-    // libmesos also fills in the user, and takes an empty ID for none.
+    // libmesos also fills in the user and the host name, and takes an empty ID for none.
     if (info.getUser().isEmpty()) info.setUser(System.getProperty("user.name"));
+    if (info.getHostname().isEmpty() && !HOSTNAME.isEmpty()) info.setHostname(HOSTNAME);
     if (info.getId().getValue().isEmpty()) info.clearId();
     if (info.getFailoverTimeout() == 0) info.setFailoverTimeout(FAILOVER_SECONDS);
     return info.build();
+  }
+
+  private static String hostname() {
+    // Java's own method needs DNS, which often does not know a container's name.
+    Path linux = Path.of("/proc/sys/kernel/hostname");
+    try {
+      if (Files.isReadable(linux)) return Files.readAllLines(linux).get(0);
+      return InetAddress.getLocalHost().getHostName();
+    } catch (IOException error) {
+      Threads.LOG.warning("Cannot determine this machine's host name: " + error);
+      return "";
+    }
   }
 }

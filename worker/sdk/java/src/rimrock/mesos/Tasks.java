@@ -36,6 +36,10 @@ final class Tasks {
   private final Set<TaskID> asked = new HashSet<>();
   /** Those of the tasks above that the framework has asked about, without a response so far. */
   private final Set<TaskID> wanted = new HashSet<>();
+  /** All tasks that the driver has asked about on this stream. It may have asked repeatedly. */
+  private final Set<TaskID> doubted = new HashSet<>();
+  /** New tasks with the ID of one of those, until their first update. */
+  private final Set<TaskID> reused = new HashSet<>();
 
   /** The tasks that a call launches, as TASK_STAGING. */
   static List<TaskStatus> launchedBy(Call call) {
@@ -57,7 +61,12 @@ final class Tasks {
   }
 
   void launching(Call call) {
-    for (TaskStatus status : launchedBy(call)) alive.putIfAbsent(status.getTaskId(), status);
+    for (TaskStatus status : launchedBy(call)) {
+      TaskID id = status.getTaskId();
+      if (alive.putIfAbsent(id, status) != null || !doubted.contains(id)) continue;
+      asked.remove(id);
+      reused.add(id);
+    }
   }
 
   /** Records an update, and returns whether the framework needs it. */
@@ -68,6 +77,9 @@ final class Tasks {
         status.getReason() == TaskStatus.Reason.REASON_RECONCILIATION && !status.hasUuid();
     if (isResponse && wanted.remove(id)) {
       asked.remove(id);
+    } else if (isResponse && reused.contains(id) && !ALIVE.contains(status.getState())) {
+      // The question was sent before the launch, so this is about the earlier task.
+      return false;
     } else if (isResponse && asked.contains(id)) {
       // The framework knows how the task ended. Responses to repeated questions may still follow.
       if (before == null) return false;
@@ -76,6 +88,7 @@ final class Tasks {
       asked.remove(id);
       if (before.getState() == status.getState()) return false;
     }
+    if (!isResponse) reused.remove(id);
     if (ALIVE.contains(status.getState())) alive.put(id, status.toBuilder().clearData().build());
     else alive.remove(id);
     return true;
@@ -86,6 +99,9 @@ final class Tasks {
     asked.clear();
     asked.addAll(alive.keySet());
     wanted.retainAll(asked);
+    doubted.clear();
+    doubted.addAll(asked);
+    reused.clear();
   }
 
   /**
