@@ -69,6 +69,11 @@ test("a redirect to a sign-in page is explained, without its query", async () =>
   await expect(call()).rejects.toThrow("https://id.example/login. If that is a sign-in page");
 });
 
+test("an operator's call does not succeed at a sign-in page", async () => {
+  const { call } = answering({}, redirect("https://id.example/login?key=1"));
+  await expect(call()).rejects.toThrow("https://id.example/login. If that is a sign-in page");
+});
+
 test.each([{ credentials: { token: "hunter2\nx" } }, { headers: { Key: "hunter2\nx" } }])(
   "%j is refused without being quoted",
   async (options) => {

@@ -1,5 +1,5 @@
-import { expect, test } from "vitest";
-import { anOffer, aUuid, FakeMaster } from "./fake-master.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { anOffer, aUuid, FakeMaster, MASTER_URL } from "./fake-master.ts";
 import { gate, start, TASK } from "./start-scheduler.ts";
 
 test("a lost stream is opened again with the framework's id, and a DISCONNECTED event says why", async () => {
@@ -190,6 +190,63 @@ test("a framework that failed over to another instance does not fight for its id
   master.send({ type: "ERROR", error: { message: "Framework failed over" } });
   expect(await failed).toMatchObject({ code: "FAILED_OVER" });
   expect(master.callsOf("SUBSCRIBE")).toHaveLength(1);
+});
+
+test("a replaced scheduler whose call fails first does not displace its successor", async () => {
+  const master = new FakeMaster();
+  const { failed, events, scheduler } = start(master);
+  await master.until(() => events.length === 2);
+  const answer = () => new Response("The stream is not the current one", { status: 400 });
+  master.refusals.push({ type: "ACCEPT", answer });
+  await expect(scheduler.accept({})).rejects.toMatchObject({ code: "NOT_SUBSCRIBED" });
+  master.send({ type: "HEARTBEAT" });
+  master.send({ type: "ERROR", error: { message: "Framework failed over" } });
+  expect(await failed).toMatchObject({ code: "FAILED_OVER" });
+  expect(master.callsOf("SUBSCRIBE")).toHaveLength(1);
+});
+
+test("a scheduler that was replaced while suspended reads its stream when it resumes", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const master = new FakeMaster();
+  const { failed, events } = start(master);
+  while (events.length < 2) await vi.advanceTimersByTimeAsync(0);
+  // An overdue timer fires before the process reads its sockets.
+  await vi.advanceTimersToNextTimerAsync();
+  master.send({ type: "ERROR", error: { message: "Framework failed over" } });
+  expect(await failed).toMatchObject({ code: "FAILED_OVER" });
+});
+
+test.each([
+  [302, { Location: "/login?secret" }],
+  [307, { Location: "/login?secret" }],
+  [307, { Location: "//id.test/?secret" }],
+  [200, { "Content-Type": "text/html" }],
+  [403, { "Content-Type": "text/html" }],
+])("a kill outlasts an access proxy that responds with %i %j", async (status, headers) => {
+  const master = new FakeMaster();
+  let isSignedOut = false;
+  const page = () => new Response("<html>", { headers: { "Content-Type": "text/html" } });
+  const { scheduler, seen } = start(master, {
+    transport: {
+      send: async (request, signal) => {
+        if (!request.url.startsWith(`${MASTER_URL}/api/`)) return page();
+        if (isSignedOut) return new Response("<html>", { status, headers });
+        return master.transport.send(request, signal);
+      },
+    },
+  });
+  await master.until(() => scheduler.subscribed);
+  isSignedOut = true;
+  const error = await scheduler.accept({}).catch((cause) => cause);
+  expect(error).toMatchObject({ code: "UNAVAILABLE", message: expect.stringMatching(/proxy/) });
+  expect(error.message).not.toContain("secret");
+  const killed = scheduler.kill({ task_id: { value: "t1" } });
+  master.cut();
+  await master.until(() => seen("DISCONNECTED").length >= 2);
+  isSignedOut = false;
+  await killed;
+  expect(master.callsOf("KILL")).toHaveLength(1);
 });
 
 test.each([

@@ -15,7 +15,7 @@ import type * as wire from "../protocol/v1/scheduler.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
 import { pause } from "./back-off.ts";
 import { batchesFor, type CallBatches } from "./call-batches.ts";
-import { codeOfErrorEvent, SchedulerError } from "./error.ts";
+import { codeOfErrorEvent, InterceptedError, SchedulerError } from "./error.ts";
 import type { SchedulerEvent } from "./event.ts";
 import { eventStream } from "./event-stream.ts";
 import { type CallOptions, failure, type MasterClient } from "./master-client.ts";
@@ -48,6 +48,7 @@ interface LiveStream {
   readonly streamId: StreamId;
   readonly frameworkId: FrameworkId;
   readonly abort: AbortController;
+  readonly drain: AbortController;
   /** Absent unless the master has announced that it takes batches. */
   readonly batches: CallBatches | undefined;
 }
@@ -182,11 +183,16 @@ export class Connection {
       } as const;
       await (live.batches ?? this.#options.client).post(post, options);
     } catch (cause) {
-      const error = this.#live === live ? cause : ofLostStream(cause);
+      const error = this.#live === live ? asOutage(cause) : ofLostStream(asOutage(cause));
       // The master no longer knows our stream: it noticed the break before we did.
       const broken =
         SchedulerError.is(error, "NOT_SUBSCRIBED") || SchedulerError.is(error, "FRAMEWORK_UNKNOWN");
-      if (broken) live.abort.abort(error);
+      if (broken && this.#live === live) {
+        this.#live = undefined;
+        // The stream may still hold "Framework failed over": subscribing would displace the
+        // successor.
+        live.drain.abort(error);
+      }
       throw error;
     }
   }
@@ -228,6 +234,7 @@ export class Connection {
   ): Promise<{ readonly error: SchedulerError; readonly upMs: number | undefined }> {
     const { client } = this.#options;
     const abort = new AbortController();
+    const drain = new AbortController();
     const stop = (): void => abort.abort(outer.reason);
     outer.addEventListener("abort", stop, { once: true });
     let upSinceMs: number | undefined;
@@ -240,6 +247,7 @@ export class Connection {
         url: client.url,
         resumed: this.#wasSubscribed,
         signal: abort.signal,
+        drain: drain.signal,
       });
       for await (const decoded of stream) {
         if (decoded.kind === "UNKNOWN") continue;
@@ -249,6 +257,7 @@ export class Connection {
           this.#subscribed(decoded.event, {
             streamId,
             abort,
+            drain,
             batches: batchesFor(client, response),
           });
         }
@@ -257,7 +266,9 @@ export class Connection {
       throw new SchedulerError("STREAM_ENDED", `${client.url} closed the event stream`);
     } catch (cause) {
       const upMs = upSinceMs === undefined ? undefined : Date.now() - upSinceMs;
-      return { error: failure(cause, client.url, abort.signal), upMs };
+      // Before the first subscription, a proxy's refusal means that a setting is wrong.
+      const reason = this.#wasSubscribed ? asOutage(cause) : cause;
+      return { error: failure(reason, client.url, abort.signal), upMs };
     } finally {
       outer.removeEventListener("abort", stop);
       this.#live = undefined;
@@ -304,6 +315,12 @@ export class Connection {
       clearTimeout(timer);
     }
   }
+}
+
+/** The master has not seen a request that a proxy intercepted, as if it were unreachable. */
+function asOutage(error: unknown): unknown {
+  if (!(error instanceof InterceptedError)) return error;
+  return new SchedulerError("UNAVAILABLE", error.message, { url: error.url, cause: error });
 }
 
 /** A refusal on a stream that has since been lost says nothing about the call itself. */

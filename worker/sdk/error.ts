@@ -99,6 +99,17 @@ export class SchedulerError extends Error {
   }
 }
 
+/** A proxy or a sign-in page responded in place of the master. */
+export class InterceptedError extends SchedulerError {
+  /** `what` is a sentence about the response. */
+  constructor(url: string, status: number, what: string) {
+    const hint = "If that is a sign-in page, send the headers that your access proxy requires.";
+    const serverMessage = `${what} ${hint}`;
+    const code = status < 300 ? "PROTOCOL" : codeOfStatus(status, "");
+    super(code, `${serverMessage} (HTTP ${status} from ${url})`, { status, url, serverMessage });
+  }
+}
+
 /** The error for an HTTP error response. Its message begins with the server's own text. */
 export function responseError(
   response: { readonly url: string; readonly status: number; readonly body: string },

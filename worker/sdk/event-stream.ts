@@ -12,6 +12,9 @@ import { type Decoded, fromWire } from "./event.ts";
 import { failure } from "./master-client.ts";
 import { abortable } from "./transport.ts";
 
+/** How long a stream that is being given up is still awaited. */
+const DRAIN_MS = 2_000;
+
 export interface EventStreamOptions {
   readonly response: Response;
   /** For error messages. */
@@ -23,6 +26,8 @@ export interface EventStreamOptions {
   /** The stream is dead after this many silent heartbeat intervals. */
   readonly heartbeatsMissedMax: number;
   readonly signal: AbortSignal;
+  /** Like `signal`, but the events that are already on their way are still read. */
+  readonly drain?: AbortSignal;
 }
 
 export async function* eventStream(options: EventStreamOptions): AsyncGenerator<Decoded, never> {
@@ -31,9 +36,12 @@ export async function* eventStream(options: EventStreamOptions): AsyncGenerator<
   const reader = response.body.getReader();
   const decoder = new RecordDecoder(ANSWER_BYTES);
   let timeoutMs = options.subscribeTimeoutMs;
+  let drainMs = DRAIN_MS;
   try {
     for (;;) {
-      const chunk = await watched(reader, timeoutMs, options);
+      const drainsSinceMs = options.drain?.aborted ? Date.now() : undefined;
+      const chunk = await watched(reader, { timeoutMs, drainMs }, options);
+      if (drainsSinceMs !== undefined) drainMs -= Math.min(Date.now() - drainsSinceMs, drainMs);
       const split = decoder.push(chunk);
       for (const record of split.records) {
         const decoded = decodeRecord(record, options);
@@ -54,31 +62,37 @@ export async function* eventStream(options: EventStreamOptions): AsyncGenerator<
 /** The next chunk. Throws on silence, at the end, on a broken connection and when aborted. */
 async function watched(
   reader: ReadableStreamDefaultReader<Uint8Array>,
-  timeoutMs: number,
+  { timeoutMs, drainMs }: { readonly timeoutMs: number; readonly drainMs: number },
   options: EventStreamOptions,
 ): Promise<Uint8Array> {
-  const { url, signal } = options;
+  const { url, signal, drain } = options;
   let timer: ReturnType<typeof setTimeout> | undefined;
+  let lastWait = (): void => {};
   const silence = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => {
-      const seconds = Math.round(timeoutMs / 100) / 10;
-      reject(
-        new SchedulerError(
-          "HEARTBEAT_LOST",
-          `no event or heartbeat received from ${url} for ${seconds} s`,
-        ),
-      );
-    }, timeoutMs);
+    // Two timers: when a suspended process resumes, the first fires before any data is read.
+    const lastMs = Math.min(drainMs, timeoutMs / 2);
+    lastWait = () => {
+      if (timer !== undefined) clearTimeout(timer);
+      timer = setTimeout(() => {
+        const seconds = Math.round(timeoutMs / 100) / 10;
+        const message = `no event or heartbeat received from ${url} for ${seconds} s`;
+        reject(new SchedulerError("HEARTBEAT_LOST", message));
+      }, lastMs);
+    };
+    if (drain?.aborted) lastWait();
+    else timer = setTimeout(lastWait, timeoutMs - lastMs);
   });
+  drain?.addEventListener("abort", lastWait);
   try {
     const { done, value } = await abortable(Promise.race([reader.read(), silence]), signal);
     if (!done) return value;
   } catch (cause) {
-    throw failure(cause, url, signal);
+    throw failure(cause, url, drain?.aborted ? drain : signal);
   } finally {
+    drain?.removeEventListener("abort", lastWait);
     if (timer !== undefined) clearTimeout(timer);
   }
-  throw new SchedulerError("STREAM_ENDED", `${url} closed the event stream`);
+  throw drain?.reason ?? new SchedulerError("STREAM_ENDED", `${url} closed the event stream`);
 }
 
 function decodeRecord(record: Uint8Array, options: EventStreamOptions): Decoded {

@@ -9,7 +9,7 @@ import { REQUEST_ID_HEADER } from "../protocol/trace.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
 import { pause, retryAfterMsOf } from "./back-off.ts";
 import { type AccessOptions, withAccess } from "./credentials.ts";
-import { responseError, SchedulerError } from "./error.ts";
+import { InterceptedError, responseError, SchedulerError } from "./error.ts";
 import { abortable, type Transport } from "./transport.ts";
 
 /** Mesos redirects once, to the leader; more than this is a loop. */
@@ -154,9 +154,15 @@ export class MasterClient {
       const url = `${this.#leader}${path}`;
       const response = await this.#patiently(url, () => this.#send(url, init, signal), signal);
       const location = redirectTarget(response, url);
-      if (location === undefined) return this.#checked(response, url);
+      const isPage = location === undefined && isPageForCall(response, init);
+      if (location === undefined && !isPage) return this.#checked(response, url);
       await response.body?.cancel();
-      this.#leader = baseUrl(withoutSuffix(location, path));
+      const leader = location === undefined ? undefined : leaderIn(location, path);
+      if (leader === undefined) {
+        this.forgetLeader();
+        throw intercepted(response, url);
+      }
+      this.#leader = leader;
     }
     const url = this.#configured;
     this.forgetLeader();
@@ -201,6 +207,7 @@ export class MasterClient {
   async #checked(response: Response, url: string): Promise<Response> {
     if (response.ok) return response;
     const body = (await response.text().catch(() => "")).trim();
+    if (response.status < 400 && response.headers.has("Location")) throw intercepted(response, url);
     const sentence = this.#explainRedirect(response, url) ?? body;
     throw responseError(
       { url, status: response.status, body: sentence },
@@ -212,16 +219,7 @@ export class MasterClient {
   }
 
   /** Explains a refusal that a redirect has caused. */
-  #explainRedirect({ status, headers }: Response, url: string): string | undefined {
-    const location = headers.get("Location");
-    if (status < 400 && location !== null) {
-      // The query of a sign-in page may hold a token.
-      const page = location.replace(/\?.*/, "");
-      return (
-        `The request was redirected to ${page}. If that is a sign-in page, send the headers ` +
-        "that your access proxy requires."
-      );
-    }
+  #explainRedirect({ status }: Response, url: string): string | undefined {
     const { origin } = new URL(this.#configured);
     if (status !== 401 || url.startsWith(`${origin}/`)) return undefined;
     return (
@@ -288,8 +286,28 @@ function redirectTarget(response: Response, url: string): string | undefined {
   return location === null ? undefined : new URL(location, url).href;
 }
 
-function withoutSuffix(url: string, suffix: string): string {
-  return url.endsWith(suffix) ? url.slice(0, -suffix.length) : url;
+/** A master redirects to the same path or to a cluster's URL. Anything else is not a master. */
+function leaderIn(location: string, path: string): string | undefined {
+  const base = baseUrl(location);
+  const suffix = new URL(`http://master${path}`).pathname.replace(/\/+$/, "");
+  if (base.endsWith(suffix)) return base.slice(0, base.length - suffix.length);
+  return /^(\/c\/[^/]+)?\/?$/.test(new URL(base).pathname) ? base : undefined;
+}
+
+/**
+ * A master never responds to a call with HTML. A proxy's limits and outages mean the same as the
+ * master's, and 202 has no body to judge by.
+ */
+function isPageForCall({ status, headers }: Response, { method = "GET" }: RequestInit): boolean {
+  if (method === "GET" || status >= 500 || [202, 204, 413, 429].includes(status)) return false;
+  return headers.get("Content-Type")?.startsWith("text/html") === true;
+}
+
+function intercepted({ status, headers }: Response, url: string): InterceptedError {
+  // The query of a sign-in page may hold a token.
+  const page = headers.get("Location")?.replace(/\?.*/, "");
+  const what = page ? `The request was redirected to ${page}.` : "The response is a web page.";
+  return new InterceptedError(url, status, what);
 }
 
 /** Drops a trailing slash, query and fragment. Throws `INVALID_CALL` unless it is an HTTP URL. */
