@@ -24,6 +24,11 @@ export const opensearch: Workload = {
     const [manager] = await request(site, "_cat/cluster_manager?format=json");
     await site.removeMachine(manager.ip);
     await site.hostsOf("/opensearch", 3);
+    // Until OpenSearch notices the loss, it is green with the dead member, of the same name.
+    await site.eventually("OpenSearch has dropped the lost member", async () => {
+      const nodes: { ip: string }[] = await request(site, "_cat/nodes?format=json");
+      return nodes.every(({ ip }) => ip !== manager.ip);
+    });
     await expectGreen(site);
     const { _shards } = await request(site, "items/_doc/after", "--json '{}'");
     assert.equal(_shards.successful, 2);
