@@ -10,6 +10,8 @@ import { CLUSTER_DELETED } from "../ports/backup.ts";
 import type { FrameworkRpc } from "../ports/built-in.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
+import { CallDepth } from "./call-depth.ts";
+import { depthOfRequest, stubsWithDepth } from "./depth-stubs.ts";
 import { type Env, stubsOf, wipeObject } from "./env.ts";
 import { masterAccessOf } from "./master-access.ts";
 import { expose, FRAMEWORK_METHODS } from "./methods.ts";
@@ -17,9 +19,12 @@ import { clusterOf } from "./stubs.ts";
 
 export class FrameworkObject extends DurableObject<Env> implements Pick<FrameworkRpc, "wipe"> {
   readonly #host: FrameworkHost;
+  readonly #depth: CallDepth;
 
   static {
-    expose(FrameworkObject.prototype, FRAMEWORK_METHODS, (self, call) => call(self.#host));
+    expose(FrameworkObject.prototype, FRAMEWORK_METHODS, (self, call, depth) =>
+      self.#depth.serve(depth, () => call(self.#host)),
+    );
   }
 
   constructor(ctx: DurableObjectState, env: Env) {
@@ -31,12 +36,14 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
       builtInNames.find((each) => each === suffix),
       `the object '${objectName}' is a built-in framework`,
     );
-    const stubs = stubsOf(env, clusterId);
+    const runtime = objectRuntime(name, clusterId);
+    this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
+    const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
     this.#host = new FrameworkHost(builtIns[name], {
       name,
-      runtime: objectRuntime(name, clusterId),
+      runtime,
       texts: new SqlTexts(ctx.storage, () => ctx.storage.kv.put("name", objectName)),
-      alarm: ctx.storage,
+      alarm: this.#depth.alarm,
       abort: (reason) => ctx.abort(reason),
       master: masterAccessOf(clusterOf(stubs, { hasAddress: hasAddress(env) })),
       // A request that was admitted before its cluster was deleted may write after the wipe.
@@ -57,10 +64,10 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
-    return this.#host.fetch(request);
+    return this.#depth.serve(depthOfRequest(request), () => this.#host.fetch(request));
   }
 
   override alarm(): void {
-    this.#host.alarm();
+    this.#depth.serveAlarm(() => this.#host.alarm());
   }
 }

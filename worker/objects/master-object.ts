@@ -8,6 +8,8 @@ import { MasterHost, type MasterPorts } from "../durable/master-host.ts";
 import { Store } from "../durable/store/store.ts";
 import { historyOf } from "../history/postgres.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
+import { CallDepth } from "./call-depth.ts";
+import { depthOfRequest, stubsWithDepth } from "./depth-stubs.ts";
 import {
   clusterOfObject,
   directoryOf,
@@ -24,22 +26,29 @@ export const store = Symbol("store");
 export class MasterObject extends DurableObject<Env> {
   readonly [store] = new Store(this.ctx.storage);
   readonly #keeper: Keeper;
+  readonly #depth: CallDepth;
 
   static {
-    expose(MasterObject.prototype, KEEPER_METHODS, (self, call) => call(self.#keeper));
-    expose(MasterObject.prototype, MASTER_METHODS, (self, call) => self.#keeper.serve(call));
+    expose(MasterObject.prototype, KEEPER_METHODS, (self, call, depth) =>
+      self.#depth.serve(depth, () => call(self.#keeper)),
+    );
+    expose(MasterObject.prototype, MASTER_METHODS, (self, call, depth) =>
+      self.#depth.serve(depth, () => self.#keeper.serve(call)),
+    );
   }
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
     const clusterId = clusterOfObject(ctx, env, "MASTER");
     const { master: settings, secrets, hookReach } = configOf(env);
-    const stubs = stubsOf(env, clusterId);
+    const runtime = objectRuntime("master", clusterId);
+    this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
+    const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
     const ports: MasterPorts = {
       clusterId,
-      runtime: objectRuntime("master", clusterId),
+      runtime,
       store: this[store],
-      alarm: ctx.storage,
+      alarm: this.#depth.alarm,
       hooks: { keys: new Keys(secrets), network: hookNetworkOf(env, hookReach) },
       history: historyOf(env),
       abort: (reason) => ctx.abort(reason),
@@ -61,10 +70,12 @@ export class MasterObject extends DurableObject<Env> {
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Response | Promise<Response> {
-    return this.#keeper.serve((host) => host.fetch(request));
+    return this.#depth.serve(depthOfRequest(request), () =>
+      this.#keeper.serve((host) => host.fetch(request)),
+    );
   }
 
   override alarm(): void | Promise<void> {
-    return this.#keeper.serve((host) => host.alarm());
+    return this.#depth.serveAlarm(() => this.#keeper.serve((host) => host.alarm()));
   }
 }

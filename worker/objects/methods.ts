@@ -7,6 +7,10 @@ import type { KeeperPort } from "../ports/backup.ts";
 import type { FrameworkRpc } from "../ports/built-in.ts";
 import type { DirectoryPort } from "../ports/ports.ts";
 import type { MasterRpc, RelayRpc } from "../ports/rpc.ts";
+import { DEPTH_FROM_EDGE } from "./call-depth.ts";
+
+/** The position of the depth among an RPC's arguments, beyond the parameters of every method. */
+export const DEPTH_ARGUMENT = 7;
 
 /** The master's keeper serves these itself, and passes the others to the host. */
 export const KEEPER_METHODS = methodsOf<KeeperPort>()("stage", "renew", "census", "wipe");
@@ -75,20 +79,26 @@ export function methodsOf<Rpc>() {
   ): readonly (keyof Rpc)[] => names;
 }
 
+export function depthOfArguments(args: readonly unknown[]): number {
+  const depth = args[DEPTH_ARGUMENT];
+  return typeof depth === "number" ? depth : DEPTH_FROM_EDGE;
+}
+
 type Target<Name extends string> = Record<Name, (...args: never) => unknown>;
 
 /**
  * Defines each method on an object's prototype, as a class declaration would. `serve` passes `call`
- * the part of the object that implements the method.
+ * the part of the object that implements the method, and gets the depth of the call.
  */
 export function expose<Self, Name extends string>(
   prototype: Self,
   methods: readonly Name[],
-  serve: (self: Self, call: (target: Target<Name>) => unknown) => unknown,
+  serve: (self: Self, call: (target: Target<Name>) => unknown, depth: number) => unknown,
 ): void {
   for (const method of methods) {
     function value(this: Self, ...args: unknown[]): unknown {
-      return serve(this, (target) => Reflect.apply(target[method], target, args));
+      const call = (target: Target<Name>): unknown => Reflect.apply(target[method], target, args);
+      return serve(this, call, depthOfArguments(args));
     }
     Object.defineProperty(prototype, method, { value, writable: true, configurable: true });
   }

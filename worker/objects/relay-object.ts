@@ -8,24 +8,31 @@ import { PING, PONG } from "../protocol/link/frames.ts";
 import { RelayHost, type RelayPorts } from "../relay/relay-host.ts";
 import type { SocketPorts } from "../relay/sockets.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
+import { CallDepth, DEPTH_OF_EVENT } from "./call-depth.ts";
+import { depthOfRequest, stubsWithDepth } from "./depth-stubs.ts";
 import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "./env.ts";
 import { expose, RELAY_METHODS } from "./methods.ts";
 
 export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "wipe"> {
   readonly #host: RelayHost;
+  readonly #depth: CallDepth;
 
   static {
-    expose(RelayObject.prototype, RELAY_METHODS, (self, call) => call(self.#host));
+    expose(RelayObject.prototype, RELAY_METHODS, (self, call, depth) =>
+      self.#depth.serve(depth, () => call(self.#host)),
+    );
   }
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
     const clusterId = clusterOfObject(ctx, env, "RELAY");
-    const stubs = stubsOf(env, clusterId);
+    const runtime = objectRuntime("relay", clusterId);
+    this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
+    const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
     const ports: RelayPorts = {
-      runtime: objectRuntime("relay", clusterId),
+      runtime,
       store: ctx.storage,
-      alarm: ctx.storage,
+      alarm: this.#depth.alarm,
       sockets: socketsOf(ctx, env),
       abort: (reason) => ctx.abort(reason),
       callMaster: (batch) => stubs.master().relayBatch(batch),
@@ -43,23 +50,23 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
-    return this.#host.fetch(request);
+    return this.#depth.serve(depthOfRequest(request), () => this.#host.fetch(request));
   }
 
   override webSocketMessage(socket: WebSocket, frame: string | ArrayBuffer): void {
-    this.#host.socketMessage(socket, frame);
+    this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketMessage(socket, frame));
   }
 
   override webSocketClose(socket: WebSocket): void {
-    this.#host.socketClosed(socket);
+    this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketClosed(socket));
   }
 
   override webSocketError(socket: WebSocket): void {
-    this.#host.socketClosed(socket);
+    this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketClosed(socket));
   }
 
   override alarm(): void {
-    this.#host.alarm();
+    this.#depth.serveAlarm(() => this.#host.alarm());
   }
 }
 
