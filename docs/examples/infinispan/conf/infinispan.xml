@@ -1,6 +1,6 @@
 <infinispan xmlns="urn:infinispan:config:15.2">
   <jgroups>
-    <!-- Despite its name, the base stack needs only the DNS names of the members. -->
+    <!-- Despite its name, the base stack needs only a DNS name that lists the members. -->
     <stack name="dns" extends="kubernetes">
       <!-- A replacement may start before the others notice that their coordinator is dead. It must
            keep trying to join, because by default it would give up and form its own cluster. -->
