@@ -1,18 +1,21 @@
 /** `rimrock exec`, `logs` and `files` on a running cluster: through front door, relay and link. */
 
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { requirement } from "../support/require.ts";
 import {
   endEverything,
+  freePort,
   newFolder,
   ROOT,
   rimrock,
   runningProcesses,
   startCluster,
+  startProcess,
   type TestCluster,
   type TestProcess,
   until,
@@ -39,9 +42,13 @@ interface Ran {
 }
 
 /** Runs `rimrock` with raw bytes. */
-async function run(argv: readonly string[], input?: Uint8Array): Promise<Ran> {
+async function run(
+  argv: readonly string[],
+  input?: Uint8Array,
+  master = cluster.url,
+): Promise<Ran> {
   const child = spawn(process.execPath, [join(ROOT, "agent/bin/rimrock.mjs"), ...argv], {
-    env: { ...process.env, RIMROCK_MASTER: cluster.url },
+    env: { ...process.env, RIMROCK_MASTER: master },
   });
   child.stdin.on("error", () => {});
   child.stdin.end(input ?? "");
@@ -149,6 +156,61 @@ describe("exec", () => {
       1,
       expect.stringContaining("nosuchuser"),
     ]);
+  });
+});
+
+const proxies = requirement("proxies");
+
+describe.skipIf(proxies.missing)(proxies.title("exec behind nginx, which buffers requests"), () => {
+  let url: string;
+
+  beforeAll(async () => {
+    const [folder, port] = [newFolder(), await freePort()];
+    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+    // By default, nginx forwards a request only when it is complete, and rejects more than 1 MiB.
+    writeFileSync(
+      join(folder, "nginx.conf"),
+      `daemon off; master_process off; pid nginx.pid; events {}
+       http { access_log off; ${temporary.map((name) => `${name}_temp_path ${name};`).join(" ")}
+         server { listen 127.0.0.1:${port};
+           location / { proxy_pass ${cluster.url}; proxy_http_version 1.1; proxy_buffering off; }
+       } }`,
+    );
+    const env = { PATH: `${process.env.PATH}:/usr/sbin` };
+    startProcess("nginx", ["-p", folder, "-c", "nginx.conf", "-e", "stderr"], { env });
+    url = `http://127.0.0.1:${port}`;
+    const isUp = (): Promise<boolean> =>
+      fetch(`${url}/health`).then(
+        ({ ok }) => ok,
+        () => false,
+      );
+    await until(isUp, { what: () => "nginx listens" });
+  });
+
+  test("passes ten megabytes in order, and the end of the input", async () => {
+    const sent = randomBytes(10_000_000);
+    const ran = await run(["exec", "-i", "web", "--", "sha256sum"], sent, url);
+    expect([ran.code, ran.err, ran.out.toString()]).toEqual([0, "", `${hash(sent)}  -\n`]);
+  });
+
+  test("passes each key and each window size while the terminal stays open", async () => {
+    const command = `node ${join(ROOT, "agent/bin/rimrock.mjs")} exec -it web -- sh`;
+    const child = spawn("script", ["-qefc", `stty rows 33 cols 77; tty; ${command}`, "/dev/null"], {
+      env: { ...process.env, RIMROCK_MASTER: url, PS1: "" },
+    });
+    let seen = "";
+    child.stdout.on("data", (piece) => {
+      seen += piece;
+    });
+    const ended = new Promise((resolve) => child.once("close", resolve));
+    const sees = (what: string): Promise<unknown> =>
+      until(() => seen.includes(what), { what: () => `${what} is seen in ${seen}` });
+    child.stdin.write("stty size\r");
+    await sees("33 77");
+    execFileSync("stty", ["-F", /\/dev\/pts\/\d+/.exec(seen)?.[0] ?? "", "cols", "99"]);
+    child.stdin.write("until stty size | grep '33 9.'; do sleep 0.1; done; exit 9\r");
+    await sees("33 99");
+    expect(await ended).toBe(9);
   });
 });
 

@@ -39,13 +39,6 @@ export interface GetOptions<A extends MessageName> {
   readonly answer: A;
 }
 
-export interface UploadOptions {
-  /** Below the base URL. */
-  readonly path: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: ReadableStream<Uint8Array>;
-}
-
 /** The options that every SDK call accepts. */
 export interface CallOptions {
   /** Cancels the call, which then rejects with ABORTED. The master may still have received it. */
@@ -124,17 +117,6 @@ export class MasterClient {
     const body = encodeJson(post.name, post.message);
     const headers = { "Content-Type": "application/json", ...post.headers };
     return this.follow(post.path, { method: post.method ?? "POST", headers, body }, signal);
-  }
-
-  /**
-   * Streams a body to where the leader was found before; resolves with the 2xx response when the
-   * body has ended. A stream cannot be sent twice, so no redirect is followed.
-   */
-  async upload({ path, headers, body }: UploadOptions, signal: AbortSignal): Promise<Response> {
-    const url = `${this.#leader}${path}`;
-    // The option is not in every platform's types yet, and without it such a body is refused.
-    const init = { method: "POST", headers, body, duplex: "half" } as RequestInit;
-    return this.#checked(await this.#send(url, init, signal), url);
   }
 
   /** Throws a `SchedulerError` unless the text is that message. */

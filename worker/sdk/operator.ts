@@ -15,8 +15,9 @@ import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
 import { Hooks } from "./hooks.ts";
 import { Jobs } from "./jobs.ts";
-import { type CallOptions, MasterClient } from "./master-client.ts";
-import { inputRecords, processOutput } from "./process-stream.ts";
+import { type CallOptions, failure, MasterClient } from "./master-client.ts";
+import { inputBursts } from "./process-input.ts";
+import { processOutput } from "./process-stream.ts";
 import { Records } from "./records.ts";
 import { type CallArguments, type CalledRoute, type Download, Routes } from "./routes.ts";
 import { Runs } from "./runs.ts";
@@ -215,7 +216,11 @@ export class Operator extends UntypedCalls {
     return processOutput(await this.#client.open(post, signal), signal);
   }
 
-  /** Streams input to a container's stdin. Resolves when the agent has received all of it. */
+  /**
+   * Sends input to a container's stdin. The first part names the container. Each burst of parts is
+   * one request, sent after the previous one, so input also passes proxies that buffer requests.
+   * Resolves when the agent has received all of it.
+   */
   async sendAgentInput(
     agentId: string,
     input: AsyncIterable<agent.CallAttachContainerInput>,
@@ -225,9 +230,12 @@ export class Operator extends UntypedCalls {
       "Content-Type": "application/recordio",
       "Message-Content-Type": "application/x-protobuf",
     };
-    const upload = { path: agentPath(agentId), headers, body: inputRecords(input) };
-    const response = await this.#client.upload(upload, signal);
-    await response.body?.cancel();
+    for await (const body of inputBursts(input, signal)) {
+      const init = { method: "POST", headers, body };
+      const response = await this.#client.follow(agentPath(agentId), init, signal);
+      await response.body?.cancel();
+    }
+    if (signal.aborted) throw failure(signal.reason, this.#client.url, signal);
   }
 
   /**

@@ -1,8 +1,8 @@
-/** Container input and output, as streams of records. */
+/** A container's output, as a stream of records. */
 import type * as agent from "../protocol/v1/agent.ts";
 import { describeDecodeError } from "../protocol/wire/json.ts";
-import { decodeProtobuf, encodeProtobuf } from "../protocol/wire/protobuf.ts";
-import { describeRecordError, encodeRecord, RecordDecoder } from "../protocol/wire/record-io.ts";
+import { decodeProtobuf } from "../protocol/wire/protobuf.ts";
+import { describeRecordError, RecordDecoder } from "../protocol/wire/record-io.ts";
 import { SchedulerError } from "./error.ts";
 import { failure } from "./master-client.ts";
 
@@ -52,26 +52,5 @@ function protocolError(problem: string): SchedulerError {
   return new SchedulerError(
     "PROTOCOL",
     `invalid data in the output stream from the agent: ${problem}`,
-  );
-}
-
-/** Each part as one record of an ATTACH_CONTAINER_INPUT, made when it is wanted. */
-export function inputRecords(
-  parts: AsyncIterable<agent.CallAttachContainerInput>,
-): ReadableStream<Uint8Array> {
-  const iterator = parts[Symbol.asyncIterator]();
-  return new ReadableStream<Uint8Array>(
-    {
-      pull: async (controller) => {
-        const { done, value } = await iterator.next();
-        if (done === true) return controller.close();
-        const call = { type: "ATTACH_CONTAINER_INPUT", attach_container_input: value } as const;
-        controller.enqueue(encodeRecord(encodeProtobuf("mesos.v1.agent.Call", call)));
-      },
-      cancel: async () => {
-        await iterator.return?.();
-      },
-    },
-    { highWaterMark: 0 },
   );
 }

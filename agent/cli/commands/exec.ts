@@ -229,10 +229,6 @@ class ExecSession {
   }
 }
 
-/** Proxies may close an idle connection. */
-const HEARTBEAT_MS = 15_000;
-
-/** Turns the user's input into the records of one ATTACH_CONTAINER_INPUT. */
 interface TypedInputOptions {
   readonly container: mesos.ContainerID;
   /** False: the command reads the end of its input at once. */
@@ -245,6 +241,7 @@ interface TypedInputOptions {
 
 type Part = agent.CallAttachContainerInput;
 
+/** Turns the user's input into the parts of ATTACH_CONTAINER_INPUT calls. */
 async function* typedInput(
   keyboard: Keyboard,
   { container, isInteractive, hasTerminal, signal }: TypedInputOptions,
@@ -252,7 +249,6 @@ async function* typedInput(
   yield { type: "CONTAINER_ID", container_id: container };
   const parts = new Inbox<Part>(1);
   const offResize = hasTerminal ? keyboard.onResize(() => putSize(keyboard, parts)) : () => {};
-  const heartbeat = setInterval(() => parts.put(HEARTBEAT), HEARTBEAT_MS);
   const end = (): void => parts.end();
   signal.addEventListener("abort", end, { once: true });
   if (isInteractive) void readKeys(keyboard, parts, { staysOpen: hasTerminal });
@@ -268,19 +264,11 @@ async function* typedInput(
     }
   } finally {
     offResize();
-    clearInterval(heartbeat);
     signal.removeEventListener("abort", end);
   }
 }
 
-const HEARTBEAT: Part = {
-  type: "PROCESS_IO",
-  process_io: { type: "CONTROL", control: { type: "HEARTBEAT", heartbeat: {} } },
-};
 const END_OF_INPUT = dataPart(new Uint8Array());
-
-/** Bytes per record. One read from a file can exceed a pipe's capacity. */
-const PIECE_BYTES = 64 * 1024;
 
 /** `staysOpen`: at a terminal the size of the window still matters after the last key. */
 async function readKeys(
@@ -290,10 +278,8 @@ async function readKeys(
 ): Promise<void> {
   try {
     for await (const bytes of keyboard.bytes()) {
-      for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
-        parts.put(dataPart(bytes.subarray(at, at + PIECE_BYTES)));
-        await parts.room();
-      }
+      if (bytes.length > 0) parts.put(dataPart(bytes));
+      await parts.room();
     }
   } catch {
     // Treat a read error as the end of the input.

@@ -1,17 +1,11 @@
-/**
- * One shell in a task's container. Browsers cannot stream a request over HTTP/1.1, so each burst
- * of keys is a request of its own, strictly after the one before.
- */
+/** One shell in a task's container. */
 
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import type * as agent from "../../../protocol/v1/agent.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { pause } from "../../../sdk/back-off.ts";
-import { agentPath } from "../../../sdk/operator.ts";
-import { inputRecords } from "../../../sdk/process-stream.ts";
-import { PREFIX } from "../../client/links.ts";
+import { Inbox } from "../../../sdk/inbox.ts";
 import { operator } from "../../client/operator.ts";
-import { request } from "../../client/request.ts";
 
 const command: mesos.CommandInfo = {
   shell: false,
@@ -28,9 +22,7 @@ export class Shell {
   readonly #id: mesos.ContainerID;
   readonly #end = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #waiting: agent.ProcessIO[] = [];
-  /** Also true until the session is open. */
-  #isSending = true;
+  readonly #typed = new Inbox<agent.ProcessIO>(1);
 
   constructor(
     { agent, container_id = "", parent_container_id: outer }: TaskRecord,
@@ -67,6 +59,7 @@ export class Shell {
       for await (const { data } of output) if (data?.data) await show(data.data);
     } finally {
       this.#end.abort();
+      this.#typed.end();
     }
     const { wait_container: ended } = await operator.askAgent(this.#agentId, {
       type: "WAIT_CONTAINER",
@@ -81,35 +74,19 @@ export class Shell {
   }
 
   type(text: string): void {
-    this.#send({ type: "DATA", data: { type: "STDIN", data: new TextEncoder().encode(text) } });
+    this.#typed.put({
+      type: "DATA",
+      data: { type: "STDIN", data: new TextEncoder().encode(text) },
+    });
   }
 
   resize(window_size: mesos.TTYInfoWindowSize): void {
-    this.#send({ type: "CONTROL", control: { type: "TTY_INFO", tty_info: { window_size } } });
-  }
-
-  #send(io: agent.ProcessIO): void {
-    this.#waiting.push(io);
-    if (!this.#isSending) void this.#sendAll();
+    this.#typed.put({ type: "CONTROL", control: { type: "TTY_INFO", tty_info: { window_size } } });
   }
 
   async #sendAll(): Promise<void> {
-    const headers = {
-      "Content-Type": "application/recordio",
-      "Message-Content-Type": "application/x-protobuf",
-    };
-    this.#isSending = true;
     try {
-      while (this.#waiting.length > 0) {
-        const body = await new Response(inputRecords(this.#burst())).arrayBuffer();
-        await request(PREFIX + agentPath(this.#agentId), {
-          method: "POST",
-          headers,
-          body,
-          signal: this.#signal,
-        });
-      }
-      this.#isSending = false;
+      await operator.sendAgentInput(this.#agentId, this.#input(), this.#signal);
     } catch (error) {
       // Keys after a lost burst could complete another command than the one typed.
       await pause(OUTPUT_ENDS_MS, this.#signal);
@@ -117,8 +94,9 @@ export class Shell {
     }
   }
 
-  async *#burst(): AsyncGenerator<agent.CallAttachContainerInput> {
+  async *#input(): AsyncGenerator<agent.CallAttachContainerInput> {
     yield { type: "CONTAINER_ID", container_id: this.#id };
-    for (const process_io of this.#waiting.splice(0)) yield { type: "PROCESS_IO", process_io };
+    for (let io = await this.#typed.take(); io; io = await this.#typed.take())
+      yield { type: "PROCESS_IO", process_io: io };
   }
 }
