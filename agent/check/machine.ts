@@ -2,10 +2,11 @@
 
 import { existsSync, mkdtempSync, rmdirSync, statfsSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { explainBlock, MITIGATED_HEADER } from "../../worker/protocol/cloudflare-blocks.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { findHostTools, findProgram } from "../containerizer/supervisor/host-tools.ts";
 import type { Config } from "../options/config.ts";
-import { describeRedirect, revealHeaders } from "../outward/headers.ts";
+import { agentHeaders, describeRedirect } from "../outward/headers.ts";
 import { proxyFor, proxyShown } from "../outward/proxy.ts";
 import { outwardTransport } from "../outward/transport.ts";
 
@@ -121,17 +122,20 @@ export const linkCheck: Check = {
     try {
       const transport = outwardTransport(config.certificates);
       const request = new Request(url, {
-        headers: revealHeaders(config.headers),
+        headers: agentHeaders(config.headers),
         redirect: "manual",
       });
       const answer = await transport.send(request, AbortSignal.timeout(TIMEOUT_MS));
-      await answer.arrayBuffer();
+      const body = await answer.text();
       const tookMs = Date.now() - beganMs;
       const location = answer.headers.get("location");
       if (location)
         return { state: "FAILED", detail: `${where}: ${describeRedirect(location, url)}` };
       if (!answer.ok) {
-        const advice = "check that --master is the URL of a Rimrock control plane";
+        const mitigated = answer.headers.get(MITIGATED_HEADER);
+        const advice =
+          explainBlock({ status: answer.status, mitigated, body }) ??
+          "check that --master is the URL of a Rimrock control plane";
         return { state: "FAILED", detail: `${where} responded with HTTP ${answer.status}`, advice };
       }
       return { state: "OK", detail: `${where}, ${tookMs} ms${skewOf(answer)}` };

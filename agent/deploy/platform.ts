@@ -1,4 +1,5 @@
 /** Calls Cloudflare's API with wrangler's login. Results are trusted to have their known shapes. */
+import { USER_AGENT } from "../../worker/protocol/user-agent.ts";
 import { fail } from "../cli/toolkit/command.ts";
 import { type Login, type Ports, revealAll } from "./ports.ts";
 
@@ -71,7 +72,11 @@ function apiCaller({ environment, openTransport }: Ports, login: Login): Account
     environment.CLOUDFLARE_API_BASE_URL ??
     environment.CF_API_BASE_URL ??
     "https://api.cloudflare.com/client/v4";
-  const headers = { ...revealAll(login), "Content-Type": "application/json" };
+  const headers = {
+    ...revealAll(login),
+    "Content-Type": "application/json",
+    "User-Agent": USER_AGENT,
+  };
   // `Request` would quote the value in its error.
   if (Object.values(headers).some((value) => /[^ -~]/.test(value.trim()))) {
     fail("The Cloudflare token contains a line break or a special character. Copy it again.");

@@ -50,7 +50,7 @@ export interface ControlPlane {
 /** As in wrangler.toml; a test compares the two. */
 export const workerSettings = {
   compatibilityDate: "2026-04-21",
-  compatibilityFlags: ["nodejs_compat"],
+  compatibilityFlags: ["nodejs_compat", "global_fetch_strictly_public"],
   durableObjects: {
     MASTER: { className: "MasterObject", useSQLite: true },
     RELAY: { className: "RelayObject", useSQLite: true },

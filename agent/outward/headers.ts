@@ -2,6 +2,7 @@
  * Extra headers for an access policy in front of the control plane. Their values are secret, so
  * they come from a file or a variable, and no error quotes them.
  */
+import { USER_AGENT } from "../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 
@@ -63,6 +64,11 @@ export function parseHeaders(text: string): Result<ExtraHeaders, string> {
 /** For a request to the control plane, and to no other host. */
 export function revealHeaders(headers: ExtraHeaders): Record<string, string> {
   return Object.fromEntries([...headers].map(([name, value]) => [name, value.reveal()]));
+}
+
+/** The headers of each of an agent's requests to the control plane. */
+export function agentHeaders(extra: ExtraHeaders): Record<string, string> {
+  return { "user-agent": USER_AGENT, ...revealHeaders(extra) };
 }
 
 /** A clause about an unexpected redirect. It omits the path and the query, which may be secret. */

@@ -112,7 +112,7 @@ export const mayImport = {
     "agent/containerizer", // its contract: types only
   ],
   "agent/discovery": ["worker/std", "worker/resources", "agent/containerizer"],
-  "agent/outward": ["worker/std", "worker/sdk"],
+  "agent/outward": ["worker/std", "worker/protocol", "worker/sdk"],
   "agent/gang-launcher": ["worker/std", "worker/protocol"],
   "agent/task-checks": ["worker/std", "worker/protocol", "agent/containerizer", "agent/core"],
   "agent/shell": [

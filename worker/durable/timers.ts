@@ -18,7 +18,8 @@ const ALARM_OVERDUE_MS = 60_000;
 
 /**
  * A timeout prevents hibernation, so later times are left to the alarm. It does not prevent the
- * eviction that comes 70 to 140 s after the last request ("Lifecycle of a Durable Object").
+ * eviction that comes 70 to 140 s after the last request ("Lifecycle of a Durable Object"),
+ * as long as the compatibility date and flags in wrangler.toml say so.
  */
 const TIMEOUT_MAX_MS = 2 * 3_600_000;
 

@@ -2,10 +2,12 @@
  * One attempt to deliver a message, signed as Standard Webhooks (standardwebhooks.com) are. The
  * master sends events this way, and the edge test messages.
  */
+
 import { checkHookUrl, type HookReach, PUBLIC_HTTPS } from "../api/hook-reach.ts";
 import { decodePath } from "../api/request.ts";
 import type { HookAttempt } from "../protocol/records/hooks.ts";
 import type { Time } from "../protocol/records/records.ts";
+import { USER_AGENT } from "../protocol/user-agent.ts";
 import { encodeBase64 } from "../protocol/wire/base64.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { type ClusterKeys, openTarget, type SealedHook } from "./target.ts";
@@ -61,7 +63,7 @@ export async function sendMessage(
   const timestamp = String(Math.floor(ports.runtime.nowMs() / 1_000));
   const headers = {
     "Content-Type": "application/json",
-    "User-Agent": "Rimrock",
+    "User-Agent": USER_AGENT,
     "Webhook-Id": message.id,
     "Webhook-Timestamp": timestamp,
     "Webhook-Signature": await signature(target.key, `${message.id}.${timestamp}.${body}`),

@@ -11,6 +11,7 @@
  * 4. `apply` lists the steps once, and either prints or runs them.
  * 5. The values of headers appear in no command line, and follow no redirect.
  */
+import { USER_AGENT } from "../protocol/user-agent.ts";
 
 export interface InstallFacts {
   /** The origin that the caller used, without a trailing slash. */
@@ -35,6 +36,7 @@ set -eu
 
 control_plane=@CONTROL_PLANE@
 digest=@DIGEST@
+user_agent=${USER_AGENT}
 service=rimrock-agent.service
 
 usage() {
@@ -128,14 +130,14 @@ collect_headers() {
 with_curl() {
   [ -z "$ca" ] || set -- --cacert "$ca" "$@"
   [ ! -s "$headers" ] || set -- --max-redirs 0 -H "@$headers" "$@"
-  curl -fsSL "$@"
+  curl -fsSL -A "$user_agent" "$@"
 }
 
 with_wget() {
   [ -z "$ca" ] || set -- --ca-certificate="$ca" "$@"
   sed 's/^/header = /' "$headers" >"$work/wgetrc"
   [ ! -s "$headers" ] || set -- --config="$work/wgetrc" --max-redirect=0 "$@"
-  wget -q "$@"
+  wget -q -U "$user_agent" "$@"
 }
 
 download() {
@@ -147,7 +149,7 @@ download() {
     with_wget -O "$1" "$url"
   else
     fail "neither curl nor wget is installed; install one of them"
-  fi || fail "could not download $url; $policy"
+  fi || fail "could not download $url; $policy; if Cloudflare responds with 403, turn off the zone's Bot Fight Mode and Browser Integrity Check"
   if head -c 64 "$1" | grep -q '^[[:space:]]*<'; then fail "$url returned a web page; $policy"; fi
   "$node" -e '
     const { createHash } = require("node:crypto");

@@ -101,10 +101,8 @@ export class SchedulerError extends Error {
 
 /** A proxy or a sign-in page responded in place of the master. */
 export class InterceptedError extends SchedulerError {
-  /** `what` is a sentence about the response. */
-  constructor(url: string, status: number, what: string) {
-    const hint = "If that is a sign-in page, send the headers that your access proxy requires.";
-    const serverMessage = `${what} ${hint}`;
+  /** `serverMessage` describes the response, and says what to do. */
+  constructor(url: string, status: number, serverMessage: string) {
     const code = status < 300 ? "PROTOCOL" : codeOfStatus(status, "");
     super(code, `${serverMessage} (HTTP ${status} from ${url})`, { status, url, serverMessage });
   }

@@ -3,9 +3,11 @@
  * into a `SchedulerError`. Knows no call by name and keeps no subscription.
  */
 
+import { explainBlock, MITIGATED_HEADER } from "../protocol/cloudflare-blocks.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import { REQUEST_ID_HEADER } from "../protocol/trace.ts";
+import { USER_AGENT } from "../protocol/user-agent.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
 import { pause, retryAfterMsOf } from "./back-off.ts";
 import { type AccessOptions, withAccess } from "./credentials.ts";
@@ -138,7 +140,8 @@ export class MasterClient {
       const location = redirectTarget(response, url);
       const isPage = location === undefined && isPageForCall(response, init);
       if (location === undefined && !isPage) return this.#checked(response, url);
-      await response.body?.cancel();
+      if (response.status === 403) throwIfBlocked(response, url, await textOf(response));
+      else await response.body?.cancel();
       const leader = location === undefined ? undefined : leaderIn(location, path);
       if (leader === undefined) {
         this.forgetLeader();
@@ -174,7 +177,7 @@ export class MasterClient {
 
   async #send(url: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
     const send = (redirect: "manual" | "follow"): Promise<Response> =>
-      abortable(this.#transport.send(new Request(url, { ...init, redirect }), signal), signal);
+      abortable(this.#transport.send(newRequest(url, { ...init, redirect }), signal), signal);
     try {
       const response = await send("manual");
       // Browsers hide where a redirect leads behind a status 0; the platform has to follow it by
@@ -188,7 +191,8 @@ export class MasterClient {
 
   async #checked(response: Response, url: string): Promise<Response> {
     if (response.ok) return response;
-    const body = (await response.text().catch(() => "")).trim();
+    const body = await textOf(response);
+    throwIfBlocked(response, url, body);
     if (response.status < 400 && response.headers.has("Location")) throw intercepted(response, url);
     const sentence = this.#explainRedirect(response, url) ?? body;
     throw responseError(
@@ -285,11 +289,29 @@ function isPageForCall({ status, headers }: Response, { method = "GET" }: Reques
   return headers.get("Content-Type")?.startsWith("text/html") === true;
 }
 
+/** A browser keeps its own User-Agent: another would be dropped, or need a preflight request. */
+function newRequest(url: string, init: RequestInit): Request {
+  const request = new Request(url, init);
+  const own: unknown = Reflect.get(globalThis, "navigator")?.userAgent;
+  if (!String(own).startsWith("Mozilla/")) request.headers.set("User-Agent", USER_AGENT);
+  return request;
+}
+
+async function textOf(response: Response): Promise<string> {
+  return (await response.text().catch(() => "")).trim();
+}
+
+function throwIfBlocked({ status, headers }: Response, url: string, body: string): void {
+  const why = explainBlock({ status, mitigated: headers.get(MITIGATED_HEADER), body });
+  if (why !== undefined) throw new InterceptedError(url, status, `${why}.`);
+}
+
 function intercepted({ status, headers }: Response, url: string): InterceptedError {
   // The query of a sign-in page may hold a token.
   const page = headers.get("Location")?.replace(/\?.*/, "");
   const what = page ? `The request was redirected to ${page}.` : "The response is a web page.";
-  return new InterceptedError(url, status, what);
+  const hint = "If that is a sign-in page, send the headers that your access proxy requires.";
+  return new InterceptedError(url, status, `${what} ${hint}`);
 }
 
 /** Drops a trailing slash, query and fragment. Throws `INVALID_CALL` unless it is an HTTP URL. */

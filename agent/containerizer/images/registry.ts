@@ -20,6 +20,7 @@ import {
 import { request as httpsRequest } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
+import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { RegistryLogin } from "../docker/credentials.ts";
 import { listOf, objectOf, parseJson, text } from "../docker/json.ts";
@@ -43,7 +44,7 @@ const TEXT_BYTES_MAX = 4 * 1_048_576;
 const REDIRECTS_MAX = 5;
 const TRIES = 4;
 const PAUSE_MS = 500;
-const USER_AGENT = "rimrock-agent";
+const CLIENT_ID = "rimrock-agent";
 
 /** The errors are clauses. */
 export class Registry {
@@ -243,7 +244,7 @@ export class Registry {
     } else {
       fields.set("grant_type", "refresh_token");
       fields.set("refresh_token", identity);
-      fields.set("client_id", USER_AGENT);
+      fields.set("client_id", CLIENT_ID);
       const headers = { "content-type": "application/x-www-form-urlencoded" };
       answer = await this.#send(from, { method: "POST", headers, body: fields.toString() });
     }

@@ -1,8 +1,10 @@
 /** Downloads one file over HTTP or HTTPS. */
+
 import type { FileHandle } from "node:fs/promises";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Readable } from "node:stream";
+import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { describeTransferError } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
@@ -91,7 +93,7 @@ function ask(
 ): Promise<Result<IncomingMessage, string>> {
   const request = url.protocol === "https:" ? httpsRequest : httpRequest;
   // Ask for the raw bytes: the file's name determines how it is unpacked.
-  const headers = { accept: "*/*", "accept-encoding": "identity", "user-agent": "rimrock-agent" };
+  const headers = { accept: "*/*", "accept-encoding": "identity", "user-agent": USER_AGENT };
   return new Promise((resolve) => {
     const agent = outward.agentFor(url);
     const asked = request(url, { headers, signal, agent, timeout: stallMs, ...LENIENT });

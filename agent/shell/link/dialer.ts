@@ -2,7 +2,7 @@
 import { WebSocket } from "ws";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
-import { type ExtraHeaders, revealHeaders } from "../../outward/headers.ts";
+import { agentHeaders, type ExtraHeaders } from "../../outward/headers.ts";
 import type { Outward } from "../../outward/outward.ts";
 import {
   ANSWER_BYTES_MAX,
@@ -53,7 +53,7 @@ function upgrade(
     const socket = new WebSocket(urlBelow(master, path), {
       agent: outward.agentFor(master),
       headers: {
-        ...revealHeaders(headers),
+        ...agentHeaders(headers),
         ...(token && { authorization: `Bearer ${token.reveal()}` }),
       },
       maxPayload: ANSWER_BYTES_MAX,

@@ -6,12 +6,13 @@
 
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
+import { explainBlock, MITIGATED_HEADER } from "../../../worker/protocol/cloudflare-blocks.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Secret } from "../../../worker/std/secret.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
-import { describeRedirect, type ExtraHeaders, revealHeaders } from "../../outward/headers.ts";
+import { agentHeaders, describeRedirect, type ExtraHeaders } from "../../outward/headers.ts";
 import type { Outward } from "../../outward/outward.ts";
 
 export type Posted = Result<string, PostError>;
@@ -48,7 +49,7 @@ export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 /** `base`: http or https, a path of its own is kept as a prefix. */
 export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = new Map()): Poster {
-  const common = { ...revealHeaders(extra), "content-type": "application/json" };
+  const common = { ...agentHeaders(extra), "content-type": "application/json" };
   const agent = outward.agentFor(base);
   const request = base.protocol === "https:" ? httpsRequest : httpRequest;
 
@@ -113,7 +114,9 @@ export function readAnswer(response: IncomingMessage, base: URL): Promise<Posted
       const body = Buffer.concat(chunks).toString("utf8");
       const status = response.statusCode ?? 0;
       const { location, "retry-after": retryAfter } = response.headers;
+      const blocked = explainBlock({ status, mitigated: response.headers[MITIGATED_HEADER], body });
       if (status >= 200 && status < 300) resolve(ok(body));
+      else if (blocked) resolve(err({ code: "REFUSED", why: blocked }));
       else if (location) resolve(err({ code: "REFUSED", why: describeRedirect(location, base) }));
       else resolve(err({ code: "STATUS", status, body, retryAfter }));
     });

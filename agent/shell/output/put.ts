@@ -1,8 +1,10 @@
 /** Uploads one file to a signed URL. The link's token and extra headers never go to the bucket. */
+
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { describeBucketAnswer } from "../../../worker/protocol/task-output.ts";
+import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
@@ -20,9 +22,10 @@ export async function putSigned(
   try {
     const url = new URL(upload.url);
     const request = url.protocol === "https:" ? httpsRequest : httpRequest;
-    const headers = Object.fromEntries(
-      (upload.headers ?? []).map(({ key, value }) => [key, value]),
-    );
+    const headers = Object.fromEntries([
+      ["user-agent", USER_AGENT],
+      ...(upload.headers ?? []).map(({ key, value }) => [key, value]),
+    ]);
     const options = { method: "PUT", headers, signal, agent: outward.agentFor(url) };
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       request(url, options, resolve).on("error", reject).end(data);

@@ -3,7 +3,7 @@ import base64, json, os
 from urllib.request import Request, urlopen
 
 URL = "http://127.0.0.1:5050/api/v1/scheduler"
-headers = {"Content-Type": "application/json"}
+headers = {"Content-Type": "application/json", "User-Agent": "rimrock/0.1.0"}
 if token := os.environ.get("RIMROCK_TOKEN"):
     headers["Authorization"] = f"Bearer {token}"
 elif principal := os.environ.get("RIMROCK_PRINCIPAL"):

@@ -102,6 +102,7 @@ class Master {
     for (const auto& header : headers) list = curl_slist_append(list, header.c_str());
     Receiver receiver{std::move(receive)};
     curl_easy_setopt(curl, CURLOPT_URL, url_.c_str());
+    curl_easy_setopt(curl, CURLOPT_USERAGENT, "rimrock/0.1.0");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, list);
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, text.c_str());
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_bytes);

@@ -26,7 +26,7 @@ class Master:
 
     def __init__(self, url, token):
         self.url = f"{url.rstrip('/')}/api/v1/scheduler"
-        self.headers = {"Content-Type": "application/json"}
+        self.headers = {"Content-Type": "application/json", "User-Agent": "rimrock/0.1.0"}
         if token:
             self.headers["Authorization"] = f"Bearer {token}"
         self.framework_id = None

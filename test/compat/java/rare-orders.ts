@@ -138,6 +138,18 @@ export function testRareOrders(classPath: () => string, puppet: () => Puppet): v
     expect(log()).not.toMatch(/secret|rejected/);
   });
 
+  test.each([
+    ["Browser Integrity Check", {}, "error code: 1010"],
+    ["Bot Fight Mode", { "cf-mitigated": "challenge" }, "<html>"],
+  ])("a kill outlasts Cloudflare's %s, which the log names", async (setting, headers, body) => {
+    const { scheduler, master, count } = await withRunningTask();
+    const respond = (response: ServerResponse) => response.writeHead(403, headers).end(body);
+    master.interceptions.push({ type: "KILL", respond });
+    await scheduler.run("kill a");
+    await expect.poll(() => count("KILL")).toBe(1);
+    await expect.poll(() => textOf(scheduler.process)).toContain(setting);
+  });
+
   test("sends its host name and its version", async () => {
     const { master } = await withRunningTask();
     expect(master.calls[0]?.subscribe?.framework_info.hostname).toBe(hostname());

@@ -152,7 +152,11 @@ final class Endpoint {
       if (status / 100 == 2 && !isForeign) return response;
       String text = response.body().text();
       String location = response.headers().firstValue("Location").orElse(null);
-      if (status / 100 == 3 && location != null) {
+      String blocked = explainBlock(response, text);
+      if (blocked != null) {
+        Failure failure = Failure.of(target, status, blocked);
+        throw hasSubscribed ? Failure.temporary(failure.getMessage()) : failure;
+      } else if (status / 100 == 3 && location != null) {
         target = redirect(target, status, location);
         redirects++;
       } else if (isForeign || status / 100 == 3) {
@@ -170,6 +174,18 @@ final class Endpoint {
     }
     throw Failure.temporary(
         "too many redirects from " + Failure.describe(first) + ": no master is the leader");
+  }
+
+  /** The setting to change if one of Cloudflare's checks stopped the request, or else null. */
+  private static String explainBlock(HttpResponse<Body> response, String text) {
+    if (response.headers().firstValue("cf-mitigated").isPresent()) {
+      return "Cloudflare responded with a challenge that only a browser can pass. Turn off the"
+          + " zone's Bot Fight Mode and Under Attack mode, and exempt this hostname from rules that"
+          + " challenge.";
+    }
+    if (response.statusCode() != 403 || !text.startsWith("error code: 1010")) return null;
+    return "Cloudflare rejected this client's User-Agent (error 1010). Turn off Browser Integrity"
+        + " Check for this hostname.";
   }
 
   /** Whether a proxy or a sign-in page responded in place of the master. */
