@@ -38,9 +38,15 @@ const realPrograms = {
 const slow = ["test/**/*.slow.test.ts"];
 const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
 
+// wrangler.toml makes the cluster look hosted; these tests check the timing that Mesos has.
+const bindings = { RIMROCK_MIN_FAILOVER_TIMEOUT: "none", RIMROCK_MAX_OFFER_BACKOFF: "none" };
+
 const inWorkerd = (files: { name: string; include: string[]; exclude?: string[] }) => ({
   plugins: [
-    cloudflareTest({ wrangler: { configPath: "./wrangler.toml" }, miniflare: { cf: false } }),
+    cloudflareTest({
+      wrangler: { configPath: "./wrangler.toml" },
+      miniflare: { cf: false, bindings },
+    }),
   ],
   test: {
     ...files,

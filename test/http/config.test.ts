@@ -44,6 +44,27 @@ test("the limits on hoarding apply unless they are set to none", () => {
   expect(offers(none)).toEqual([undefined, undefined]);
 });
 
+test("only a hosted cluster has a minimum failover timeout and offer backoff by default", () => {
+  const durations = (env: Variables): unknown => {
+    const config = readConfig(env);
+    if (!config.ok) return config.error.map(({ variable }) => variable);
+    return [config.value.master.minFailoverTimeoutMs, config.value.master.maxOfferBackoffMs];
+  };
+  const both = (text: string) => ({
+    RIMROCK_MIN_FAILOVER_TIMEOUT: text,
+    RIMROCK_MAX_OFFER_BACKOFF: text,
+  });
+  const hosted = { RIMROCK_VERSION: { id: "1" } };
+  expect(durations({})).toEqual([undefined, undefined]);
+  expect(durations(both("30secs"))).toEqual([30_000, 30_000]);
+  expect(durations(hosted)).toEqual([120_000, 300_000]);
+  expect(durations({ ...hosted, ...both("none") })).toEqual([undefined, undefined]);
+  expect(durations(both("120"))).toEqual([
+    "RIMROCK_MAX_OFFER_BACKOFF",
+    "RIMROCK_MIN_FAILOVER_TIMEOUT",
+  ]);
+});
+
 test("every mistake is reported at once, by the variable's name", () => {
   const config = readConfig({
     RIMROCK_HOSTNAME: "a b",

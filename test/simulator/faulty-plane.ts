@@ -26,14 +26,16 @@ export class FaultyPlane extends ControlPlane {
 
   constructor(world: World, observeFramework?: ControlPlaneOptions["observeFramework"]) {
     const { clock, audit, options } = world;
-    const { offerTimeoutMs, maxOffersPerFramework } = options;
+    const { offerTimeoutMs, maxOffersPerFramework, maxOfferBackoffMs } = options;
+    const offers = { offerTimeoutMs, maxOffersPerFramework, maxOfferBackoffMs };
+    const { minFailoverTimeoutMs } = options;
     // Small enough that frameworks queue for nearly everything.
     const outflow = { all: 8_000, most: 2_000, least: 500 };
     const isNarrow = !options.builtIns || options.seed % 5 === 0;
     super({
       clock,
       random: world.dice("turn"),
-      settings: { offerTimeoutMs, maxOffersPerFramework, ...(isNarrow && { outflow }) },
+      settings: { ...offers, minFailoverTimeoutMs, ...(isNarrow && { outflow }) },
       storeBounds: smallBounds(2_000),
       storeFaults: storeFaults(world, () => this.#failsWrite()),
       textFaults: {

@@ -128,6 +128,8 @@ export interface Options {
   readonly longPartitionFactor: number;
   readonly offerTimeoutMs: number | undefined;
   readonly maxOffersPerFramework: number;
+  readonly maxOfferBackoffMs: number | undefined;
+  readonly minFailoverTimeoutMs: number | undefined;
   readonly faults: FaultRates;
   /**
    * After every turn another master is made of what is on disk, restarted and checked; and the
@@ -178,6 +180,8 @@ export function optionsOf(
     offerTimeoutMs: random.below(3) === 0 ? 10_000 : undefined,
     // Not drawn: what else a seed decides stays as it is.
     maxOffersPerFramework: seed % 4 === 0 ? 1 : 1_000,
+    maxOfferBackoffMs: seed % 3 === 1 ? 20_000 : undefined,
+    minFailoverTimeoutMs: seed % 7 === 1 ? 30_000 : undefined,
     faults: chooseFaults(random, without, builtIns ? BUILT_IN_RATE : 1),
     restartAlways: false,
   };

@@ -3,7 +3,7 @@
 import type { HookReach } from "../api/hook-reach.ts";
 import { isPolicyName, policies } from "../core/allocator/policies/index.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
-import { defaultSettings } from "../core/state/settings.ts";
+import { defaultSettings, hostedSettings } from "../core/state/settings.ts";
 import { type HistoryVariables, readHistory } from "../history/settings.ts";
 import { parseDomainText } from "../protocol/domain-text.ts";
 import { assert } from "../std/assert.ts";
@@ -52,6 +52,18 @@ export interface Variables extends AccessVariables, HistoryVariables, OutputVari
    * never). Pending services, jobs and runs shorten the time.
    */
   readonly RIMROCK_OFFER_TIMEOUT?: string;
+  /**
+   * The longest time for which the master withholds an unchanged offer from a framework that keeps
+   * declining it (default `5mins` on Cloudflare, otherwise `none`: only the time that the framework
+   * asks for).
+   */
+  readonly RIMROCK_MAX_OFFER_BACKOFF?: string;
+  /**
+   * A disconnected framework keeps its tasks at least this long, even if its `failover_timeout` is
+   * shorter (default `2mins` on Cloudflare, otherwise `none`). Set it behind a proxy that may cut
+   * connections.
+   */
+  readonly RIMROCK_MIN_FAILOVER_TIMEOUT?: string;
   /** The most offers that a framework may hold at once (default 1000; `none`: no limit). */
   readonly RIMROCK_MAX_OFFERS_PER_FRAMEWORK?: string | number;
   /**
@@ -81,7 +93,7 @@ export interface Variables extends AccessVariables, HistoryVariables, OutputVari
 export function readConfig(env: Variables): Result<Config, readonly ConfigError[]> {
   const errors: ConfigError[] = [];
   const address = readAddress(env, errors);
-  const offerTimeoutMs = readOfferTimeout(env, errors);
+  const durations = readDurations(env, errors);
   const maxOffersPerFramework = readMaxOffers(env, errors);
   const policy = readPolicy(env, errors);
   const prices = readPrices(env, errors);
@@ -94,11 +106,11 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   readHistory(env, complain);
   if (errors.length > 0) return err(errors);
   const build = buildFacts(env.RIMROCK_VERSION);
-  const offers = { offerTimeoutMs, maxOffersPerFramework };
   const master = {
     ...defaultSettings,
     address,
-    ...offers,
+    ...durations,
+    maxOffersPerFramework,
     ...access,
     policy,
     prices,
@@ -169,15 +181,33 @@ export function addressIn(url: string): MasterSettings["address"] | undefined {
 /** The value that disables a limit. An unset variable means the default. */
 const NONE = "none";
 
-function readOfferTimeout(env: Variables, errors: ConfigError[]): number | undefined {
-  const text = env.RIMROCK_OFFER_TIMEOUT;
-  if (text === undefined || text === "") return defaultSettings.offerTimeoutMs;
-  if (text === NONE) return undefined;
-  const parsed = parseDurationMs(text);
-  if (parsed.ok && parsed.value > 0) return parsed.value;
-  const message = `is '${text}'; set a duration such as 30secs or 5mins, '${NONE}', or leave it out.`;
-  errors.push({ variable: "RIMROCK_OFFER_TIMEOUT", message });
-  return undefined;
+/** Cloudflare provides the version binding; `rimrock start` does so only with `--strict`. */
+export function isHosted(env: Variables): boolean {
+  return env.RIMROCK_VERSION !== undefined;
+}
+
+type Durations = Pick<
+  MasterSettings,
+  "offerTimeoutMs" | "maxOfferBackoffMs" | "minFailoverTimeoutMs"
+>;
+
+function readDurations(env: Variables, errors: ConfigError[]): Durations {
+  const defaults: Durations = { ...defaultSettings, ...(isHosted(env) && hostedSettings) };
+  const read = (variable: keyof Variables, setting: keyof Durations): number | undefined => {
+    const text = String(env[variable] ?? "");
+    if (text === "") return defaults[setting];
+    if (text === NONE) return undefined;
+    const parsed = parseDurationMs(text);
+    if (parsed.ok && parsed.value > 0) return parsed.value;
+    const message = `is '${text}'; set a duration such as 30secs or 5mins, '${NONE}', or leave it out.`;
+    errors.push({ variable, message });
+    return undefined;
+  };
+  return {
+    offerTimeoutMs: read("RIMROCK_OFFER_TIMEOUT", "offerTimeoutMs"),
+    maxOfferBackoffMs: read("RIMROCK_MAX_OFFER_BACKOFF", "maxOfferBackoffMs"),
+    minFailoverTimeoutMs: read("RIMROCK_MIN_FAILOVER_TIMEOUT", "minFailoverTimeoutMs"),
+  };
 }
 
 function readMaxOffers(env: Variables, errors: ConfigError[]): number | undefined {

@@ -51,6 +51,7 @@ export function loadState(rows: RowStreams, options: StateOptions): MasterState 
     lastOffers: new LastOffers(),
     outflow: new Outflow(settings.outflow),
     claims: new ClaimAgenda(),
+    declineStreaks: { byFramework: new Map(), rotationDueMs: undefined },
     changes,
     startedMs: 0,
     next: new Map(),

@@ -31,6 +31,7 @@ import { removeFramework } from "./framework/remove.ts";
 import { subscribe } from "./framework/subscribe.ts";
 import { inverseFilterEnded, settleInverseOffers } from "./maintenance/inverse-offer.ts";
 import { offerTimedOut } from "./offer/refuse.ts";
+import { settleBackoffs } from "./offer/repeated-declines.ts";
 import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
@@ -86,6 +87,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   state.filters.expire(turn.nowMs);
   handleDueRows(turn);
   settleDrains(turn);
+  settleBackoffs(turn);
   sendBacklogs(turn);
   publishEvents(turn);
   const spent = settleClaims(turn, { mayPlan: !stamped.defersAllocation });
@@ -106,7 +108,8 @@ export function nextDueMs(state: MasterState): number | undefined {
   if (state.allocation.hasWork() || state.outflow.hasWork) return 0;
   const { allocation, filters, index } = state;
   const planMs = state.tables.claim.size > 0 ? state.claims.wakeAtMs() : undefined;
-  return least([planMs, allocation.wakeAtMs(), filters.nextExpiryMs(), index.due.nextDueMs()]);
+  const filterMs = least([filters.nextExpiryMs(), state.declineStreaks.rotationDueMs]);
+  return least([planMs, allocation.wakeAtMs(), filterMs, index.due.nextDueMs()]);
 }
 
 function handle(turn: Turn, input: Input): void {

@@ -7,6 +7,7 @@
 
 import { allocationOf } from "./allocator/allocation.ts";
 import { type Outcome, step } from "./master.ts";
+import { copyOfStreaks } from "./state/decline-streaks.ts";
 import type { Input, StampedInput } from "./state/input.ts";
 import type { TableName } from "./state/rows.ts";
 import type { MasterState } from "./state/state.ts";
@@ -73,6 +74,7 @@ function marksOf(state: MasterState) {
     lastOffers: state.lastOffers.marks(),
     outflow: state.outflow.marks(),
     claims: state.claims.copy(),
+    declineStreaks: copyOfStreaks(state.declineStreaks),
     startedMs: state.startedMs,
   };
 }
@@ -87,5 +89,6 @@ function restore(state: MasterState, marks: Marks): void {
   state.lastOffers.restore(marks.lastOffers);
   state.outflow.restore(marks.outflow);
   state.claims = marks.claims;
+  state.declineStreaks = marks.declineStreaks;
   state.startedMs = marks.startedMs;
 }

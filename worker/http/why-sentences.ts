@@ -406,6 +406,7 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
 
 const REFUSALS: { readonly [C in RefusingCall]: string } = {
   DECLINE: "The framework declined these resources",
+  REPEATED_DECLINE: "The framework keeps declining its offers, so the master is backing off",
   ACCEPT: "The framework left these resources unused when it accepted an offer",
   INVALID_ACCEPT: "The framework tried to accept these resources together with an invalid offer",
   TIMEOUT: "The framework did not respond to the last offer in time",
@@ -414,14 +415,18 @@ const REFUSALS: { readonly [C in RefusingCall]: string } = {
 function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words {
   const first = span(finding.until_seconds);
   const last = span(latest);
-  const until = first === last ? first : `${first} to ${last}`;
+  const isBackoff = finding.call === "REPEATED_DECLINE";
+  const until = isBackoff ? `up to ${last}` : first === last ? first : `${first} to ${last}`;
   switch (finding.reason) {
     case "REFUSED":
       return {
         text: `${REFUSALS[finding.call]}; not offered again for ${until}, unless more becomes free.`,
-        help:
-          "The framework can send REVIVE to get offers again now. Its Filters.refuse_seconds " +
-          "sets the delay.",
+        help: `The framework can send REVIVE to get offers again now. ${
+          isBackoff
+            ? "The backoff also ends when one of its tasks starts or ends. A few agents at a time " +
+              "are offered sooner. RIMROCK_MAX_OFFER_BACKOFF limits the delay."
+            : "Its Filters.refuse_seconds sets the delay."
+        }`,
       };
     case "BRAKED":
       return {

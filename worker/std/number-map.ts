@@ -38,6 +38,18 @@ export class NumberMap {
     return keys.sort((a, b) => a - b);
   }
 
+  /** The smallest key above `key` that has a value. */
+  keyAfter(key: number): number | undefined {
+    for (let next = key + 1; next < this.#elements.length; next++) {
+      if (this.#elements[next] !== 0) return next;
+    }
+    let next: number | undefined;
+    for (const each of this.#hashed?.keys() ?? []) {
+      if (each > key && (next === undefined || each < next)) next = each;
+    }
+    return next;
+  }
+
   set(key: number, value: number): void {
     const before = this.get(key);
     if (before === value) return;

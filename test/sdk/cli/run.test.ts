@@ -288,7 +288,7 @@ describe("a run ends, whatever the cluster does:", () => {
     expect(silent.cli.master.callsOf("TEARDOWN")).toHaveLength(1);
     expect(silent.cli.err).toContain("the master will kill the remaining tasks");
     expect(away.cli.err).toContain(
-      "the master is not responding, so the tasks may still be running; the master will kill them 120 s after this command disconnects",
+      "the master is not responding, so the tasks may still be running; the master will kill them, at the earliest 120 s after this command disconnects",
     );
   });
 

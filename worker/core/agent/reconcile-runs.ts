@@ -8,10 +8,10 @@ import type * as link from "../../protocol/link/messages.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { parseResources } from "../../resources/parse.ts";
+import { failoverTimeoutMs, recoveredConnection } from "../facts/failover.ts";
 import { frameworkFacts } from "../facts/framework.ts";
 import { isStale } from "../facts/stale.ts";
 import { enqueueCommand } from "../relay/commands.ts";
-import { RECOVERED_FRAMEWORK_WAIT_MS } from "../state/constants.ts";
 import { statusTexts } from "../state/kept-statuses.ts";
 import type { AgentRow, FrameworkRow, RunKey, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
@@ -70,14 +70,13 @@ function adoptFramework(
   const info = infos.find((candidate) => candidate.id?.value === id);
   if (info === undefined) return undefined;
   const facts = frameworkFacts(info, {});
-  const waitMs = Math.max(RECOVERED_FRAMEWORK_WAIT_MS, facts.failoverTimeoutMs);
   return tables.framework.put({
     seq: newSeq(turn.state),
     id: id as FrameworkId,
     ...facts,
     registeredMs: turn.nowMs,
     reregisteredMs: turn.nowMs,
-    connection: { state: "RECOVERED", sinceMs: turn.nowMs, removeAtMs: turn.nowMs + waitMs },
+    connection: recoveredConnection(failoverTimeoutMs(turn, facts), turn.nowMs),
   });
 }
 

@@ -20,6 +20,7 @@ import type { ExecutorId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { answerInverseOffers } from "../maintenance/inverse-offer.ts";
+import { endBackoff } from "../offer/repeated-declines.ts";
 import { acknowledgeOperation, reconcileOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { request } from "../request/request.ts";
@@ -69,7 +70,10 @@ const handlers: { readonly [T in scheduler.CallType]: Handler | undefined } = {
   RECONCILE_OPERATIONS: (turn, framework, { reconcile_operations: call }) =>
     call && reconcileOperations(turn, framework, call),
   MESSAGE: (turn, framework, { message: call }) => call && messageToExecutor(turn, framework, call),
-  REQUEST: (turn, framework, { request: call }) => request(turn, framework, call?.rimrock),
+  REQUEST: (turn, framework, { request: call }) => {
+    endBackoff(turn, framework.id);
+    request(turn, framework, call?.rimrock);
+  },
   UPDATE_FRAMEWORK: (turn, framework, { update_framework: call }) =>
     call && updateFramework(turn, framework, call),
 };

@@ -3,14 +3,11 @@
 import { hasExpired } from "../../api/identity.ts";
 import type { OfferId, StreamId } from "../../protocol/ids.ts";
 import { defined, unreachable } from "../../std/assert.ts";
+import { failoverTimeoutMs, recoveredConnection } from "../facts/failover.ts";
 import { withdrawOffers } from "../offer/offer.ts";
 import { offerToSend } from "../offer/offer-message.ts";
 import { dropAllFilters } from "../offer/refuse.ts";
-import {
-  HEARTBEAT_INTERVAL_MS,
-  OUTAGE_MS,
-  RECOVERED_FRAMEWORK_WAIT_MS,
-} from "../state/constants.ts";
+import { HEARTBEAT_INTERVAL_MS, OUTAGE_MS } from "../state/constants.ts";
 import type { BacklogEntry } from "../state/outflow.ts";
 import type { FrameworkConnection, FrameworkRow, StreamRow } from "../state/rows.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
@@ -43,22 +40,18 @@ export function cutStream(turn: Turn, streamId: StreamId): void {
 }
 
 function disconnect(turn: Turn, framework: FrameworkRow): void {
-  if (framework.failoverTimeoutMs === 0) {
+  const timeoutMs = failoverTimeoutMs(turn, framework);
+  if (timeoutMs === 0) {
     removeFramework(turn, framework);
     return;
   }
-  const removeAtMs = turn.nowMs + framework.failoverTimeoutMs;
+  const removeAtMs = turn.nowMs + timeoutMs;
   deactivate(turn, framework, { state: "DISCONNECTED", sinceMs: turn.nowMs, removeAtMs });
   dropAllFilters(turn, framework);
 }
 
 function recover(turn: Turn, framework: FrameworkRow): void {
-  deactivate(turn, framework, recoveredConnection(framework, turn.nowMs));
-}
-
-export function recoveredConnection(framework: FrameworkRow, nowMs: number): FrameworkConnection {
-  const waitMs = Math.max(RECOVERED_FRAMEWORK_WAIT_MS, framework.failoverTimeoutMs);
-  return { state: "RECOVERED", sinceMs: nowMs, removeAtMs: nowMs + waitMs };
+  deactivate(turn, framework, recoveredConnection(failoverTimeoutMs(turn, framework), turn.nowMs));
 }
 
 function deactivate(turn: Turn, framework: FrameworkRow, connection: FrameworkConnection): void {
@@ -77,13 +70,32 @@ export function recoverAll(turn: Turn): void {
     // An import or a restore has given it the recovery wait.
     if (framework.isBeingRemoved) scheduleRemoval(turn, framework);
     else if (connection.state === "CONNECTED") recover(turn, framework);
-    else if (connection.removeAtMs >= turn.nowMs - OUTAGE_MS) continue;
+    else if (connection.removeAtMs >= turn.nowMs - OUTAGE_MS)
+      restartMinimum(turn, framework, connection);
     else if (connection.state === "RECOVERED") recover(turn, framework);
     else {
-      const removeAtMs = turn.nowMs + framework.failoverTimeoutMs;
+      const removeAtMs = turn.nowMs + failoverTimeoutMs(turn, framework);
       turn.state.tables.framework.put({ ...framework, connection: { ...connection, removeAtMs } });
     }
   }
+}
+
+/**
+ * The update that cut a stream may also have kept the master down, so the minimum timeout starts
+ * again. Only once: a master that is repeatedly evicted must still remove the framework.
+ */
+function restartMinimum(
+  turn: Turn,
+  framework: FrameworkRow,
+  connection: Exclude<FrameworkConnection, { state: "CONNECTED" }>,
+): void {
+  const { minFailoverTimeoutMs: minimumMs } = turn.state.settings;
+  if (minimumMs === undefined) return;
+  const removeAtMs = turn.nowMs + minimumMs;
+  const isExtended =
+    connection.removeAtMs > connection.sinceMs + failoverTimeoutMs(turn, framework);
+  if (isExtended || removeAtMs <= connection.removeAtMs) return;
+  turn.state.tables.framework.put({ ...framework, connection: { ...connection, removeAtMs } });
 }
 
 export function heartbeat(turn: Turn, stream: StreamRow): void {

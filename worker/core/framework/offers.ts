@@ -31,6 +31,7 @@ import {
   liftFilters,
   refuseMs,
 } from "../offer/refuse.ts";
+import { backOff, endBackoff } from "../offer/repeated-declines.ts";
 import { malformedOperation, performOperation, refuseOperation } from "../operation/perform.ts";
 import { backfillRefusal } from "../request/terms.ts";
 import { auditRefusal } from "../state/audit-log.ts";
@@ -95,11 +96,15 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
       : perform(turn, framework, operation, left);
     if (left !== before) countFor(turn, framework.id, "operations", operation.type);
   }
-  if (left !== pool) for (const offer of offers) noteAnswer(turn, offer, "USED");
+  if (left !== pool) {
+    for (const offer of offers) noteAnswer(turn, offer, "USED");
+    endBackoff(turn, framework.id);
+  }
   // Converted resources that no task took are offered again at once.
   const refused = common(left.resources, pool.resources);
   const durationMs = refuseMs(call.filters);
   addFilter(turn, first, { refused, durationMs, cause: "LEFT_OVER" });
+  backOff(turn, first, { refused, durationMs });
 }
 
 function subjectOf({ type }: Operation): string {
@@ -236,6 +241,7 @@ export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.Cal
     noteAnswer(turn, offer, "DECLINED");
     countFor(turn, framework.id, "offers", "declined");
     addFilter(turn, offer, { refused: offer.resources, durationMs, cause: "DECLINED" });
+    backOff(turn, offer, { refused: offer.resources, durationMs });
   }
 }
 
@@ -243,6 +249,7 @@ export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.Cal
 export function revive(turn: Turn, framework: FrameworkRow, named: readonly string[]): void {
   const roles = affectedRoles(framework, named);
   if (roles === undefined) return;
+  endBackoff(turn, framework.id);
   liftFilters(turn, framework.id, roles);
   // Inverse offer filters have no role, so any REVIVE clears them all, as in Mesos.
   dropInverseFilters(turn, framework.id);

@@ -15,7 +15,7 @@ import { MIN_REFUSE_MS } from "./constants.ts";
 import type { Client } from "./rows.ts";
 
 export interface FilterTerms {
-  readonly cause: "DECLINED" | "LEFT_OVER" | "INVALID_ACCEPT" | "TIMED_OUT";
+  readonly cause: "DECLINED" | "DECLINED_REPEATEDLY" | "LEFT_OVER" | "INVALID_ACCEPT" | "TIMED_OUT";
   readonly createdMs: number;
   readonly expiresAtMs: number;
   /** Withholds the whole agent, whatever is free (decision 6). */
@@ -49,9 +49,9 @@ interface ClientFilters extends Client {
   readonly layers: NumberMap[];
   readonly byNumber: (SharedFilter | undefined)[];
   readonly freeNumbers: number[];
-  /** The newest terms without and with `blocksAll`, and the newest filters, to share them. */
+  /** The newest terms and filters of each `kindOf`, to share them. */
   readonly newestTerms: (SharedTerms | undefined)[];
-  readonly newest: Map<Resources, SharedFilter>;
+  readonly newest: (Map<Resources, SharedFilter> | undefined)[];
 }
 
 const LISTED_AGENTS_MAX = 32;
@@ -91,6 +91,11 @@ export class Filters {
     return this.#find(client)?.layers[0]?.keysWhere(() => true) ?? [];
   }
 
+  /** The first of `agentsOf(client)` above `agent`. */
+  agentAfter(client: Client, agent: number): number | undefined {
+    return this.#find(client)?.layers[0]?.keyAfter(agent);
+  }
+
   /** Like `agentsOf(client).length`, without a scan. */
   agentCountOf(client: Client): number {
     return this.#find(client)?.layers[0]?.size ?? 0;
@@ -104,10 +109,12 @@ export class Filters {
   add(client: Client, agent: number, { terms: wanted, refused }: Filter): void {
     const owner = this.#find(client) ?? emptyFilters(client);
     const terms = this.#share(owner, wanted);
-    let filter = owner.newest.get(refused);
+    const newest = owner.newest[kindOf(wanted)] ?? new Map<Resources, SharedFilter>();
+    owner.newest[kindOf(wanted)] = newest;
+    let filter = newest.get(refused);
     if (filter?.terms !== terms) {
       filter = { terms, refused, number: 0, uses: 0 };
-      owner.newest.set(refused, filter);
+      newest.set(refused, filter);
     }
     const { agents } = terms;
     terms.agents = agents && agents.length < LISTED_AGENTS_MAX ? agents.concat(agent) : undefined;
@@ -165,7 +172,7 @@ export class Filters {
   /** Calls within a second share terms that end together; these then date from the last call. */
   #share(owner: ClientFilters, wanted: FilterTerms): SharedTerms {
     const { cause, createdMs, expiresAtMs, blocksAll } = wanted;
-    const at = Number(blocksAll);
+    const at = kindOf(wanted);
     const newest = owner.newestTerms[at];
     const previousMs = newest?.createdMs ?? 0;
     this.#undoLog?.push(() => {
@@ -173,13 +180,13 @@ export class Filters {
       if (newest !== undefined) newest.createdMs = previousMs;
     });
     const isEqual = newest?.cause === cause && newest.expiresAtMs === expiresAtMs;
-    if (isEqual && createdMs - previousMs < MIN_REFUSE_MS) {
+    if (isEqual && (at === BACKOFF || createdMs - previousMs < MIN_REFUSE_MS)) {
       newest.createdMs = createdMs;
       return newest;
     }
     const terms = { cause, createdMs, expiresAtMs, blocksAll, owner, uses: 0, agents: [] };
     owner.newestTerms[at] = terms;
-    owner.newest.clear();
+    owner.newest[at]?.clear();
     return terms;
   }
 
@@ -226,6 +233,13 @@ export class Filters {
   }
 }
 
+const BACKOFF = 2;
+
+/** One decline may install a filter of each kind, so each kind is shared on its own. */
+function kindOf({ cause, blocksAll }: FilterTerms): number {
+  return cause === "DECLINED_REPEATEDLY" ? BACKOFF : Number(blocksAll);
+}
+
 function emptyFilters({ frameworkId, role }: Client): ClientFilters {
   return {
     frameworkId,
@@ -235,7 +249,7 @@ function emptyFilters({ frameworkId, role }: Client): ClientFilters {
     byNumber: [undefined],
     freeNumbers: [],
     newestTerms: [],
-    newest: new Map(),
+    newest: [],
   };
 }
 

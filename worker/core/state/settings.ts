@@ -18,6 +18,10 @@ export interface MasterSettings {
   readonly maxOffersPerFramework?: number;
   /** Offers older than this are rescinded; undefined = never. */
   readonly offerTimeoutMs?: number;
+  /** The longest pause for an offer that is declined again and again; undefined = no backoff. */
+  readonly maxOfferBackoffMs?: number;
+  /** A framework whose stream ends has at least this long to return, whatever it asked for. */
+  readonly minFailoverTimeoutMs?: number;
   /** There are no pings: an agent silent for the product of the two becomes unreachable. */
   readonly agentPing: { readonly timeoutMs: number; readonly maxTimeouts: number };
   /** How far frameworks' streams are sent ahead of their readers. */
@@ -50,6 +54,12 @@ export interface PrincipalLimits {
 export function agentSilenceMs({ agentPing }: Pick<MasterSettings, "agentPing">): number {
   return agentPing.timeoutMs * agentPing.maxTimeouts;
 }
+
+/**
+ * On Cloudflare, runtime updates cut streams and every decline is a billed request. With these
+ * pauses, a framework that declines 2,000 agents makes about 20 million requests a month.
+ */
+export const hostedSettings = { minFailoverTimeoutMs: 120_000, maxOfferBackoffMs: 300_000 };
 
 export const defaultSettings: MasterSettings = {
   address: { hostname: "localhost", ip: "127.0.0.1", port: 5050 },

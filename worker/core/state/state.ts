@@ -9,6 +9,7 @@ import { assert, defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import type { ClaimAgenda } from "./claim-agenda.ts";
 import type { ColdStore } from "./cold.ts";
+import type { DeclineStreaks } from "./decline-streaks.ts";
 import type { Filters } from "./filters.ts";
 import type { Index } from "./index.ts";
 import type { LastOffers } from "./last-offers.ts";
@@ -53,6 +54,7 @@ export interface MasterState {
   readonly lastOffers: LastOffers;
   readonly outflow: Outflow;
   claims: ClaimAgenda;
+  declineStreaks: DeclineStreaks;
   /** Set on a copy that is filtered for one principal (`operator/sight.ts`). */
   readonly sees?: Sight;
   /** On such a copy, the unfiltered tables: sums include what is hidden. */

@@ -7,8 +7,8 @@
  * 4. An imported hook is disabled, so that a copy of a cluster alerts nobody.
  */
 
+import { recoveredConnection } from "../../core/facts/failover.ts";
 import { staleSession } from "../../core/facts/stale.ts";
-import { recoveredConnection } from "../../core/framework/connection.ts";
 import type { AgentConnection } from "../../core/state/agent-connection.ts";
 import { counterNames } from "../../core/state/state.ts";
 import type { StoreLife } from "../../ports/backup.ts";
@@ -40,7 +40,10 @@ export function reviverOf(runtime: Runtime): Reviver {
   return (record) => {
     const { table, row } = record;
     if (table === "framework")
-      return { table, row: { ...row, connection: recoveredConnection(row, nowMs) } };
+      return {
+        table,
+        row: { ...row, connection: recoveredConnection(row.failoverTimeoutMs, nowMs) },
+      };
     if (table === "hook") {
       const { owner: _, ...rest } = row;
       return {

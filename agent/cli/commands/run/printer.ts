@@ -70,7 +70,8 @@ export function runPrinter(
     left: (isTornDown) => {
       if (isTornDown) return;
       note(
-        `the master is not responding, so the tasks may still be running; the master will kill them ${FAILOVER_SECONDS} s after this command disconnects`,
+        "the master is not responding, so the tasks may still be running; the master " +
+          `will kill them, at the earliest ${FAILOVER_SECONDS} s after this command disconnects`,
       );
     },
     disconnected: (error) =>

@@ -21,7 +21,7 @@ import type { Transport } from "../../../../worker/sdk/transport.ts";
 import { abortable } from "../../../../worker/sdk/transport.ts";
 import { type Demand, fitTasks } from "./offer-fit.ts";
 
-/** How long tasks survive a lost stream. A restart of the master does not count. */
+/** How long tasks survive a lost stream, unless the master restarts or has a longer minimum. */
 export const FAILOVER_SECONDS = 120;
 /** A too small offer returns when it grows, or after this time. */
 const REFUSE_SECONDS = 30;
