@@ -239,6 +239,7 @@ test("only the Durable Object classes import the platform", () => {
     "worker/objects/framework-object.ts",
     "worker/objects/master-object.ts",
     "worker/objects/relay-object.ts",
+    "worker/strict/object.ts",
   ]);
 });
 

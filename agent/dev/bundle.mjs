@@ -37,6 +37,16 @@ const NODE_ENTRIES = {
 /** The agent carries this bundle as a text, and writes it out for the tasks that need it. */
 const GANG_LAUNCHER_ENTRY = "agent/gang-launcher/main.ts";
 const WORKER_ENTRIES = { worker: "worker/index.ts" };
+/** `rimrock start --strict` loads this in front of the Worker's bundle, which it imports. */
+const STRICT_ENTRIES = { "strict-worker": "worker/strict/index.ts" };
+const IMPORT_WORKER_BUNDLE = {
+  name: "import-worker-bundle",
+  setup: (build) =>
+    build.onResolve({ filter: /^\.\.\/index\.ts$/ }, () => ({
+      path: "./worker.mjs",
+      external: true,
+    })),
+};
 const SDK_ENTRIES = { sdk: "worker/sdk/index.ts" };
 
 /** What every bundle depends on without importing it. */
@@ -108,6 +118,7 @@ export async function bundleInto(folder, { withSdk }) {
     build({ ...forNode, entryPoints: NODE_ENTRIES, define }),
     launcher,
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),
+    build({ ...forWorkerd, entryPoints: STRICT_ENTRIES, plugins: [IMPORT_WORKER_BUNDLE] }),
     ...(withSdk
       ? [build({ ...common, entryPoints: SDK_ENTRIES, platform: "neutral", target: "es2022" })]
       : []),

@@ -39,6 +39,8 @@ export interface ClusterOptions {
   /** What each agent offers; its share of the machine when absent. `mem`: MB. */
   readonly cpus?: number;
   readonly mem?: number;
+  /** Imitates the limits, latencies and interruptions of Cloudflare. */
+  readonly strict?: boolean;
   readonly openRealms: readonly Realm[];
   /**
    * Runs with the control plane's inner URL, before the front door lets any caller in. Returns a
@@ -190,6 +192,7 @@ class LocalCluster implements Cluster {
     try {
       this.#controlPlane = await startControlPlane({
         script: join(BUNDLES, "worker.mjs"),
+        strictScript: this.#options.strict ? join(BUNDLES, "strict-worker.mjs") : undefined,
         agentScript: join(BUNDLES, "rimrock-agent.mjs"),
         folder: this.#folder.controlPlane,
         variables: {
@@ -230,7 +233,7 @@ class LocalCluster implements Cluster {
       };
       this.#frontDoor = superviseProcess({
         name: "front-door",
-        argv: [join(BUNDLES, "front-door.mjs")],
+        argv: [join(BUNDLES, "front-door.mjs"), ...(this.#options.strict ? ["--strict"] : [])],
         lifeline: "IPC",
         logFile,
         report: this.#options.report,

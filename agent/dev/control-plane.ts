@@ -14,6 +14,7 @@
  */
 
 import type { ChildProcess } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -21,15 +22,19 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
+import { STRICT_HEAP_MB } from "../../worker/protocol/strict.ts";
 import { readAsset } from "./assets.ts";
 import { hookNetworkBinding } from "./hook-network.ts";
 import { readableLine } from "./readable-log.ts";
 import { createRestartPolicy } from "./restart.ts";
 import { identifyProcess, type ProcessIdentity } from "./supervised-process.ts";
+import { passV8Flags } from "./v8-flags.ts";
 
 export interface ControlPlaneOptions {
   /** The bundled Worker. */
   readonly script: string;
+  /** For the strict mode: the bundle that wraps the Worker. */
+  readonly strictScript?: string | undefined;
   /** The bundled agent, for machines that install it from here. */
   readonly agentScript: string;
   /** Where its state lives. */
@@ -84,6 +89,9 @@ class MiniflareControlPlane implements ControlPlane {
   readonly #wrapper: string;
   readonly #restartPolicy = createRestartPolicy();
   readonly #watch = (message: unknown): void => this.#noteChild(message);
+  /** Stands in for Cloudflare's version binding, which marks a cluster as hosted. */
+  readonly #version = { id: randomUUID(), tag: "", timestamp: new Date().toISOString() };
+  readonly #liftHeapLimit: (() => void) | undefined;
   #miniflare: Miniflare | undefined;
   #identity: ProcessIdentity | undefined;
   /** Kept over restarts; 0: any free one. */
@@ -103,6 +111,8 @@ class MiniflareControlPlane implements ControlPlane {
     // Miniflare reads it at each start of workerd.
     process.env.MINIFLARE_WORKERD_PATH = this.#wrapper;
     subscribe("child_process", this.#watch);
+    if (options.strictScript !== undefined)
+      this.#liftHeapLimit = passV8Flags(module, [`--max-old-space-size=${STRICT_HEAP_MB}`]);
   }
 
   identity(): ProcessIdentity | undefined {
@@ -140,6 +150,7 @@ class MiniflareControlPlane implements ControlPlane {
     this.#stopping = true;
     clearTimeout(this.#timer);
     unsubscribe("child_process", this.#watch);
+    this.#liftHeapLimit?.();
     // A Miniflare that did not start may have nothing to dispose of, and says so by rejecting.
     await this.#miniflare?.dispose().catch((error: unknown) => this.#log.write(`${error}\n`));
     this.#log.end();
@@ -182,12 +193,16 @@ class MiniflareControlPlane implements ControlPlane {
   }
 
   #settings(): MiniflareOptions {
-    const { script, folder, variables } = this.#options;
+    const { script, strictScript, folder, variables } = this.#options;
+    const moduleOf = (path: string, file: string) =>
+      ({ type: "ESModule", path, contents: readFileSync(file, "utf8") }) as const;
+    // The first module is the entry point.
+    const wrappers = strictScript ? [moduleOf("strict-worker.mjs", strictScript)] : [];
     return {
       name: WORKER_NAME,
       ...workerSettings,
-      modules: [{ type: "ESModule", path: "worker.mjs", contents: readFileSync(script, "utf8") }],
-      bindings: { ...variables },
+      modules: [...wrappers, moduleOf("worker.mjs", script)],
+      bindings: { ...variables, ...(strictScript && { RIMROCK_VERSION: this.#version }) },
       defaultPersistRoot: folder,
       serviceBindings: {
         HOOK_NETWORK: hookNetworkBinding(variables.RIMROCK_HOOK_ALLOW ?? ""),

@@ -3,6 +3,7 @@ import type { AddressInfo } from "node:net";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { createFrontDoor } from "../proxy/proxy.ts";
+import { StrictNetwork } from "../proxy/strict.ts";
 import { createUpstream } from "../proxy/upstream.ts";
 import { cleanUpWard, type Ward } from "./supervised-process.ts";
 
@@ -26,8 +27,10 @@ export type FromFrontDoor =
 const BACKLOG = 65_535;
 
 const upstream = createUpstream();
+const strict = process.argv.includes("--strict") ? new StrictNetwork(upstream) : undefined;
 const server = createFrontDoor({
   upstream,
+  strict,
   maxRequestBytes: REQUEST_BYTES,
   // Events and log records are far smaller; a large state snapshot passes through in pieces.
   maxRecordBytes: 8 * 1024 * 1024,
@@ -61,6 +64,7 @@ process.on("message", (message) => {
       return;
     case "UPSTREAM":
       upstream.moveTo(order.port, order.key);
+      strict?.runtimeStarted();
       return;
     case "WARDS":
       wards = order.wards;

@@ -27,6 +27,19 @@ export class RequestBody {
     return this.#kept !== undefined;
   }
 
+  /** Reads until `bytes` or the end have arrived, without sending them. */
+  readAhead(bytes: number, done: () => void): void {
+    const request = this.#request;
+    const look = (): void => {
+      if (this.#bytes < bytes && !request.readableEnded) return;
+      request.off("data", look).off("end", look);
+      if (!this.isRepeatable) return;
+      request.pause();
+      done();
+    };
+    request.on("data", look).on("end", look).resume();
+  }
+
   sendTo(outgoing: ClientRequest): void {
     this.#outgoing = outgoing;
     for (const piece of this.#kept ?? []) outgoing.write(piece);

@@ -23,6 +23,7 @@ import {
 import { type Refusal, refuse } from "./errors.ts";
 import { endToEnd, headOf, type RequestHead, shouldGzip, withoutHeader } from "./head.ts";
 import { RecordChunks } from "./records.ts";
+import type { StrictNetwork } from "./strict.ts";
 import type { Attempt, UpstreamOptions } from "./upstream.ts";
 
 const RETRY_FIRST_MS = 10;
@@ -69,10 +70,13 @@ export class Exchange {
   }
 
   start(): this {
-    const { request, response } = this.#options;
+    const { request, response, strict } = this.#options;
+    const heldBytes = this.#hasBody ? (strict?.settings.heldBodyBytes ?? 0) : 0;
     response.on("close", () => this.#end());
     if (Number(request.headers["content-length"]) > this.#bytesMax) this.refuse("BODY_TOO_LARGE");
-    else if (this.#head.kind === "HEAD" && isShortCall(request)) this.#hold(this.#head);
+    else if (heldBytes > 0)
+      this.#requestBody().readAhead(Math.min(heldBytes, this.#bytesMax), () => this.#connect());
+    else if (!strict && this.#head.kind === "HEAD" && isShortCall(request)) this.#hold(this.#head);
     else this.#connect();
     return this;
   }
@@ -183,19 +187,23 @@ export class Exchange {
   #send(outgoing: ClientRequest): void {
     if (this.#ended || outgoing.destroyed) return;
     this.#sent = true;
-    const { request, maxRequestBytes } = this.#options;
     if (!this.#hasBody) {
-      request.resume();
+      this.#options.request.resume();
       outgoing.end();
       return;
     }
+    this.#requestBody().sendTo(outgoing);
+  }
+
+  #requestBody(): RequestBody {
+    const { request, maxRequestBytes } = this.#options;
     this.#body ??= new RequestBody(request, {
       keptBytesMax: maxRequestBytes,
       onOverflow: () => {
         if (!isEndless(request)) this.refuse("BODY_TOO_LARGE");
       },
     });
-    this.#body.sendTo(outgoing);
+    return this.#body;
   }
 
   async #lost({ outgoing, wasUnseen }: Attempt): Promise<void> {
@@ -237,7 +245,10 @@ export class Exchange {
     response.writeHead(status, incoming.statusMessage ?? "", kept);
     const streams =
       request.method !== "HEAD" && incoming.headers["transfer-encoding"] !== undefined;
-    if (streams) response.flushHeaders();
+    if (streams) {
+      response.flushHeaders();
+      this.#options.strict?.watch("streams", response);
+    }
     const records = streams && request.method === "POST" && status === 200;
     this.#passBody(
       gzipped ? incoming.pipe(createGzip()) : incoming,
@@ -316,7 +327,7 @@ export class Exchange {
   /** Reports that the client left a stream that the master was still serving. */
   #reportHangUp(incoming: IncomingMessage | undefined): void {
     if (incoming === undefined || incoming.destroyed || incoming.complete) return;
-    if (this.#head.kind === "REFUSED") return;
+    if (this.#head.kind === "REFUSED" || this.#options.strict) return;
     const { host, path } = this.#head;
     for (const header of ["Mesos-Stream-Id", "Rimrock-Call-Name"] as const) {
       const value = incoming.headers[header.toLowerCase()];
@@ -357,6 +368,7 @@ function reset(outgoing: ClientRequest): void {
 }
 
 export interface FrontDoorOptions extends UpstreamOptions {
+  readonly strict?: StrictNetwork | undefined;
   /** Bytes of one request's body. */
   readonly maxRequestBytes: number;
   /** Bytes of one record that is put together into one chunk; larger ones pass in pieces. */

@@ -134,7 +134,7 @@ function isOwnName(host: string): boolean {
   return name === hostname().toLowerCase() || name === given;
 }
 
-function isLoopback(address: string): boolean {
+export function isLoopback(address: string): boolean {
   return address === "::1" || /^(?:::ffff:)?127\./.test(address);
 }
 

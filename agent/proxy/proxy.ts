@@ -24,6 +24,9 @@
  * 9. Only a few pipelined requests are read ahead; the rest wait in the socket.
  * 10. Concurrent scheduler calls of one machine reach workerd in batches.
  *
+ * In the strict mode (`strict.ts`) it merges no calls, reports no hang-ups, holds back the start
+ * of each body and cuts streams.
+ *
  * It reads no message of Mesos.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -67,6 +70,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   const accept = (request: IncomingMessage, response: ServerResponse): void => {
     const lane = lanes.get(request.socket);
     if (lane === undefined) throw new Error("a request arrived on a connection that never opened");
+    if (options.strict?.serve(request, response)) return;
     if (!isEndless(request)) watchBody(request, lane, requestTimeoutMs);
     lane.enter(() => new Exchange({ request, response, merger, ...options }).start());
   };
@@ -79,7 +83,10 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   server.on("checkExpectation", (_request, response) =>
     refuse(response, "EXPECTATION_UNKNOWN", options.lingerMs),
   );
-  server.on("upgrade", (request, socket) => tunnels.open(request, socket));
+  server.on("upgrade", (request, socket) => {
+    options.strict?.watch("sockets", socket);
+    tunnels.open(request, socket);
+  });
   server.on("connect", (_request, socket) => refuseTunnel(socket));
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
     // Node applies the header timeout once to a connection that has sent nothing, but some clients

@@ -47,7 +47,9 @@ export interface Upstream {
   open(head: UpstreamRequest): Attempt | undefined;
   /** Reports that a stream's client has left. Best effort: workerd notices later anyway. */
   hungUp(name: StreamName): void;
-  /** `key` authenticates `hungUp` and `wasUnseen`, which send nothing without it. */
+  /** Posts to the Worker with the key. Undefined if no whole response comes. */
+  post(path: string, body: string): Promise<string | undefined>;
+  /** `key` authenticates `hungUp`, `post` and `wasUnseen`, which send nothing without it. */
   moveTo(port: number, key?: string): void;
   close(): void;
 }
@@ -82,10 +84,10 @@ export function createUpstream(port?: number): Upstream {
   const life = randomBytes(9).toString("base64url");
   let lastSent = 0;
   let lastAnswered = 0;
-  const askWorker = async (options: RequestOptions): Promise<string | undefined> => {
+  const askWorker = async (options: RequestOptions, body?: string): Promise<string | undefined> => {
     if (current === undefined || currentKey === undefined) return undefined;
     const headers = { ...options.headers, [DOOR_KEY_HEADER]: currentKey };
-    return await answerText({ ...options, agent: false, host: HOST, port: current, headers });
+    return await answerText({ ...options, agent: false, host: HOST, port: current, headers }, body);
   };
   const proof = () => (currentKey === undefined ? [] : [PROXIED_HEADER, currentKey]);
   return {
@@ -120,6 +122,7 @@ export function createUpstream(port?: number): Upstream {
       const headers = { Host: host, [header]: value, "Content-Length": 0 };
       void askWorker({ method: "POST", path: `${prefix}${HANG_UP_PATH}`, headers });
     },
+    post: (path, body) => askWorker({ method: "POST", path }, body),
     moveTo: (next, key) => {
       current = next;
       currentKey = key;
@@ -133,11 +136,11 @@ export function createUpstream(port?: number): Upstream {
 }
 
 /** Undefined if no whole answer comes. */
-function answerText(options: RequestOptions): Promise<string | undefined> {
+function answerText(options: RequestOptions, body?: string): Promise<string | undefined> {
   return new Promise<string>((resolve, reject) => {
     request(options, (answer) => resolve(text(answer)))
       .on("error", reject)
-      .end();
+      .end(body);
   }).catch(() => undefined);
 }
 

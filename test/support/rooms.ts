@@ -104,6 +104,7 @@ export const mayImport = {
     "worker/http",
     "worker/objects",
   ],
+  "worker/strict": ["worker/std", "worker/protocol", "worker/objects", "worker/"],
   "agent/containerizer": ["worker/std", "worker/protocol"],
   "agent/core": [
     "worker/std",

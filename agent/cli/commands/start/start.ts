@@ -3,6 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isWhollyOpen, type Realm } from "../../../../worker/api/realms.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
+import {
+  STRICT_DEFAULTS,
+  STRICT_HEAP_MB,
+  STRICT_PATH,
+} from "../../../../worker/protocol/strict.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { Cluster } from "../../../dev/cluster.ts";
@@ -80,6 +85,10 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
       help: "memory per agent, such as 2GB; a plain number means MB",
       minimum: 1,
     },
+    strict: {
+      kind: "switch",
+      help: "imitate Cloudflare's limits, latencies and cut streams, for testing",
+    },
     ...accessFlags,
   },
   respell: respellMesosSwitch,
@@ -115,6 +124,7 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
     // Children that have already started end with this process.
     if (cluster === undefined) return 0;
     reportAccess(access, values.host, context);
+    if (values.strict) context.terminal.err(strictBanner(cluster.url));
     await Promise.race([
       announce(cluster, { ...values, open: access.open }, { ...context, environment }),
       interrupted,
@@ -175,6 +185,20 @@ async function announce(
   const needsToken = !isWhollyOpen(open) || hasOtherLogin(url, environment);
   const lines = nextSteps(url, open, needsToken ? adminTokenPath(data) : undefined);
   terminal.out(`\n${lines.join("\n")}\nPress Ctrl-C to stop the cluster and its tasks.\n`);
+}
+
+function strictBanner(url: string): string {
+  const { depthLimit, subrequestLimit, callLatencyMs, commitLatencyMs } = STRICT_DEFAULTS;
+  const { evictAfterMs, heldBodyBytes, cutAfterMs } = STRICT_DEFAULTS;
+  return `Strict mode: this cluster behaves like a hosted one, and imitates Cloudflare.
+  limits   a ${STRICT_HEAP_MB} MB heap, call depth ${depthLimit}, ${subrequestLimit} subrequests per request
+  time     ${callLatencyMs} ms each way to an object, ${commitLatencyMs} ms per commit; the clock stops while code runs
+  objects  evicted after ${evictAfterMs / 1_000} s without events, even with timers
+  network  streams are cut about every ${cutAfterMs / 60_000} min, the first ${heldBodyBytes / 1_024} kB of a body are held back,
+           calls are not merged, and disconnects are noticed late
+  Counts and settings: ${url}${STRICT_PATH}
+
+`;
 }
 
 /** Every command names the master, because it would otherwise reach the current context. */

@@ -1,0 +1,86 @@
+/**
+ * The platform's limits on outgoing calls. The count is independent of `objects/call-depth.ts`,
+ * which it tests.
+ */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { ObjectKind } from "../protocol/strict.ts";
+import { tick } from "./clock.ts";
+import { strict } from "./meter.ts";
+
+export interface Chain {
+  readonly depth: number;
+  /** The last calls, for finding the cause of a deep chain. */
+  readonly steps: readonly string[];
+}
+
+const STEPS_MAX = 32;
+
+export function newChain(event: string): Chain {
+  return { depth: 1, steps: [event] };
+}
+
+/** One request to the edge, or one instance of an object. */
+export class Caller {
+  readonly #kind: ObjectKind | "edge";
+  #chain: Chain;
+  #subrequests = 0;
+  /** When its writes so far count as durable, on the real clock. */
+  durableAtMs = 0;
+  /** Set for objects: receives 1 when a timer is set, and -1 when it ends. */
+  onTimer: ((change: number) => void) | undefined;
+
+  constructor(kind: ObjectKind | "edge", chain: Chain) {
+    this.#kind = kind;
+    this.#chain = chain;
+  }
+
+  get chain(): Chain {
+    return this.#chain;
+  }
+
+  /**
+   * An object's calls belong to its newest incoming event, even those that a timer makes
+   * (`getCurrentIncomingRequest` in workerd).
+   */
+  enter(chain: Chain): void {
+    this.#chain = chain;
+    this.#subrequests = 0;
+  }
+
+  /** Counts a call and returns its chain. Throws the platform's error beyond a limit. */
+  admit(callee: string): Chain {
+    const { meter, settings } = strict;
+    const depth = this.#chain.depth + 1;
+    const steps = [...this.#chain.steps, callee].slice(-STEPS_MAX);
+    const name = `${this.#kind}>${callee}`;
+    meter.calls[name] = (meter.calls[name] ?? 0) + 1;
+    meter.maxSubrequests = Math.max(meter.maxSubrequests, ++this.#subrequests);
+    if (depth > meter.maxDepth) {
+      meter.maxDepth = depth;
+      meter.deepestChain = steps;
+    }
+    if (depth > settings.depthLimit)
+      refuse(
+        "Subrequest depth limit exceeded. This request recursed through Workers too many times.",
+      );
+    if (this.#subrequests > settings.subrequestLimit) refuse("Too many subrequests.");
+    return { depth, steps };
+  }
+}
+
+function refuse(message: string): never {
+  strict.meter.refusedCalls++;
+  throw new Error(message);
+}
+
+/** The caller whose code is running. */
+export const running = new AsyncLocalStorage<Caller>();
+
+/** A request to the internet or to a service binding is a call too. */
+export function countedFetch(send: typeof fetch): typeof fetch {
+  return async (input, init) => {
+    running.getStore()?.admit("fetch");
+    return await send(input, init).finally(tick);
+  };
+}

@@ -1,0 +1,34 @@
+/** The settings and counts. Locally the edge and all objects share one isolate, and so these. */
+
+import {
+  type ObjectKind,
+  STRICT_DEFAULTS,
+  type StrictSettings,
+  type WorkerMeter,
+} from "../protocol/strict.ts";
+
+export const strict: { settings: StrictSettings; meter: WorkerMeter } = {
+  settings: STRICT_DEFAULTS,
+  meter: emptyMeter(),
+};
+
+export function emptyMeter(): WorkerMeter {
+  const byKind = (): Record<ObjectKind, number> => ({
+    master: 0,
+    relay: 0,
+    framework: 0,
+    directory: 0,
+  });
+  return {
+    maxDepth: 0,
+    deepestChain: [],
+    refusedCalls: 0,
+    maxSubrequests: 0,
+    workerRequests: 0,
+    calls: {},
+    alarms: byKind(),
+    frames: byKind(),
+    starts: byKind(),
+    evictions: byKind(),
+  };
+}

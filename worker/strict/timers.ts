@@ -1,0 +1,43 @@
+/** Makes timers advance the frozen clock, and reports them to the object that set them. */
+
+import { running } from "./caller.ts";
+import { tick } from "./clock.ts";
+
+export const realSetTimeout = setTimeout.bind(globalThis);
+export const realClearTimeout = clearTimeout.bind(globalThis);
+
+/** Stands in for the runtime's timer ID, which is unique only within one object. */
+class Timer {
+  readonly #id: ReturnType<typeof realSetTimeout>;
+  #onTimer = running.getStore()?.onTimer;
+
+  constructor(run: () => void, delayMs: number | undefined) {
+    this.#onTimer?.(1);
+    this.#id = realSetTimeout(() => {
+      tick();
+      try {
+        run();
+      } finally {
+        this.#end();
+      }
+    }, delayMs);
+  }
+
+  cancel(): void {
+    realClearTimeout(this.#id);
+    this.#end();
+  }
+
+  #end(): void {
+    this.#onTimer?.(-1);
+    this.#onTimer = undefined;
+  }
+}
+
+export function trackTimers(): void {
+  Object.assign(globalThis, {
+    setTimeout: (run: (...args: unknown[]) => void, delayMs?: number, ...args: unknown[]) =>
+      new Timer(() => run(...args), delayMs),
+    clearTimeout: (timer: Timer | undefined) => timer?.cancel(),
+  });
+}
