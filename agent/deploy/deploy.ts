@@ -7,6 +7,7 @@ import { HOW_TO_LOG_IN, messageOf, openAccount } from "./platform.ts";
 import type { Ports } from "./ports.ts";
 import { retirementSteps } from "./root-secrets.ts";
 import { type Survey, surveyAccount, type Wanted } from "./survey.ts";
+import { buildOf } from "./workers-builds.ts";
 
 /** Returns the exit code: 0 done, 1 failed, 2 wrong usage. */
 export async function runDeploy(args: readonly string[], ports: Ports): Promise<number> {
@@ -24,7 +25,9 @@ export async function runDeploy(args: readonly string[], ports: Ports): Promise<
 async function deploy(options: Options, ports: Ports): Promise<void> {
   const { wrangler, say } = ports;
   const configuration = wrangler.configuration();
-  const wanted = { name: options.name ?? configuration.name, options, configuration };
+  const build = buildOf(options, ports.environment);
+  const name = options.name ?? build?.worker ?? configuration.name;
+  const wanted = { name, options, configuration, build };
   const login = await wrangler.login();
   const account = login && (await openAccount(ports, login, configuration.accountId));
   if (account) say(`Cloudflare account ${account.id}`);

@@ -44,6 +44,12 @@ export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindi
     return {};
   }
   const isGiven = (options.location ?? options.jurisdiction) !== undefined;
+  if (!isGiven && survey.build) {
+    if (SECRETS.some(([, variable]) => survey.placeholder?.has(variable))) return {};
+    fail(
+      `The Worker has no location. In Cloudflare's dashboard, add the secret RIMROCK_LOCATION (one of ${LOCATIONS.join(", ")}), and retry the build.`,
+    );
+  }
   if (!isGiven && options["dry-run"]) {
     ports.say("A real run first asks for a location or a jurisdiction, and stores it as a secret.");
     return {};

@@ -22,10 +22,12 @@ import { newRoot, resealAfterRotation } from "./root-secrets.ts";
 import type { Step } from "./step.ts";
 import { deployCommand, type Survey } from "./survey.ts";
 import { uploadStep } from "./upload.ts";
+import { buildVariables, lastBuildStep } from "./workers-builds.ts";
 
 export async function deploymentSteps(survey: Survey, ports: Ports): Promise<readonly Step[]> {
   const { name, options } = survey;
   const root = await newRoot(survey);
+  const ofBuild = survey.build && buildVariables(survey);
   const openness = decideOpenness(survey);
   const history = historySecrets(survey, ports);
   const bucket = bucketBindings(survey, ports);
@@ -43,6 +45,7 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
     },
     variables: {
       ...root?.variables,
+      ...ofBuild,
       ...place.variables,
       ...openness.variables,
       ...bucket.variables,
@@ -80,11 +83,12 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
   steps.push({
     what: `serve at ${urlsOf(survey).join(" and ")}`,
     run: () => {
-      ports.say(advice(survey, ports).join("\n"));
+      if (!survey.build) ports.say(advice(survey, ports).join("\n"));
       return warnIfOpen();
     },
     rehearse: warnIfOpen,
   });
+  if (survey.build) steps.push(lastBuildStep(survey, ports));
   return steps;
 }
 

@@ -36,6 +36,7 @@ export async function newRoot(survey: Survey): Promise<NewRoot | undefined> {
     fail(
       `Remove ${configured} from wrangler.toml: a root secret must not be stored as a plain variable.`,
     );
+  if (survey.build) return undefined;
   const [newest, older] = deployed?.rootSecrets ?? [];
   if (!options["rotate-secret"] && newest) return undefined;
   if (options["rotate-secret"] && !newest)

@@ -10,6 +10,8 @@ export interface Wanted {
   readonly name: string;
   readonly options: Options;
   readonly configuration: Configuration;
+  /** Present in Workers Builds. `worker` is the name of the Worker that the build belongs to. */
+  readonly build: { readonly worker: string | undefined } | undefined;
 }
 
 export interface Survey extends Wanted {
@@ -19,6 +21,8 @@ export interface Survey extends Wanted {
   readonly domains: readonly { readonly hostname: string; readonly service: string }[];
   /** Undefined before the first deployment. */
   readonly deployed: Deployed | undefined;
+  /** The bindings of the Worker that Cloudflare has created for a first build. */
+  readonly placeholder?: Deployed["bindings"];
 }
 
 export interface Deployed {
@@ -37,12 +41,12 @@ export interface Binding {
 }
 
 export async function surveyAccount(account: Account, wanted: Wanted): Promise<Survey> {
-  const [own, domains, deployed] = await Promise.all([
+  const [own, domains, worker] = await Promise.all([
     account.call<{ subdomain: string }>("GET", "/subdomain").catch(ifMissing),
     account.call<Survey["domains"]>("GET", "/domains"),
-    readDeployed(account, wanted),
+    readWorker(account, wanted),
   ]);
-  return { ...wanted, subdomain: own?.subdomain, domains, deployed };
+  return { ...wanted, subdomain: own?.subdomain, domains, ...worker };
 }
 
 /** Undefined if there is no such Worker. */
@@ -61,12 +65,14 @@ export function deployCommand({ options }: Wanted, flags: string): string {
   return `npm run deploy -- ${options.name ? `--name ${options.name} ` : ""}${flags}`;
 }
 
-async function readDeployed(
+async function readWorker(
   account: Account,
-  { name, configuration }: Wanted,
-): Promise<Deployed | undefined> {
+  { name, configuration, build }: Wanted,
+): Promise<Pick<Survey, "deployed" | "placeholder">> {
   const bindings = await readBindings(account, name);
-  if (bindings === undefined) return undefined;
+  if (bindings === undefined) return { deployed: undefined };
+  if (build && [...bindings.values()].every(({ type }) => type.endsWith("_text")))
+    return { deployed: undefined, placeholder: bindings };
   if (bindings.get("MASTER")?.class_name !== "MasterObject") {
     fail(`The account has a Worker '${name}' that is not Rimrock. Choose another --name.`);
   }
@@ -80,9 +86,6 @@ async function readDeployed(
       `The deployed Worker '${name}' is newer than this checkout, which lacks its migration '${tag}'. Update the checkout, and deploy again.`,
     );
   }
-  return {
-    bindings,
-    rootSecrets: rootSecretNames([...bindings.keys()]),
-    hasWorkersDev: workersDev.enabled,
-  };
+  const rootSecrets = rootSecretNames([...bindings.keys()]);
+  return { deployed: { bindings, rootSecrets, hasWorkersDev: workersDev.enabled } };
 }

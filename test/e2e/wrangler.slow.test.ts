@@ -1,21 +1,24 @@
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { unstable_readConfig } from "wrangler";
 import { workerSettings } from "../../agent/dev/control-plane.ts";
-import { Keys } from "../../worker/auth/keys.ts";
+import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { verifyToken } from "../../worker/auth/tokens.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { API_TOKEN, Platform } from "../access/deploy/platform.ts";
 import { startBatch } from "./batch.ts";
+import { serveWorker } from "./deploy-button.ts";
 import {
   endEverything,
   freePort,
   newFolder,
   ROOT,
+  rimrock,
   startAgent,
   startProcess,
+  succeed,
   textOf,
   until,
 } from "./harness.ts";
@@ -144,4 +147,39 @@ test("`npm run deploy` with the real wrangler saves the token at Ctrl-C, and lea
   expect(holding(token.reveal())).toEqual([join(home, "rimrock/contexts.json")]);
   expect([RIMROCK_SECRET, API_TOKEN].flatMap(holding)).toEqual([]);
   expect(textOf(run)).not.toContain(RIMROCK_SECRET);
+});
+
+test("a deploy button's build logs no secret, and its owner logs in with the root secret", async () => {
+  const form = { RIMROCK_SECRET: newRootSecret().reveal(), RIMROCK_LOCATION: "weur" };
+  const platform = new Platform();
+  platform.addPlaceholder("mine", form);
+  const api = await platform.listen();
+  onTestFinished(() => void api.close());
+  const host = "mine.acme.workers.dev";
+  const network = await serveWorker(host, () => platform.environment("mine"));
+  const home = newFolder();
+  const env = {
+    ...network,
+    ...{ HOME: home, XDG_CONFIG_HOME: home, TMPDIR: home, WRANGLER_CACHE_DIR: home },
+    ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
+    ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "account-1" },
+    ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
+    ...{ CI: "true", WORKERS_CI: "1", npm_config_update_notifier: "false" },
+    ...{ WRANGLER_CI_OVERRIDE_NAME: "mine", WRANGLER_CI_MATCH_TAG: "tag" },
+  };
+  const log = textOf(await succeed(startProcess("npm", ["run", "deploy"], { env })));
+  expect(log).toContain(`npx rimrock login https://${host} --root-secret`);
+  expect(log).not.toContain("unchecked");
+  for (const secret of [form.RIMROCK_SECRET, API_TOKEN, "eyJ"]) expect(log).not.toContain(secret);
+  // Nothing of .dev.vars is among them.
+  expect(platform.environment("mine")).toEqual({ ...form, RIMROCK_SECRET_FORMAT: "hex" });
+  expect([...platform.workers]).toMatchObject([["mine", { migrationTag: "v2" }]]);
+
+  const stranger = rimrock(["agent", "list", "--master", `https://${host}`], { env: network });
+  await stranger.ended;
+  expect(textOf(stranger)).toContain("Authentication required");
+  const file = join(home, "secret");
+  writeFileSync(file, `${form.RIMROCK_SECRET}\n`);
+  const login = rimrock(["login", host, "--root-secret-file", file], { env: network });
+  expect(textOf(await succeed(login))).toContain("as admin (admin)");
 });

@@ -18,6 +18,11 @@ export interface AccessVariables {
    */
   readonly RIMROCK_SECRET?: string;
   /**
+   * `hex` accepts only root secrets of 64 or more hexadecimal digits without a repeating pattern.
+   * The first build of a deploy button sets it, because there a person enters the secret.
+   */
+  readonly RIMROCK_SECRET_FORMAT?: string;
+  /**
    * Disables authentication: `yes`, `no` (default), or a list of realms such as `readonly,agents`.
    * `npm run deploy` sets it from `--open` and `--close`.
    */
@@ -49,6 +54,8 @@ interface Access extends Pick<MasterSettings, "openRealms" | "principalLimits"> 
 type Complain = (variable: string, message: string) => void;
 
 const SECRET_LENGTH_MIN = 32;
+/** 64 random digits have about 56 different pairs of neighbors, and practically never so few. */
+const HEX_PAIRS_MIN = 36;
 
 export function readAccess(env: AccessVariables, complain: Complain): Access {
   const places = [
@@ -73,12 +80,19 @@ export function readHookReach(env: AccessVariables, complain: Complain): HookRea
 }
 
 function readSecrets(env: AccessVariables, complain: Complain): readonly Secret[] {
+  const format = env.RIMROCK_SECRET_FORMAT;
+  if (format && format !== "hex") complain("RIMROCK_SECRET_FORMAT", "must be hex, or left out.");
   const given = new Map<string, unknown>(Object.entries(env).filter(([, value]) => value !== ""));
   return rootSecretNames([...given.keys()])
     .slice(0, 2)
     .map((variable) => {
       const text = String(given.get(variable));
-      if (text.length < SECRET_LENGTH_MIN) {
+      if (format === "hex" && !looksRandom(text)) {
+        complain(
+          variable,
+          "must be 64 random hexadecimal digits; generate a value with: openssl rand -hex 32",
+        );
+      } else if (text.length < SECRET_LENGTH_MIN) {
         complain(
           variable,
           `must have at least ${SECRET_LENGTH_MIN} random characters; generate a value with: ` +
@@ -87,6 +101,11 @@ function readSecrets(env: AccessVariables, complain: Complain): readonly Secret[
       }
       return new Secret(text);
     });
+}
+
+function looksRandom(text: string): boolean {
+  const pairs = new Set(Array.from(text, (_, at) => text.slice(at, at + 2)));
+  return /^[0-9a-f]{64,}$/i.test(text) && pairs.size >= HEX_PAIRS_MIN;
 }
 
 function readOpenRealms(

@@ -1,7 +1,13 @@
 /** The commands that store, choose, show and forget logins. */
 
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { Keys } from "../../../worker/auth/keys.ts";
+import { signAdminToken } from "../../../worker/auth/tokens.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
+import { Secret } from "../../../worker/std/secret.ts";
+import { errnoOf } from "../../containerizer/host/files.ts";
 import { decodeText } from "../../options/text-files.ts";
 import { printDone } from "../toolkit/change.ts";
 import { clusterUrl, isLoopbackHost, plainUrl } from "../toolkit/cluster-url.ts";
@@ -22,6 +28,7 @@ import {
   writeContexts,
 } from "../toolkit/contexts.ts";
 import { readHidden } from "../toolkit/hidden-input.ts";
+import { warnIfIsolationUnset } from "../toolkit/isolation.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { DEFAULT_MASTER } from "../toolkit/parse.ts";
@@ -40,28 +47,49 @@ The token is read from --token-file, RIMROCK_TOKEN, standard input or a prompt. 
 headers and --ca are saved too.
 
 Leave the token empty if the cluster has authentication disabled, or if the headers authenticate
-you. --context sets the name of the new context.`,
+you. --context sets the name of the new context.
+
+With --root-secret, this command signs an administrator's token from the deployment's root secret
+(RIMROCK_SECRET). The secret is neither sent nor saved.`,
   flags: {
     principal: {
       kind: "text",
       placeholder: "NAME",
       help: "log in with this user name and a password instead of a token",
     },
+    "root-secret": {
+      kind: "switch",
+      help: "log in as the administrator; reads the root secret from standard input or a prompt",
+    },
+    "root-secret-file": {
+      kind: "text",
+      placeholder: "FILE",
+      help: "like --root-secret, but read the root secret from this file",
+    },
   },
   operands: { kind: "words", placeholder: "URL" },
   examples: [
     "rimrock login https://rimrock.example.com",
     "rimrock login https://rimrock.example.com --cluster blue --context blue",
+    "rimrock login https://rimrock.example.com --root-secret",
     "rimrock login http://127.0.0.1:5050 --token-file .rimrock/admin-token",
   ],
   isLocal: true,
-  run: async ({ principal }, context) => {
+  run: async ({ principal, "root-secret": asksRoot, "root-secret-file": rootFile }, context) => {
     const { globals, environment } = context;
     const url = loginUrl(context);
     const headers = givenHeaders(context);
-    const given = await askLogin(context, principal);
+    const isRoot = asksRoot || rootFile !== undefined;
+    if (isRoot && (principal !== undefined || globals.tokenFile))
+      failUsage("use only one of --root-secret, --principal and --token-file");
+    const given = await (isRoot ? signLogin(context, rootFile) : askLogin(context, principal));
     const target = { url, ...given, headers, ca: globals.ca && resolve(globals.ca) };
-    const caller = await connect(target, context.openTransport).operator.whoami();
+    const { operator } = connect(target, context.openTransport);
+    const caller = await operator.whoami().catch((error: unknown) => {
+      if (!isRoot || !SchedulerError.is(error, "UNAUTHENTICATED")) throw error;
+      return fail(`this is not a root secret of ${url}, or this computer's clock is wrong`);
+    });
+    if (isRoot) await warnIfIsolationUnset({ ...context, operator });
     if (caller.kind === "join")
       fail(
         "cannot log in with a join token, which only adds machines (pass it to the agent " +
@@ -107,6 +135,24 @@ function loginUrl(context: CommandContext): string {
     );
   }
   return clusterUrl(plainUrl(url), globals.cluster);
+}
+
+async function signLogin(context: CommandContext, file: string | undefined): Promise<Login> {
+  const bytes =
+    file === undefined
+      ? await readHidden(context, { prompt: "Root secret: ", bytesMax: SECRET_BYTES })
+      : readSecretFile(file);
+  const secret = decodeText(bytes).trim() || fail("the root secret is empty");
+  return { token: (await signAdminToken(new Keys([new Secret(secret)]))).reveal() };
+}
+
+function readSecretFile(path: string): Uint8Array {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    // The path may be the secret itself, typed in the wrong place.
+    return fail(`cannot read the file of --root-secret-file (${errnoOf(error)})`);
+  }
 }
 
 async function askLogin(

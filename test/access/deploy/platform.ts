@@ -28,6 +28,8 @@ interface Worker {
   migrationTag: string | undefined;
   subdomain: { readonly enabled: boolean; readonly previews_enabled?: boolean };
   readonly metadata: Metadata;
+  /** Wrangler then compares its configuration with the deployed one, and prints the difference. */
+  readonly isFromDashboard?: boolean;
 }
 
 type Origin = { readonly hostname: string };
@@ -39,6 +41,8 @@ const failure = (status: number, code: number, message: string) =>
     { success: false, errors: [{ code, message }], messages: [], result: null },
     { status },
   );
+const hidden = (binding: Binding) =>
+  binding.type === "secret_text" ? { ...binding, text: undefined } : binding;
 const missing = () => failure(404, 10_007, "not found");
 
 export class Platform {
@@ -83,6 +87,22 @@ export class Platform {
       migrationTag: "v1",
       subdomain,
       metadata: { bindings },
+    });
+  }
+
+  /** The Worker that a deploy button creates before its first build, with the form's secrets. */
+  addPlaceholder(name: string, form: Readonly<Record<string, string>>): void {
+    const bindings = Object.entries(form).map(([name, text]) => ({
+      name,
+      type: "secret_text",
+      text,
+    }));
+    this.workers.set(name, {
+      bindings,
+      migrationTag: undefined,
+      subdomain: { enabled: true },
+      metadata: { bindings },
+      isFromDashboard: true,
     });
   }
 
@@ -133,9 +153,11 @@ export class Platform {
   }
 
   #accountRoutes(): Hono {
-    const service = {
-      default_environment: { script: { tag: "tag", tags: [], last_deployed_from: "wrangler" } },
+    const environmentOf = (name: string) => {
+      const last_deployed_from = this.workers.get(name)?.isFromDashboard ? "dash" : "wrangler";
+      return { environment: "production", script: { tag: "tag", tags: [], last_deployed_from } };
     };
+    const environment = "/services/:name/environments/production";
     const upload = async (name: string, form: Promise<FormData>) =>
       this.upload(name, JSON.parse(String((await form).get("metadata"))));
     return new Hono()
@@ -152,8 +174,19 @@ export class Platform {
         success([...this.domains].map(([hostname, service]) => ({ hostname, service }))),
       )
       .get("/services/:name", ({ req }) =>
-        this.workers.has(req.param("name")) ? success(service) : missing(),
+        this.workers.has(req.param("name"))
+          ? success({ default_environment: environmentOf(req.param("name")) })
+          : missing(),
       )
+      .get(environment, ({ req }) => success(environmentOf(req.param("name"))))
+      .get(`${environment}/bindings`, ({ req }) =>
+        success(this.workers.get(req.param("name"))?.bindings.map(hidden)),
+      )
+      .get(`${environment}/subdomain`, ({ req }) =>
+        success(this.workers.get(req.param("name"))?.subdomain),
+      )
+      .on("GET", [`${environment}/routes`, "/domains/records"], () => success([]))
+      .get("/scripts/:name/schedules", () => success({ schedules: [] }))
       .get("/scripts", () =>
         success(
           [...this.workers].map(([id, worker]) => ({ id, migration_tag: worker.migrationTag })),
@@ -167,8 +200,6 @@ export class Platform {
   }
 
   #workerRoutes() {
-    const hidden = (binding: Binding) =>
-      binding.type === "secret_text" ? { ...binding, text: undefined } : binding;
     return new Hono<{ Variables: { worker: Worker } }>()
       .basePath("/:name")
       .use("/*", async (context, next) => {
