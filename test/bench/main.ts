@@ -45,6 +45,7 @@ import { sharingPreemption } from "./sharing/preemption.ts";
 import { sharingQueue } from "./sharing/queue.ts";
 import { realGangs } from "./sharing/real-gangs.ts";
 import { simulatedGangs } from "./sharing/simulated-gangs.ts";
+import { strictRestarts } from "./strict-restarts.ts";
 import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
 import { ui } from "./ui.ts";
@@ -82,6 +83,7 @@ const benchmarks: readonly Benchmark[] = [
   paperLocality,
   paperOverhead,
   cost,
+  strictRestarts,
   historyEvents,
   historyOutbox,
   historyReads,
@@ -115,6 +117,7 @@ if (values.help || unknown !== undefined) {
   console.log("With --beside: [--pairs N] measures both N times, in alternating order");
   console.log("For scale: [--agents N[,N…]]");
   console.log("For paper: [--chart] redraws docs/images/paper.svg; [--job-seconds N], default 60");
+  console.log("For cost/restarts: [--job-seconds N], default 600");
   process.exit(values.help ? 0 : 2);
 }
 
