@@ -32,7 +32,9 @@ export async function* inputBursts(
       // Even without input, the agent must check that the container exists.
       if (records.length === 0 && !isFirst) return;
       isFirst = false;
-      yield new Uint8Array(await new Blob([backlog.head, ...records]).arrayBuffer());
+      // The DOM's types take only bytes that are known not to be shared.
+      const parts = [backlog.head, ...records].map((record) => record.slice());
+      yield new Uint8Array(await new Blob(parts).arrayBuffer());
     }
   } finally {
     stop();
