@@ -9,7 +9,6 @@
 import { rootSecretNames } from "../../worker/protocol/deployment.ts";
 import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
 import { USER_AGENT } from "../../worker/protocol/user-agent.ts";
-import { pathOf } from "../../worker/sdk/paths.ts";
 import { fail, failUsage } from "../cli/toolkit/command.ts";
 import { urlsOf } from "./addresses.ts";
 import type { Options } from "./options.ts";
@@ -87,7 +86,7 @@ async function checkAccepted(url: string, { openTransport, sleep, warn }: Ports)
   const init = { headers: { "User-Agent": USER_AGENT }, redirect: "manual" } as const;
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     const response = await transport
-      .send(new Request(url + pathOf("GET /health", {}), init), AbortSignal.timeout(PAUSE_MS))
+      .send(new Request(`${url}/health`, init), AbortSignal.timeout(PAUSE_MS))
       .catch(() => undefined);
     const text = (await response?.text().catch(() => "")) ?? "";
     // The placeholder responds with 200 too.
