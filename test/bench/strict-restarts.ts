@@ -30,7 +30,7 @@ async function restartFor(master: string, seconds: number): Promise<Measured[]> 
   const { services } = new Operator({ master });
   const fleet = new PaperFleet(master);
   try {
-    await fleet.add({ agents: 4, resources: "cpus:8;mem:16384" });
+    await fleet.add({ agents: 4, resources: "cpus:8;mem:16384;ports:[31000-32000]" });
     for (let at = 0; at < SERVICES; at++) {
       await services.deploy({
         id: `/restarting-${at}`,
