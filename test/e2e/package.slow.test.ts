@@ -14,6 +14,7 @@ import {
   textOf,
   until,
 } from "./harness.ts";
+import { strictControl } from "./strict.ts";
 
 afterEach(endEverything);
 
@@ -22,11 +23,15 @@ process.env.NODE_EXTRA_CA_CERTS = process.env.REGISTRY_CA_CERTS;
 process.env.npm_config_prefer_offline = "true";
 
 /** Starts a cluster with `command`, runs a task on it, and returns its URL. */
-async function serve(command: readonly string[], folder: string): Promise<string> {
+async function serve(
+  command: readonly string[],
+  folder: string,
+  ...flags: string[]
+): Promise<string> {
   const [program = "", ...before] = command;
   const call = (...args: string[]): TestProcess =>
     startProcess(program, [...before, ...args], { cwd: folder });
-  const started = call("start", "--port", "0", "--agents", "1");
+  const started = call("start", "--port", "0", "--agents", "1", ...flags);
   const url = await until(() => /runs at (http:\S+),/.exec(textOf(started))?.[1], {
     what: () => `the installed cluster is up:\n${textOf(started)}`,
     // npx may have to install the package and workerd first.
@@ -43,7 +48,7 @@ async function serve(command: readonly string[], folder: string): Promise<string
   return url;
 }
 
-test("the npm package, in an empty folder: start, run, the SDK and the docs' links", async () => {
+test("the npm package, in an empty folder: start, run, the SDK, the strict mode and the docs' links", async () => {
   const folder = newFolder();
   // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
   const cwd = repository();
@@ -67,6 +72,15 @@ test("the npm package, in an empty folder: start, run, the SDK and the docs' lin
   const framework = startProcess(process.execPath, ["framework.mjs"], { cwd: folder });
   await succeed(framework);
   expect(framework.out[0]).toBe("SUBSCRIBED");
+
+  const strictUrl = await serve(
+    [join(folder, "node_modules/.bin/rimrock")],
+    newFolder(),
+    "--strict",
+  );
+  expect((await strictControl(strictUrl)).meter.calls["master>relay.fromMaster"]).toBeGreaterThan(
+    0,
+  );
 
   const installed = join(folder, "node_modules/rimrock");
   const pages = readdirSync(installed, { recursive: true, encoding: "utf8" }).filter(
