@@ -3,7 +3,7 @@
  * never repeat the server's, which name hosts and users, and may quote rows.
  */
 
-/** By SQLSTATE or its class, or by the bridge's error code. */
+/** By SQLSTATE or its class, by the bridge's error code, or by HTTP status. */
 const reasons: readonly (readonly [RegExp, string])[] = [
   [
     /^(42P01|42703|3F000)$/,
@@ -17,6 +17,11 @@ const reasons: readonly (readonly [RegExp, string])[] = [
   [/^53100$/, "is full. Add storage, or shorten RIMROCK_HISTORY_RETENTION"],
   [/^53/, "has run out of connections or memory"],
   [/^57014$/, "timed out"],
+  [/^HTTP 402$/, "has exceeded a quota of its Neon plan. Upgrade the plan, or wait for next month"],
+  [/^HTTP 40[13]$/, "denied access. Check DATABASE_URL and the project's IP allow list"],
+  [/^HTTP 413$/, "rejected a request as too large"],
+  [/^HTTP 429$/, "is limiting the rate of requests"],
+  [/^HTTP /, "responded with an error"],
   [/CERT|TLS|SIGNATURE/, "has a certificate that is not trusted. Set sslrootcert in DATABASE_URL"],
   [/^(08|57P|E|$)/, "cannot be reached"],
 ];
@@ -32,5 +37,8 @@ function codeOf(error: unknown): string {
   if (!(error instanceof Error)) return "";
   // A proxy that checks the password itself may send no SQLSTATE.
   if (error.message.includes("password authentication failed")) return "28P01";
+  // Neon's driver keeps the SQLSTATE only for status 400, and has the status only in its message.
+  const [, status] = /^Server error \(HTTP status (\d{3})\)/.exec(error.message) ?? [];
+  if (status !== undefined) return `HTTP ${status}`;
   return "code" in error && typeof error.code === "string" ? error.code : "";
 }

@@ -41,13 +41,46 @@ test("a few events wait for the interval and leave in one batch, once", async ()
   expect(prune).not.toHaveBeenCalled();
 });
 
-test("many events leave at once, in order, in bounded batches", async () => {
+test("many entries leave at once, in order, in bounded batches; other events do not count", async () => {
   const { scene, append, sentIds } = await start();
-  const ids = numbered("t", BATCH_EVENTS / 2);
-  await scene.lose(ids);
+  const ids = numbered("t", BATCH_EVENTS);
+  // Only the second of a lost task's two events is history.
+  await scene.lose(ids.slice(0, BATCH_EVENTS / 2));
+  await scene.pass(10);
+  expect(await scene.metric("pending_events")).toBeGreaterThan(BATCH_EVENTS);
+  expect(append).not.toHaveBeenCalled();
+  await scene.lose(ids.slice(BATCH_EVENTS / 2));
   await scene.pass(10);
   expect(sentIds()).toEqual(ids);
   expect(append.mock.calls.length).toBeGreaterThan(1);
+});
+
+test("retries slow down to the flush interval, even if the master keeps being evicted", async () => {
+  const database = spyDatabase();
+  const site = await TestDeployment.start();
+  site.expectsErrors = true;
+  Object.assign(site.ports ?? {}, { history: { database, flushIntervalMs: 900_000 } });
+  const attemptsMs: number[] = [];
+  database.append.mockImplementation(async () => {
+    attemptsMs.push(site.clock.nowMs);
+    return err("Away.");
+  });
+  await site.token({ kind: "viewer", principal: "vic" });
+  for (let step = 0; step < 40; step++) {
+    await site.clock.runUntil(site.clock.nowMs + 100_000);
+    site.plane().master.evict();
+    await site.plane().wake();
+  }
+  const pauses = attemptsMs
+    .slice(1)
+    .map((ms, at) => Math.round((ms - (attemptsMs[at] ?? 0)) / 1_000));
+  expect(pauses).toEqual([1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 900, 900]);
+  database.append.mockResolvedValue(ok(undefined));
+  await site.clock.runUntil(site.clock.nowMs + 900_000);
+  expect(await site.json("/metrics/snapshot")).toMatchObject({
+    "rimrock/history/failing": 0,
+    "rimrock/history/pending_events": 0,
+  });
 });
 
 test("the alarm repeats an evicted master's batch, and then an empty cluster sleeps", async () => {

@@ -2,7 +2,7 @@
 import { historyKindOf } from "../../../protocol/records/history.ts";
 import type { EventLog, LogLine } from "../../store/event-log.ts";
 
-/** So many events of the log, of any type, do not wait for the flush interval. */
+/** The events of the log, of any type, that one batch holds or skips. */
 export const BATCH_EVENTS = 4_000;
 /** Characters. Turns wait while a batch is made. */
 const BATCH_LENGTH = 1_000_000;

@@ -12,7 +12,15 @@ import type { FollowedTurn, Follower, FollowerContext } from "../follower.ts";
 import { BATCH_EVENTS, batchAfter, isForDatabase } from "./batch.ts";
 import { Retention } from "./retention.ts";
 
+/** The pause grows to the flush interval, if that is longer, so that Neon can sleep meanwhile. */
 const RETRY_MS = { first: 1_000, most: 60_000 };
+/**
+ * A batch does not wait for the flush interval once so many history entries are unsent, or so many
+ * events of any type, which every query has to search.
+ */
+const URGENT = { entries: 4_000, events: 50_000 };
+/** The unsent entries are counted after so many new events, not in every turn. */
+const COUNT_AFTER_EVENTS = 1_000;
 /** While a batch is under way, an alarm must be set: the object may be evicted. */
 const WATCH_MS = 30_000;
 const REPORT_INTERVAL_MS = 3_600_000;
@@ -24,6 +32,10 @@ interface Progress {
   dropped: number;
   /** How many of those the audit names. */
   reported: number;
+  /** Of the latest batch. Stored, because an idle master is evicted during a long pause. */
+  failure?:
+    | { readonly reason: string; readonly pauseMs: number; readonly atMs: number }
+    | undefined;
 }
 
 export class HistoryOutbox implements Follower {
@@ -39,10 +51,10 @@ export class HistoryOutbox implements Follower {
   /** A flush goes on until it has reached this event. */
   #flushesTo = 0;
   #isSending = false;
-  #retryAtMs = 0;
+  /** The history entries after `sent`, up to the event `upTo`. */
+  #unsent = { entries: 0, upTo: 0 };
   #reportAtMs = 0;
   #wakeAtMs: number | undefined;
-  #trouble: { readonly reason: string; readonly pauseMs: number } | undefined;
   readonly #counts = { written: 0, failures: 0 };
 
   constructor(context: FollowerContext, port: HistoryPort) {
@@ -53,6 +65,7 @@ export class HistoryOutbox implements Follower {
     this.#retention = new Retention(port, ports.runtime);
     this.#progress = stored ? JSON.parse(stored) : { sent: log.first - 1, dropped: 0, reported: 0 };
     this.#saved = this.#progress.sent;
+    this.#unsent.upTo = this.#progress.sent;
     this.#mustSave = stored === undefined;
   }
 
@@ -62,7 +75,7 @@ export class HistoryOutbox implements Follower {
 
   /** Why the latest batch failed, if it did. */
   get trouble(): string | undefined {
-    return this.#trouble?.reason;
+    return this.#progress.failure?.reason;
   }
 
   follow({ stamped: { input }, write }: FollowedTurn): void {
@@ -79,9 +92,10 @@ export class HistoryOutbox implements Follower {
     const nowMs = ports.runtime.nowMs();
     if (!this.#isSending) this.#findOldest();
     if (this.#hasUnreported() && nowMs >= this.#reportAtMs) this.#report(nowMs);
+    if (this.#needsCount()) this.#countUnsent();
     const flushAtMs = this.#flushAtMs();
     if (flushAtMs === undefined) this.#wakeAtMs = this.sent < log.last ? nowMs + 1 : undefined;
-    else if (flushAtMs > nowMs) this.#wakeAtMs = flushAtMs;
+    else if (flushAtMs > nowMs) this.#wakeAtMs = this.#needsCount() ? nowMs + 1 : flushAtMs;
     else {
       this.#wakeAtMs = nowMs + WATCH_MS;
       if (!this.#isSending && log.stored > this.sent) this.#flush();
@@ -104,7 +118,7 @@ export class HistoryOutbox implements Follower {
       "rimrock/history/pending_bytes": log.bytesAfter(this.sent),
       "rimrock/history/oldest_pending_secs": Math.max(nowMs - (this.#oldestMs ?? nowMs), 0) / 1_000,
       "rimrock/history/written_events": this.#counts.written,
-      "rimrock/history/failing": Number(this.#trouble !== undefined),
+      "rimrock/history/failing": Number(this.trouble !== undefined),
       "rimrock/history/failures": this.#counts.failures,
       "rimrock/history/dropped_events": this.#progress.dropped,
       "rimrock/history/deleted_rows": this.#retention.deletedRows,
@@ -136,13 +150,41 @@ export class HistoryOutbox implements Follower {
   #moveTo(number: number): void {
     this.#progress.sent = number;
     this.#oldestMs = undefined;
+    this.#unsent = { entries: 0, upTo: number };
+  }
+
+  #isUrgent(): boolean {
+    return (
+      this.sent < this.#flushesTo ||
+      this.#unsent.entries >= URGENT.entries ||
+      this.#context.log.last - this.sent >= URGENT.events
+    );
+  }
+
+  #needsCount(): boolean {
+    const { last } = this.#context.log;
+    if (this.#oldestMs === undefined || last - this.sent < URGENT.entries) return false;
+    return !this.#isUrgent() && last - this.#unsent.upTo >= COUNT_AFTER_EVENTS;
+  }
+
+  /** Counts one slice. */
+  #countUnsent(): void {
+    const { log } = this.#context;
+    const { upTo: after } = this.#unsent;
+    this.#unsent.upTo = Math.min(log.last, after + BATCH_EVENTS);
+    for (const line of log.after(after, this.#unsent.upTo))
+      if (isForDatabase(line)) this.#unsent.entries++;
   }
 
   #flushAtMs(): number | undefined {
     if (this.#oldestMs === undefined) return undefined;
-    const isUrgent =
-      this.sent < this.#flushesTo || this.#context.log.last - this.sent >= BATCH_EVENTS;
-    return Math.max(this.#retryAtMs, isUrgent ? 0 : this.#oldestMs + this.#port.flushIntervalMs);
+    const { failure } = this.#progress;
+    if (failure) return failure.atMs + Math.min(failure.pauseMs, this.#longestPauseMs());
+    return this.#isUrgent() ? 0 : this.#oldestMs + this.#port.flushIntervalMs;
+  }
+
+  #longestPauseMs(): number {
+    return Math.max(RETRY_MS.most, this.#port.flushIntervalMs);
   }
 
   #flush(): void {
@@ -153,12 +195,12 @@ export class HistoryOutbox implements Follower {
     void this.#port.database.append(ports.clusterId, events).then((appended) => {
       this.#isSending = false;
       if (appended.ok) {
-        if (this.#trouble) ports.runtime.log("The history database is accepting events again.");
-        this.#trouble = undefined;
+        if (this.trouble) ports.runtime.log("The history database is accepting events again.");
+        this.#progress.failure = undefined;
         this.#counts.written += events.length;
-        this.#mustSave = true;
         this.#moveTo(last);
       } else this.#backOff(appended.error);
+      this.#mustSave = true;
       // Also after a failure: the database may be full.
       this.#retention.runIfDue();
       takeTurn();
@@ -168,11 +210,11 @@ export class HistoryOutbox implements Follower {
   #backOff(reason: string): void {
     const { runtime } = this.#context.ports;
     if (reason !== this.trouble) runtime.logError(`${reason} Events are queued until it recovers.`);
-    const pauseMs = this.#trouble
-      ? Math.min(this.#trouble.pauseMs * 2, RETRY_MS.most)
+    const { failure } = this.#progress;
+    const pauseMs = failure
+      ? Math.min(failure.pauseMs * 2, this.#longestPauseMs())
       : RETRY_MS.first;
-    this.#trouble = { reason, pauseMs };
-    this.#retryAtMs = runtime.nowMs() + pauseMs;
+    this.#progress.failure = { reason, pauseMs, atMs: runtime.nowMs() };
     this.#counts.failures++;
   }
 
