@@ -160,6 +160,21 @@ test("a receiver that rejects the gap too gets later events", async () => {
   expect(await scene.hook("a")).toMatchObject({ gaps: 0, rejected: { count: 1 } });
 });
 
+test("a receiver that rejects everything gets its hook disabled; later events wait", async () => {
+  const scene = await HookScene.start();
+  await scene.add("a");
+  scene.answers.set("a", { status: 400 });
+  await scene.change(...roles(6));
+  for (let attempt = 0; attempt < 20; attempt++) await scene.retry("a");
+  expect(await scene.hook("a")).toMatchObject({
+    rejected: { count: 5 },
+    disabled: { reason: expect.stringMatching(/10 messages in a row .*format.* HTTP 400/) },
+  });
+  scene.answers.clear();
+  await scene.run("hook enable a");
+  expect((await scene.sent("a")).slice(30)).toEqual(["r5"]);
+});
+
 test("410 disables a hook at once; enabling resumes it, or skips what is waiting", async () => {
   const scene = await HookScene.start();
   await scene.add("a");
@@ -266,6 +281,12 @@ test("mistakes are refused without quoting the URL", async () => {
     [{ roles: ["web"] }, "The other fields are"],
     [{ role: "" }, "The webhook's role filter must have"],
     [{ role: "a b" }, "The role is not valid"],
+    [{ format: "teams" }, "format must be one of json, slack, discord, pagerduty"],
+    [{ format: "pagerduty" }, "needs a routing_key"],
+    [{ format: "pagerduty", routing_key: "hidden key" }, "needs a routing_key"],
+    [{ format: "slack", routing_key: "hidden" }, "Only the format pagerduty"],
+    [{ url: "https://discord.com/api/webhooks/1/hidden" }, "--format discord"],
+    [{ url: "https://events.pagerduty.com/v2/enqueue" }, "--format pagerduty"],
     [{ url: [PATH] }, "400 Send JSON"],
     [{ url: `http://b.example${PATH}` }, "add http to RIMROCK_HOOK_ALLOW"],
   ] as const) {

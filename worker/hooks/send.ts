@@ -6,10 +6,11 @@
 import { checkHookUrl, type HookReach, PUBLIC_HTTPS } from "../api/hook-reach.ts";
 import { decodePath } from "../api/request.ts";
 import type { HookAttempt } from "../protocol/records/hooks.ts";
-import type { Time } from "../protocol/records/records.ts";
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { encodeBase64 } from "../protocol/wire/base64.ts";
 import type { Runtime } from "../runtime/runtime.ts";
+import { bodies } from "./formats.ts";
+import type { HookMessage } from "./message.ts";
 import { type ClusterKeys, openTarget, type SealedHook } from "./target.ts";
 
 export interface HookNetwork {
@@ -26,15 +27,6 @@ export const NO_NETWORK: HookNetwork = {
 export interface SenderPorts extends ClusterKeys {
   readonly network: HookNetwork;
   readonly runtime: Pick<Runtime, "nowMs" | "after">;
-}
-
-/** The message of an event also has the event's fields. */
-export interface HookMessage {
-  /** The same in every attempt. */
-  readonly id: string;
-  readonly type: string;
-  readonly time: Time;
-  readonly text: string;
 }
 
 const TIMEOUT_SECONDS = 10;
@@ -55,11 +47,14 @@ export async function sendMessage(
   // The setting may have narrowed since the hook was added.
   const url = checkHookUrl(ports.network.reach, target.url);
   if (!url.ok) return failed(url.error);
-  const body = JSON.stringify({
-    ...message,
-    text: chatText(message.text),
-    cluster: ports.clusterId,
-  });
+  const body = JSON.stringify(
+    bodies[target.format]({
+      message: { ...message, text: message.text.replace(/\p{Cc}+/gu, " ") },
+      clusterId: ports.clusterId,
+      types: hook.filter?.types ?? [],
+      routingKey: target.routingKey,
+    }),
+  );
   const timestamp = String(Math.floor(ports.runtime.nowMs() / 1_000));
   const headers = {
     "Content-Type": "application/json",
@@ -132,14 +127,4 @@ function authorization({ username, password }: URL): Record<string, string> {
   return pair === ":"
     ? {}
     : { Authorization: `Basic ${encodeBase64(encoder.encode(decodePath(pair) ?? pair))}` };
-}
-
-/** A task's name must not notify a channel or disguise a link. A zero-width space breaks both. */
-function chatText(text: string): string {
-  return text
-    .replace(/\p{Cc}+/gu, " ")
-    .replace(/\B@|\](?=\()/g, "$&\u200b")
-    .replaceAll("&", "&amp;")
-    .replaceAll("<", "&lt;")
-    .replaceAll(">", "&gt;");
 }

@@ -1,11 +1,18 @@
-/** A webhook's URL and signing secret. They are sealed together, like a task's secret. */
+/** A webhook's receiver and signing secret. They are sealed together, like a task's secret. */
 import type { Keys } from "../auth/keys.ts";
 import { openSecret, sealSecret } from "../auth/sealing.ts";
 import type { HookRow } from "../core/state/hook-rows.ts";
 import { sealedName } from "../core/state/secret-rows.ts";
+import type { HookFormat } from "../protocol/records/hooks.ts";
 
-export interface HookTarget {
+export interface Receiver {
   readonly url: string;
+  readonly format: HookFormat;
+  /** Only for PagerDuty. */
+  readonly routingKey?: string | undefined;
+}
+
+export interface HookTarget extends Receiver {
   readonly key: Uint8Array;
 }
 
@@ -14,20 +21,24 @@ export interface ClusterKeys {
   readonly clusterId: string;
 }
 
-export type SealedHook = Pick<HookRow, "name" | "sealed">;
+/** Test messages need no filter. */
+export type SealedHook = Pick<HookRow, "name" | "sealed"> & Partial<Pick<HookRow, "filter">>;
 
 const KEY_BYTES = 32;
 
-export function newTarget(url: string): HookTarget {
-  return { url, key: crypto.getRandomValues(new Uint8Array(KEY_BYTES)) };
+export function newTarget(receiver: Receiver): HookTarget {
+  return { ...receiver, key: crypto.getRandomValues(new Uint8Array(KEY_BYTES)) };
 }
 
 export function sealTarget(
   { keys, clusterId }: ClusterKeys,
   name: string,
-  { url, key }: HookTarget,
+  { key, ...receiver }: HookTarget,
 ): Promise<string> {
-  const value = Uint8Array.from([...key, ...new TextEncoder().encode(url)]);
+  // A release without formats finds no URL in the JSON, and keeps the events instead of sending
+  // them in the wrong format.
+  const text = receiver.format === "json" ? receiver.url : JSON.stringify(receiver);
+  const value = Uint8Array.from([...key, ...new TextEncoder().encode(text)]);
   return sealSecret(keys, { clusterId, name: sealedName("hook", name) }, value);
 }
 
@@ -38,10 +49,10 @@ export async function openTarget(
 ): Promise<HookTarget | undefined> {
   const { value } =
     (await openSecret(keys, { clusterId, name: sealedName("hook", name) }, sealed)) ?? {};
-  return (
-    value && {
-      key: value.slice(0, KEY_BYTES),
-      url: new TextDecoder().decode(value.slice(KEY_BYTES)),
-    }
-  );
+  if (value === undefined) return undefined;
+  const text = new TextDecoder().decode(value.slice(KEY_BYTES));
+  const receiver: Receiver = text.startsWith("{")
+    ? JSON.parse(text)
+    : { url: text, format: "json" };
+  return { ...receiver, key: value.slice(0, KEY_BYTES) };
 }

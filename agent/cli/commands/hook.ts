@@ -1,6 +1,6 @@
 /** `rimrock hook`: webhooks. No command shows a URL, and only `add` the signing secret. */
 
-import { HOOK_NAME, type ListedHook } from "../../../worker/protocol/records/hooks.ts";
+import { HOOK_NAME, hookFormats, type ListedHook } from "../../../worker/protocol/records/hooks.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -18,6 +18,8 @@ import { counted, printable } from "../toolkit/print.ts";
 
 const operands = { kind: "words", placeholder: "NAME" } as const;
 
+const PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue";
+
 const add = defineCommand({
   name: "hook add",
   summary: "Add a webhook that sends cluster events to a URL",
@@ -26,7 +28,10 @@ failures, the webhook is disabled.
 
 The signing secret is printed only once. If the URL itself is secret, pass "-" to read it from a
 prompt or standard input. The webhook receives only the events that you have permission to see,
-and stops when your credential expires or is revoked.`,
+and stops when your credential expires or is revoked.
+
+With --format pagerduty, the integration key is read from a prompt or standard input, and the URL
+is optional. The events that resolve the chosen alerts are added to --on.`,
   flags: {
     on: {
       kind: "texts",
@@ -34,6 +39,11 @@ and stops when your credential expires or is revoked.`,
       help: "event type (task.failed), category (agent), or * for all",
     },
     ...concernFlags,
+    format: {
+      kind: "text",
+      placeholder: "FORMAT",
+      help: "json (default), slack, discord or pagerduty",
+    },
     name: {
       kind: "text",
       placeholder: "NAME",
@@ -43,23 +53,31 @@ and stops when your credential expires or is revoked.`,
   operands: { kind: "words", placeholder: "URL" },
   examples: [
     "rimrock hook add https://example.com/rimrock --on task.failed --role web",
-    "rimrock hook add - --name chat --on agent.unreachable,hook.disabled",
+    "rimrock hook add - --name chat --format slack --on agent.unreachable,hook.disabled",
+    "rimrock hook add --format pagerduty --on service.crash_loop,job.failing",
   ],
-  run: async ({ on, name, role, framework, agent, task }, context) => {
-    const given = oneOperand(
-      context,
-      'specify one URL, or "-" to read it from a prompt or standard input',
-    );
+  run: async ({ on, name, format, role, framework, agent, task }, context) => {
+    if (format !== undefined && !hookFormats.some((known) => known === format))
+      failUsage(`--format must be one of ${hookFormats.join(", ")}`);
     if (on.length === 0)
       failUsage("--on is required: specify the events to send, such as --on task.failed");
-    const url = given === "-" ? await readUrl(context) : given;
+    const receiver =
+      format === "pagerduty" ? await readPagerDuty(context) : { url: await readUrl(context) };
     const types = on.flatMap((text) => text.split(",")).map((type) => type.trim());
     const named = await withWholeIds(context.operator, { framework, agent, task });
-    const added = await context.operator.hooks.add({ url, types, name, role, ...named });
+    const added = await context.operator.hooks.add({
+      ...receiver,
+      format,
+      types,
+      name,
+      role,
+      ...named,
+    });
+    const done = `added webhook ${added.name}, which sends to ${added.origin}; test it with: rimrock hook test ${added.name}`;
+    // These services do not check signatures.
+    if (format !== undefined && format !== "json") return printDone(context, done, added);
     if (!context.json) {
-      context.terminal.err(
-        `added webhook ${added.name}, which sends to ${added.origin}; test it with: rimrock hook test ${added.name}\n`,
-      );
+      context.terminal.err(`${done}\n`);
       context.terminal.err("Save its signing secret now; it cannot be shown again:\n");
     }
     return printDone(context, added.secret, added);
@@ -67,9 +85,26 @@ and stops when your credential expires or is revoked.`,
 });
 
 async function readUrl(context: CommandContext): Promise<string> {
-  return new TextDecoder()
-    .decode(await readHidden(context, { prompt: "URL: ", bytesMax: 8_000 }))
-    .trim();
+  const given = oneOperand(
+    context,
+    'specify one URL, or "-" to read it from a prompt or standard input',
+  );
+  return given === "-" ? await readLine(context, "URL: ") : given;
+}
+
+async function readPagerDuty(
+  context: CommandContext,
+): Promise<{ readonly url: string; readonly routing_key: string }> {
+  const [url = PAGERDUTY_URL, ...more] = context.operands.words;
+  if (more.length > 0 || !URL.canParse(url))
+    failUsage(
+      "specify one URL or none; the integration key is read from a prompt or standard input",
+    );
+  return { url, routing_key: await readLine(context, "Integration key: ") };
+}
+
+async function readLine(context: CommandContext, prompt: string): Promise<string> {
+  return new TextDecoder().decode(await readHidden(context, { prompt, bytesMax: 8_000 })).trim();
 }
 
 const list = defineList({
@@ -82,7 +117,7 @@ const list = defineList({
       items: (await context.operator.hooks.list()).hooks,
       columns: {
         NAME: ({ name }) => name,
-        DESTINATION: ({ origin }) => origin,
+        DESTINATION: ({ origin, format }) => (format ? `${origin} (${format})` : origin),
         EVENTS: filterText,
         OWNER: ({ owner = "-" }) => owner,
         DELIVERED: ({ delivered, gaps }) =>

@@ -126,8 +126,9 @@ const auditedTables: {
   },
   hook: {
     subject: ({ name }) => `hook ${name}`,
-    facts: ({ origin, filter, owner, disabled }) => ({
+    facts: ({ origin, format, filter, owner, disabled }) => ({
       origin,
+      format,
       ...filter,
       types: filter.types.join(", "),
       owner: owner?.value,

@@ -9,6 +9,7 @@ import type { TableChange } from "./turn-view.ts";
 export function hookRecord({
   name,
   origin,
+  format,
   filter,
   createdMs,
   owner,
@@ -17,6 +18,7 @@ export function hookRecord({
   return {
     name,
     origin,
+    format,
     ...filter,
     created: timeOf(createdMs),
     owner: owner?.value,

@@ -1,6 +1,6 @@
 /** Webhooks, as the master stores them. The host keeps how far each has got. */
 import type { Identity } from "../../api/identity.ts";
-import type { HookFilter } from "../../protocol/records/hooks.ts";
+import type { HookFilter, HookFormat } from "../../protocol/records/hooks.ts";
 import type { Row } from "../../std/table.ts";
 
 export interface HookRow extends Row {
@@ -8,6 +8,8 @@ export interface HookRow extends Row {
   readonly origin: string;
   /** The URL and the signing secret: see `hooks/target.ts`. */
   readonly sealed: string;
+  /** Only for lists: the sealed copy decides. Absent for `json`. */
+  readonly format?: HookFormat | undefined;
   readonly filter: HookFilter;
   readonly createdMs: number;
   /** Its rights limit what the hook sends. Absent after a revocation or an import. */

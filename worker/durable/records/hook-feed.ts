@@ -4,7 +4,7 @@
  */
 import type { Identity } from "../../api/identity.ts";
 import type { HookRow } from "../../core/state/hook-rows.ts";
-import type { HookMessage } from "../../hooks/send.ts";
+import type { HookMessage } from "../../hooks/message.ts";
 import { describeEvent } from "../../protocol/records/event-text.ts";
 import type { ClusterEvent, EventCursor } from "../../protocol/records/events.ts";
 import type { HookAttempt, ListedHook } from "../../protocol/records/hooks.ts";
@@ -18,6 +18,8 @@ export type Progress = EventCursor &
   Pick<ListedHook, "delivered" | "last_delivered" | "gaps" | "failure" | "rejected"> & {
     /** How often the receiver has rejected the current message. */
     readonly rejections?: number | undefined;
+    /** How many messages in a row were dropped. */
+    readonly drops?: number | undefined;
     /** The receiver has yet to get the `hook.gap` for the last rejected event. */
     readonly owesGap?: boolean | undefined;
   };
@@ -34,6 +36,8 @@ const BACK_OFF = { initialMs: 2_000, maxMs: 900_000 };
 const PATIENCE = { days: 3, attempts: 30 };
 /** These statuses blame the message, so repeating it for days would only hold up the others. */
 const REJECTION = { statuses: [400, 413, 422], attempts: 3 };
+/** A receiver that rejects so many messages in a row expects another format or key. */
+const DROPS_MAX = 10;
 
 export class HookFeed {
   readonly #log: EventLog;
@@ -66,7 +70,7 @@ export class HookFeed {
   /** Forgets its failures, and its view: the owner may have changed. */
   resume({ skipsBacklog }: { readonly skipsBacklog: boolean }): void {
     const skipped = skipsBacklog && { ...this.#log.cursor, owesGap: undefined };
-    this.progress = { ...this.progress, ...NOT_FAILING, ...skipped };
+    this.progress = { ...this.progress, ...NOT_FAILING, drops: undefined, ...skipped };
     this.#view = undefined;
   }
 
@@ -92,7 +96,7 @@ export class HookFeed {
 
   delivered({ reached }: Parcel, nowMs: number): void {
     const delivered = this.progress.delivered + 1;
-    this.#moveOn({ ...reached, delivered, last_delivered: timeOf(nowMs) });
+    this.#moveOn({ ...reached, delivered, drops: undefined, last_delivered: timeOf(nowMs) });
   }
 
   /** Plans the next attempt. Returns a reason if there should be none. `random` is in [0, 1). */
@@ -106,7 +110,9 @@ export class HookFeed {
       this.progress = { ...this.progress, rejections };
       if (rejections >= REJECTION.attempts) {
         this.#drop(parcel, problem, nowMs);
-        return undefined;
+        return (this.progress.drops ?? 0) < DROPS_MAX
+          ? undefined
+          : `${DROPS_MAX} messages in a row were rejected; check the webhook's format: ${problem}`;
       }
     }
     const { since = timeOf(nowMs), attempts = 0 } = this.progress.failure ?? {};
@@ -138,17 +144,21 @@ export class HookFeed {
 
   /** A rejected `hook.gap` gets no further one. */
   #drop({ message, reached }: Parcel, problem: string, nowMs: number): void {
-    const { gaps, rejected: before } = this.progress;
+    const { gaps, rejected: before, drops = 0 } = this.progress;
     const count = (before?.count ?? 0) + 1;
     const rejected = { count, type: message.type, time: timeOf(nowMs), problem };
     const isGap = message.type === "hook.gap";
-    this.#moveOn({ ...reached, ...(isGap ? { gaps } : { rejected, owesGap: true }) });
+    this.#moveOn({
+      ...reached,
+      drops: drops + 1,
+      ...(isGap ? { gaps } : { rejected, owesGap: true }),
+    });
   }
 
   #rejectionGap(): Parcel | undefined {
     const { owesGap, rejected, life, number, gaps } = this.progress;
     if (!owesGap || rejected === undefined) return undefined;
-    const message = {
+    const message: HookMessage = {
       type: "hook.gap",
       id: `rejected_${life}_${number}_${this.row.seq}`,
       time: rejected.time,
@@ -174,7 +184,7 @@ export class HookFeed {
       life === known
         ? `Events ${after + 1} to ${number} are no longer stored`
         : "The cluster was imported or restored";
-    const message = {
+    const message: HookMessage = {
       type: "hook.gap",
       id: `gap_${life}_${number}_${this.row.seq}`,
       time: timeOf(nowMs),

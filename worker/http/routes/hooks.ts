@@ -7,15 +7,18 @@ import { single, truth } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { pathParameter } from "../../api/router.ts";
 import { randomHex } from "../../auth/keys.ts";
+import type { HookMessage } from "../../hooks/message.ts";
+import { withResolvingTypes } from "../../hooks/pagerduty.ts";
 import { type HookNetwork, sendMessage } from "../../hooks/send.ts";
 import { newTarget, sealTarget } from "../../hooks/target.ts";
 import { REQUEST_JSON } from "../../protocol/limits.ts";
+import { type HookFormat, hookFormats } from "../../protocol/records/hooks.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { decodeJsonValue } from "../../protocol/wire/json.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
 import { systemRuntime } from "../../runtime/runtime.ts";
-import { err } from "../../std/result.ts";
+import { err, ok, type Result } from "../../std/result.ts";
 import { type EdgeContext, readText } from "../context.ts";
 import {
   type ContextOf,
@@ -66,28 +69,66 @@ async function add(
 ): Promise<Reply<"POST /hooks">> {
   const asked = await readNewHook(context);
   if (!asked.ok) return asked.error;
-  const { url: text, ...terms } = asked.value;
+  const { url: text, format: named, routing_key: routingKey, types = [], ...terms } = asked.value;
   const url = checkHookUrl(reach, text);
   if (!url.ok) return hookErrors.HOOK_INVALID({ problem: `Invalid webhook: ${url.error}.` });
+  const checked = checkFormat(url.value, { named, routingKey });
+  if (!checked.ok) return hookErrors.HOOK_INVALID({ problem: checked.error });
+  const format = checked.value;
   const { keys, entry } = context.var;
   if (!keys.hasSecret) return credentialErrors.NO_SIGNING_KEY();
   const { origin } = url.value;
   const name = terms.name ?? `hook-${randomHex(3)}`;
-  const target = newTarget(text);
+  const target = newTarget({ url: text, format, routingKey });
   const sealed = await sealTarget({ keys, clusterId: entry.id }, name, target);
   const added = await changeRimrock(context, {
     type: "ADD_HOOK",
-    add_hook: { ...terms, name, origin, sealed },
+    add_hook: {
+      ...terms,
+      name,
+      origin,
+      sealed,
+      types: format === "pagerduty" ? withResolvingTypes(types) : types,
+      ...(format !== "json" && { format }),
+    },
   });
   if ("code" in added) return added;
   return reply(context, { name, origin, secret: `whsec_${encodeBase64(target.key)}` }, NO_STORE);
+}
+
+/** These receivers would reject every message in the default format. */
+const FORMATS_BY_URL = [
+  ["discord", /^(\w+\.)?discord(app)?\.com\/api\/(v\d+\/)?webhooks\/[^/]+\/[^/]+$/],
+  ["pagerduty", /^events(\.eu)?\.pagerduty\.com\/v2\/enqueue$/],
+] as const;
+
+function checkFormat(
+  { host, pathname }: URL,
+  { named, routingKey }: Readonly<Record<"named" | "routingKey", string | undefined>>,
+): Result<HookFormat, string> {
+  const [needed] = FORMATS_BY_URL.find(([, url]) => url.test(host + pathname)) ?? [];
+  if (named === undefined && needed !== undefined)
+    return err(`${host} needs the format ${needed}. Add the webhook with --format ${needed}.`);
+  const format = hookFormats.find((known) => known === (named ?? "json"));
+  if (format === undefined)
+    return err(`The webhook's format must be one of ${hookFormats.join(", ")}.`);
+  if (format !== "pagerduty")
+    return routingKey === undefined
+      ? ok(format)
+      : err("Only the format pagerduty has a routing_key.");
+  return /^[\w-]{1,255}$/.test(routingKey ?? "")
+    ? ok(format)
+    : err(
+        "The format pagerduty needs a routing_key of letters and digits: the integration key of " +
+          "an Events API v2 integration.",
+      );
 }
 
 /** The decoder would drop a misspelt filter, and its message may quote the URL. */
 async function readNewHook(context: EdgeContext): Promise<Checked<rimrock.NewHook>> {
   const text = await readText(context);
   if (!text.ok) return text;
-  const optional = ["name", "role", "framework", "agent", "task"];
+  const optional = ["name", "role", "framework", "agent", "task", "format", "routing_key"];
   const isKnown = (field: string): boolean => ["url", "types", ...optional].includes(field);
   const parsed = parseJson(text.value, REQUEST_JSON);
   const fields = (parsed.ok && parsed.value) || {};
@@ -119,7 +160,7 @@ async function test(
   const read = await queryMaster(context, "TEST_HOOK", name);
   if (!read.ok) return read.error;
   const { keys, entry } = context.var;
-  const message = {
+  const message: HookMessage = {
     type: "hook.test",
     id: `test_${randomHex(8)}`,
     time: new Date().toISOString(),

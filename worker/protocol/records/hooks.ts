@@ -3,6 +3,11 @@ import type { Time } from "./records.ts";
 
 export const HOOK_NAME = /^\w[\w.-]{0,63}$/;
 
+/** The form of the requests' bodies. */
+export type HookFormat = "json" | "slack" | "discord" | "pagerduty";
+
+export const hookFormats: readonly HookFormat[] = ["json", "slack", "discord", "pagerduty"];
+
 /** As the filters of `/events`. */
 export interface HookFilter {
   readonly types: readonly string[];
@@ -16,6 +21,8 @@ export interface HookRecord extends HookFilter {
   readonly name: string;
   /** The URL's scheme, host and port. The rest is often a secret. */
   readonly origin: string;
+  /** Absent for `json`. */
+  readonly format?: HookFormat | undefined;
   readonly created: Time;
   /** The hook gets the events that this principal may see. */
   readonly owner?: string | undefined;

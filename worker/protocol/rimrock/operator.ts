@@ -570,6 +570,8 @@ export interface NewHook {
   readonly framework?: string;
   readonly agent?: string;
   readonly task?: string;
+  readonly format?: string;
+  readonly routing_key?: string;
 }
 
 /** `rimrock.operator.AddHook` */
@@ -582,6 +584,7 @@ export interface AddHook {
   readonly framework?: string;
   readonly agent?: string;
   readonly task?: string;
+  readonly format?: string;
 }
 
 /** `rimrock.operator.NamedHook` */

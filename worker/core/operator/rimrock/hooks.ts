@@ -2,7 +2,7 @@
 import type { CallError } from "../../../api/master-errors.ts";
 import { typesMatching } from "../../../protocol/records/event-filter.ts";
 import { eventTypes } from "../../../protocol/records/events.ts";
-import { HOOK_NAME, type HookFilter } from "../../../protocol/records/hooks.ts";
+import { HOOK_NAME, type HookFilter, hookFormats } from "../../../protocol/records/hooks.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { quoted } from "../../../protocol/wire/decode-error.ts";
 import { checkRole } from "../../../resources/roles.ts";
@@ -17,7 +17,7 @@ export const HOOKS_MAX = 50;
 const FILTER_LENGTH = 256;
 
 export function addHook(turn: Turn, { add_hook: asked }: rimrock.Call): void {
-  const { name = "", origin = "", sealed = "", types, ...concerns } = asked ?? {};
+  const { name = "", origin = "", sealed = "", format, types, ...concerns } = asked ?? {};
   const filter = { types: [...new Set(types)], ...concerns };
   const { state, nowMs } = turn;
   carryOut(turn, checkNew(turn, name, filter), () =>
@@ -26,6 +26,7 @@ export function addHook(turn: Turn, { add_hook: asked }: rimrock.Call): void {
       name,
       origin,
       sealed,
+      format: hookFormats.find((known) => known === format),
       filter,
       createdMs: nowMs,
       owner: callerAsOwner(turn),
