@@ -13,15 +13,19 @@ import { createApp } from "./http/app.ts";
 import { Bucket } from "./http/bucket.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { bypassesProxy } from "./http/routes/front-door.ts";
+import { EdgeMeter } from "./objects/charges.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./objects/env.ts";
-import { clusterOf } from "./objects/stubs.ts";
+import { clusterOf, type Stubs } from "./objects/stubs.ts";
 import type { Deployment } from "./ports/ports.ts";
 import { writeLog } from "./runtime/log.ts";
+import { Recent } from "./std/recent.ts";
 
 export { DirectoryObject } from "./objects/directory-object.ts";
 export { FrameworkObject } from "./objects/framework-object.ts";
 export { MasterObject } from "./objects/master-object.ts";
 export { RelayObject } from "./objects/relay-object.ts";
+
+const CACHED_CLUSTERS = 1_000;
 
 /** One per set of bindings, which the platform keeps for the life of an isolate. */
 const edges = new WeakMap<Env, Hono<EdgeEnv> | ErrorAnswer>();
@@ -43,13 +47,18 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
       },
     );
   }
+  const address = { hasAddress: hasAddress(env), isGuessed: env.RIMROCK_ADDRESS_GUESSED === "yes" };
+  const meter = new EdgeMeter({ isLocal: frontDoorKey !== undefined });
+  const stubs = new Recent<string, Stubs>(CACHED_CLUSTERS);
   const deployment: Deployment = {
     directory: directoryOf(env),
-    cluster: (id) =>
-      clusterOf(stubsOf(env, id), {
-        hasAddress: hasAddress(env),
-        isGuessed: env.RIMROCK_ADDRESS_GUESSED === "yes",
-      }),
+    cluster: (id) => clusterOf(stubsOf(env, id), address),
+    meter: (request) => {
+      const { charged, end } = meter.begin(request);
+      const cluster = (id: string) =>
+        clusterOf(charged(stubs.of(id, () => stubsOf(env, id))), address);
+      return { cluster, end };
+    },
   };
   return createApp(deployment, {
     secrets,

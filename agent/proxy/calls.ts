@@ -11,6 +11,7 @@ import {
   batchBounds,
   pairAnswers,
 } from "../../worker/protocol/call-batch.ts";
+import { MERGED_HEADER } from "../../worker/protocol/front-door.ts";
 import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
 import { Batcher, distanceMs } from "../../worker/std/batcher.ts";
 import type { Refusal } from "./errors.ts";
@@ -127,7 +128,7 @@ export class CallMerger {
   ): Outcome | Promise<Outcome> {
     const alone = calls.length === 1 ? calls[0] : undefined;
     const body = alone?.body ?? batchBody(calls);
-    const types = ["Content-Type", BATCH_TYPE, "Message-Content-Type", type];
+    const types = ["Content-Type", BATCH_TYPE, "Message-Content-Type", type, MERGED_HEADER, "yes"];
     const typed = alone ? headers : withoutHeader(headers, "content-type").concat(types);
     const ids = calls.map(({ streamId }) => streamId);
     const streams = (new Set(ids).size > 1 ? ids : ids.slice(0, 1)).join();

@@ -7,6 +7,7 @@
  * 4. A replaced instance gets no new calls, and runs on until it writes.
  * 5. An instance may sleep while it has no timer and no open call, in or out. Else it is billed.
  */
+import type { Counts } from "../../worker/ports/meter.ts";
 import type { ObjectPorts, Runtime } from "../../worker/runtime/runtime.ts";
 import type { Clock, Timer } from "../simulator/clock.ts";
 
@@ -104,7 +105,9 @@ export class MemoryObject<H extends Host> {
     const rpc = async (method: string, args: unknown[]): Promise<unknown> => {
       onRpc?.(args);
       const result = await this.call((host) =>
-        Reflect.apply(Reflect.get(host, method) as () => unknown, host, args),
+        method === "counts"
+          ? this.#counts()
+          : Reflect.apply(Reflect.get(host, method) as () => unknown, host, args),
       );
       onRpc?.(result);
       return result;
@@ -172,6 +175,13 @@ export class MemoryObject<H extends Host> {
     const instance = this.#running?.instance;
     const isHeld = instance?.status === "CURRENT" && instance.holds.size > 0;
     return this.#awakeMs + (isHeld ? this.#options.clock.nowMs - this.#lastHoldMs : 0);
+  }
+
+  /** In production, the object's meter serves this. */
+  #counts(): Counts {
+    const { requests: object_requests, alarmsSet: rows_written } = this.billed;
+    const usage = { object_requests, rows_written, awake_seconds: this.awakeMs / 1_000 };
+    return { sinceMs: 0, causes: [["other", { ...usage, worker_requests: 0 }]] };
   }
 
   #wake(): Running<H> {

@@ -238,6 +238,7 @@ async function administration(checker: OpenApiChecker) {
   await allocation.setPriorities([{ role: "web", priority: 2 }]);
   await Promise.all([allocation.policy(), allocation.priorities(), allocation.claims()]);
   await allocation.budgets();
+  await operator.records.cost();
   await allocation.setPreemptible([{ role: "web", notice_seconds: 30 }]);
   await allocation.preemptible();
   await hooks.add({ name: "h", url: "https://receiver.example", types: ["task"] });

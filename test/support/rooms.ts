@@ -96,6 +96,7 @@ export const mayImport = {
     "worker/http",
   ],
   "worker/": [
+    "worker/std",
     "worker/api",
     "worker/runtime",
     "worker/history",

@@ -150,9 +150,10 @@ export const masterEndpoints = {
   "/__processes__/*": atEdge(mayGet("/__processes__")),
   "/flags/*": document(may("VIEW_FLAGS")),
   "/metrics/snapshot/*": document(mayGet("/metrics/snapshot")),
-  // One entry of an access list covers the metrics in both formats.
+  // One entry of an access list covers the metrics in both formats, and the cost.
   "/metrics": document(mayGet("/metrics/snapshot")),
   "/metrics/targets": document(mayGet("/metrics/snapshot")),
+  "/cost": document(mayGet("/metrics/snapshot")),
   "/system/stats.json/*": document(mayGet("/system/stats.json")),
   "/logging/toggle/*": { calls: ["GET_LOGGING_LEVEL", "SET_LOGGING_LEVEL"] },
   "/files/debug/*": atEdge(mayGet("/files/debug")),

@@ -46,6 +46,7 @@ import { backupRoutes } from "./routes/backup.ts";
 import { builtInRoute } from "./routes/built-in.ts";
 import { mesosCallRoutes } from "./routes/call-endpoints.ts";
 import { callRoutes } from "./routes/calls.ts";
+import { costRoute } from "./routes/cost.ts";
 import { credentialRoutes } from "./routes/credentials.ts";
 import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes, versionRoute } from "./routes/documents.ts";
@@ -92,7 +93,10 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     beginTrace(context);
     context.set("database", options.database);
     context.set("bucket", options.bucket);
+    const metered = deployment.meter?.(context.req.raw);
+    context.set("metered", metered);
     await next();
+    metered?.end();
     await discardBody(context.req.raw);
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });
@@ -142,6 +146,7 @@ function handlersOf({ hookNetwork = NO_NETWORK, assets }: AppOptions): Handlers 
     "GET /agent/install": installRoute(assets),
     "GET /agent/rimrock-agent.mjs": agentFileRoute(assets),
     "GET /task-output": readOutput,
+    "GET /cost": costRoute,
     ...aclRoutes,
     ...agentUpgradeRoutes,
     ...backupRoutes,

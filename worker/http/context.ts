@@ -9,7 +9,7 @@ import type { Keys } from "../auth/keys.ts";
 import type { Principal } from "../core/state/input.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
 import type { HistoryDatabase } from "../history/database.ts";
-import type { Cluster, ClusterEntry, Deployment } from "../ports/ports.ts";
+import type { Cluster, ClusterEntry, Deployment, MeteredRequest } from "../ports/ports.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
 import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
@@ -29,6 +29,7 @@ export interface EdgeEnv {
     directory: DirectoryCache;
     /** For changes of the directory, which concern other clusters than the request's. */
     deployment: Deployment;
+    metered: MeteredRequest | undefined;
     keys: Keys;
     authenticator: Authenticator;
     database: HistoryDatabase | undefined;

@@ -137,7 +137,7 @@ export class Entrance {
 
   #prepared(context: EdgeContext, entry: ClusterEntry, identity: Identity): EdgeContext {
     const { headers, url } = context.req.raw;
-    const cluster = this.#cluster(entry);
+    const cluster = context.get("metered")?.cluster(entry.id) ?? this.#cluster(entry);
     const source = sourceOf(headers);
     context.set("principal", {
       ...identity,

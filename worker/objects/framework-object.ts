@@ -8,22 +8,31 @@ import { SqlTexts } from "../frameworks/host/sql-texts.ts";
 import { builtIns } from "../frameworks/index.ts";
 import { CLUSTER_DELETED } from "../ports/backup.ts";
 import type { FrameworkRpc } from "../ports/built-in.ts";
+import type { Cause } from "../ports/meter.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import { CallDepth } from "./call-depth.ts";
+import { chargesIn, stubsWithCharges } from "./charges.ts";
 import { depthOfRequest, stubsWithDepth } from "./depth-stubs.ts";
 import { type Env, stubsOf, wipeObject } from "./env.ts";
 import { masterAccessOf } from "./master-access.ts";
-import { expose, FRAMEWORK_METHODS } from "./methods.ts";
+import type { Meter } from "./meter.ts";
+import { expose, FRAMEWORK_METHODS, METER_METHODS } from "./methods.ts";
+import { meterOf } from "./object-meter.ts";
 import { clusterOf } from "./stubs.ts";
 
 export class FrameworkObject extends DurableObject<Env> implements Pick<FrameworkRpc, "wipe"> {
   readonly #host: FrameworkHost;
   readonly #depth: CallDepth;
+  readonly #meter: Meter;
+  readonly #cause: Cause;
 
   static {
-    expose(FrameworkObject.prototype, FRAMEWORK_METHODS, (self, call, depth) =>
-      self.#depth.serve(depth, () => call(self.#host)),
+    expose(FrameworkObject.prototype, FRAMEWORK_METHODS, (self, call, depth, args) =>
+      self.#serve(args, depth, () => call(self.#host)),
+    );
+    expose(FrameworkObject.prototype, METER_METHODS, (self, call, depth, args) =>
+      self.#serve(args, depth, () => call(self.#meter)),
     );
   }
 
@@ -36,9 +45,16 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
       builtInNames.find((each) => each === suffix),
       `the object '${objectName}' is a built-in framework`,
     );
-    const runtime = objectRuntime(name, clusterId);
+    this.#cause = `built_in|${name}`;
+    this.#meter = meterOf(ctx.storage, env, {
+      runtime: objectRuntime(name, clusterId),
+      inUseKey: "name",
+    });
+    const { runtime } = this.#meter;
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
-    const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
+    const stubs = stubsWithCharges(stubsWithDepth(stubsOf(env, clusterId), this.#depth), () => [
+      [this.#meter.cause, 0, 1],
+    ]);
     this.#host = new FrameworkHost(builtIns[name], {
       name,
       runtime,
@@ -64,10 +80,16 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
-    return this.#depth.serve(depthOfRequest(request), () => this.#host.fetch(request));
+    return this.#serve(request, depthOfRequest(request), () => this.#host.fetch(request));
   }
 
   override alarm(): void {
-    this.#depth.serveAlarm(() => this.#host.alarm());
+    this.#meter.serve([[this.#cause, 0, 1]], () =>
+      this.#depth.serveAlarm(() => this.#host.alarm()),
+    );
+  }
+
+  #serve<T>(event: readonly unknown[] | Request, depth: number, handle: () => T): T {
+    return this.#meter.serve(chargesIn(event, this.#cause), () => this.#depth.serve(depth, handle));
   }
 }

@@ -7,8 +7,10 @@ import { Keeper } from "../durable/backup/keeper.ts";
 import { MasterHost, type MasterPorts } from "../durable/master-host.ts";
 import { Store } from "../durable/store/store.ts";
 import { historyOf } from "../history/postgres.ts";
+import { DEFAULT_CLUSTER } from "../protocol/deployment.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { CallDepth } from "./call-depth.ts";
+import { chargesIn } from "./charges.ts";
 import { depthOfRequest, stubsWithDepth } from "./depth-stubs.ts";
 import {
   clusterOfObject,
@@ -18,7 +20,9 @@ import {
   rememberCluster,
   stubsOf,
 } from "./env.ts";
-import { expose, KEEPER_METHODS, MASTER_METHODS } from "./methods.ts";
+import { ALARM, type Meter } from "./meter.ts";
+import { expose, KEEPER_METHODS, MASTER_METHODS, METER_METHODS } from "./methods.ts";
+import { meterOf } from "./object-meter.ts";
 
 /** Gives tests the object's store. RPC cannot reach a symbol. */
 export const store = Symbol("store");
@@ -27,13 +31,17 @@ export class MasterObject extends DurableObject<Env> {
   readonly [store] = new Store(this.ctx.storage);
   readonly #keeper: Keeper;
   readonly #depth: CallDepth;
+  readonly #meter: Meter;
 
   static {
-    expose(MasterObject.prototype, KEEPER_METHODS, (self, call, depth) =>
-      self.#depth.serve(depth, () => call(self.#keeper)),
+    expose(MasterObject.prototype, KEEPER_METHODS, (self, call, depth, args) =>
+      self.#serve(args, depth, () => call(self.#keeper)),
     );
-    expose(MasterObject.prototype, MASTER_METHODS, (self, call, depth) =>
-      self.#depth.serve(depth, () => self.#keeper.serve(call)),
+    expose(MasterObject.prototype, MASTER_METHODS, (self, call, depth, args) =>
+      self.#serve(args, depth, () => self.#keeper.serve(call)),
+    );
+    expose(MasterObject.prototype, METER_METHODS, (self, call, depth, args) =>
+      self.#serve(args, depth, () => call(self.#meter)),
     );
   }
 
@@ -41,7 +49,11 @@ export class MasterObject extends DurableObject<Env> {
     super(ctx, env);
     const clusterId = clusterOfObject(ctx, env, "MASTER");
     const { master: settings, secrets, hookReach } = configOf(env);
-    const runtime = objectRuntime("master", clusterId);
+    this.#meter = meterOf(ctx.storage, env, {
+      runtime: objectRuntime("master", clusterId),
+      inUseKey: clusterId === DEFAULT_CLUSTER ? undefined : "cluster",
+    });
+    const { runtime } = this.#meter;
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
     const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
     const ports: MasterPorts = {
@@ -54,7 +66,11 @@ export class MasterObject extends DurableObject<Env> {
       abort: (reason) => ctx.abort(reason),
       pause: (durationMs) => scheduler.wait(durationMs),
       callRelay: (call) => stubs.relay(call.relayId).fromMaster(call),
-      callBuiltIn: (name, delivered) => stubs.framework(name).exchange(delivered),
+      callBuiltIn: (name, delivered) =>
+        stubs
+          .framework(name)
+          .exchange(delivered)
+          .finally(() => this.#meter.blame(`built_in|${name}`)),
     };
     this.#keeper = new Keeper(new MasterHost(ports, settings), {
       ...ports,
@@ -70,12 +86,18 @@ export class MasterObject extends DurableObject<Env> {
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Response | Promise<Response> {
-    return this.#depth.serve(depthOfRequest(request), () =>
+    return this.#serve(request, depthOfRequest(request), () =>
       this.#keeper.serve((host) => host.fetch(request)),
     );
   }
 
   override alarm(): void | Promise<void> {
-    return this.#depth.serveAlarm(() => this.#keeper.serve((host) => host.alarm()));
+    return this.#meter.serve(ALARM, () =>
+      this.#depth.serveAlarm(() => this.#keeper.serve((host) => host.alarm())),
+    );
+  }
+
+  #serve<T>(event: readonly unknown[] | Request, depth: number, handle: () => T): T {
+    return this.#meter.serve(chargesIn(event, "other"), () => this.#depth.serve(depth, handle));
   }
 }

@@ -5,6 +5,7 @@
 
 import type { KeeperPort } from "../ports/backup.ts";
 import type { FrameworkRpc } from "../ports/built-in.ts";
+import type { MeterPort } from "../ports/meter.ts";
 import type { DirectoryPort } from "../ports/ports.ts";
 import type { MasterRpc, RelayRpc } from "../ports/rpc.ts";
 import { DEPTH_FROM_EDGE } from "./call-depth.ts";
@@ -59,6 +60,9 @@ export const FRAMEWORK_METHODS = methodsOf<Omit<FrameworkRpc, "wipe">>()(
   "renewed",
 );
 
+/** Served by the meter of each master, relay and built-in framework. */
+export const METER_METHODS = methodsOf<MeterPort>()("counts");
+
 export const DIRECTORY_METHODS = methodsOf<DirectoryPort>()(
   "listing",
   "change",
@@ -88,17 +92,22 @@ type Target<Name extends string> = Record<Name, (...args: never) => unknown>;
 
 /**
  * Defines each method on an object's prototype, as a class declaration would. `serve` passes `call`
- * the part of the object that implements the method, and gets the depth of the call.
+ * the part of the object that implements the method, and gets the call's depth and arguments.
  */
 export function expose<Self, Name extends string>(
   prototype: Self,
   methods: readonly Name[],
-  serve: (self: Self, call: (target: Target<Name>) => unknown, depth: number) => unknown,
+  serve: (
+    self: Self,
+    call: (target: Target<Name>) => unknown,
+    depth: number,
+    args: unknown[],
+  ) => unknown,
 ): void {
   for (const method of methods) {
     function value(this: Self, ...args: unknown[]): unknown {
       const call = (target: Target<Name>): unknown => Reflect.apply(target[method], target, args);
-      return serve(this, call, depthOfArguments(args));
+      return serve(this, call, depthOfArguments(args), args);
     }
     Object.defineProperty(prototype, method, { value, writable: true, configurable: true });
   }

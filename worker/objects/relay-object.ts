@@ -4,31 +4,47 @@ import { DurableObject } from "cloudflare:workers";
 import { settingsOf } from "../config/config.ts";
 import { CLUSTER_DELETED } from "../ports/backup.ts";
 import type { RelayPort } from "../ports/ports.ts";
+import { MESSAGES_PER_REQUEST } from "../protocol/billing.ts";
 import { PING, PONG } from "../protocol/link/frames.ts";
 import { RelayHost, type RelayPorts } from "../relay/relay-host.ts";
 import type { SocketPorts } from "../relay/sockets.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { CallDepth, DEPTH_OF_EVENT } from "./call-depth.ts";
+import { chargesIn, stubsWithCharges } from "./charges.ts";
 import { depthOfRequest, stubsWithDepth } from "./depth-stubs.ts";
 import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "./env.ts";
-import { expose, RELAY_METHODS } from "./methods.ts";
+import { ALARM, type Meter } from "./meter.ts";
+import { expose, METER_METHODS, RELAY_METHODS } from "./methods.ts";
+import { meterOf } from "./object-meter.ts";
+
+const AGENTS = "agents|messages";
 
 export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "wipe"> {
   readonly #host: RelayHost;
   readonly #depth: CallDepth;
+  readonly #meter: Meter;
 
   static {
-    expose(RelayObject.prototype, RELAY_METHODS, (self, call, depth) =>
-      self.#depth.serve(depth, () => call(self.#host)),
+    expose(RelayObject.prototype, RELAY_METHODS, (self, call, depth, args) =>
+      self.#serve(args, depth, () => call(self.#host)),
+    );
+    expose(RelayObject.prototype, METER_METHODS, (self, call, depth, args) =>
+      self.#serve(args, depth, () => call(self.#meter)),
     );
   }
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
     const clusterId = clusterOfObject(ctx, env, "RELAY");
-    const runtime = objectRuntime("relay", clusterId);
+    this.#meter = meterOf(ctx.storage, env, {
+      runtime: objectRuntime("relay", clusterId),
+      inUseKey: "relayId",
+    });
+    const { runtime } = this.#meter;
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
-    const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
+    const stubs = stubsWithCharges(stubsWithDepth(stubsOf(env, clusterId), this.#depth), () => [
+      [AGENTS, 0, 1],
+    ]);
     const ports: RelayPorts = {
       runtime,
       store: ctx.storage,
@@ -50,23 +66,29 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
-    return this.#depth.serve(depthOfRequest(request), () => this.#host.fetch(request));
+    return this.#serve(request, depthOfRequest(request), () => this.#host.fetch(request));
   }
 
   override webSocketMessage(socket: WebSocket, frame: string | ArrayBuffer): void {
-    this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketMessage(socket, frame));
+    this.#meter.serve([[AGENTS, 0, 1 / MESSAGES_PER_REQUEST]], () =>
+      this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketMessage(socket, frame)),
+    );
   }
 
   override webSocketClose(socket: WebSocket): void {
-    this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketClosed(socket));
+    this.#serve([], DEPTH_OF_EVENT, () => this.#host.socketClosed(socket));
   }
 
   override webSocketError(socket: WebSocket): void {
-    this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketClosed(socket));
+    this.#serve([], DEPTH_OF_EVENT, () => this.#host.socketClosed(socket));
   }
 
   override alarm(): void {
-    this.#depth.serveAlarm(() => this.#host.alarm());
+    this.#meter.serve(ALARM, () => this.#depth.serveAlarm(() => this.#host.alarm()));
+  }
+
+  #serve<T>(event: readonly unknown[] | Request, depth: number, handle: () => T): T {
+    return this.#meter.serve(chargesIn(event, AGENTS), () => this.#depth.serve(depth, handle));
   }
 }
 

@@ -5,6 +5,7 @@ import { addressIn } from "../config/config.ts";
 import type { Principal } from "../core/state/input.ts";
 import { CLUSTER_DELETED, type KeeperPort } from "../ports/backup.ts";
 import type { FrameworkPort, FrameworkRpc } from "../ports/built-in.ts";
+import type { MeterPort } from "../ports/meter.ts";
 import {
   type Applied,
   type CallRefusal,
@@ -42,6 +43,7 @@ import {
   FRAMEWORK_METHODS,
   KEEPER_METHODS,
   MASTER_METHODS,
+  METER_METHODS,
   RELAY_METHODS,
 } from "./methods.ts";
 
@@ -53,14 +55,14 @@ interface Fetchable {
   fetch(url: string, init: RequestInit): Promise<Response>;
 }
 
-type MasterStub = MasterRpc & KeeperPort & Fetchable;
-type RelayStub = RelayRpc & Pick<RelayPort, "wipe"> & Fetchable;
+type MasterStub = MasterRpc & KeeperPort & MeterPort & Fetchable;
+type RelayStub = RelayRpc & Pick<RelayPort, "wipe"> & MeterPort & Fetchable;
 
 /** A stub is broken after its first failed call, so each use gets a new one. */
 export interface Stubs {
   master(): MasterStub;
   relay(relayId: RelayId): RelayStub;
-  framework(name: BuiltInName): FrameworkRpc & Fetchable;
+  framework(name: BuiltInName): FrameworkRpc & MeterPort & Fetchable;
 }
 
 /** Building a port costs more than a call through it. Relay names come from requests. */
@@ -95,7 +97,11 @@ function hasOutwardIp(url: string): boolean {
 }
 
 function masterPort(stubs: Stubs): MasterPort {
-  const rpc = forwarders("master", () => stubs.master(), [...MASTER_METHODS, ...KEEPER_METHODS]);
+  const rpc = forwarders("master", () => stubs.master(), [
+    ...MASTER_METHODS,
+    ...KEEPER_METHODS,
+    ...METER_METHODS,
+  ]);
   const post = <T>(request: ObjectRequest, read: (response: Response) => Promise<T>): Promise<T> =>
     reach("master", () =>
       stubs
@@ -206,7 +212,7 @@ function trueIfOlder(error: unknown): true {
 function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
   const reached = <T>(use: (relay: RelayStub) => Promise<T>): Promise<T> =>
     reach(relayId, () => use(stubs.relay(relayId)));
-  const rpc = forwarders(relayId, () => stubs.relay(relayId), RELAY_METHODS);
+  const rpc = forwarders(relayId, () => stubs.relay(relayId), [...RELAY_METHODS, ...METER_METHODS]);
   return {
     ...rpc,
     openSocket: (id, grant) => {
@@ -233,7 +239,7 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
 function frameworkPort(stubs: Stubs, name: BuiltInName): FrameworkPort {
   const stub = () => stubs.framework(name);
   return {
-    ...forwarders(name, stub, FRAMEWORK_METHODS),
+    ...forwarders(name, stub, [...FRAMEWORK_METHODS, ...METER_METHODS]),
     request: (request, rest = new Uint8Array()) => {
       const head = new TextEncoder().encode(`${JSON.stringify(request)}\n`);
       const body = new Uint8Array(head.length + rest.length);

@@ -6,6 +6,7 @@ import type { Announcement } from "../protocol/records/events.ts";
 import type { AuditedCommand } from "../protocol/records/records.ts";
 import type { Traced } from "../protocol/trace.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
+import type { MeterPort } from "./meter.ts";
 
 /** The master's half of an exchange. It is never repeated: a failure ends the subscription. */
 export interface Delivered {
@@ -88,6 +89,6 @@ export interface FrameworkRpc {
   wipe(): Promise<void>;
 }
 
-export interface FrameworkPort extends Omit<FrameworkRpc, "exchange"> {
+export interface FrameworkPort extends Omit<FrameworkRpc, "exchange">, MeterPort {
   request(request: FrameworkRequest, body?: Uint8Array): Promise<Response>;
 }

@@ -24,6 +24,7 @@ import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import type { Result } from "../std/result.ts";
 import type { ExportCall, KeeperPort, LivesPort } from "./backup.ts";
 import type { FrameworkPort } from "./built-in.ts";
+import type { MeterPort } from "./meter.ts";
 
 /** FAILED: the turn hit a bug, and wrote and sent nothing. */
 export type Applied =
@@ -94,7 +95,7 @@ export interface Queried<Answer> {
   readonly cursor: EventCursor;
 }
 
-export interface MasterPort extends KeeperPort {
+export interface MasterPort extends KeeperPort, MeterPort {
   apply(principal: Principal, input: EdgeInput): Promise<Applied>;
   /** Like `apply` for each scheduler call in turn. */
   applyCalls(
@@ -242,7 +243,7 @@ export interface SocketGrant {
   readonly outputTailBytes?: number | undefined;
 }
 
-export interface RelayPort {
+export interface RelayPort extends MeterPort {
   /** The answer to an agent's upgrade request. */
   openSocket(relayId: RelayId, grant: SocketGrant): Promise<Response>;
   /** Held until there are commands, at most for its `hold_ms` or `POLL_HOLD_MS`. */
@@ -331,4 +332,11 @@ export interface Deployment {
   readonly directory: DirectoryPort;
   /** `id` must come from the directory: the first call to an object creates it. */
   cluster(id: string): Cluster;
+  /** Counts a request for `rimrock cost`. */
+  readonly meter?: (request: Request) => MeteredRequest;
+}
+
+export interface MeteredRequest extends Pick<Deployment, "cluster"> {
+  /** Call it once the request has its response. */
+  end(): void;
 }

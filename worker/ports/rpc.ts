@@ -8,6 +8,7 @@ import type { AgentId, RelayId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import type { ExportCall, KeeperPort } from "./backup.ts";
+import type { MeterPort } from "./meter.ts";
 import type {
   Applied,
   DocumentPath,
@@ -30,6 +31,7 @@ export interface MasterRpc
     | "readExport"
     | "events"
     | keyof KeeperPort
+    | keyof MeterPort
   > {
   /** Like `apply`, but answers only when the relays have received the turn's messages. */
   applyEverywhere: MasterPort["apply"];
@@ -49,7 +51,8 @@ export interface MasterRpc
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }
 
-export interface RelayRpc extends Omit<RelayPort, "call" | "openSocket" | "wipe"> {
+export interface RelayRpc
+  extends Omit<RelayPort, "call" | "openSocket" | "wipe" | keyof MeterPort> {
   fromMaster(call: MasterCall): Promise<void>;
 }
 

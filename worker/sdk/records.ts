@@ -11,6 +11,7 @@ import type {
   TaskSeriesParameters,
   UsageParameters,
 } from "../protocol/http/records.ts";
+import type { CostParameters, CostReport } from "../protocol/records/cost.ts";
 import type { EventFilter } from "../protocol/records/event-filter.ts";
 import type { ClusterEvent, EventPage } from "../protocol/records/events.ts";
 import type { HistoryKind, HistoryPage } from "../protocol/records/history.ts";
@@ -78,6 +79,11 @@ export class Records extends RouteGroup {
   /** Reports the resources allocated and used over a period, by default for each role. */
   usage(parameters: UsageParameters = {}, options: CallOptions = {}): Promise<Read<UsageReport>> {
     return this.read("GET /history/usage", parameters, options);
+  }
+
+  /** Projects the cluster's monthly Cloudflare bill from its own counts, and lists the causes. */
+  cost(parameters: CostParameters & CallOptions = {}): Promise<CostReport> {
+    return this.routes.call("GET /cost", parameters);
   }
 
   /** Returns the cluster's total, allocated, offered and free resources over time. */

@@ -9,6 +9,7 @@ import { backupCommands } from "./backup/backup.ts";
 import { claimCommands } from "./claim.ts";
 import { clusterCommands } from "./cluster.ts";
 import { completion } from "./completion.ts";
+import { cost } from "./cost.ts";
 import { databaseMigrate } from "./database.ts";
 import { demo } from "./demo/demo.ts";
 import { demoSharing } from "./demo/sharing.ts";
@@ -68,6 +69,7 @@ export const commands: readonly Command[] = [
   ...roleCommands,
   ...claimCommands,
   usage,
+  cost,
   audit,
   events,
   ...historyCommands,

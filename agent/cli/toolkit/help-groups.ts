@@ -19,7 +19,7 @@ export const FIRST_COMMANDS: readonly (readonly [usage: string, purpose: string]
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Deploy and run": ["init", "apply", "service", "job", "run", "runs", "secret", "volume"],
   Troubleshoot: ["describe", "why", "logs", "exec", "task", "files"],
-  Monitor: ["status", "top", "ui", "events", "history", "usage", "hook"],
+  Monitor: ["status", "top", "ui", "events", "history", "usage", "cost", "hook"],
   "Manage machines": ["agent", "maintenance"],
   "Share resources": ["framework", "role", "quota", "weight", "policy", "claim", "what-if"],
   "Control access": [

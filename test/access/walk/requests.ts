@@ -186,6 +186,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/what-if": [post({ tasks: [{ resources: "cpus:4" }, { resources: "cpus:8" }] })],
     "/claims": [get()],
     "/budgets": [get()],
+    "/cost": [get()],
     "/policy": [get(), put({ policy: "random" })],
     "/priorities": [get(), put({ priorities: [{ role, priority: 3 }] })],
     "/preemptible": [get(), put({ roles: [{ role, notice_seconds: 30 }] })],

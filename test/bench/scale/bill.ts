@@ -1,12 +1,10 @@
 /** What a task's life costs: the rows and requests of the edge and all objects, in workerd. */
-import { cpSync, renameSync } from "node:fs";
-import { join } from "node:path";
 import { ROOT } from "../../e2e/harness.ts";
 import { type Counts, counts, priced } from "../cost.ts";
-import { unpackCommit } from "../earlier-commit.ts";
 import type { Benchmark, Measured } from "../figure.ts";
 import { plainClient, sdkClient } from "./clients.ts";
 import { withScaleCluster } from "./cluster.ts";
+import { meteredCopy } from "./metered-copy.ts";
 
 const underLoad = { agents: 2_000, tasks: 6_000, command: "sleep 1", hasGoals: false };
 const alone = { agents: 1, tasks: 150, command: "sleep 0.1", hasGoals: false };
@@ -35,15 +33,6 @@ export const bill: readonly Benchmark[] = loads.map((load) => ({
       );
     }),
 }));
-
-function meteredCopy(root: string): string {
-  const copy = unpackCommit("HEAD");
-  for (const folder of ["agent", "migrations", "worker"])
-    cpSync(join(root, folder), join(copy, folder), { recursive: true });
-  renameSync(join(copy, "worker/index.ts"), join(copy, "worker/unmetered.ts"));
-  cpSync(join(ROOT, "test/bench/scale/meter.mjs"), join(copy, "worker/index.ts"));
-  return copy;
-}
 
 function runTasks(master: string, { connect, tasks, command }: Load): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -4,7 +4,7 @@
  */
 import * as worker from "./unmetered.ts";
 
-const billed = { workerRequests: 0, objectRequests: 0, rowsWritten: 0 };
+const billed = { workerRequests: 0, objectRequests: 0, rowsWritten: 0, directoryRequests: 0 };
 const MESSAGES_PER_REQUEST = 20;
 
 function afterEachCall(target, method, count) {
@@ -21,6 +21,7 @@ function metered(Class) {
     if (method === "constructor") continue;
     afterEachCall(Class.prototype, method, () => {
       billed.objectRequests += method === "webSocketMessage" ? 1 / MESSAGES_PER_REQUEST : 1;
+      if (Class === worker.DirectoryObject) billed.directoryRequests++;
     });
   }
   return class extends Class {
@@ -38,7 +39,8 @@ function meterStorage(storage) {
   isStorageMetered = true;
   const [own, kv, sql] = [storage, storage.kv, storage.sql].map(Object.getPrototypeOf);
   const countRow = () => billed.rowsWritten++;
-  for (const method of ["put", "delete", "setAlarm"]) afterEachCall(own, method, countRow);
+  for (const method of ["put", "delete", "setAlarm", "deleteAlarm"])
+    afterEachCall(own, method, countRow);
   for (const method of ["put", "delete"]) afterEachCall(kv, method, countRow);
   afterEachCall(sql, "exec", (cursor) => {
     billed.rowsWritten += cursor.rowsWritten;

@@ -8,6 +8,7 @@ import { listShards, scrape } from "../metrics/scrape.ts";
 import { searchArchive } from "./archive/history.ts";
 import { listBudgets } from "./budget-list.ts";
 import { listClaims } from "./claim-list.ts";
+import { listCostParties } from "./cost-query.ts";
 import { searchEvents } from "./event-search.ts";
 import { searchOutbox, unsentBatch } from "./history/queries.ts";
 import { listHooks, sealedHook } from "./hook-reads.ts";
@@ -33,6 +34,7 @@ const queries = {
   TEST_HOOK: { permission: masterEndpoints["/hooks/*"].permission, run: sealedHook },
   SCRAPE: { permission: masterEndpoints["/metrics"].permission, run: scrape },
   LIST_SHARDS: { permission: masterEndpoints["/metrics/targets"].permission, run: listShards },
+  COST_PARTIES: { permission: masterEndpoints["/cost"].permission, run: listCostParties },
   GET_TASK_SERIES: { permission: masterEndpoints["/series/task"].permission, run: readTaskSeries },
   GET_RESOURCE_SERIES: {
     permission: masterEndpoints["/series/resources"].permission,

@@ -2,6 +2,7 @@
 
 import type { BudgetFilter, BudgetList } from "../records/budgets.ts";
 import type { ClaimFilter, ClaimList } from "../records/claims.ts";
+import type { CostParameters, CostReport } from "../records/cost.ts";
 import type { EventFilter } from "../records/event-filter.ts";
 import type { ClusterEvent, EventPage } from "../records/events.ts";
 import type {
@@ -122,6 +123,8 @@ export interface RecordRoutes {
   "GET /series/resources": { query: SeriesParameters; response: ResourceSeries };
   /** Get a task's CPU and memory use over time */
   "GET /series/task": { query: TaskSeriesParameters; response: TaskSeries };
+  /** Project the monthly Cloudflare bill, with its causes */
+  "GET /cost": { query: CostParameters; response: CostReport };
   /** Get metrics in Prometheus' text format */
   "GET /metrics": { query: { readonly shard?: string }; file: "text/plain" };
   /** List the scrape targets (metric shards) for Prometheus service discovery */

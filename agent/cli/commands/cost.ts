@@ -1,0 +1,95 @@
+import type { BilledItem } from "../../../worker/protocol/billing.ts";
+import { COST_HOURS_MAX, type CostReport } from "../../../worker/protocol/records/cost.ts";
+import { formatSpan } from "../../../worker/std/readable.ts";
+import { defineList } from "../toolkit/list/list-command.ts";
+import { printListing } from "../toolkit/list/listing.ts";
+import { printJson, printPage, warn } from "../toolkit/print.ts";
+
+const LISTED_CAUSES = 8;
+
+const ITEMS: Readonly<Record<BilledItem, { label: string; text(amount: number): string }>> = {
+  worker_requests: { label: "Worker requests", text: millions },
+  object_requests: { label: "Durable Object requests", text: millions },
+  rows_written: { label: "rows written", text: millions },
+  awake_seconds: {
+    label: "Durable Object time awake",
+    text: (seconds) => `${Math.round(seconds / 3_600).toLocaleString("en-US")} h`,
+  },
+};
+
+export const cost = defineList({
+  name: "cost",
+  changedBy: [],
+  summary: "Project the cluster's monthly Cloudflare bill, and show its largest causes",
+  description: `The cluster counts its own requests, written rows and time awake. This command projects
+those counts to 30 days, at the prices of the Workers Paid plan. On a local cluster, it
+shows what the same use would cost on Cloudflare, counted since "rimrock start".
+
+The causes are shown at list price: before the plan's included amounts, and before
+Cloudflare rounds usage up. -o lists only the causes, each with its remedy. For the cost
+of your tasks' resources, see "rimrock usage".`,
+  flags: {
+    hours: {
+      kind: "integer",
+      placeholder: "N",
+      minimum: 0,
+      maximum: COST_HOURS_MAX,
+      fallback: COST_HOURS_MAX,
+      help: "use the counts of the current hour and the N hours before it",
+    },
+  },
+  examples: ["rimrock cost", "rimrock cost --hours 1", "rimrock cost -o wide"],
+  run: async ({ hours }, context) => {
+    const report = await context.operator.records.cost({ hours });
+    for (const warning of report.warnings) warn(context, warning);
+    if (context.json) return printJson(context, report);
+    if (context.output !== undefined)
+      return printListing(context, {
+        items: report.causes,
+        columns: {
+          CAUSE: ({ description }) => description,
+          MONTHLY: ({ dollars }) => dollarsText(dollars),
+          REMEDY: ({ remedy }) => remedy,
+        },
+        empty: "nothing has been counted yet",
+      });
+    const [largest] = report.causes;
+    const periodMs = Date.parse(report.until) - Date.parse(report.since);
+    const page = {
+      title: `Projected Cloudflare bill: ${dollarsText(report.bill.dollars)} a month`,
+      facts: {
+        counted: `${formatSpan(periodMs)}, since ${report.since.replace(/\.\d+/, "")}`,
+        "largest cause": largest?.description,
+        remedy: largest?.remedy.split(/(?<=\.) /),
+      },
+      tables: tablesOf(report),
+      next: [],
+      json: report,
+    };
+    return printPage(page, context);
+  },
+});
+
+function tablesOf({ bill, causes, not_counted }: CostReport) {
+  const lines = bill.lines.map(({ item, used, included, dollars }) => {
+    const { label, text } = ITEMS[item];
+    return [label, dollarsText(dollars), `${text(used)} used`, `${text(included)} included`];
+  });
+  const listed = causes.slice(0, LISTED_CAUSES);
+  return [
+    { title: "bill", rows: [["Workers Paid plan", dollarsText(bill.plan_dollars)], ...lines] },
+    {
+      title: "causes, at list price",
+      rows: listed.map(({ dollars, description }) => [dollarsText(dollars), description]),
+    },
+    { title: "not counted", rows: not_counted.map((text) => [text]) },
+  ];
+}
+
+function millions(amount: number): string {
+  return `${(amount / 1e6).toLocaleString("en-US", { maximumFractionDigits: 2 })} million`;
+}
+
+function dollarsText(dollars: number): string {
+  return dollars.toLocaleString("en-US", { style: "currency", currency: "USD" });
+}

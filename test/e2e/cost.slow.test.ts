@@ -1,0 +1,95 @@
+import { afterEach, expect, test } from "vitest";
+import type { CostReport } from "../../worker/protocol/records/cost.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { plainClient } from "../bench/scale/clients.ts";
+import { meteredCopy } from "../bench/scale/metered-copy.ts";
+import {
+  endEverything,
+  killAndAwaitRestart,
+  ROOT,
+  rimrock,
+  startCluster,
+  succeed,
+  until,
+} from "./harness.ts";
+
+afterEach(endEverything);
+
+const patience = { timeout: 60_000, interval: 200 };
+
+test("the cluster's counts agree with an independent meter, and survive a crash", async () => {
+  const root = meteredCopy(ROOT);
+  await succeed(rimrock(["--version"], { root }));
+  const cluster = await startCluster({ root });
+  const get = async (path: string) => (await fetch(cluster.url + path)).json();
+  const report = (): Promise<CostReport> => get("/cost");
+  const command = (name: string, ...words: string[]) =>
+    succeed(rimrock([...name.split(" "), "--master", cluster.url, ...words]));
+  /** What the meter has seen and the cluster has not counted. */
+  const uncounted = async () => {
+    const { counted } = await report();
+    const meter = await get("/meter");
+    const objectRequests = meter.objectRequests - meter.directoryRequests;
+    return {
+      workerRequests: meter.workerRequests - counted.worker_requests,
+      objectRequests: Math.round((objectRequests - counted.object_requests) * 10),
+      rowsWritten: Math.round(meter.rowsWritten - counted.rows_written),
+    };
+  };
+  /** Asking also keeps the objects in memory, where their counts are exact. */
+  const whileAsking = async (work: Promise<unknown>): Promise<void> => {
+    let isDone = false;
+    const done = work.finally(() => {
+      isDone = true;
+    });
+    await expect.poll(async () => (await report()) && isDone, patience).toBe(true);
+    await done;
+  };
+
+  let before = await uncounted();
+  await until(
+    async () => {
+      const earlier = before;
+      before = await uncounted();
+      return JSON.stringify(earlier) === JSON.stringify(before);
+    },
+    { what: () => "the cluster is quiet" },
+  );
+  await whileAsking(command("run", "--", "true"));
+  await whileAsking(command("job add", "often", "--schedule", "@daily", "--", "true"));
+  await whileAsking(command("job run", "often"));
+  for (const path of ["/health", "/nothing", "/services", "/state", "/metrics"])
+    await (await fetch(cluster.url + path)).text();
+  await expect.poll(uncounted, patience).toEqual(before);
+  const { objects } = await report();
+  for (const name of ["master", "relay-1", "jobs"])
+    expect(objects.find((it) => it.name === name)?.counted.rows_written).toBeGreaterThan(0);
+
+  // The local proxy merges these calls, but Cloudflare would bill each.
+  const offers: mesos.Offer[] = [];
+  const client = plainClient(cluster.url, { offered: (it) => offers.push(it), acknowledged() {} });
+  const { id } = await until(() => offers[0], { what: () => "an offer comes" });
+  const decline = () => client.send({ type: "DECLINE", decline: { offer_ids: [id] } });
+  await whileAsking(Promise.all(Array.from({ length: 3_000 }, decline)));
+  const declines = async () =>
+    (await report()).causes.find((it) => it.description === "DECLINE calls of framework 'raw'");
+  expect((await declines())?.counted).toMatchObject({
+    worker_requests: 3_000,
+    object_requests: 3_000,
+  });
+  expect((await uncounted()).workerRequests).toBeLessThan(before.workerRequests);
+  const { out, err } = await command("cost");
+  expect(out.join("\n")).toMatch(/largest cause +DECLINE calls of framework 'raw'\n.*SUPPRESS/);
+  expect(err.join()).toContain("the counts cover only");
+  const listed = await command("cost", "-o", "{{.kind}}");
+  expect(listed.out[0]).toBe("framework");
+  client.close();
+
+  const { since } = await report();
+  await killAndAwaitRestart(cluster, "control-plane");
+  await expect.poll(async () => (await report()).since, patience).toBe(since);
+  // What is stored is rounded by at most an eighth, and the framework may have been removed.
+  const stored = (await report()).causes.find((it) => it.description.startsWith("DECLINE"));
+  expect(Math.abs((stored?.counted.worker_requests ?? 0) / 3_000 - 1)).toBeLessThan(0.15);
+  expect((await fetch(`${cluster.url}/cost?hours=25`)).status).toBe(400);
+});

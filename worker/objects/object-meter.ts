@@ -1,0 +1,48 @@
+/** Connects a meter to the storage of its Durable Object. */
+
+import type { Runtime } from "../runtime/runtime.ts";
+import { textHash } from "../std/text-hash.ts";
+import type { Env } from "./env.ts";
+import type { StoredLedger } from "./ledger.ts";
+import { Meter } from "./meter.ts";
+
+const LEDGER_KEY = "counts";
+
+interface Options {
+  readonly runtime: Runtime;
+  /** The object stores its counts only while it has this key. Undefined: always. */
+  readonly inUseKey: string | undefined;
+}
+
+/** Call it before the object's first write. */
+export function meterOf(storage: DurableObjectStorage, env: Env, options: Options): Meter {
+  const { kv, sql } = storage;
+  const { runtime, inUseKey } = options;
+  const meter = new Meter({
+    runtime,
+    // Each `rimrock start` has a new key.
+    run: env.RIMROCK_FRONT_DOOR_KEY ? textHash(env.RIMROCK_FRONT_DOOR_KEY) : undefined,
+    load: () => kv.get<StoredLedger>(LEDGER_KEY),
+    mayStore: () => inUseKey === undefined || kv.get(inUseKey) !== undefined,
+    store: (ledger) => kv.put(LEDGER_KEY, ledger),
+  });
+  // On the storage itself, so that no writer can be forgotten.
+  afterEachCall(sql, "exec", (cursor: SqlStorageCursor<never>) => meter.wrote(cursor.rowsWritten));
+  for (const method of ["put", "delete"]) afterEachCall(kv, method, () => meter.wrote(1));
+  for (const method of ["put", "delete", "setAlarm", "deleteAlarm"])
+    afterEachCall(storage, method, () => meter.wrote(1));
+  return meter;
+}
+
+function afterEachCall<Result>(
+  target: object,
+  method: string,
+  see: (result: Result) => void,
+): void {
+  const original: (...args: unknown[]) => Result = Reflect.get(target, method);
+  Reflect.set(target, method, (...args: unknown[]): Result => {
+    const result = original.apply(target, args);
+    see(result);
+    return result;
+  });
+}
