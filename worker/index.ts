@@ -15,6 +15,7 @@ import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { bypassesProxy } from "./http/routes/front-door.ts";
 import { EdgeMeter } from "./objects/charges.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./objects/env.ts";
+import { probeObjects } from "./objects/probe-steps.ts";
 import { clusterOf, type Stubs } from "./objects/stubs.ts";
 import type { Deployment } from "./ports/ports.ts";
 import { writeLog } from "./runtime/log.ts";
@@ -68,6 +69,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     frontDoorKey,
     bucket,
     assets: env.ASSETS,
+    probeObjects: probeObjects(env),
     hookNetwork: hookNetworkOf(env, config.value.hookReach),
     database: historyOf(env)?.database,
   });

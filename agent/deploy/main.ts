@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { safeText } from "../cli/toolkit/safe-terminal.ts";
 import { waitForFarHosts } from "../outward/proxy.ts";
 import { openTransport } from "../outward/transport.ts";
+import { checkDeployment } from "./check.ts";
 import { runDeploy } from "./deploy.ts";
 import { installedWrangler } from "./wrangler.ts";
 
@@ -20,6 +21,7 @@ export function main(commit: string | undefined): Promise<number> {
     environment: process.env,
     wrangler: installedWrangler(commit),
     openTransport,
+    check: checkDeployment,
     say: (text) => process.stdout.write(`${safeText(text, { colour: false })}\n`),
     warn: (text) => process.stderr.write(`${safeText(text, { colour: false })}\n`),
     ask: process.stdin.isTTY && process.stderr.isTTY ? ask : undefined,

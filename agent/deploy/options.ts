@@ -62,6 +62,7 @@ const FLAGS = {
     kind: "switch",
     help: "with --retire-secret: remove it even if tokens or secrets depend on it",
   },
+  "no-check": { kind: "switch", help: "do not run `rimrock cluster check` at the end" },
   "dry-run": { kind: "switch", help: "show every step and build the Worker, but change nothing" },
   help: { kind: "switch", short: "h", help: "show this help" },
 } as const satisfies Flags;

@@ -12,6 +12,7 @@ import {
 } from "./addresses.ts";
 import { contextsAt, saveToken } from "./administrator.ts";
 import { bucketBindings, SOME_BUCKET_KEY } from "./bucket.ts";
+import { checkSteps } from "./check.ts";
 import { historySecrets } from "./history.ts";
 import { isolationSteps } from "./isolation.ts";
 import { nextCommands } from "./next-commands.ts";
@@ -89,7 +90,7 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
     rehearse: warnIfOpen,
   });
   if (survey.build) steps.push(lastBuildStep(survey, ports));
-  return steps;
+  return [...steps, ...checkSteps(survey, ports, root?.adminToken)];
 }
 
 /** A Worker with a wrong variable refuses every request. */

@@ -2,6 +2,8 @@
 import type { Transport } from "../../worker/sdk/transport.ts";
 import type { Result } from "../../worker/std/result.ts";
 import type { Secret } from "../../worker/std/secret.ts";
+import type { Target } from "../cli/toolkit/target.ts";
+import type { Line } from "../cluster-check/report.ts";
 
 export interface Ports {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -10,6 +12,12 @@ export interface Ports {
   openTransport(caFile?: string): Transport;
   /** Undefined without a terminal. Resolves with undefined at Ctrl-C and Ctrl-D. */
   readonly ask: ((question: string) => Promise<string | undefined>) | undefined;
+  /** Runs the quick part of `rimrock cluster check`. */
+  check(deployment: {
+    readonly target: Target;
+    readonly addresses: readonly string[];
+    readonly isTokenNew: boolean;
+  }): Promise<readonly Line[]>;
   say(text: string): void;
   warn(text: string): void;
   sleep(durationMs: number): Promise<void>;

@@ -213,6 +213,12 @@ async function jobsAndRuns(checker: OpenApiChecker) {
 
 async function administration(checker: OpenApiChecker) {
   const { cluster, operator, readRecords } = await clusterOf(checker);
+  const scratch = "rimrock-check-60s-0123456789ab";
+  await operator.clusters.create({ name: scratch });
+  const transport = inProcessTransport(checker.around(cluster.fetch));
+  const probed = new Operator({ master: `${master}/c/${scratch}`, transport });
+  await probed.clusters.probe({ step: "database" });
+  await operator.clusters.delete(scratch);
   const { site } = cluster;
   const fetch = async () => new Response("");
   site.options = { hookNetwork: { reach: PUBLIC_HTTPS, fetch }, assets: { fetch } };
@@ -253,7 +259,6 @@ async function administration(checker: OpenApiChecker) {
   await readRecords();
   const file = await backups.export({}, { signal: new AbortController().signal });
   const lines = (await cluster.until(file.text())).trim().split("\n");
-  const transport = inProcessTransport(checker.around(cluster.fetch));
   const blue = new Operator({ master: `${master}/c/blue`, transport });
   const counts = [];
   for (const [at, line] of lines.entries())

@@ -211,6 +211,16 @@ export const mayImport = {
     "agent/shell",
     "agent/options",
   ],
+  "agent/cluster-check": [
+    "worker/std",
+    "worker/protocol",
+    "worker/runtime",
+    "worker/sdk",
+    "agent/core", // the capabilities that an agent registers with
+    "agent/outward",
+    "agent/shell",
+    "agent/cli/toolkit",
+  ],
   "agent/cli/commands": [
     "worker/std",
     "worker/protocol",
@@ -225,6 +235,7 @@ export const mayImport = {
     "agent/database",
     "agent/dev",
     "agent/cli/toolkit",
+    "agent/cluster-check",
   ],
   "agent/cli": ["agent/outward", "agent/cli/toolkit", "agent/cli/commands"],
   "agent/bin": [],
@@ -239,6 +250,7 @@ export const mayImport = {
     "agent/options",
     "agent/dev",
     "agent/cli/toolkit",
+    "agent/cluster-check",
     "agent/bin",
   ],
 } as const;

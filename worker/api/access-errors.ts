@@ -136,6 +136,9 @@ export const directoryErrors = {
       `There is no issuer '${name}'. Run \`rimrock issuer list\` to see the names.`,
   }),
   ...withStatus(409, {
+    NOT_SCRATCH: (name: string) =>
+      `The cluster '${name}' is not a scratch cluster, so it cannot be probed. Run ` +
+      "`rimrock cluster check`, which creates one.",
     CLUSTER_EXISTS: (name: string) => `The cluster '${name}' already exists.`,
     DELETION_UNFINISHED: (name: string) =>
       `The deletion of '${name}' is not finished. Run \`rimrock cluster delete ${name}\` again.`,

@@ -231,6 +231,7 @@ export const masterEndpoints = {
   "/export/*": { calls: ["EXPORT", "EXPORT_SECRETS"] },
   "/import/*": administer,
   "/restore/*": administer,
+  "/probe": administer,
 } as const satisfies Readonly<Record<string, Endpoint>>;
 
 type Endpoints = typeof masterEndpoints;

@@ -39,6 +39,7 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/export/*": "access",
   "/import/*": "access",
   "/restore/*": "access",
+  "/probe": "access",
   // Like /audit.
   "/history/audit": "readwrite",
   "/maintenance/status/*": "readonly",

@@ -8,7 +8,7 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { writeLog } from "../runtime/log.ts";
 import { matchesGlob } from "../std/glob.ts";
 import { Recent } from "../std/recent.ts";
-import { err, ok } from "../std/result.ts";
+import { err, ok, type Result } from "../std/result.ts";
 import type { Secret } from "../std/secret.ts";
 
 export const ISSUER_KINDS: readonly CallerKind[] = ["operator", "viewer", "framework"];
@@ -84,6 +84,22 @@ export class IssuerVerifier {
         throw isUnknown ? error : new KeysUnavailable(String(error));
       }
     };
+  }
+}
+
+/** Fetches the issuer's keys as a first login would, and returns their number. */
+export async function fetchSigningKeys({
+  issuer,
+  jwks_uri,
+}: rimrock.Issuer): Promise<Result<number, string>> {
+  try {
+    const url = new URL(jwks_uri ?? (await discover(issuer)));
+    const keySet = createRemoteJWKSet(url, { timeoutDuration: FETCH_TIMEOUT_MS });
+    await keySet.reload();
+    const count = keySet.jwks()?.keys.length ?? 0;
+    return count > 0 ? ok(count) : err("it publishes no signing keys");
+  } catch (error) {
+    return err(error instanceof Error ? error.message : String(error));
   }
 }
 

@@ -21,6 +21,7 @@ import {
   ObjectOlder,
   ObjectUnreached,
 } from "../ports/ports.ts";
+import type { ProbeObjects } from "../ports/probe.ts";
 import { type BuildFacts, versionFacts } from "../protocol/build-facts.ts";
 import { stackOf } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
@@ -60,6 +61,7 @@ import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute } from "./routes/master-api.ts";
 import { metricsRoutes } from "./routes/metrics.ts";
+import { probeRoute } from "./routes/probe.ts";
 import { schedulerRoute } from "./routes/scheduler-api.ts";
 import { deliverSecrets, secretRoutes } from "./routes/secrets.ts";
 import { sessionRoutes } from "./routes/session.ts";
@@ -79,6 +81,7 @@ export interface AppOptions extends EntranceOptions {
   /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
   readonly assets?: Assets | undefined;
+  readonly probeObjects?: ProbeObjects | undefined;
   readonly database?: HistoryDatabase | undefined;
 }
 
@@ -140,13 +143,14 @@ function guardOf(entrance: Entrance, key: string, endpoint: Endpoint): Guard {
 }
 
 /** The routes of the contract. */
-function handlersOf({ hookNetwork = NO_NETWORK, assets }: AppOptions): Handlers {
+function handlersOf({ hookNetwork = NO_NETWORK, assets, probeObjects }: AppOptions): Handlers {
   return {
     "GET /openapi.json": openApiRoute,
     "GET /agent/install": installRoute(assets),
     "GET /agent/rimrock-agent.mjs": agentFileRoute(assets),
     "GET /task-output": readOutput,
     "GET /cost": costRoute,
+    "POST /probe": probeRoute({ assets, probeObjects }),
     ...aclRoutes,
     ...agentUpgradeRoutes,
     ...backupRoutes,

@@ -80,6 +80,37 @@ export class Bucket {
     }
   }
 
+  /** Uploads an object as an agent would, reads it back, and deletes it. The error is a clause. */
+  async roundTrip(cluster: string): Promise<Result<void, string>> {
+    const name = { cluster, agent: "check", framework: "check", task: "check", stream: "stdout" };
+    const body = crypto.randomUUID();
+    const upload = await this.signUpload({ ...name, bytes: body.length, skipped_bytes: 0n });
+    const headers = (upload.headers ?? []).map(({ key, value }): [string, string] => [key, value]);
+    const stored = await this.#change(upload.url, { method: "PUT", headers, body });
+    if (!stored.ok) return err(`at an upload, it ${stored.error}`);
+    const read = await this.read(name);
+    const removal = await this.#sign({ url: await this.#urlOf(name), method: "DELETE" });
+    const removed = await this.#change(removal.url.href, {
+      method: "DELETE",
+      headers: removal.headers,
+    });
+    if (!read.ok) return err(`at a download, it ${read.error}`);
+    if (new TextDecoder().decode(read.value?.data) !== body)
+      return err("it did not return the uploaded object");
+    return removed.ok ? removed : err(`at a deletion, it ${removed.error}`);
+  }
+
+  async #change(url: string, init: RequestInit): Promise<Result<void, string>> {
+    const signal = AbortSignal.timeout(READ_TIMEOUT_MS);
+    try {
+      const answer = await this.#send(new Request(url, { ...init, signal, redirect: "manual" }));
+      const text = await answer.text();
+      return answer.ok ? ok(undefined) : err(describeBucketAnswer(answer.status, text));
+    } catch {
+      return err(signal.aborted ? "did not respond in time" : "cannot be reached");
+    }
+  }
+
   #sign(request: {
     url: string;
     method?: string;

@@ -29,6 +29,8 @@ type Alarm = ObjectPorts["alarm"];
 export class CallDepth {
   /** The alarm for the host to use. */
   readonly alarm: Alarm;
+  /** For `rimrock cluster check`. */
+  refusedCalls = 0;
   readonly #alarm: Alarm;
   readonly #runtime: ObjectPorts["runtime"];
   /** How many unfinished events have each depth. */
@@ -79,6 +81,7 @@ export class CallDepth {
     return this.#whenShallow((depth) => send({ depth, isRetry: false })).catch((error: unknown) => {
       // The platform counted differently, and has not delivered the call.
       if (!/subrequest depth limit|too many subrequests/i.test(String(error))) throw error;
+      this.refusedCalls++;
       this.#depth = DEPTH_MAX;
       return this.#whenShallow((depth) => send({ depth, isRetry: true }));
     });

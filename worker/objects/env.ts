@@ -48,7 +48,7 @@ export function hookNetworkOf({ HOOK_NETWORK }: Env, reach: HookReach): HookNetw
 }
 
 /** Every stub comes from here: a jurisdiction gives other ids for the same names. */
-function stubMaker<Stub>(env: Env, binding: DurableObjectNamespace): (name: string) => Stub {
+export function stubMaker<Stub>(env: Env, binding: DurableObjectNamespace): (name: string) => Stub {
   // The configuration has checked location and jurisdiction. The platform's types lack some.
   const locationHint = env.RIMROCK_LOCATION as DurableObjectLocationHint | undefined;
   const namespace = inJurisdiction(env, binding);

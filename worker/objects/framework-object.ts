@@ -19,6 +19,7 @@ import { masterAccessOf } from "./master-access.ts";
 import type { Meter } from "./meter.ts";
 import { expose, FRAMEWORK_METHODS, METER_METHODS } from "./methods.ts";
 import { meterOf } from "./object-meter.ts";
+import { Probe, type ProbeCall, type ProbeReply } from "./probe.ts";
 import { clusterOf } from "./stubs.ts";
 
 export class FrameworkObject extends DurableObject<Env> implements Pick<FrameworkRpc, "wipe"> {
@@ -26,6 +27,7 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
   readonly #depth: CallDepth;
   readonly #meter: Meter;
   readonly #cause: Cause;
+  readonly #probe: Probe;
 
   static {
     expose(FrameworkObject.prototype, FRAMEWORK_METHODS, (self, call, depth, args) =>
@@ -52,6 +54,7 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
     });
     const { runtime } = this.#meter;
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
+    this.#probe = new Probe(ctx, env, { clusterId, depth: this.#depth });
     const stubs = stubsWithCharges(stubsWithDepth(stubsOf(env, clusterId), this.#depth), () => [
       [this.#meter.cause, 0, 1],
     ]);
@@ -78,12 +81,17 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
     return wipeObject(this.ctx);
   }
 
+  probe(call: ProbeCall): Promise<ProbeReply> {
+    return this.#probe.serve(call);
+  }
+
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
     return this.#serve(request, depthOfRequest(request), () => this.#host.fetch(request));
   }
 
   override alarm(): void {
+    this.#probe.notice("alarm");
     this.#meter.serve([[this.#cause, 0, 1]], () =>
       this.#depth.serveAlarm(() => this.#host.alarm()),
     );

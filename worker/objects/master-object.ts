@@ -23,6 +23,7 @@ import {
 import { ALARM, type Meter } from "./meter.ts";
 import { expose, KEEPER_METHODS, MASTER_METHODS, METER_METHODS } from "./methods.ts";
 import { meterOf } from "./object-meter.ts";
+import { Probe, type ProbeCall, type ProbeReply } from "./probe.ts";
 
 /** Gives tests the object's store. RPC cannot reach a symbol. */
 export const store = Symbol("store");
@@ -32,6 +33,7 @@ export class MasterObject extends DurableObject<Env> {
   readonly #keeper: Keeper;
   readonly #depth: CallDepth;
   readonly #meter: Meter;
+  readonly #probe: Probe;
 
   static {
     expose(MasterObject.prototype, KEEPER_METHODS, (self, call, depth, args) =>
@@ -55,6 +57,7 @@ export class MasterObject extends DurableObject<Env> {
     });
     const { runtime } = this.#meter;
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
+    this.#probe = new Probe(ctx, env, { clusterId, depth: this.#depth });
     const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
     const ports: MasterPorts = {
       clusterId,
@@ -84,6 +87,12 @@ export class MasterObject extends DurableObject<Env> {
     });
   }
 
+  probe(call: ProbeCall): ProbeReply | Promise<ProbeReply> {
+    // Asking whether the alarm has started the master must not start it.
+    if (call.type === "WAKE_UP") return this.#probe.serve(call);
+    return this.#keeper.serve(() => this.#probe.serve(call));
+  }
+
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Response | Promise<Response> {
     return this.#serve(request, depthOfRequest(request), () =>
@@ -92,9 +101,12 @@ export class MasterObject extends DurableObject<Env> {
   }
 
   override alarm(): void | Promise<void> {
-    return this.#meter.serve(ALARM, () =>
-      this.#depth.serveAlarm(() => this.#keeper.serve((host) => host.alarm())),
-    );
+    const startedByAlarm = !this.#keeper.isStarted;
+    const serve = (host: MasterHost): void => {
+      this.#probe.noteWakeUp({ startedByAlarm });
+      host.alarm();
+    };
+    return this.#meter.serve(ALARM, () => this.#depth.serveAlarm(() => this.#keeper.serve(serve)));
   }
 
   #serve<T>(event: readonly unknown[] | Request, depth: number, handle: () => T): T {

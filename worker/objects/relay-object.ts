@@ -16,6 +16,7 @@ import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "./e
 import { ALARM, type Meter } from "./meter.ts";
 import { expose, METER_METHODS, RELAY_METHODS } from "./methods.ts";
 import { meterOf } from "./object-meter.ts";
+import { Probe, type ProbeCall, type ProbeReply } from "./probe.ts";
 
 const AGENTS = "agents|messages";
 
@@ -23,6 +24,7 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
   readonly #host: RelayHost;
   readonly #depth: CallDepth;
   readonly #meter: Meter;
+  readonly #probe: Probe;
 
   static {
     expose(RelayObject.prototype, RELAY_METHODS, (self, call, depth, args) =>
@@ -42,6 +44,7 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
     });
     const { runtime } = this.#meter;
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
+    this.#probe = new Probe(ctx, env, { clusterId, depth: this.#depth });
     const stubs = stubsWithCharges(stubsWithDepth(stubsOf(env, clusterId), this.#depth), () => [
       [AGENTS, 0, 1],
     ]);
@@ -64,12 +67,17 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
     return wipeObject(this.ctx);
   }
 
+  probe(call: ProbeCall): Promise<ProbeReply> {
+    return this.#probe.serve(call);
+  }
+
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
     return this.#serve(request, depthOfRequest(request), () => this.#host.fetch(request));
   }
 
   override webSocketMessage(socket: WebSocket, frame: string | ArrayBuffer): void {
+    this.#probe.notice("frame");
     this.#meter.serve([[AGENTS, 0, 1 / MESSAGES_PER_REQUEST]], () =>
       this.#depth.serve(DEPTH_OF_EVENT, () => this.#host.socketMessage(socket, frame)),
     );

@@ -271,7 +271,7 @@ function forwarders<
 }
 
 /** Objects return errors as values, so an exception means that the call or its answer was lost. */
-async function reach<T>(name: string, use: () => Promise<T>): Promise<T> {
+export async function reach<T>(name: string, use: () => Promise<T>): Promise<T> {
   try {
     return await use();
   } catch (error) {

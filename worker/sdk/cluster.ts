@@ -1,5 +1,6 @@
 /** Operates clusters. Every method rejects with a `SchedulerError` on failure. */
 
+import type { ProbeQuery, ProbeResult } from "../protocol/probe.ts";
 import type { BudgetFilter, BudgetList } from "../protocol/records/budgets.ts";
 import type { ClaimFilter, ClaimList } from "../protocol/records/claims.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
@@ -88,6 +89,11 @@ export class Clusters extends RouteGroup {
   /** Deletes a cluster. With `force`, deletes it even if tasks are running. */
   delete(name: string, options: { readonly force?: boolean } & CallOptions = {}): Promise<void> {
     return this.routes.call("DELETE /clusters/:name", { ...options, name });
+  }
+
+  /** Takes one measurement for `rimrock cluster check`. Works only in its scratch cluster. */
+  probe(query: ProbeQuery & CallOptions): Promise<ProbeResult> {
+    return this.routes.call("POST /probe", query);
   }
 }
 

@@ -16,6 +16,7 @@ import { modeOfAnswer, STRICT_PROPOSAL } from "../toolkit/isolation.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { timeOf, warn } from "../toolkit/print.ts";
+import { clusterCheck } from "./cluster-check.ts";
 
 const create = defineCommand({
   name: "cluster create",
@@ -107,4 +108,4 @@ async function listClusters({ operator, master, terminal }: CommandContext) {
   }));
 }
 
-export const clusterCommands = [create, list, hostNames];
+export const clusterCommands = [create, list, hostNames, clusterCheck];

@@ -45,6 +45,8 @@ export class Checkout {
     dryRun: async () => ok(undefined),
   };
   ask: Ports["ask"];
+  /** The real one opens sockets. */
+  check: Ports["check"] = async () => [];
   /** May answer in place of the deployment. */
   intercept: Platform["intercept"] = () => undefined;
 
@@ -87,6 +89,7 @@ export class Checkout {
       say: print,
       warn: print,
       openTransport: () => transport,
+      check: this.check,
     };
     const ended = await this.deployment.settle(runDeploy(line.split(" ").filter(Boolean), ports));
     const output = lines.join("\n");

@@ -255,5 +255,6 @@ function accessRequests({ site }: Lab): Requests {
     "/export": [post({}), post({ key: KEY, salt: KEY })],
     "/import": [post({ line: "{}" })],
     "/restore": [post({ undo: true })],
+    "/probe": [post({}, "?step=database")],
   };
 }

@@ -33,28 +33,28 @@ describe.each([
     name: "default",
     object: MasterObject,
     hosts: [MasterHost, Keeper],
-    open: [...MASTER_METHODS, ...KEEPER_METHODS, ...HANDLERS],
+    open: [...MASTER_METHODS, ...KEEPER_METHODS, ...HANDLERS, "probe"],
   },
   {
     binding: "RELAY",
     name: "default/relay-1",
     object: RelayObject,
     hosts: [RelayHost],
-    open: [...RELAY_METHODS, "wipe", ...HANDLERS, ...SOCKET_HANDLERS],
+    open: [...RELAY_METHODS, "wipe", ...HANDLERS, ...SOCKET_HANDLERS, "probe"],
   },
   {
     binding: "FRAMEWORK",
     name: "default/runs",
     object: FrameworkObject,
     hosts: [FrameworkHost],
-    open: [...FRAMEWORK_METHODS, "wipe", ...HANDLERS],
+    open: [...FRAMEWORK_METHODS, "wipe", ...HANDLERS, "probe"],
   },
   {
     binding: "DIRECTORY",
     name: "directory",
     object: DirectoryObject,
     hosts: [Directory],
-    open: [...DIRECTORY_METHODS],
+    open: [...DIRECTORY_METHODS, "probe"],
   },
 ] as const)("the object $binding", ({ binding, name, object, hosts, open }) => {
   test("has its listed methods and the platform's handlers, and nothing else", () => {

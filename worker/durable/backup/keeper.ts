@@ -40,6 +40,10 @@ export class Keeper implements KeeperPort {
     this.#ports = ports;
   }
 
+  get isStarted(): boolean {
+    return this.#isStarted;
+  }
+
   /** Runs a call of the host, at once if it has started. The next call retries a failed start. */
   serve<T>(call: (host: MasterHost) => T | Promise<T>): T | Promise<T> {
     if (this.#isStarted) return call(this.#host);

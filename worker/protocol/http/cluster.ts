@@ -1,6 +1,7 @@
 /** The routes that operate a cluster. `contract.ts` explains the entries. */
 
 import type * as link from "../link/messages.ts";
+import type { ProbeQuery, ProbeResult } from "../probe.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
 import type * as rimrock from "../rimrock/operator.ts";
 import type { OfVolume, Uploaded, UploadPart } from "../services/volumes.ts";
@@ -91,6 +92,8 @@ export interface ClusterRoutes {
   "PUT /clusters": { body: rimrock.Cluster };
   /** Delete a cluster; `force` deletes it even if tasks are running */
   "DELETE /clusters/:name": { query: { readonly force?: boolean } };
+  /** Take one measurement for `rimrock cluster check`; works only in its scratch cluster */
+  "POST /probe": { query: ProbeQuery; response: ProbeResult };
   /** Download a backup; it includes secrets if the body has an encryption key and salt */
   "POST /export": { body: rimrock.Export; file: "application/x-ndjson" };
   /** Upload one line of a backup; only the last line's response has a body */

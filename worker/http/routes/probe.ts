@@ -1,0 +1,92 @@
+/** `POST /probe`: one bounded measurement for `rimrock cluster check`, in a scratch cluster. */
+
+import { directoryErrors } from "../../api/access-errors.ts";
+import { edgeErrors } from "../../api/edge-errors.ts";
+import { oneOf, wholeNumber } from "../../api/parameters.ts";
+import { requestErrors } from "../../api/request-errors.ts";
+import { fetchSigningKeys } from "../../auth/issuers.ts";
+import { hexOf } from "../../auth/keys.ts";
+import type { ProbeObjects } from "../../ports/probe.ts";
+import {
+  EVICT_ALARM_SECONDS_MAX,
+  type ProbeResult,
+  probeSteps,
+  type RoundTrip,
+  SCRATCH_CLUSTER,
+} from "../../protocol/probe.ts";
+import { systemRuntime, within } from "../../runtime/runtime.ts";
+import type { Result } from "../../std/result.ts";
+import { type Handler, readQuery, reply } from "../handler.ts";
+import type { Assets } from "./agent-install.ts";
+
+const ROUND_TRIP_MS = 12_000;
+const ISSUERS_MAX = 20;
+
+interface ProbeOptions {
+  readonly assets?: Assets | undefined;
+  /** Absent where the objects are not the platform's. */
+  readonly probeObjects?: ProbeObjects | undefined;
+}
+
+export function probeRoute({ assets, probeObjects }: ProbeOptions): Handler<"POST /probe"> {
+  return async (context) => {
+    const { entry, directory, database, bucket } = context.var;
+    const query = readQuery(context, {
+      step: oneOf(probeSteps),
+      alarm_seconds: wholeNumber({ min: 0, max: EVICT_ALARM_SECONDS_MAX }),
+    });
+    if (!query.ok) return query.error;
+    const { step, alarm_seconds } = query.value;
+    if (step === undefined)
+      return requestErrors.PARAMETER_MISSING("step", `specify one of ${probeSteps.join(", ")}`);
+    if (!SCRATCH_CLUSTER.test(entry.name)) return directoryErrors.NOT_SCRATCH(entry.name);
+    // The cached list may still have a deleted cluster, whose objects must stay empty.
+    const { clusters, issuers } = await directory.fresh();
+    if (!clusters.some(({ id }) => id === entry.id))
+      return directoryErrors.CLUSTER_NOT_FOUND(entry.name);
+    const replyTrips = async (trips: readonly Promise<RoundTrip>[]) =>
+      reply(context, { roundTrips: await Promise.all(trips) });
+    switch (step) {
+      case "assets":
+        return reply(context, { assets: assets ? await digestsOf(assets) : [] });
+      case "database": {
+        const read = database?.candidates(entry.id, { kind: "tasks", filter: {}, limit: 1 });
+        return await replyTrips(read ? [timed("database", read)] : []);
+      }
+      case "bucket":
+        return await replyTrips(bucket ? [timed("bucket", bucket.roundTrip(entry.id))] : []);
+      case "issuers":
+        return await replyTrips(
+          issuers.slice(0, ISSUERS_MAX).map((one) => timed(one.name, fetchSigningKeys(one))),
+        );
+      default:
+        if (probeObjects === undefined) return edgeErrors.NOT_FOUND(context.req.path);
+        return reply(context, await probeObjects(entry.id, { step, alarm_seconds }));
+    }
+  };
+}
+
+async function timed(name: string, work: Promise<Result<unknown, string>>): Promise<RoundTrip> {
+  const startMs = performance.now();
+  const done = await within(systemRuntime, ROUND_TRIP_MS, work);
+  const ms = performance.now() - startMs;
+  if (done?.ok) return { name, ms };
+  return { name, ms, error: done?.error ?? `no response within ${ROUND_TRIP_MS / 1_000} s` };
+}
+
+/** The agent, the UI's page, and the files that the page names. A missing file is left out. */
+async function digestsOf(assets: Assets): Promise<ProbeResult["assets"]> {
+  const paths = ["/agent/rimrock-agent.mjs", "/ui/"];
+  const digests: { path: string; sha256: string }[] = [];
+  for (const path of paths) {
+    const file = await assets.fetch(new Request(`https://assets${path}`));
+    const body = await file.arrayBuffer();
+    if (!file.ok) continue;
+    const sha256 = hexOf(new Uint8Array(await crypto.subtle.digest("SHA-256", body)));
+    digests.push({ path, sha256 });
+    if (path !== "/ui/") continue;
+    const named = new TextDecoder().decode(body).match(/\/ui\/assets\/[\w-]+\.(?:js|css)/g);
+    paths.push(...(named ?? []).slice(0, 2));
+  }
+  return digests;
+}

@@ -1,0 +1,80 @@
+/** The edge's side of the probes in a scratch cluster's objects. */
+
+import { builtInNames } from "../api/built-ins.ts";
+import type { ObjectStep, ProbeObjects } from "../ports/probe.ts";
+import type { ProbedObject, ProbeResult } from "../protocol/probe.ts";
+import { defined } from "../std/assert.ts";
+import { DEPTH_FROM_EDGE, DEPTH_MAX } from "./call-depth.ts";
+import type { Env } from "./env.ts";
+import {
+  callProbe,
+  continueChain,
+  descend,
+  EVICTED,
+  isolateId,
+  objectName,
+  type ProbeCall,
+  type ProbedKind,
+} from "./probe.ts";
+import { reach } from "./stubs.ts";
+
+const KINDS: readonly ProbedKind[] = ["master", "relay", ...builtInNames, "directory"];
+const SAMPLES = 5;
+/** Leads to the depth at which an object waits for an event before it calls again. */
+const DESCENT = DEPTH_MAX - DEPTH_FROM_EDGE;
+
+export function probeObjects(env: Env): ProbeObjects {
+  return (clusterId, { step, alarm_seconds = 0 }) => {
+    const master = (call: ProbeCall) => callProbe(env, { clusterId, kind: "master" }, call);
+    const describe = async (kind: ProbedKind): Promise<ProbedObject> => {
+      const call = { type: "DESCRIBE", kind, name: objectName(clusterId, kind) } as const;
+      const { object } = await callProbe(env, { clusterId, kind }, call);
+      return defined(object, "an object describes itself");
+    };
+    const steps: { readonly [S in ObjectStep]: () => Promise<ProbeResult> } = {
+      objects: async () => ({
+        edge: {
+          isolate: isolateId(),
+          version: env.RIMROCK_VERSION?.id,
+          location: env.RIMROCK_LOCATION || undefined,
+          jurisdiction: env.RIMROCK_JURISDICTION || undefined,
+        },
+        objects: await Promise.all(KINDS.map(describe)),
+      }),
+      relay: async () => ({ objects: [await describe("relay")] }),
+      times: async () => ({
+        times: {
+          callMs: await medianMs(() => describe("master")),
+          commitMs: await medianMs(() => master({ type: "COMMIT" })),
+        },
+      }),
+      chain: async () => ({ chain: (await continueChain(env, clusterId, 0)).chain }),
+      "chain-from-alarm": async () => ({
+        chain: (await descend(env, clusterId, { left: DESCENT, event: "alarm" })).chain,
+      }),
+      "chain-from-frame": async () => ({
+        chain: (await descend(env, clusterId, { left: DESCENT, event: "frame" })).chain,
+      }),
+      evict: async () => {
+        await master({ type: "EVICT", alarmAfterMs: alarm_seconds * 1_000 }).catch((error) => {
+          // The master ends itself, which fails the call.
+          if (!String(error).includes(EVICTED)) throw error;
+        });
+        return {};
+      },
+      "wake-up": async () => ({ wakeUp: (await master({ type: "WAKE_UP" })).wakeUp }),
+    };
+    return reach("probe", steps[step]);
+  };
+}
+
+/** The platform's clock advances while a call is under way. */
+async function medianMs(call: () => Promise<unknown>): Promise<number> {
+  const samples: number[] = [];
+  while (samples.length < SAMPLES) {
+    const startMs = performance.now();
+    await call();
+    samples.push(performance.now() - startMs);
+  }
+  return samples.sort((a, b) => a - b)[SAMPLES >> 1] ?? 0;
+}

@@ -1,0 +1,187 @@
+/**
+ * An object's part in `rimrock cluster check`: it measures what only the platform can show.
+ *
+ * 1. Chains use raw stubs, because they are meant to reach the limit that `CallDepth` avoids.
+ * 2. Only the objects of a scratch cluster write or wait. The directory only describes itself.
+ */
+
+import {
+  CHAIN_CALLS_MAX,
+  type ProbedChain,
+  type ProbedObject,
+  type ProbedWakeUp,
+  SCRATCH_CLUSTER,
+} from "../protocol/probe.ts";
+import { systemRuntime, within } from "../runtime/runtime.ts";
+import { unreachable } from "../std/assert.ts";
+import type { CallDepth } from "./call-depth.ts";
+import { type Env, stubMaker } from "./env.ts";
+
+export type ProbedKind = "master" | "relay" | "services" | "runs" | "jobs" | "directory";
+type WakingEvent = "alarm" | "frame";
+
+export type ProbeCall =
+  | { readonly type: "DESCRIBE"; readonly kind: ProbedKind; readonly name: string }
+  | { readonly type: "COMMIT" | "WAKE_UP" }
+  | { readonly type: "EVICT"; readonly alarmAfterMs: number }
+  /** `calls` have arrived with this one. */
+  | { readonly type: "CHAIN"; readonly calls: number }
+  /** Descends `left` more calls, and stays open there until the event starts a new chain. */
+  | { readonly type: "DESCEND"; readonly left: number; readonly event: WakingEvent };
+
+export interface ProbeReply {
+  readonly object?: ProbedObject;
+  readonly chain?: ProbedChain;
+  readonly wakeUp?: ProbedWakeUp;
+}
+
+interface Eviction {
+  readonly dueMs: number;
+  readonly wakeUp?: ProbedWakeUp;
+}
+
+export const EVICTED = "evicted by rimrock cluster check";
+const EVENT_WAIT_MS = 10_000;
+const KEY = "probe";
+
+let isolate: string | undefined;
+
+/** The platform has no randomness while it loads a module. */
+export function isolateId(): string {
+  isolate ??= crypto.randomUUID();
+  return isolate;
+}
+
+export function objectName(clusterId: string, kind: ProbedKind): string {
+  if (kind === "master") return clusterId;
+  return kind === "directory" ? kind : `${clusterId}/${kind === "relay" ? "relay-1" : kind}`;
+}
+
+export function callProbe(
+  env: Env,
+  { clusterId, kind }: { readonly clusterId: string; readonly kind: ProbedKind },
+  call: ProbeCall,
+): Promise<ProbeReply> {
+  const { MASTER: master, RELAY: relay, DIRECTORY: directory, FRAMEWORK: framework } = env;
+  const bindings = { master, relay, directory, services: framework, runs: framework };
+  const binding = kind === "jobs" ? framework : bindings[kind];
+  const stub = stubMaker<{ probe(call: ProbeCall): Promise<ProbeReply> }>(env, binding);
+  return stub(objectName(clusterId, kind)).probe(call);
+}
+
+/** Two objects that are otherwise idle call each other in turn. */
+export function continueChain(env: Env, clusterId: string, calls: number): Promise<ProbeReply> {
+  if (calls >= CHAIN_CALLS_MAX) return Promise.resolve({ chain: { calls } });
+  const call = { type: "CHAIN", calls: calls + 1 } as const;
+  return callProbe(env, { clusterId, kind: calls % 2 === 0 ? "jobs" : "services" }, call).catch(
+    (error: unknown) => ({ chain: { calls, error: String(error) } }),
+  );
+}
+
+export function descend(
+  env: Env,
+  clusterId: string,
+  { left, event }: { readonly left: number; readonly event: WakingEvent },
+): Promise<ProbeReply> {
+  const last = event === "frame" ? "relay" : "services";
+  const kind = left === 0 ? last : left % 2 === 1 ? "jobs" : "services";
+  return callProbe(env, { clusterId, kind }, { type: "DESCEND", left, event });
+}
+
+export class Probe {
+  readonly #ctx: DurableObjectState;
+  readonly #env: Env;
+  readonly #clusterId: string;
+  readonly #depth: CallDepth | undefined;
+  readonly #instance = crypto.randomUUID();
+  readonly #waiting = new Map<WakingEvent, () => void>();
+
+  constructor(
+    ctx: DurableObjectState,
+    env: Env,
+    { clusterId, depth }: { readonly clusterId: string; readonly depth?: CallDepth },
+  ) {
+    this.#ctx = ctx;
+    this.#env = env;
+    this.#clusterId = clusterId;
+    this.#depth = depth;
+  }
+
+  async serve(call: ProbeCall): Promise<ProbeReply> {
+    if (call.type === "DESCRIBE") return { object: this.#describe(call.kind, call.name) };
+    if (!this.#isScratch) throw new Error("only the objects of a scratch cluster can be probed");
+    const { storage } = this.#ctx;
+    switch (call.type) {
+      case "COMMIT":
+        storage.kv.put(KEY, { dueMs: Date.now() } satisfies Eviction);
+        await storage.sync();
+        return {};
+      case "EVICT":
+        return await this.#evict(Date.now() + call.alarmAfterMs);
+      case "WAKE_UP":
+        return { wakeUp: storage.kv.get<Eviction>(KEY)?.wakeUp };
+      case "CHAIN":
+        return await continueChain(this.#env, this.#clusterId, call.calls);
+      case "DESCEND":
+        if (call.left === 0) return await this.#chainFrom(call.event);
+        return await descend(this.#env, this.#clusterId, { ...call, left: call.left - 1 });
+      default:
+        return unreachable(call);
+    }
+  }
+
+  /** Call it in the event's handler, so that a waiting chain belongs to the event. */
+  notice(event: WakingEvent): void {
+    this.#waiting.get(event)?.();
+  }
+
+  /** Call it once the master has served an alarm. It may leave memory before anyone asks. */
+  noteWakeUp({ startedByAlarm }: Pick<ProbedWakeUp, "startedByAlarm">): void {
+    const { kv } = this.#ctx.storage;
+    const eviction = this.#isScratch ? kv.get<Eviction>(KEY) : undefined;
+    if (eviction === undefined || eviction.wakeUp !== undefined) return;
+    const wakeUp = { lateMs: Date.now() - eviction.dueMs, startedByAlarm };
+    kv.put(KEY, { ...eviction, wakeUp } satisfies Eviction);
+  }
+
+  get #isScratch(): boolean {
+    return SCRATCH_CLUSTER.test(this.#clusterId.split("~")[0] ?? "");
+  }
+
+  #describe(kind: ProbedKind, name: string): ProbedObject {
+    return {
+      kind,
+      knowsName: this.#ctx.id.name === name,
+      isolate: isolateId(),
+      instance: this.#instance,
+      version: this.#env.RIMROCK_VERSION?.id,
+      jurisdiction: this.#ctx.id.jurisdiction,
+      refusedCalls: this.#depth?.refusedCalls ?? 0,
+    };
+  }
+
+  #evict(dueMs: number): Promise<ProbeReply> {
+    const { storage } = this.#ctx;
+    return this.#ctx.blockConcurrencyWhile(async () => {
+      storage.kv.put(KEY, { dueMs } satisfies Eviction);
+      await storage.setAlarm(dueMs);
+      await storage.sync();
+      this.#ctx.abort(EVICTED);
+      return {};
+    });
+  }
+
+  async #chainFrom(event: WakingEvent): Promise<ProbeReply> {
+    const chain = new Promise<ProbeReply>((resolve) =>
+      this.#waiting.set(event, () => {
+        this.#waiting.delete(event);
+        resolve(continueChain(this.#env, this.#clusterId, 0));
+      }),
+    );
+    // Every host accepts an early alarm, and then sets its own again.
+    if (event === "alarm") await this.#ctx.storage.setAlarm(Date.now());
+    const reply = await within(systemRuntime, EVENT_WAIT_MS, chain);
+    this.#waiting.delete(event);
+    return reply ?? {};
+  }
+}

@@ -1,0 +1,10 @@
+/** How the edge reaches the probes in a scratch cluster's objects. */
+import type { ProbeQuery, ProbeResult, ProbeStep } from "../protocol/probe.ts";
+
+/** The steps that the edge cannot take alone. */
+export type ObjectStep = Exclude<ProbeStep, "assets" | "database" | "bucket" | "issuers">;
+
+export type ProbeObjects = (
+  clusterId: string,
+  query: ProbeQuery & { readonly step: ObjectStep },
+) => Promise<ProbeResult>;
