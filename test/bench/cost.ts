@@ -1,8 +1,9 @@
 /**
  * Counts what the platform bills, with the production master, relay and agents on virtual time.
- * docs/guides/deploying.md explains the result.
+ * docs/guides/costs.md explains the result.
  */
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
+import { type BilledUsage, listPrice, MONTH_MS } from "../../worker/protocol/billing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { assert } from "../../worker/std/assert.ts";
@@ -15,11 +16,10 @@ import { faultKinds, optionsOf } from "../simulator/options.ts";
 import { World } from "../simulator/world.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 
-const DOLLARS_PER_MILLION = { workerRequests: 0.3, objectRequests: 0.15, rowsWritten: 1 };
-export type Counts = typeof DOLLARS_PER_MILLION;
+export type Counts = Record<"workerRequests" | "objectRequests" | "rowsWritten", number>;
 
 const HOUR_MS = 3_600_000;
-const HOURS_PER_MONTH = 720;
+const HOURS_PER_MONTH = MONTH_MS / HOUR_MS;
 /** As many as the master remembers: from then on each ended task also deletes an older one. */
 const TASKS = 1_000;
 
@@ -61,9 +61,21 @@ export function counts(of: (kind: keyof Counts) => number): Counts {
 }
 
 export function priced(name: string, facts: Counts, times: number): Measured {
-  const dollars = counts((kind) => (facts[kind] * times * DOLLARS_PER_MILLION[kind]) / 1e6);
-  const samples = [Object.values(dollars).reduce((sum, part) => sum + part)];
-  return { figure: { name, unit: "$", budget: undefined }, samples, facts };
+  const dollars = listPrice({
+    worker_requests: facts.workerRequests,
+    object_requests: facts.objectRequests,
+    rows_written: facts.rowsWritten,
+  });
+  return { figure: { name, unit: "$", budget: undefined }, samples: [dollars * times], facts };
+}
+
+export function hourlyFacts(month: BilledUsage): Counts & { objectsAwake: number } {
+  return {
+    workerRequests: month.worker_requests / HOURS_PER_MONTH,
+    objectRequests: month.object_requests / HOURS_PER_MONTH,
+    rowsWritten: month.rows_written / HOURS_PER_MONTH,
+    objectsAwake: (month.awake_seconds * 1_000) / MONTH_MS,
+  };
 }
 
 class CountedCluster {

@@ -16,6 +16,7 @@ import { measureApart, type Outcome, reportOutcome } from "./apart.ts";
 import { auth } from "./auth.ts";
 import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
+import { costOfDeclines } from "./cost-declines.ts";
 import { declines } from "./decline.ts";
 import { unpackCommit } from "./earlier-commit.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
@@ -83,6 +84,7 @@ const benchmarks: readonly Benchmark[] = [
   paperLocality,
   paperOverhead,
   cost,
+  costOfDeclines,
   strictRestarts,
   historyEvents,
   historyOutbox,
