@@ -47,11 +47,11 @@ groups:
         annotations:
           summary: "The framework {{ $labels.framework }} is disconnected."
       - alert: RimrockMasterBusy
-        expr: rimrock_master_load1 > 0.8
+        expr: rate(rimrock_master_waiting_requests_total[5m]) / rate(rimrock_master_commits_total[5m]) > 50
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The master is busy more than 80% of the time."
+          summary: "On average, more than 50 requests are waiting for the master."
       - alert: RimrockHistoryFailing
         expr: rimrock_history_failing == 1
         for: 15m

@@ -41,11 +41,11 @@ test("a report projects its period to a month, and puts the largest cause first"
   const report = costReport(objects, { ...period, frameworks: new Map([["f1", "spark"]]) });
   expect(report.since).toBe("1970-01-01T08:00:00.000Z");
   expect(report.bill.lines.map(({ dollars }) => dollars)).toEqual([12.6, 7.65, 0, 12.5]);
-  expect(report.causes.map(({ description, dollars }) => [description, dollars])).toEqual([
-    ["DECLINE calls of framework 'spark'", 23.33],
-    ["the master staying awake", 4.15],
-    ["relays (which hold the agents' connections) staying awake", 4.15],
-    ["ACCEPT calls of removed or hidden frameworks", 0],
+  expect(report.causes.map((it) => [it.description, it.billed_dollars, it.dollars])).toEqual([
+    ["DECLINE calls of framework 'spark'", 20.25, 23.33],
+    ["relays (which hold the agents' connections) staying awake", 12.5, 4.15],
+    ["the master staying awake", 0, 4.15],
+    ["ACCEPT calls of removed or hidden frameworks", 0, 0],
   ]);
   expect(report.warnings).toEqual([]);
   expect(JSON.stringify(report)).not.toContain("secret-id");

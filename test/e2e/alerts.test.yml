@@ -23,8 +23,13 @@ tests:
       - { series: 'rimrock_resource_capacity{instance="good",resource="gpus"}', values: "0+0x60" }
       - { series: 'rimrock_framework_disconnected{instance="bad",framework="web"}', values: "1+0x60" }
       - { series: 'rimrock_framework_disconnected{instance="good",framework="web"}', values: "0+0x60" }
-      - { series: 'rimrock_master_load1{instance="bad"}', values: "0.9+0x60" }
-      - { series: 'rimrock_master_load1{instance="good"}', values: "0.5+0x60" }
+      - { series: 'rimrock_master_commits_total{instance="bad"}', values: "0+300x60" }
+      - { series: 'rimrock_master_waiting_requests_total{instance="bad"}', values: "0+30000x60" }
+      - { series: 'rimrock_master_commits_total{instance="good"}', values: "0+1500x60" }
+      - { series: 'rimrock_master_waiting_requests_total{instance="good"}', values: "0+30000x60" }
+      - { series: 'rimrock_master_load1{instance="good"}', values: "1+0x60" }
+      - { series: 'rimrock_master_commits_total{instance="idle"}', values: "7+0x60" }
+      - { series: 'rimrock_master_waiting_requests_total{instance="idle"}', values: "7+0x60" }
       - { series: 'rimrock_history_failing{instance="bad"}', values: "1+0x60" }
       - { series: 'rimrock_history_failing{instance="good"}', values: "0+0x60" }
       - { series: 'rimrock_hooks_failing{instance="bad"}', values: "1+0x60" }
@@ -99,7 +104,7 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { instance: bad, severity: warning }
-            exp_annotations: { summary: "The master is busy more than 80% of the time." }
+            exp_annotations: { summary: "On average, more than 50 requests are waiting for the master." }
       - alertname: RimrockHistoryFailing
         eval_time: 40m
         exp_alerts:

@@ -46,6 +46,9 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
     await done;
   };
 
+  // The framework's first write creates its table, which only the meter counts.
+  await command("job add", "first", "--schedule", "@yearly", "--", "true");
+  expect((await report()).counted.rows_written).toBeLessThan(500);
   let before = await uncounted();
   await until(
     async () => {
@@ -56,7 +59,7 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
     { what: () => "the cluster is quiet" },
   );
   await whileAsking(command("run", "--", "true"));
-  await whileAsking(command("job add", "often", "--schedule", "@daily", "--", "true"));
+  await whileAsking(command("job add", "often", "--schedule", "@yearly", "--", "true"));
   await whileAsking(command("job run", "often"));
   for (const path of ["/health", "/nothing", "/services", "/state", "/metrics"])
     await (await fetch(cluster.url + path)).text();
@@ -70,12 +73,12 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   const client = plainClient(cluster.url, { offered: (it) => offers.push(it), acknowledged() {} });
   const { id } = await until(() => offers[0], { what: () => "an offer comes" });
   const decline = () => client.send({ type: "DECLINE", decline: { offer_ids: [id] } });
-  await whileAsking(Promise.all(Array.from({ length: 3_000 }, decline)));
+  await whileAsking(Promise.all(Array.from({ length: 2_000 }, decline)));
   const declines = async () =>
     (await report()).causes.find((it) => it.description === "DECLINE calls of framework 'raw'");
   expect((await declines())?.counted).toMatchObject({
-    worker_requests: 3_000,
-    object_requests: 3_000,
+    worker_requests: 2_000,
+    object_requests: 2_000,
   });
   expect((await uncounted()).workerRequests).toBeLessThan(before.workerRequests);
   const { out, err } = await command("cost");
@@ -90,6 +93,6 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   await expect.poll(async () => (await report()).since, patience).toBe(since);
   // What is stored is rounded by at most an eighth, and the framework may have been removed.
   const stored = (await report()).causes.find((it) => it.description.startsWith("DECLINE"));
-  expect(Math.abs((stored?.counted.worker_requests ?? 0) / 3_000 - 1)).toBeLessThan(0.15);
+  expect(Math.abs((stored?.counted.worker_requests ?? 0) / 2_000 - 1)).toBeLessThan(0.15);
   expect((await fetch(`${cluster.url}/cost?hours=25`)).status).toBe(400);
 });

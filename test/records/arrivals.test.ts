@@ -1,6 +1,7 @@
 /** Calls that reach the master together share a commit, but not their fate. */
 import { expect, test, vi } from "vitest";
 import { ControlPlane, type ControlPlaneOptions } from "../control-plane/control-plane.ts";
+import { openApp } from "../control-plane/deployment.ts";
 
 async function start(options: ControlPlaneOptions = {}) {
   const plane = new ControlPlane({ expectsError: () => true, ...options });
@@ -84,4 +85,28 @@ test("the calls of a commit that cannot be written are tried alone, and count on
   expect(await answers).toEqual(["REPLIED", "REPLIED", "FAILED", "REPLIED"]);
   expect(await stored(ROLES)).toEqual(["first", "before", "after"]);
   expect(plane.state.tables.audit.size).toBe(3);
+});
+
+test("the metrics count waiting requests while the clock stands still", async () => {
+  const { plane, weigh } = await start();
+  const { master } = plane.cluster;
+  const metrics = async () => {
+    const read = async () => (await openApp(plane.cluster).request("/metrics/snapshot")).text();
+    let text = "";
+    void read().then((whole) => {
+      text = whole;
+    });
+    await vi.waitUntil(() => plane.clock.runUntil(plane.clock.nowMs + 10).then(() => text), 60_000);
+    const json = JSON.parse(text);
+    const names = ["rimrock/arrivals/commits", "rimrock/arrivals/waiting", "system/load_1min"];
+    return names.map((name) => json[name]);
+  };
+  await Promise.all(Array.from({ length: 301 }, (_, at) => weigh(`role-${at}`)));
+  // A commit takes 250 calls, so 50 wait twice.
+  expect(await metrics()).toEqual([3, 1 + 300 + 50, 0]);
+  const call = { call: { type: "REVIVE", framework_id: { value: "f" } }, bytes: 1 } as const;
+  await master.applyCalls({}, undefined, []);
+  await master.applyCalls({}, undefined, new Array(300).fill(call));
+  await weigh("last");
+  expect(await metrics()).toEqual([6, 351 + 3, 0]);
 });

@@ -23,11 +23,15 @@ interface Options extends ArrivalPorts {
   together(run: () => void): boolean;
   /** Resolves when everything written so far is durable. */
   sync(): Promise<void>;
+  /** A commit begins. So many requests wait for it or for a later one. */
+  gathered(requests: number): void;
 }
 
 interface Arrival {
   /** The same for all calls of one request. */
   readonly request: unknown;
+  /** Of its request. */
+  isLast?: true;
   run(): void;
   /** Answers with the result of the latest run. */
   answer(): void;
@@ -36,6 +40,7 @@ interface Arrival {
 
 export class Arrivals {
   readonly #options: Options;
+  #waiting = 0;
   readonly #batcher = new Batcher<Arrival>({
     inFlightMax: 1,
     itemsMax: CALLS_PER_COMMIT,
@@ -47,7 +52,7 @@ export class Arrivals {
   }
 
   one<T>(call: () => T): Promise<T> {
-    return answerOf({ request: call, call }, (arrival) => this.#batcher.add([arrival]));
+    return answerOf({ request: call, call }, (arrival) => this.#add([arrival]));
   }
 
   all<Call, T>(calls: readonly Call[], run: (call: Call) => T): Promise<T[]> {
@@ -55,16 +60,28 @@ export class Arrivals {
     const answers = calls.map((call) =>
       answerOf({ request: calls, call: () => run(call) }, (arrival) => arrivals.push(arrival)),
     );
-    this.#batcher.add(arrivals);
+    this.#add(arrivals);
     return Promise.all(answers);
   }
 
+  /** The calls of one request, which waits until the commit of its last call begins. */
+  #add(arrivals: readonly Arrival[]): void {
+    const last = arrivals.at(-1);
+    if (last === undefined) return;
+    last.isLast = true;
+    this.#waiting++;
+    this.#batcher.add(arrivals);
+  }
+
   async #commit(arrivals: readonly Arrival[]): Promise<void> {
-    const { together, sync, pause } = this.#options;
+    const { together, sync, pause, gathered } = this.#options;
+    const waiting = this.#waiting;
+    for (const { isLast } of arrivals) if (isLast) this.#waiting--;
     const run = (): void => {
       for (const arrival of arrivals) arrival.run();
     };
     try {
+      gathered(waiting);
       if (arrivals.length === 1 || !together(run)) run();
       for (const arrival of arrivals) arrival.answer();
       const waitMs = distanceMs(new Set(arrivals.map(({ request }) => request)).size);

@@ -92,6 +92,7 @@ export class MasterHost implements Served<MasterRpc> {
     together: (run) => this.#together(run),
     sync: () => this.#ports.store.sync(),
     pause: (durationMs) => this.#ports.pause(durationMs),
+    gathered: (requests) => this.#current().vitals.gathered(requests),
   });
   /** The present turn shares its commit with others. */
   #isShared = false;
@@ -237,9 +238,8 @@ export class MasterHost implements Served<MasterRpc> {
     const reply = this.#turn(self, { type: "RELAY_BATCH", ...batch });
     if (reply === "FAILED") return undefined;
     assert(reply?.type === "RELAY_REPLY", "a relay's batch is answered with its replies");
-    const life = this.#relays.lifeFor(batch.relayId);
     const replies = [...reply.replies, ...this.#gate.revokedIn(batch)];
-    return { life, turn: this.#current().turn, replies };
+    return { life: this.#relays.lifeFor(batch.relayId), turn: this.#current().turn, replies };
   }
 
   /** It must not overtake the client's last calls. */

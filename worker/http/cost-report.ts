@@ -2,6 +2,7 @@
 
 import type { Counts } from "../ports/meter.ts";
 import {
+  type Bill,
   type BilledUsage,
   billedUsage,
   listPrice,
@@ -15,6 +16,7 @@ import { formatSpan } from "../std/readable.ts";
 /** Agents renew their tokens and connections once an hour. */
 const SHORT_PERIOD_MS = 3_600_000;
 const CAUSES_MAX = 50;
+const MASTER_AWAKE = "the master staying awake";
 
 const NOT_COUNTED = [
   "other clusters and Workers of the account, which share the plan's included amounts",
@@ -54,6 +56,11 @@ export function costReport(
       causes.set(explained.description, { ...explained, counted: sum([usage, before ?? sum([])]) });
     }
   const total = sum([...causes.values()].map(({ counted }) => counted));
+  const bill = monthlyBill(monthOf(total));
+  const listed = [...causes.values()]
+    .filter(({ counted }) => listPrice(counted) > 0)
+    .sort((one, other) => listPrice(other.counted) - listPrice(one.counted));
+  const shares = sharesOf(bill, listed);
   const warnings = objects.flatMap((object) =>
     "failure" in object ? `the projection omits ${object.name}, which ${object.failure}` : [],
   );
@@ -65,16 +72,16 @@ export function costReport(
     since: new Date(sinceMs).toISOString(),
     until: new Date(nowMs).toISOString(),
     counted: rounded(total),
-    bill: monthlyBill(monthOf(total)),
-    causes: [...causes.values()]
-      .filter(({ counted }) => listPrice(counted) > 0)
-      .sort((one, other) => listPrice(other.counted) - listPrice(one.counted))
-      .slice(0, CAUSES_MAX)
-      .map(({ counted, ...explained }) => ({
+    bill,
+    causes: listed
+      .map(({ counted, ...explained }, at) => ({
         ...explained,
+        billed_dollars: toCents(shares[at] ?? 0),
         dollars: toCents(listPrice(monthOf(counted))),
         counted: rounded(counted),
-      })),
+      }))
+      .sort((one, other) => other.billed_dollars - one.billed_dollars)
+      .slice(0, CAUSES_MAX),
     objects: counting.map(({ name, counts }) => ({
       name,
       counted: rounded(sum(counts.causes.map(([, usage]) => usage))),
@@ -82,6 +89,23 @@ export function costReport(
     warnings,
     not_counted: NOT_COUNTED,
   };
+}
+
+/** The plan includes the master's time awake, so the other objects share what time is billed. */
+function sharesOf(
+  { lines }: Bill,
+  causes: readonly (Explained & { readonly counted: BilledUsage })[],
+): readonly number[] {
+  const usages = causes.map(({ description, counted }) =>
+    description === MASTER_AWAKE ? sum([]) : counted,
+  );
+  const total = sum(usages);
+  return usages.map((usage) =>
+    lines.reduce(
+      (share, { item, dollars }) => share + (dollars * usage[item]) / (total[item] || 1),
+      0,
+    ),
+  );
 }
 
 function sum(usages: readonly BilledUsage[]): BilledUsage {
@@ -188,7 +212,7 @@ const AGENT_CAUSES = new Map([
 function explainAwake(object: string): Omit<Explained, "kind"> {
   if (object === "master")
     return {
-      description: "the master staying awake",
+      description: MASTER_AWAKE,
       remedy:
         "The plan includes one object that never sleeps. " +
         "The master sleeps only while no framework or event stream is connected, and no request has come for about two minutes.",

@@ -7,6 +7,8 @@ import type { StoredLedger } from "./ledger.ts";
 import { Meter } from "./meter.ts";
 
 const LEDGER_KEY = "counts";
+/** Creating the tables writes 1,600 rows, but only once: they must not be projected. */
+const MIGRATION = /\b(?:CREATE|ALTER|DROP)\b/;
 
 interface Options {
   readonly runtime: Runtime;
@@ -27,7 +29,9 @@ export function meterOf(storage: DurableObjectStorage, env: Env, options: Option
     store: (ledger) => kv.put(LEDGER_KEY, ledger),
   });
   // On the storage itself, so that no writer can be forgotten.
-  afterEachCall(sql, "exec", (cursor: SqlStorageCursor<never>) => meter.wrote(cursor.rowsWritten));
+  afterEachCall(sql, "exec", (cursor: SqlStorageCursor<never>, query) => {
+    if (cursor.rowsWritten > 0 && !MIGRATION.test(String(query))) meter.wrote(cursor.rowsWritten);
+  });
   for (const method of ["put", "delete"]) afterEachCall(kv, method, () => meter.wrote(1));
   for (const method of ["put", "delete", "setAlarm", "deleteAlarm"])
     afterEachCall(storage, method, () => meter.wrote(1));
@@ -37,12 +41,12 @@ export function meterOf(storage: DurableObjectStorage, env: Env, options: Option
 function afterEachCall<Result>(
   target: object,
   method: string,
-  see: (result: Result) => void,
+  see: (result: Result, first: unknown) => void,
 ): void {
   const original: (...args: unknown[]) => Result = Reflect.get(target, method);
   Reflect.set(target, method, (...args: unknown[]): Result => {
     const result = original.apply(target, args);
-    see(result);
+    see(result, args[0]);
     return result;
   });
 }

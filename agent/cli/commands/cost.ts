@@ -25,9 +25,9 @@ export const cost = defineList({
 those counts to 30 days, at the prices of the Workers Paid plan. On a local cluster, it
 shows what the same use would cost on Cloudflare, counted since "rimrock start".
 
-The causes are shown at list price: before the plan's included amounts, and before
-Cloudflare rounds usage up. -o lists only the causes, each with its remedy. For the cost
-of your tasks' resources, see "rimrock usage".`,
+Each cause has its share of the bill, and its list price: what it would cost without the
+plan's included amounts and Cloudflare's rounding. -o lists only the causes, each with
+its remedy. For the cost of your tasks' resources, see "rimrock usage".`,
   flags: {
     hours: {
       kind: "integer",
@@ -48,19 +48,23 @@ of your tasks' resources, see "rimrock usage".`,
         items: report.causes,
         columns: {
           CAUSE: ({ description }) => description,
-          MONTHLY: ({ dollars }) => dollarsText(dollars),
+          BILLED: ({ billed_dollars }) => dollarsText(billed_dollars),
+          LIST: ({ dollars }) => dollarsText(dollars),
           REMEDY: ({ remedy }) => remedy,
         },
         empty: "nothing has been counted yet",
       });
     const [largest] = report.causes;
+    const isCovered = report.bill.dollars === report.bill.plan_dollars;
     const periodMs = Date.parse(report.until) - Date.parse(report.since);
     const page = {
       title: `Projected Cloudflare bill: ${dollarsText(report.bill.dollars)} a month`,
       facts: {
         counted: `${formatSpan(periodMs)}, since ${report.since.replace(/\.\d+/, "")}`,
         "largest cause": largest?.description,
-        remedy: largest?.remedy.split(/(?<=\.) /),
+        remedy: isCovered
+          ? "None is needed: the plan's fee covers all usage."
+          : largest?.remedy.split(/(?<=\.) /),
       },
       tables: tablesOf(report),
       next: [],
@@ -79,8 +83,12 @@ function tablesOf({ bill, causes, not_counted }: CostReport) {
   return [
     { title: "bill", rows: [["Workers Paid plan", dollarsText(bill.plan_dollars)], ...lines] },
     {
-      title: "causes, at list price",
-      rows: listed.map(({ dollars, description }) => [dollarsText(dollars), description]),
+      title: "causes",
+      rows: listed.map(({ billed_dollars, dollars, description }) => [
+        `${dollarsText(billed_dollars)} billed`,
+        `${dollarsText(dollars)} at list price`,
+        description,
+      ]),
     },
     { title: "not counted", rows: not_counted.map((text) => [text]) },
   ];

@@ -15,6 +15,8 @@ export class Vitals {
   readonly #store = new Distribution({ windowMs: DAY_MS });
   readonly #load = new LoadAverage();
   #allocations = 0;
+  #commits = 0;
+  #waitingRequests = 0;
   #fetchMs: number | undefined;
 
   /** `latencyMs`: from the triggering input to the start of the allocation. */
@@ -35,6 +37,12 @@ export class Vitals {
     this.#load.add(tookMs, nowMs);
   }
 
+  /** A commit of arriving requests begins. Their number shows a backlog without any clock. */
+  gathered(waitingRequests: number): void {
+    this.#commits++;
+    this.#waitingRequests += waitingRequests;
+  }
+
   /** The state was read from the disk. */
   fetched(tookMs: number): void {
     this.#fetchMs = tookMs;
@@ -48,6 +56,8 @@ export class Vitals {
       ...this.#allocationLatency.metrics("allocator/mesos/allocation_run_latency_ms", nowMs),
       ...(this.#fetchMs !== undefined && { "registrar/state_fetch_ms": this.#fetchMs }),
       ...this.#store.metrics("registrar/state_store_ms", nowMs),
+      "rimrock/arrivals/commits": this.#commits,
+      "rimrock/arrivals/waiting": this.#waitingRequests,
       // An object is one thread.
       "system/cpus_total": 1,
       "system/load_1min": load.one,

@@ -72,7 +72,19 @@ export const hostTable = new Map<string, Series>([
     "system/load_1min",
     gauge(
       "master_load1",
-      "Average number of requests that the master was processing or saving, over 1 minute.",
+      "Average number of requests that the master was processing or saving, over 1 minute. " +
+        "On Cloudflare it omits CPU time, and is near 1 under steady writes.",
+    ),
+  ),
+  plain(
+    "rimrock/arrivals/commits",
+    counter("master_commits_total", "Batches of arriving requests that the master has processed."),
+  ),
+  plain(
+    "rimrock/arrivals/waiting",
+    counter(
+      "master_waiting_requests_total",
+      "Requests that were waiting when a batch began, summed over all batches.",
     ),
   ),
   plain(

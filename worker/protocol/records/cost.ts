@@ -14,6 +14,8 @@ export interface CostCause {
   readonly description: string;
   /** What would lower the cost. */
   readonly remedy: string;
+  /** Its share of the bill beyond the plan's fee. */
+  readonly billed_dollars: number;
   /** For a month at list price: before the plan's included amounts, and without rounding. */
   readonly dollars: number;
   /** In the counted period. */
@@ -28,7 +30,7 @@ export interface CostReport {
   readonly counted: BilledUsage;
   /** It assumes that nothing else in the account uses the plan's included amounts. */
   readonly bill: Bill;
-  /** The most expensive first. */
+  /** Ordered by `billed_dollars`, and then by `dollars`. */
   readonly causes: readonly CostCause[];
   /** The counts of the master, each relay and each built-in framework. */
   readonly objects: readonly { readonly name: string; readonly counted: BilledUsage }[];
