@@ -12,7 +12,7 @@ import { historyOf } from "./history/postgres.ts";
 import { createApp } from "./http/app.ts";
 import { Bucket } from "./http/bucket.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
-import { bypassesProxy } from "./http/routes/front-door.ts";
+import { asClientSent, bypassesProxy } from "./http/routes/front-door.ts";
 import { EdgeMeter } from "./objects/charges.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./objects/env.ts";
 import { probeObjects } from "./objects/probe-steps.ts";
@@ -83,6 +83,8 @@ export default {
       return toResponse(entranceErrors.PORT_INTERNAL(), crypto.randomUUID());
     const edge = edges.get(env) ?? createEdge(env);
     edges.set(env, edge);
-    return "code" in edge ? toResponse(edge, crypto.randomUUID()) : edge.fetch(request, env);
+    return "code" in edge
+      ? toResponse(edge, crypto.randomUUID())
+      : edge.fetch(asClientSent(request, key), env);
   },
 };

@@ -16,6 +16,7 @@ import type { Secret } from "../../worker/std/secret.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { Bridge } from "../database/bridge.ts";
 import { outwardAddress } from "../discovery/machine.ts";
+import { parseTrustedProxies } from "../proxy/trusted-proxies.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import { bridgeHistory } from "./history-bridge.ts";
@@ -41,6 +42,8 @@ export interface ClusterOptions {
   readonly mem?: number;
   /** Imitates the limits, latencies and interruptions of Cloudflare. */
   readonly strict?: boolean;
+  /** The addresses or networks of reverse proxies, whose forwarding headers count. */
+  readonly trustedProxies?: readonly string[];
   readonly openRealms: readonly Realm[];
   /**
    * Runs with the control plane's inner URL, before the front door lets any caller in. Returns a
@@ -65,6 +68,11 @@ const BUNDLES = fileURLToPath(new URL(".", import.meta.url));
 
 /** Resolves when the URL answers. On failure, throws and leaves nothing running. */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
+  const proxies = parseTrustedProxies(options.trustedProxies ?? []);
+  if (!proxies.ok) {
+    const forms = "an IP address, or a network such as 10.0.0.0/8";
+    throw new Error(`--trusted-proxy takes ${forms}, not "${proxies.error}"`);
+  }
   const folder = await openDataFolder(options.dataDir);
   const cluster = new LocalCluster(options, folder);
   try {
@@ -235,7 +243,11 @@ class LocalCluster implements Cluster {
       };
       this.#frontDoor = superviseProcess({
         name: "front-door",
-        argv: [join(BUNDLES, "front-door.mjs"), ...(this.#options.strict ? ["--strict"] : [])],
+        argv: [
+          join(BUNDLES, "front-door.mjs"),
+          ...(this.#options.strict ? ["--strict"] : []),
+          ...(this.#options.trustedProxies ?? []).map((text) => `--trusted-proxy=${text}`),
+        ],
         lifeline: "IPC",
         logFile,
         report: this.#options.report,

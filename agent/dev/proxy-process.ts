@@ -1,9 +1,10 @@
 /** The local proxy's process. The supervisor starts it; it cleans up and exits when that dies. */
 import type { AddressInfo } from "node:net";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
-import { unreachable } from "../../worker/std/assert.ts";
+import { assert, unreachable } from "../../worker/std/assert.ts";
 import { createFrontDoor } from "../proxy/proxy.ts";
 import { StrictNetwork } from "../proxy/strict.ts";
+import { parseTrustedProxies } from "../proxy/trusted-proxies.ts";
 import { createUpstream } from "../proxy/upstream.ts";
 import { cleanUpWard, type Ward } from "./supervised-process.ts";
 
@@ -28,7 +29,12 @@ const BACKLOG = 65_535;
 
 const upstream = createUpstream();
 const strict = process.argv.includes("--strict") ? new StrictNetwork(upstream) : undefined;
+const proxies = parseTrustedProxies(
+  process.argv.flatMap((word) => /^--trusted-proxy=(.*)/.exec(word)?.[1] ?? []),
+);
+assert(proxies.ok, "the supervisor has checked the proxies' addresses");
 const server = createFrontDoor({
+  trustedProxies: proxies.value,
   upstream,
   strict,
   maxRequestBytes: REQUEST_BYTES,

@@ -63,7 +63,7 @@ export class Exchange {
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
-    this.#head = headOf(options.request);
+    this.#head = headOf(options.request, options.trustedProxies);
     const { headers } = options.request;
     this.#hasBody =
       headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;

@@ -4,12 +4,13 @@
  * answers both with a bare 500.
  */
 import type { IncomingMessage } from "node:http";
-import { isIP } from "node:net";
+import { type BlockList, isIP } from "node:net";
 import { hostname } from "node:os";
-import { PROXIED_HEADER, TICKET_HEADER } from "../../worker/protocol/front-door.ts";
+import { PROXIED_HEADER, SCHEME_HEADER, TICKET_HEADER } from "../../worker/protocol/front-door.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../shell/accepts-gzip.ts";
 import { pageHost } from "../shell/page-host.ts";
 import type { Refusal } from "./errors.ts";
+import { clientOf } from "./trusted-proxies.ts";
 
 export type RequestHead =
   | {
@@ -33,6 +34,7 @@ const HOP_BY_HOP = [
   "upgrade",
   TICKET_HEADER.toLowerCase(),
   PROXIED_HEADER.toLowerCase(),
+  SCHEME_HEADER.toLowerCase(),
 ];
 
 /** Characters that Node's parser lets pass in a few places, and that its client throws on. */
@@ -44,7 +46,7 @@ const HOST = /^(?:[\w.-]+|\[[\da-fA-F:.]+\])(?::\d{0,5})?$/;
 /** RFC 9112 section 3.2.2: an absolute target counts as its path, and its host as the Host. */
 const ABSOLUTE = /^https?:\/\/([^/?#]*)([^#]*)/i;
 
-export function headOf(request: IncomingMessage): RequestHead {
+export function headOf(request: IncomingMessage, trustedProxies?: BlockList): RequestHead {
   const absolute = ABSOLUTE.exec(request.url ?? "");
   const target = absolute === null ? (request.url ?? "") : (absolute[2] ?? "");
   const path = absolute !== null && !target.startsWith("/") ? `/${target}` : target;
@@ -54,7 +56,9 @@ export function headOf(request: IncomingMessage): RequestHead {
   // The Worker trusts this header for the audit and to slow down failed logins.
   const headers = withoutHeader(request.rawHeaders, ...HOP_BY_HOP, "cf-connecting-ip");
   const { remoteAddress = "unknown" } = request.socket;
-  headers.push("CF-Connecting-IP", remoteAddress.replace(/^::ffff:/, ""));
+  const client = clientOf(remoteAddress, request.headers, trustedProxies);
+  headers.push("CF-Connecting-IP", client.address);
+  if (client.isSecure) headers.push(SCHEME_HEADER, "https");
   const hosts = valuesOf(headers, "host");
   // HTTP/1.0 knows no Host; the parser has refused an HTTP/1.1 request without one.
   if (hosts.length === 0) headers.push("Host", localHost(request));

@@ -9,7 +9,8 @@
  * 1. A connection is never closed for being idle.
  * 2. An event stream arrives unbuffered, one RecordIO record per HTTP chunk.
  * 3. Header names and values pass as they were written, Host and X-Forwarded-* too; hop-by-hop ones
- *    do not. CF-Connecting-IP is always the client's address, as on the platform.
+ *    do not. CF-Connecting-IP is always the client's address, as on the platform. Behind a
+ *    trusted proxy, that is the address which the proxy reports.
  * 4. Pipelined requests reach workerd in order: the next one when the one before has its response
  *    head.
  * 5. A slow reader slows workerd down; memory here is bounded by socket buffers, one record, and

@@ -54,7 +54,7 @@ export class Tunnels {
 
   open(request: IncomingMessage, client: Duplex): void {
     client.on("error", ignore);
-    const checked = headOf(request);
+    const checked = headOf(request, this.#options.trustedProxies);
     if (checked.kind === "REFUSED") {
       refuseUpgrade(client, checked.refusal);
       return;

@@ -8,6 +8,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { Agent, type ClientRequest, type RequestOptions, request } from "node:http";
+import type { BlockList } from "node:net";
 import { text } from "node:stream/consumers";
 import {
   DOOR_KEY_HEADER,
@@ -55,6 +56,8 @@ export interface Upstream {
 }
 
 export interface UpstreamOptions {
+  /** The peers whose X-Forwarded-For and X-Forwarded-Proto count. */
+  readonly trustedProxies?: BlockList | undefined;
   readonly upstream: Upstream;
   /** How long a request waits for a workerd that does not accept connections: ms. */
   readonly unavailableWaitMs: number;

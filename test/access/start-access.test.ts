@@ -31,6 +31,8 @@ test.each([
   ["", { ...outside, variable: "no" }, ""],
   ["--open", { ...outside, wasClosed: true }, ALL],
   ["--credentials f", {}, ""],
+  ["--trusted-proxy ::1", { variable: "no" }, ""],
+  ["--trusted-proxy ::1 --authenticate_http_readwrite", {}, ""],
   ["--credentials f", { variable: "agents" }, "agents"],
   ["--credentials f --authenticate_frameworks --authenticate_slaves", {}, ""],
   ["--credentials f --no-authenticate_frameworks", {}, ""],
@@ -49,6 +51,7 @@ test.each([
 
 test.each([
   ["", outside, "--credentials FILE"],
+  ["--trusted-proxy 127.0.0.1", {}, "a proxy would let other machines"],
   ["", { host: "" }, "--credentials FILE"],
   ["", { host: "127.example" }, "--credentials FILE"],
   ["--acls f --no-authenticate_http_readonly", outside, "--credentials FILE"],

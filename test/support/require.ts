@@ -24,6 +24,7 @@ export type RequirementName =
   | "perl"
   | "network-namespaces"
   | "proxies"
+  | "server-tools"
   | "mpi"
   | "workloads"
   | "minio"
@@ -99,6 +100,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
     return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;
   },
+  "server-tools": () =>
+    onPath("logrotate") && onPath("systemd-analyze")
+      ? (probes.proxies() ?? probes.curl() ?? probes.openssl())
+      : "logrotate or systemd-analyze missing; apt-get install logrotate systemd",
   mpi: () => {
     const tools = ["mpicc", "mpirun"].flatMap((name) => [`${name}.openmpi`, `${name}.mpich`]);
     const absent = ["gcc", ...tools].filter((name) => !onPath(name));

@@ -9,6 +9,9 @@ export const PROXIED_HEADER = "Rimrock-Proxied";
 /** Marks a batch that the local proxy has made from separate requests. */
 export const MERGED_HEADER = "Rimrock-Merged";
 
+/** `https` if the client reached a trusted proxy over TLS. It counts only with `PROXIED_HEADER`. */
+export const SCHEME_HEADER = "Rimrock-Scheme";
+
 export const HANG_UP_PATH = "/front-door/v1/hang-up";
 
 /** Names one attempt to send a request. No name is used twice. */

@@ -12,7 +12,7 @@ import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
 import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
 
 const PACKAGES = "systemd,systemd-sysv,curl,util-linux,procps";
-const DISK = "700M";
+const DISK = "1500M";
 /** The modules that the kernel needs to find its disk, in dependency order. */
 const MODULES = [
   "virtio_ring",
@@ -41,13 +41,20 @@ ExecStart=/bin/sh -c 'exec node /guest/guest.mjs >/dev/ttyS0 2>&1'
 WantedBy=multi-user.target
 `;
 
+export interface Guest {
+  /** The source of the program that runs after each boot. */
+  readonly program: string;
+  /** Adds files to the machine, whose root directory is at this path. */
+  prepare(root: string): void | Promise<void>;
+}
+
 /** `say` is called with every line as it is printed. */
-export async function runMachine(say: (line: string) => void): Promise<void> {
+export async function runMachine(guest: Guest, say: (line: string) => void): Promise<void> {
   const kernel = guestKernel();
   const work = mkdtempSync(join(tmpdir(), "rimrock-installed-"));
   try {
     const initrd = makeInitrd(work, kernel.modules);
-    const disk = await makeDisk(work);
+    const disk = await makeDisk(work, guest);
     await boot({ kernel: kernel.image, initrd, disk }, say);
   } finally {
     rmSync(work, { recursive: true, force: true });
@@ -65,15 +72,15 @@ function debian(): string {
   return tar;
 }
 
-async function makeDisk(work: string): Promise<string> {
+async function makeDisk(work: string, guest: Guest): Promise<string> {
   const root = join(work, "root");
   mkdirSync(root);
   const unwanted = ["./dev/*", "./usr/share/doc", "./usr/share/man", "./usr/share/locale"];
   const excludes = [...unwanted, "./var/cache/apt/*"].map((path) => `--exclude=${path}`);
   execFileSync("tar", ["-C", root, "-xf", debian(), ...excludes]);
   cpSync(process.execPath, join(root, "usr/local/bin/node"), { dereference: true });
-  await bundle("test/agent/installed/guest.ts", join(root, "guest/guest.mjs"));
-  await bundle("agent/main.ts", join(root, "guest/rimrock-agent.mjs"));
+  await bundle(guest.program, join(root, "guest/guest.mjs"));
+  await guest.prepare(root);
   const units = join(root, "etc/systemd/system");
   writeFileSync(join(units, "guest.service"), GUEST_UNIT);
   execFileSync("systemctl", ["--quiet", `--root=${root}`, "enable", "guest.service"]);
@@ -106,7 +113,7 @@ function makeInitrd(work: string, modules: string): string {
   return initrd;
 }
 
-async function bundle(entry: string, outfile: string): Promise<void> {
+export async function bundle(entry: string, outfile: string): Promise<void> {
   const requires =
     'import { createRequire as requireFrom } from "node:module"; const require = requireFrom("/");';
   await build({

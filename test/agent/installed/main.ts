@@ -1,19 +1,30 @@
 /**
  * `npm run installed`: installs the agent under a real systemd in a virtual machine, reboots, and
  * uninstalls it. It takes minutes, so it is not part of `npm test`. Needs QEMU, cpio and busybox as
- * the tests do, and Debian's mmdebstrap.
+ * the tests do, and Debian's mmdebstrap. `npm run installed -- server` follows the self-hosting
+ * guide instead.
  */
-import { runMachine } from "./machine.ts";
-import { rules } from "./rules.ts";
+import { bundle, type Guest, runMachine } from "./machine.ts";
+import { rules as agentRules } from "./rules.ts";
+import { installPackage, SERVER_RULES } from "./server.ts";
 
 const TIMEOUT_MS = 900_000;
+
+const isServer = process.argv[2] === "server";
+const rules = isServer ? Object.values(SERVER_RULES) : agentRules.map(({ rule }) => rule);
+const guest: Guest = isServer
+  ? { program: "test/agent/installed/server-guest.ts", prepare: installPackage }
+  : {
+      program: "test/agent/installed/guest.ts",
+      prepare: (root) => bundle("agent/main.ts", `${root}/guest/rimrock-agent.mjs`),
+    };
 
 const timer = setTimeout(() => {
   process.stderr.write(`the machine is not done after ${TIMEOUT_MS / 60_000} minutes\n`);
   process.exit(1);
 }, TIMEOUT_MS);
 const failures = new Map<string, string>();
-await runMachine((line) => {
+await runMachine(guest, (line) => {
   const [, json] = /^CHECK (\{.*\})$/.exec(line) ?? [];
   if (json === undefined) return void process.stdout.write(`    ${line}\n`);
   // Printed by guest.ts.
@@ -23,8 +34,8 @@ await runMachine((line) => {
   if (failure !== "") process.stdout.write(`${failure}\n`);
 });
 clearTimeout(timer);
-const untried = rules.filter(({ rule }) => !failures.has(rule));
-for (const { rule } of untried) process.stdout.write(`UNTRIED ${rule}\n`);
+const untried = rules.filter((rule) => !failures.has(rule));
+for (const rule of untried) process.stdout.write(`UNTRIED ${rule}\n`);
 const bad = [...failures.values()].filter((failure) => failure !== "").length + untried.length;
 process.stdout.write(`${rules.length - bad} of ${rules.length} rules hold\n`);
 process.exitCode = bad === 0 ? 0 : 1;

@@ -7,6 +7,7 @@ import {
   DOOR_KEY_HEADER,
   HANG_UP_PATH,
   PROXIED_HEADER,
+  SCHEME_HEADER,
   UNSEEN_PATH,
 } from "../../protocol/front-door.ts";
 import type { RelayId, StreamId } from "../../protocol/ids.ts";
@@ -23,6 +24,14 @@ export function bypassesProxy({ headers }: Request, key: string): boolean {
     ["Origin", "Referer", "Sec-Fetch-Site"].some((name) => headers.has(name)) ||
     headers.get("User-Agent")?.startsWith("Mozilla/") === true;
   return isOfBrowser || !/^(?:127\.0\.0\.1|localhost)(?::\d+)?$/i.test(headers.get("Host") ?? "");
+}
+
+/** The request with the URL that its client used, from which routes build the URLs they return. */
+export function asClientSent(request: Request, key: string | undefined): Request {
+  const { headers, url } = request;
+  if (!key || headers.get(SCHEME_HEADER) !== "https" || headers.get(PROXIED_HEADER) !== key)
+    return request;
+  return new Request(url.replace(/^http:/, "https:"), request);
 }
 
 export function frontDoorRoutes(key: string | undefined, tickets: Tickets) {

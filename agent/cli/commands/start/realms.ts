@@ -2,7 +2,7 @@
  * Decides which realms of a local cluster serve callers without credentials.
  *
  * 1. A realm is as its flag, --open or RIMROCK_OPEN says.
- * 2. Off loopback, every other realm is closed.
+ * 2. Off loopback or behind a proxy, every other realm is closed.
  * 3. On loopback, the others are open if an --authenticate_http_* flag is on, as in Mesos, or if
  *    nothing asks for credentials, neither now nor at an earlier start.
  */
@@ -26,6 +26,11 @@ const authenticator = (only: string) =>
   }) as const;
 
 export const accessFlags = {
+  "trusted-proxy": {
+    kind: "texts",
+    placeholder: "ADDRESS",
+    help: "take client addresses from X-Forwarded-For if this IP address or network sends it",
+  },
   open: {
     kind: "switch",
     help: "disable authentication (or set RIMROCK_OPEN=yes)",
@@ -95,17 +100,18 @@ export function chooseRealms(
     listed !== undefined ||
     values.credentials !== undefined ||
     realms.some((realm) => needs[realm]);
+  const isProxied = values["trusted-proxy"].length > 0;
+  const isPrivate = isLoopbackHost(host) && !isProxied;
   if (!isAsked && !wasClosed) {
-    if (isLoopbackHost(host)) return { open: realms, cause: "LOOPBACK" };
+    if (isPrivate) return { open: realms, cause: "LOOPBACK" };
     failUsage(
-      `--host ${host} would let other machines run commands here without authentication: use ` +
+      `${isProxied ? "a proxy" : `--host ${host}`} would let other machines run commands here without authentication: use ` +
         "--credentials FILE for passwords, RIMROCK_OPEN=no for tokens only, or --open on a trusted network",
     );
   }
   const hasHttpFlag =
     needs.readonly || needs.readwrite || truthOf(values, "authenticate_http_frameworks");
-  const mesosDefault =
-    hasHttpFlag && isLoopbackHost(host) ? realms.filter((realm) => realm !== "access") : [];
+  const mesosDefault = hasHttpFlag && isPrivate ? realms.filter((realm) => realm !== "access") : [];
   const otherwise = listed ?? mesosDefault;
   const open = realms.filter((realm) =>
     needs[realm] === undefined ? otherwise.includes(realm) : !needs[realm],

@@ -34,8 +34,9 @@ admin-token in that directory.
 
 On a loopback address, authentication is disabled by default. --credentials or RIMROCK_OPEN=no
 requires it for every API; each --authenticate_http_* flag requires it for one API only, as in
-Mesos. On any other --host, you must either require authentication or pass --open. Once enabled,
-authentication stays required on later starts, unless you pass --open.
+Mesos. On any other --host, or with --trusted-proxy, you must either require authentication or pass
+--open. Once enabled, authentication stays required on later starts, unless you pass --open. To run
+a cluster permanently, see docs/guides/self-hosting.md.
 
 The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and --no-FLAG.`,
   flags: {
@@ -115,6 +116,7 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
     const interrupted = untilInterrupted(context);
     const starting = startCluster({
       ...values,
+      trustedProxies: values["trusted-proxy"],
       openRealms: access.open,
       prepare: access.prepare,
       dataDir: values.data,
