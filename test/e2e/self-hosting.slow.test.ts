@@ -126,7 +126,7 @@ async function startIssuer(): Promise<string> {
   const server = createServer((_request, response) => {
     const endpoints = { authorization_endpoint: `${issuer}/auth`, jwks_uri: `${issuer}/keys` };
     response.setHeader("Content-Type", "application/json");
-    response.end(JSON.stringify({ issuer, ...endpoints }));
+    response.end(JSON.stringify({ issuer, ...endpoints, token_endpoint: `${issuer}/token` }));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => server.close().closeAllConnections());
@@ -170,7 +170,6 @@ describe.skipIf(tools.missing)(tools.title("the self-hosting guide"), () => {
     const subscribe = { framework_info: { user: "", name: "streamed" } };
     const call = `--json '${JSON.stringify({ type: "SUBSCRIBE", subscribe })}'`;
     const stream = curl("/api/v1/scheduler", `-N ${asAdmin()} ${call}`);
-    // The next record's length ends the line.
     await says(stream, /SUBSCRIBED/);
     await kill(proxy);
     await server.startProxy();
