@@ -1,7 +1,7 @@
 /**
- * `npm run deploy` in Workers Builds, Cloudflare's CI, which a "Deploy to Cloudflare" button sets up.
+ * `npm run deploy` in Workers Builds, the CI that a "Deploy to Cloudflare" button sets up.
  *
- * 1. The log is kept, so a build creates no root secret and signs no token. The user has entered the
+ * 1. The log is kept, so a build creates no root secret and signs no token. The user enters the
  *    secret in the button's form, and the build cannot read it: the Worker checks its strength.
  * 2. Cloudflare creates a placeholder Worker with the form's secrets before the first build, and
  *    wrangler refuses to deploy to any other Worker than the build's own.

@@ -1,4 +1,4 @@
-/** The address of a deployment behind the imitation of Cloudflare's API: the real Worker, over TLS. */
+/** The address of a deployment in the imitation of Cloudflare: the real Worker, over TLS. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
