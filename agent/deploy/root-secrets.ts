@@ -165,13 +165,18 @@ async function clustersAt(target: Target, { openTransport }: Ports): Promise<Clu
 async function reseal({ say, warn }: Ports, clusters: Clusters): Promise<string[]> {
   const lost: string[] = [];
   for (const [cluster, operator] of clusters) {
-    const { resealed, unopened = [] } = await operator.secrets.reseal();
+    const { resealed, unopened = [], unopened_issuers = [] } = await operator.secrets.reseal();
     say(`Cluster '${cluster}': ${counted(resealed, "secret")} re-encrypted`);
     lost.push(
       ...unopened.map(
         (name) =>
           `The secret '${name}' in the cluster '${cluster}' cannot be decrypted with any valid root secret. ` +
           `Store it again with: npx rimrock secret set ${name} --cluster ${cluster}`,
+      ),
+      ...unopened_issuers.map(
+        (name) =>
+          `The client secret of the issuer '${name}' cannot be decrypted with any valid root secret. ` +
+          `Store it again with: npx rimrock issuer set ${name} --client-secret-file FILE`,
       ),
     );
   }

@@ -138,3 +138,55 @@ test.each([
   ).rejects.toThrow(why);
   expect(await site.json("/issuers")).toEqual({ issuers: [entry] });
 });
+
+test.each([
+  ["realm_access.roles", { realm_access: { roles: ["dev", "ops"] } }, 200],
+  ["resource_access.my.app.roles", { resource_access: { "my.app": { roles: ["ops"] } } }, 200],
+  ["https://example.com/roles", { "https://example.com/roles": ["ops"] }, 200],
+  ["https://example.com/app.team", { "https://example.com/app": { team: "ops" } }, 200],
+  ["a.b", { "a.b": "dev", a: { b: "ops" } }, 401],
+  ["a.0", { a: ["ops"] }, 401],
+  ["a.b", { a: null }, 401],
+])("the claim %s in %j gives %d", async (name, claims, status) => {
+  const { site, entry, sign } = await trusted();
+  const rule = { claims: { [name]: "ops" }, kind: "viewer", principal: "{user.name}" };
+  await site.json("/issuers", { method: "PUT", body: { ...entry, rules: [rule] } });
+  const as = await sign({ ...claims, user: { name: "ann" } });
+  expect(await site.status("/whoami", { as })).toBe(status);
+});
+
+test("a rule on email needs email_verified, unless it opts out or was stored without that", async () => {
+  const { site, entry, sign } = await trusted();
+  const rule = { claims: { email: "*@example.com" }, kind: "viewer", principal: "p" };
+  const put = (change: object, issuer = {}) =>
+    site.json("/issuers", {
+      method: "PUT",
+      body: { ...entry, ...issuer, rules: [{ ...rule, ...change }] },
+    });
+  const token = (email_verified: unknown) => sign({ email: "a@example.com", email_verified });
+  const statuses = () =>
+    Promise.all(
+      [true, "true", undefined, false].map(async (it) =>
+        site.status("/whoami", { as: await token(it) }),
+      ),
+    );
+  await put({});
+  expect(await statuses()).toEqual([200, 200, 401, 401]);
+  await expect(site.json("/whoami", { as: await token(undefined) })).rejects.toThrow(
+    /no email_verified claim.*--allow-unverified-email/,
+  );
+  await put({ allow_unverified_email: true });
+  expect(await statuses()).toEqual([200, 200, 200, 200]);
+  await put({});
+  expect(await statuses()).toEqual([200, 200, 401, 401]);
+  // As earlier releases stored it.
+  await site.directory.change({ type: "SET_ISSUER", issuer: { ...entry, rules: [rule] } });
+  site.newEdge();
+  expect(await statuses()).toEqual([200, 200, 200, 401]);
+  await put({});
+  expect(await statuses()).toEqual([200, 200, 200, 401]);
+  await put({ allow_unverified_email: false });
+  expect(await statuses()).toEqual([200, 200, 401, 401]);
+  await put({}, { issuer: "https://team.cloudflareaccess.com" });
+  expect((await site.json("/issuers")).issuers[0].rules).toEqual([rule]);
+});

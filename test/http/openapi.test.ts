@@ -337,6 +337,9 @@ async function signIn(checker: OpenApiChecker) {
   const id_token = await claims.setIssuedAt().setExpirationTime("1h").sign(privateKey);
   documents["/token"] = { access_token: "a", token_type: "bearer", id_token };
   const Cookie = begun.headers.get("Set-Cookie").split(";")[0];
-  await browse(`/session/callback?code=c&state=${state}`, { Cookie });
+  const finished = await browse(`/session/callback?code=c&state=${state}`, { Cookie });
+  const [, token] = finished.headers.get("Set-Cookie").split(/[=;]/);
+  await operatorOf(checker, send, token).sessions.token();
+  expect(await sessions.refresh()).toEqual({ active: false });
   await issuers.remove("sso");
 }

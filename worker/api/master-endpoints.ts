@@ -118,6 +118,8 @@ export const masterEndpoints = {
   "/ui/*": open,
   "/openapi.json": open,
   "/session/code": session,
+  "/session/refresh": session,
+  "/session/token": session,
   "/session/begin": session,
   "/session/callback": session,
   "/session": session,

@@ -1,17 +1,16 @@
-/** Verifies tokens of OpenID Connect issuers, and maps their claims to a principal. */
+/** Verifies tokens of OpenID Connect issuers. */
 
-import { createRemoteJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from "jose";
+import { createRemoteJWKSet, errors, type JWTVerifyGetKey, jwtVerify } from "jose";
 import { admissionErrors, entranceErrors } from "../api/access-errors.ts";
-import { type CallerKind, type Identity, issuerId, parseGrant } from "../api/identity.ts";
+import { type Grant, type Identity, issuerId } from "../api/identity.ts";
 import type { Checked } from "../api/request.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { writeLog } from "../runtime/log.ts";
-import { matchesGlob } from "../std/glob.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import type { Secret } from "../std/secret.ts";
+import { grantOf, isCloudflareAccess } from "./login-rules.ts";
 
-export const ISSUER_KINDS: readonly CallerKind[] = ["operator", "viewer", "framework"];
 /** No HMAC: the issuer's public key would serve as its secret. */
 const ALGORITHMS = [
   "RS256",
@@ -48,7 +47,11 @@ export class IssuerVerifier {
         requiredClaims: ["exp"],
         clockTolerance: CLOCK_TOLERANCE_SECONDS,
       });
-      return identityOf(payload, issuer, version);
+      const grant = grantOf(payload, issuer.rules ?? []);
+      const staleMs = (payload.exp ?? 0) * 1_000;
+      return grant.ok
+        ? ok(identityOf(grant.value, { issuer: issuer.name, version, staleMs }))
+        : grant;
     } catch (error) {
       if (error instanceof errors.JWTExpired) return err(admissionErrors.CREDENTIALS_EXPIRED());
       // Claims are checked after the signature, so only the issuer's own users learn these.
@@ -113,9 +116,7 @@ export function isSafeUrl(text: string): boolean {
 
 /** The address of the issuer's keys. Source: OpenID Connect Discovery 1.0, section 4. */
 async function discover(issuer: string): Promise<string> {
-  if (new URL(issuer).origin === issuer && issuer.endsWith(".cloudflareaccess.com")) {
-    return `${issuer}/cdn-cgi/access/certs`;
-  }
+  if (isCloudflareAccess(issuer)) return `${issuer}/cdn-cgi/access/certs`;
   const url = `${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`;
   const answer = await fetch(url, {
     redirect: "manual",
@@ -129,54 +130,12 @@ async function discover(issuer: string): Promise<string> {
   throw new Error(`${url} has no HTTPS jwks_uri (the URL of the signing keys)`);
 }
 
-function identityOf(
-  claims: JWTPayload,
-  { name, rules = [] }: rimrock.Issuer,
-  version: number,
-): Checked<Identity> {
-  const refused = (why: string): Checked<never> => err(entranceErrors.ISSUER_TOKEN_REFUSED(why));
-  const rule = rules.find((candidate) =>
-    Object.entries(candidate.claims ?? {}).every(([claim, pattern]) =>
-      textsOf(claims[claim]).some((text) => matchesGlob(pattern, text)),
-    ),
-  );
-  if (rule === undefined) return refused("its claims match none of this cluster's login rules");
-  // At some issuers, users can enter any address.
-  const usesEmail = rule.claims?.email !== undefined || rule.principal.includes("{email}");
-  if (usesEmail && String(claims.email_verified) === "false")
-    return refused("its email address is not verified");
-  let missing: string | undefined;
-  const principal = rule.principal.replace(/\{([^{}]+)\}/g, (_, claim: string) => {
-    const texts = textsOf(claims[claim]);
-    if (texts.length !== 1) missing = claim;
-    return texts.join();
-  });
-  if (missing !== undefined)
-    return refused(
-      `the claim '${missing}' must have exactly one value, because it is used as the principal ` +
-        "name",
-    );
-  const grant = parseGrant({ ...rule, principal }, ISSUER_KINDS);
-  if (!grant.ok)
-    return refused(
-      "the principal (user name) that the login rule builds from its claims is not valid",
-    );
-  const { kind, roles } = grant.value;
-  const expiresMs = ((claims.exp ?? 0) + CLOCK_TOLERANCE_SECONDS) * 1_000;
-  return ok({
-    value: principal,
-    kind,
-    roles,
-    proof: { type: "ISSUER", id: issuerId(name), version, expiresMs },
-  });
-}
-
-/** A claim's value, or the values of a list. Empty texts and objects match nothing. */
-function textsOf(claim: unknown): readonly string[] {
-  const isScalar = (value: unknown): boolean =>
-    ["string", "number", "boolean"].includes(typeof value);
-  return [claim]
-    .flat()
-    .filter((value) => isScalar(value) && value !== "")
-    .map(String);
+/** `staleMs` is the token's `exp`. */
+export function identityOf(
+  { principal, kind, roles }: Grant,
+  { issuer, version, staleMs }: { issuer: string; version: number; staleMs: number },
+): Identity {
+  const expiresMs = staleMs + CLOCK_TOLERANCE_SECONDS * 1_000;
+  const proof = { type: "ISSUER", id: issuerId(issuer), version, expiresMs } as const;
+  return { value: principal, kind, roles, proof };
 }

@@ -2,11 +2,12 @@
 
 import { directoryErrors } from "../api/access-errors.ts";
 import { parseGrant } from "../api/identity.ts";
+import type { IssuerEntry } from "../api/issuer-entry.ts";
 import type { Checked } from "../api/request.ts";
-import { ISSUER_KINDS, isSafeUrl } from "../auth/issuers.ts";
+import { isSafeUrl } from "../auth/issuers.ts";
+import { ISSUER_KINDS } from "../auth/login-rules.ts";
 import type { ClusterEntry, Listing, ListingChange } from "../ports/ports.ts";
 import { CLUSTER_NAME, DEFAULT_CLUSTER } from "../protocol/deployment.ts";
-import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { utf8Length } from "../protocol/wire/utf8.ts";
 import { unreachable } from "../std/assert.ts";
 import { err, ok } from "../std/result.ts";
@@ -34,11 +35,18 @@ export function clusterNamed({ clusters }: Listing, name: string): ClusterEntry 
 }
 
 /** The issuer with only its rules for this cluster. */
-export function issuerFor(issuer: rimrock.Issuer, cluster: string | undefined): rimrock.Issuer {
+export function issuerFor(issuer: IssuerEntry, cluster: string | undefined): IssuerEntry {
   return {
     ...issuer,
     rules: issuer.rules?.filter((rule) => (rule.cluster ?? DEFAULT_CLUSTER) === cluster),
   };
+}
+
+/** Those that a browser can sign in with, each with only its rules for this cluster. */
+export function browserIssuers({ issuers }: Listing, cluster: string): readonly IssuerEntry[] {
+  return issuers
+    .map((issuer) => issuerFor(issuer, cluster))
+    .filter(({ browser, rules }) => browser && rules?.length);
 }
 
 function changedPart(listing: Listing, change: ListingChange): Checked<Partial<Listing>> {
@@ -64,6 +72,13 @@ function changedPart(listing: Listing, change: ListingChange): Checked<Partial<L
       const problem = checkIssuer(listing, change.issuer);
       if (problem !== undefined) return err(directoryErrors.ENTRY_INVALID(problem));
       return ok({ issuers: withEntry(listing.issuers, change.issuer) });
+    }
+    case "RESEAL_ISSUER": {
+      const resealed = (issuer: IssuerEntry): IssuerEntry =>
+        issuer.clientSecret?.sealed === change.replaces
+          ? { ...issuer, clientSecret: { ...issuer.clientSecret, sealed: change.sealed } }
+          : issuer;
+      return ok({ issuers: listing.issuers.map(resealed) });
     }
     case "REMOVE_ISSUER": {
       const issuers = listing.issuers.filter(({ name }) => name !== change.name);
@@ -118,13 +133,15 @@ function withEntry<T extends { readonly name: string }>(
   return at === -1 ? [...entries, entry] : entries.with(at, entry);
 }
 
-function checkIssuer(listing: Listing, entry: rimrock.Issuer): string | undefined {
-  const { name, issuer, audience, jwks_uri = issuer, rules = [] } = entry;
+function checkIssuer(listing: Listing, entry: IssuerEntry): string | undefined {
+  const { name, issuer, audience, jwks_uri = issuer, rules = [], scopes = [] } = entry;
   if (!CLUSTER_NAME.test(name)) return NAME_RULE;
   if (!isSafeUrl(issuer) || !isSafeUrl(jwks_uri))
     return "The issuer URL and the URL of its signing keys must use HTTPS.";
   if (audience === "")
     return "Specify an audience. Without one, tokens issued for other applications would be accepted.";
+  if (!scopes.every((scope) => /^[!#-[\]-~]{1,200}$/.test(scope)))
+    return "A scope must be one word without quotes. Repeat --scope to request several.";
   const twin = listing.issuers.find(
     (other) => other.name !== name && other.issuer === issuer && other.audience === audience,
   );

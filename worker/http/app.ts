@@ -57,6 +57,7 @@ import { frontDoorRoutes } from "./routes/front-door.ts";
 import { helpRoute, openApiRoute } from "./routes/help.ts";
 import { historyRoutes } from "./routes/history.ts";
 import { hookRoutes } from "./routes/hooks.ts";
+import { issuerRoutes } from "./routes/issuers.ts";
 import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute } from "./routes/master-api.ts";
@@ -160,6 +161,7 @@ function handlersOf({ hookNetwork = NO_NETWORK, assets, probeObjects }: AppOptio
     ...eventRoutes,
     ...historyRoutes,
     ...hookRoutes(hookNetwork),
+    ...issuerRoutes,
     ...listRoutes,
     ...metricsRoutes,
     ...secretRoutes,

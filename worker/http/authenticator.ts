@@ -4,15 +4,18 @@
  */
 
 import { admissionErrors } from "../api/access-errors.ts";
-import { type Identity, passwordId } from "../api/identity.ts";
+import { hasExpired, type Identity, passwordId } from "../api/identity.ts";
 import { refusedCall } from "../api/master-errors.ts";
 import type { Checked } from "../api/request.ts";
-import { IssuerVerifier } from "../auth/issuers.ts";
+import { sessionErrors } from "../api/session-errors.ts";
+import { openEnvelope } from "../auth/envelopes.ts";
+import { IssuerVerifier, identityOf } from "../auth/issuers.ts";
 import type { Keys } from "../auth/keys.ts";
 import { isPassword } from "../auth/passwords.ts";
+import { digestsOf, isSealed } from "../auth/sign-on.ts";
 import { peekClaims, TOKEN_ISSUER, verifyToken } from "../auth/tokens.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
-import { issuerFor } from "../directory/listing.ts";
+import { browserIssuers, issuerFor } from "../directory/listing.ts";
 import type { ClusterEntry, MasterPort } from "../ports/ports.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok } from "../std/result.ts";
@@ -79,6 +82,8 @@ export class Authenticator {
 
   async #check(attempt: Attempt, digest: string): Promise<Checked<Identity>> {
     const { shown, cluster } = attempt;
+    if (cluster && shown.principal === undefined && isSealed(shown.secret.reveal()))
+      return this.#checkSignOn(shown, cluster);
     const claims = peekClaims(shown.secret);
     if (claims?.iss === TOKEN_ISSUER) return verifyToken(this.#keys, shown.secret, cluster?.id);
     const issuer =
@@ -93,6 +98,27 @@ export class Authenticator {
       issuerFor(issuer, cluster?.name),
       this.#directory.version,
     );
+  }
+
+  async #checkSignOn({ secret }: Shown, { id, name }: ClusterEntry): Promise<Checked<Identity>> {
+    const signOn = await openEnvelope(
+      this.#keys,
+      { scope: id, purpose: "signOn" },
+      secret.reveal(),
+    );
+    if (signOn === undefined) return wrong();
+    // Another edge may have applied rules that this one has not seen yet.
+    if (this.#directory.version < signOn.version) await this.#directory.fresh();
+    const issuer = await this.#directory.find((listing) =>
+      browserIssuers(listing, name).find((each) => each.name === signOn.issuer),
+    );
+    const { version } = this.#directory;
+    const identity = identityOf(signOn.grant, { ...signOn, version });
+    const isCurrent =
+      issuer !== undefined &&
+      (await digestsOf(issuer)).rules === signOn.rules &&
+      !hasExpired(identity.proof, Date.now());
+    return isCurrent ? ok(identity) : err(sessionErrors.SESSION_STALE());
   }
 
   /** Hashes at the edge, where it holds up no other caller of the cluster. */

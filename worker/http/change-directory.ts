@@ -55,9 +55,14 @@ function factsAbout(listing: Listing, cluster: string): ReadonlyMap<string, Fact
   const hosts = clusterNamed(listing, cluster)?.hosts;
   if (hosts) facts.set(`cluster ${cluster}`, { field: "hosts", text: hosts.join(", ") || "none" });
   for (const entry of listing.issuers) {
-    const { name, ...trust } = issuerFor(entry, cluster);
-    if (trust.rules?.length)
-      facts.set(`issuer ${name}`, { field: "trust", text: JSON.stringify(trust), issuer: name });
+    const { name, clientSecret, ...trust } = issuerFor(entry, cluster);
+    if (!trust.rules?.length) continue;
+    facts.set(`issuer ${name}`, { field: "trust", text: JSON.stringify(trust), issuer: name });
+    // A fact of its own, so that a new secret closes no streams and disables no webhooks.
+    if (clientSecret) {
+      const text = new Date(clientSecret.setMs).toISOString();
+      facts.set(`client secret of issuer ${name}`, { field: "stored", text });
+    }
   }
   return facts;
 }

@@ -3,7 +3,7 @@ import { parse, serialize } from "hono/utils/cookie";
 import { type Envelopes, LIFETIME_SECONDS, openEnvelope, sealEnvelope } from "../auth/envelopes.ts";
 import type { Keys } from "../auth/keys.ts";
 
-type Purpose = "session" | "flow";
+type Purpose = "session" | "signOn" | "flow";
 
 const PREFIX = "__Host-rimrock";
 
@@ -22,9 +22,14 @@ export class Cookies {
     this.#request = request;
   }
 
-  async read<P extends Purpose>(purpose: P): Promise<Envelopes[P] | undefined> {
+  /** The sealed value, which may be of any age or origin. */
+  text(purpose: Purpose): string | undefined {
     const name = this.#nameOf(purpose);
-    const text = parse(this.#request.headers.get("Cookie") ?? "", name)[name];
+    return parse(this.#request.headers.get("Cookie") ?? "", name)[name];
+  }
+
+  async read<P extends Purpose>(purpose: P): Promise<Envelopes[P] | undefined> {
+    const text = this.text(purpose);
     return text ? await openEnvelope(this.#keys, { scope: this.#scope, purpose }, text) : undefined;
   }
 
@@ -46,6 +51,8 @@ export class Cookies {
 
   #nameOf(purpose: Purpose): string {
     const [, port = ""] = /^\w+:\/\/[^/]*:(\d+)\//.exec(this.#request.url) ?? [];
-    return `${PREFIX}-${purpose}-${this.#scope.replace(/\W/g, "-")}-${port}`;
+    // Both kinds of session share a cookie, so that each replaces the other.
+    const kind = purpose === "flow" ? purpose : "session";
+    return `${PREFIX}-${kind}-${this.#scope.replace(/\W/g, "-")}-${port}`;
   }
 }

@@ -18,7 +18,7 @@ import type { Cluster, ClusterEntry, Deployment } from "../ports/ports.ts";
 import { DEFAULT_CLUSTER } from "../protocol/deployment.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok } from "../std/result.ts";
-import type { Secret } from "../std/secret.ts";
+import { Secret } from "../std/secret.ts";
 import { Authenticator, type Verified } from "./authenticator.ts";
 import type { EdgeAnswer, EdgeContext, Route } from "./context.ts";
 import { Cookies, hasOurCookie } from "./cookies.ts";
@@ -116,9 +116,12 @@ export class Entrance {
     // Or JSONP would be a script that the UI's content policy allows.
     if (/script|worker/.test(context.req.header("Sec-Fetch-Dest") ?? "")) return undefined;
     const entry = await this.#findCluster(context);
-    const credential =
-      entry && (await new Cookies(this.#keys, entry.id, context.req.raw).read("session"));
-    return credential && shownBy(credential);
+    if (entry === undefined) return undefined;
+    const cookies = new Cookies(this.#keys, entry.id, context.req.raw);
+    const credential = await cookies.read("session");
+    if (credential) return shownBy(credential);
+    const sealed = (await cookies.read("signOn")) && cookies.text("signOn");
+    return sealed ? { secret: new Secret(sealed), isAmbient: true } : undefined;
   }
 
   /** The path's prefix wins over the host name. */

@@ -5,6 +5,7 @@
 import type { RelayedCallType } from "../api/agent-calls.ts";
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { PasswordHash, Proof } from "../api/identity.ts";
+import type { IssuerEntry } from "../api/issuer-entry.ts";
 import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
 import type { Checked } from "../api/request.ts";
@@ -299,7 +300,7 @@ export interface Listing {
   /** Rises with every change. */
   readonly version: number;
   readonly clusters: readonly ClusterEntry[];
-  readonly issuers: readonly rimrock.Issuer[];
+  readonly issuers: readonly IssuerEntry[];
   /** Deleted clusters whose objects may still hold data. */
   readonly deleting?: readonly ClusterEntry[] | undefined;
 }
@@ -319,7 +320,9 @@ export type ListingChange =
   /** The beginning and the end of a deletion. Both may be repeated. */
   | { readonly type: "DELETE_CLUSTER" | "FORGET_CLUSTER"; readonly id: string }
   | { readonly type: "SET_HOSTS"; readonly name: string; readonly hosts: readonly string[] }
-  | { readonly type: "SET_ISSUER"; readonly issuer: rimrock.Issuer }
+  | { readonly type: "SET_ISSUER"; readonly issuer: IssuerEntry }
+  /** Does nothing if the client secret was replaced meanwhile. */
+  | { readonly type: "RESEAL_ISSUER"; readonly sealed: string; readonly replaces: string }
   | { readonly type: "REMOVE_ISSUER"; readonly name: string };
 
 export interface DirectoryPort extends LivesPort {

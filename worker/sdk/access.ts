@@ -95,7 +95,10 @@ export class Issuers extends RouteGroup {
     return this.routes.call("GET /issuers", options);
   }
 
-  /** Adds an issuer, or replaces the issuer with the same name. */
+  /**
+   * Adds an issuer, or replaces the issuer with the same name. Without `client_secret`, the stored
+   * secret is kept if URL and audience stay the same. An empty `client_secret` removes it.
+   */
   set(issuer: rimrock.Issuer, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /issuers", options, issuer);
   }
@@ -126,7 +129,25 @@ export class Sessions extends RouteGroup {
     return this.routes.call("POST /session", options);
   }
 
-  /** Clears the session cookie. */
+  /**
+   * Refreshes the single sign-on session in the cookie, after a request got 401. Providers may
+   * accept a refresh token only once, so hold the Web Lock "rimrock-session" while you call it.
+   */
+  refresh(options: CallOptions = {}): Promise<{ readonly active: boolean }> {
+    return this.routes.call("POST /session/refresh", options);
+  }
+
+  /**
+   * Returns the token that replaces this client's single sign-on token, and the seconds until the
+   * next call is due. `rimrock login --issuer` gets the first one with a code from the browser.
+   */
+  token(
+    options: CallOptions = {},
+  ): Promise<{ readonly token: string; readonly refresh_in: number }> {
+    return this.routes.call("POST /session/token", options);
+  }
+
+  /** Clears the session cookie, and revokes the refresh token of a single sign-on session. */
   signOut(options: CallOptions = {}): Promise<void> {
     return this.routes.call("DELETE /session", options);
   }

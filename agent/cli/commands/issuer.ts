@@ -3,16 +3,25 @@
 import { DEFAULT_CLUSTER } from "../../../worker/protocol/deployment.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
-import { jsonMistake, parseJsonFile, readTextFile } from "../../options/text-files.ts";
+import { decodeText, jsonMistake, parseJsonFile, readTextFile } from "../../options/text-files.ts";
 import { printDone } from "../toolkit/change.ts";
-import { defineCommand, fail, failUsage, oneOperand, orFail } from "../toolkit/command.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  oneOperand,
+  orFail,
+} from "../toolkit/command.ts";
+import { readHidden } from "../toolkit/hidden-input.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { counted, printJson } from "../toolkit/print.ts";
+import { counted, printJson, warn } from "../toolkit/print.ts";
 import { pairs } from "../toolkit/run-command.ts";
 import { roleFlag } from "./token.ts";
 
-const RULE_FIELDS = ["claims", "kind", "principal", "roles", "cluster"];
+const RULE_FIELDS = ["claims", "kind", "principal", "roles", "cluster", "allow_unverified_email"];
+const CLIENT_SECRET_BYTES = 2_048;
 
 const set = defineCommand({
   name: "issuer set",
@@ -23,7 +32,11 @@ JSON file like the one below; the first rule whose claims all match applies.
 
   [{"claims": {"email": "*@example.com"}, "kind": "viewer", "principal": "{email}"}]
 
-A rule can also set "roles" and "cluster" (default: the current cluster).`,
+A rule can also set "roles", "cluster" (default: the current cluster) and
+"allow_unverified_email". A claim's name can be a path, such as realm_access.roles.
+
+The stored client secret is kept while --issuer and --audience stay the same. To replace only the
+secret, pass only NAME and --client-secret-file.`,
   flags: {
     issuer: {
       kind: "text",
@@ -34,6 +47,17 @@ A rule can also set "roles" and "cluster" (default: the current cluster).`,
     browser: {
       kind: "switch",
       help: "show it on the web UI's sign-in page; --audience is the client ID",
+    },
+    "client-secret-file": {
+      kind: "text",
+      placeholder: "FILE",
+      help: "file with the client secret; - reads a prompt or standard input",
+    },
+    "no-client-secret": { kind: "switch", help: "remove the stored client secret" },
+    scope: {
+      kind: "texts",
+      placeholder: "SCOPE",
+      help: "additional scope to request at sign-in, such as offline_access",
     },
     "jwks-uri": {
       kind: "text",
@@ -57,34 +81,64 @@ A rule can also set "roles" and "cluster" (default: the current cluster).`,
       help: "name to give the caller; {CLAIM} inserts the value of a claim",
     },
     ...roleFlag,
+    "allow-unverified-email": {
+      kind: "switch",
+      help: "accept an email claim without email_verified=true",
+    },
     rules: { kind: "text", placeholder: "FILE", help: "file with a JSON array of rules" },
   },
   operands: { kind: "words", placeholder: "NAME" },
   examples: [
     "rimrock issuer set ci --issuer https://ci.example.com --audience rimrock --claim repository=acme/site --kind framework --principal ci",
     "rimrock issuer set staff --issuer https://id.example.com --audience rimrock --rules rules.json",
+    "rimrock issuer set staff --client-secret-file -",
   ],
   run: async (values, context) => {
-    const { issuer, audience, claim, kind, principal, role: roles, rules: file } = values;
+    const { issuer, audience, claim, kind, principal, role: roles, rules: file, browser } = values;
+    const { "client-secret-file": secretFile, "no-client-secret": dropsSecret, scope } = values;
+    const { "allow-unverified-email": allowsUnverified, "jwks-uri": jwks_uri } = values;
     const name = oneOperand(context, "specify one name for the issuer, such as github");
+    if (dropsSecret && secretFile !== undefined)
+      failUsage("use either --client-secret-file or --no-client-secret, not both");
+    const readSecret = async (): Promise<string | undefined> => {
+      if (dropsSecret) return "";
+      return secretFile === undefined ? undefined : await readClientSecret(context, secretFile);
+    };
+    const hasRuleFlags =
+      kind || principal || claim.length > 0 || roles.length > 0 || allowsUnverified;
+    const hasSettings = issuer || audience || file || browser || jwks_uri || scope.length > 0;
+    if (!hasSettings && !hasRuleFlags && (dropsSecret || secretFile !== undefined))
+      return await setOnlySecret(context, name, readSecret);
     if (!issuer || !audience) failUsage("--issuer URL and --audience TEXT are required");
-    const hasRuleFlags = kind || principal || claim.length > 0 || roles.length > 0;
     if (file && hasRuleFlags)
       failUsage(
-        "use either --rules or the single-rule flags (--claim, --kind, --principal, --role), not both",
+        "use either --rules or the single-rule flags (--claim, --kind, --principal, --role, " +
+          "--allow-unverified-email), not both",
       );
-    const given = file ? readRules(file) : [ruleOf(claim, { kind, principal, roles })];
+    const allow_unverified_email = allowsUnverified || undefined;
+    const given = file
+      ? readRules(file)
+      : [{ ...ruleOf(claim, { kind, principal, roles }), allow_unverified_email }];
     const { cluster } = await context.operator.whoami();
     const rules = given.map((rule) => ({ ...rule, cluster: rule.cluster ?? cluster }));
+    const scopes = scope.length > 0 ? scope : undefined;
     const message = {
       name,
       issuer,
       audience,
-      jwks_uri: values["jwks-uri"],
+      jwks_uri,
       rules,
-      browser: values.browser || undefined,
+      browser: browser || undefined,
+      scopes,
     };
-    await context.operator.issuers.set(message);
+    const before = await issuerNamed(context, name);
+    const after = await store(context, { ...message, client_secret: await readSecret() });
+    if (before?.has_client_secret && !after?.has_client_secret && !dropsSecret)
+      warn(
+        context,
+        "the client secret was removed, because --issuer or --audience changed; to store one, " +
+          `run: rimrock issuer set ${name} --client-secret-file -`,
+      );
     return printDone(
       context,
       `issuer ${name} is now trusted, with ${counted(rules.length, "rule")}`,
@@ -92,6 +146,52 @@ A rule can also set "roles" and "cluster" (default: the current cluster).`,
     );
   },
 });
+
+async function setOnlySecret(
+  context: CommandContext,
+  name: string,
+  readSecret: () => Promise<string | undefined>,
+): Promise<number> {
+  const stored =
+    (await issuerNamed(context, name)) ??
+    fail(`there is no issuer ${name}; to add it, also specify --issuer, --audience and a rule`);
+  const client_secret = await readSecret();
+  await store(context, { ...stored, client_secret });
+  const done = `${client_secret ? "stored" : "removed"} the client secret of issuer ${name}`;
+  return printDone(context, done, { name, has_client_secret: Boolean(client_secret) });
+}
+
+/** Returns what was stored. An earlier release drops the fields that it does not know. */
+async function store(
+  context: CommandContext,
+  issuer: rimrock.Issuer,
+): Promise<rimrock.Issuer | undefined> {
+  await context.operator.issuers.set(issuer);
+  const stored = await issuerNamed(context, issuer.name);
+  if ((issuer.client_secret && !stored?.has_client_secret) || (issuer.scopes && !stored?.scopes))
+    fail(
+      `issuer ${issuer.name} was saved without its client secret and scopes, because the ` +
+        "cluster runs an earlier release; upgrade it, and run this command again",
+    );
+  return stored;
+}
+
+async function issuerNamed(
+  { operator }: CommandContext,
+  name: string,
+): Promise<rimrock.Issuer | undefined> {
+  return (await operator.issuers.list()).issuers?.find((issuer) => issuer.name === name);
+}
+
+/** No message quotes `file`, which may be the secret typed in the wrong place. */
+async function readClientSecret(context: CommandContext, file: string): Promise<string> {
+  const asked = { prompt: "Client secret: ", bytesMax: CLIENT_SECRET_BYTES };
+  const text =
+    file === "-"
+      ? decodeText(await readHidden(context, asked))
+      : orFail(readTextFile(file), (why) => fail(`the file of --client-secret-file: ${why}`));
+  return text.trim() || fail("the client secret is empty; to remove it, use --no-client-secret");
+}
 
 function ruleOf(
   texts: readonly string[],
@@ -148,6 +248,8 @@ const list = defineList({
           Object.entries(claims)
             .map((pair) => pair.join("="))
             .join(" "),
+        BROWSER: ({ browser, has_client_secret }) =>
+          browser ? `yes${has_client_secret ? ", with secret" : ""}` : "no",
       },
       empty: "there are no trusted OIDC issuers; see: rimrock issuer set --help",
     });

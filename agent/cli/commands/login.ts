@@ -26,6 +26,7 @@ import {
   readContexts,
   saveContext,
   writeContexts,
+  writeSession,
 } from "../toolkit/contexts.ts";
 import { readHidden } from "../toolkit/hidden-input.ts";
 import { warnIfIsolationUnset } from "../toolkit/isolation.ts";
@@ -33,6 +34,7 @@ import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { DEFAULT_MASTER } from "../toolkit/parse.ts";
 import { printable, printPage, timeOf, warn } from "../toolkit/print.ts";
+import { signOff, signOnInBrowser } from "../toolkit/sign-on.ts";
 import { connect, givenHeaders, givenLogin } from "../toolkit/target.ts";
 
 /** Servers refuse longer headers. */
@@ -49,6 +51,9 @@ headers and --ca are saved too.
 Leave the token empty if the cluster has authentication disabled, or if the headers authenticate
 you. --context sets the name of the new context.
 
+With --issuer, you sign in at an identity provider in a browser on this machine. Commands then
+renew the login as needed, for up to 12 hours.
+
 With --root-secret, this command signs an administrator's token from the deployment's root secret
 (RIMROCK_SECRET). The secret is neither sent nor saved.`,
   flags: {
@@ -56,6 +61,11 @@ With --root-secret, this command signs an administrator's token from the deploym
       kind: "text",
       placeholder: "NAME",
       help: "log in with this user name and a password instead of a token",
+    },
+    issuer: {
+      kind: "text",
+      placeholder: "NAME",
+      help: "sign in with this OIDC identity provider, in a browser",
     },
     "root-secret": {
       kind: "switch",
@@ -70,20 +80,35 @@ With --root-secret, this command signs an administrator's token from the deploym
   operands: { kind: "words", placeholder: "URL" },
   examples: [
     "rimrock login https://rimrock.example.com",
+    "rimrock login https://rimrock.example.com --issuer staff",
     "rimrock login https://rimrock.example.com --cluster blue --context blue",
     "rimrock login https://rimrock.example.com --root-secret",
     "rimrock login http://127.0.0.1:5050 --token-file .rimrock/admin-token",
   ],
   isLocal: true,
-  run: async ({ principal, "root-secret": asksRoot, "root-secret-file": rootFile }, context) => {
+  run: async (values, context) => {
+    const { principal, issuer, "root-secret": asksRoot, "root-secret-file": rootFile } = values;
     const { globals, environment } = context;
     const url = loginUrl(context);
     const headers = givenHeaders(context);
     const isRoot = asksRoot || rootFile !== undefined;
     if (isRoot && (principal !== undefined || globals.tokenFile))
       failUsage("use only one of --root-secret, --principal and --token-file");
-    const given = await (isRoot ? signLogin(context, rootFile) : askLogin(context, principal));
-    const target = { url, ...given, headers, ca: globals.ca && resolve(globals.ca) };
+    if (issuer !== undefined && (isRoot || principal !== undefined || globals.tokenFile))
+      failUsage("use only one of --issuer, --root-secret, --principal and --token-file");
+    const ca = globals.ca && resolve(globals.ca);
+    const session =
+      issuer &&
+      (await signOnInBrowser(context, {
+        url,
+        headers,
+        issuer,
+        transport: context.openTransport(ca),
+      }));
+    const given = session
+      ? { token: session }
+      : await (isRoot ? signLogin(context, rootFile) : askLogin(context, principal));
+    const target = { url, ...given, headers, ca };
     const { operator } = connect(target, context.openTransport);
     const caller = await operator.whoami().catch((error: unknown) => {
       if (!isRoot || !SchedulerError.is(error, "UNAUTHENTICATED")) throw error;
@@ -102,7 +127,10 @@ With --root-secret, this command signs an administrator's token from the deploym
       );
     }
     const wanted = globals.context ?? environment.RIMROCK_CONTEXT;
-    const { name, path } = saveContext(environment, { name: wanted, ...target });
+    const renewed = session
+      ? { token: undefined, issuer, tokenFile: writeSession(environment, session) }
+      : {};
+    const { name, path } = saveContext(environment, { name: wanted, ...target, ...renewed });
     const overriding = ["RIMROCK_MASTER", "RIMROCK_CONTEXT"].find(
       (variable) => ![url, name].includes(environment[variable] || name),
     );
@@ -175,13 +203,20 @@ const logout = defineCommand({
   name: "logout",
   summary: "Remove a saved context and its credentials",
   description: `CONTEXT defaults to the current context. The token itself stays valid; to invalidate it, use
-"rimrock token revoke".`,
+"rimrock token revoke". After "login --issuer", the provider is asked to revoke the session.`,
   operands: { kind: "words", placeholder: "[CONTEXT]" },
   examples: ["rimrock logout", "rimrock logout blue"],
   isLocal: true,
   run: async (_values, context) => {
     const stored = orFail(readContexts(context.environment));
-    const { name } = contextNamed(stored, nameToForget(context, stored));
+    const { name, issuer, tokenFile, ...place } = contextNamed(
+      stored,
+      nameToForget(context, stored),
+    );
+    if (issuer && tokenFile)
+      await signOff(context.openTransport(place.ca), place, tokenFile).catch(({ message }: Error) =>
+        warn(context, `the session was not revoked at ${issuer}: ${message}`),
+      );
     // No other context takes its place: the next command would reach a cluster by surprise.
     const current = stored.current === name ? undefined : stored.current;
     const contexts = stored.contexts.filter((other) => other.name !== name);

@@ -157,16 +157,24 @@ const reseal = defineCommand({
   name: "secret reseal",
   summary: "Re-encrypt all secrets with the newest root secret",
   description: `Run this after you rotate the root secret, the key from which the cluster derives its encryption
-keys, and before you retire the old one. Exits with 1 if a secret cannot be decrypted.`,
+keys, and before you retire the old one. Exits with 1 if a secret cannot be decrypted. In the
+default cluster, it also re-encrypts the client secrets of OIDC issuers.`,
   examples: ["rimrock secret reseal"],
   run: async (_values, context) => {
-    const { resealed, unopened = [] } = await context.operator.secrets.reseal();
-    printDone(context, `re-encrypted ${counted(resealed, "secret")}`, { resealed, unopened });
-    return unopened.length === 0
+    const { resealed, unopened = [], unopened_issuers } = await context.operator.secrets.reseal();
+    const result = { resealed, unopened, unopened_issuers };
+    printDone(context, `re-encrypted ${counted(resealed, "secret")}`, result);
+    const remedies = [
+      ...(unopened.length > 0 ? [`"rimrock secret set": ${unopened.join(", ")}`] : []),
+      ...(unopened_issuers ?? []).map(
+        (name) => `"rimrock issuer set ${name} --client-secret-file FILE"`,
+      ),
+    ];
+    return remedies.length === 0
       ? 0
       : fail(
           `these secrets cannot be decrypted, because the root secret (master key) ` +
-            `that encrypted them is no longer valid; store them again with "rimrock secret set": ${unopened.join(", ")}`,
+            `that encrypted them is no longer valid; store them again with ${remedies.join("; ")}`,
         );
   },
 });

@@ -1,5 +1,7 @@
 /** Stored logins: `rimrock/contexts.json` in the user's config folder, with mode 0600. */
-import { existsSync } from "node:fs";
+
+import { randomUUID } from "node:crypto";
+import { existsSync, rmSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf, makeDirectory } from "../../containerizer/host/files.ts";
@@ -7,11 +9,15 @@ import { readTextFile } from "../../options/text-files.ts";
 import { writeWholeFile } from "../../shell/whole-file.ts";
 import { type Environment, fail, orFail } from "./command.ts";
 
+const CONTEXTS_FILE = "contexts.json";
+
 /** As stored. It has `token`, or `tokenFile`, or `principal` and `secret`, or none of them. */
 export interface Login {
   readonly token?: string;
   /** An absolute path, read for every request. */
   readonly tokenFile?: string;
+  /** Set after single sign-on. `tokenFile` then belongs to the context, and commands renew it. */
+  readonly issuer?: string;
   readonly principal?: string;
   readonly secret?: string;
 }
@@ -44,13 +50,29 @@ export function readContexts(environment: Environment): Result<Contexts, string>
       );
 }
 
-/** Returns the file's path. Throws a sentence. */
+/** Returns the file's path, and deletes the sessions of contexts that are gone. Throws a sentence. */
 export function writeContexts(environment: Environment, contexts: Contexts): string {
-  const path =
+  const old = readContexts(environment);
+  const path = writePrivate(environment, CONTEXTS_FILE, `${JSON.stringify(contexts, null, 2)}\n`);
+  for (const { issuer, tokenFile } of old.ok ? old.value.contexts : []) {
+    const isKept = contexts.contexts.some((context) => context.tokenFile === tokenFile);
+    if (issuer && tokenFile && !isKept) rmSync(tokenFile, { force: true });
+  }
+  return path;
+}
+
+/** A file of its own, so that renewing it cannot undo a change of the contexts. Returns its path. */
+export function writeSession(environment: Environment, token: string): string {
+  return writePrivate(environment, `session-${randomUUID()}`, token);
+}
+
+function writePrivate(environment: Environment, name: string, text: string): string {
+  const contexts =
     contextsPath(environment) ?? fail("cannot save the login: set HOME or XDG_CONFIG_HOME");
+  const path = join(dirname(contexts), name);
   try {
     makeDirectory(dirname(path), 0o700);
-    writeWholeFile(path, `${JSON.stringify(contexts, null, 2)}\n`, `${path}.${process.pid}`);
+    writeWholeFile(path, text, `${path}.${process.pid}`);
     return path;
   } catch (error) {
     fail(`cannot write ${path} (${errnoOf(error)})`);
@@ -80,7 +102,7 @@ export function contextNamed({ contexts }: Contexts, name: string): StoredContex
 /** Source: XDG Base Directory Specification, which ignores a relative path. */
 function contextsPath({ XDG_CONFIG_HOME = "", HOME }: Environment): string | undefined {
   const folder = isAbsolute(XDG_CONFIG_HOME) ? XDG_CONFIG_HOME : HOME && join(HOME, ".config");
-  return folder ? join(folder, "rimrock", "contexts.json") : undefined;
+  return folder ? join(folder, "rimrock", CONTEXTS_FILE) : undefined;
 }
 
 function parseContexts(text: string): Contexts | undefined {

@@ -51,6 +51,9 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     "logs -p": PREVIOUS,
     "service logs --previous": PREVIOUS,
     "job logs --previous": PREVIOUS,
+    "issuer set --client-secret":
+      "Other users of this machine can read command lines, so use --client-secret-file FILE, or " +
+      "--client-secret-file - for a prompt.",
     "run --time": 'To limit the time of each attempt, use "rimrock run --limit TIME".',
     "run --schedule": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
     "run --cron": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',

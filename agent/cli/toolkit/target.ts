@@ -27,6 +27,7 @@ import {
   readContexts,
   type StoredContext,
 } from "./contexts.ts";
+import { withSignOn } from "./sign-on.ts";
 
 type Asked = Pick<CommandContext, "master" | "globals" | "environment">;
 
@@ -134,9 +135,12 @@ export function connect(
   target: Target,
   openTransport: CommandContext["openTransport"],
 ): Pick<CommandContext, "transport" | "operator"> {
-  const { url: master, headers, ca } = target;
+  const { url: master, headers, ca, issuer, tokenFile } = target;
   const credentials = credentialsOf(target);
-  const transport = withAccess(openTransport(ca), { master, headers, credentials });
+  const transport =
+    issuer && tokenFile
+      ? withSignOn(openTransport(ca), target, tokenFile)
+      : withAccess(openTransport(ca), { master, headers, credentials });
   return { transport, operator: new Operator({ master, transport }) };
 }
 

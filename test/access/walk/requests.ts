@@ -152,6 +152,8 @@ export function endpointRequests(lab: Lab): Requests {
     "/agent/:agent/upgrade": [get(), post({ sha256: "0".repeat(64) })],
     "/session": [post({})],
     "/session/code": [post({})],
+    "/session/refresh": [post({})],
+    "/session/token": [post({})],
     "/session/begin": [get()],
     "/session/callback": [get()],
     "/ui": [get()],

@@ -1,8 +1,8 @@
-/** The administrator's endpoints: clusters with their host names, and issuers. */
+/** The administrator's endpoints: clusters with their host names. */
 
 import { randomHex } from "../../auth/keys.ts";
 import { changeDirectory } from "../change-directory.ts";
-import { type Handlers, readName, reply, withBody } from "../handler.ts";
+import { type Handlers, reply, withBody } from "../handler.ts";
 import { deleteCluster } from "./delete-cluster.ts";
 
 export const directoryRoutes = {
@@ -23,11 +23,4 @@ export const directoryRoutes = {
     changeDirectory(context, { type: "SET_HOSTS", name, hosts }),
   ),
   "DELETE /clusters/:name": deleteCluster,
-  "GET /issuers": async (context) =>
-    reply(context, { issuers: (await context.var.directory.fresh()).issuers }),
-  "PUT /issuers": withBody((context, issuer) =>
-    changeDirectory(context, { type: "SET_ISSUER", issuer }),
-  ),
-  "DELETE /issuers/:name": (context) =>
-    changeDirectory(context, { type: "REMOVE_ISSUER", name: readName(context, "name") }),
 } satisfies Partial<Handlers>;

@@ -8,6 +8,7 @@ import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { secretErrors } from "../../api/secret-errors.ts";
 import { openSecret, sealSecret } from "../../auth/sealing.ts";
 import { linkError, unreadable } from "../../ports/link-api.ts";
+import { DEFAULT_CLUSTER } from "../../protocol/deployment.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/secrets.ts";
@@ -21,6 +22,7 @@ import {
   suffixOf,
   withBody,
 } from "../handler.ts";
+import { resealIssuers } from "./issuers.ts";
 import { changeRimrock, readRimrock, replyToRead } from "./master-api.ts";
 
 export const secretRoutes = {
@@ -85,7 +87,10 @@ async function reseal(
     });
     if ("code" in stored) return stored;
   }
-  return reply(context, { resealed: secrets.length, unopened });
+  // Issuers belong to no cluster, and the default one always exists.
+  const issuers = entry.id === DEFAULT_CLUSTER ? await resealIssuers(context) : undefined;
+  const resealed = secrets.length + (issuers?.resealed ?? 0);
+  return reply(context, { resealed, unopened, unopened_issuers: issuers?.unopened });
 }
 
 /** Room for the longest names of all secrets. */

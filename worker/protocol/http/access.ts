@@ -47,7 +47,7 @@ export interface AccessRoutes {
   "PUT /isolation": { body: rimrock.SetIsolation };
   /** List OpenID Connect issuers */
   "GET /issuers": { response: rimrock.Issuers };
-  /** Add or replace an OpenID Connect issuer */
+  /** Add or replace an OpenID Connect issuer; omit `client_secret` to keep it, or send "" */
   "PUT /issuers": { body: rimrock.Issuer };
   /** Remove an OpenID Connect issuer */
   "DELETE /issuers/:name": { response: undefined };
@@ -55,12 +55,26 @@ export interface AccessRoutes {
   "GET /session": { response: { readonly issuers: readonly string[] } };
   /** Sign in: exchange the `Authorization` or `Rimrock-Code` header for a session cookie */
   "POST /session": { response: undefined };
-  /** Sign out: clear the session cookie */
+  /** Sign out: clear the session cookie, and revoke the session's refresh token */
   "DELETE /session": { response: undefined };
   /** Create a short-lived code that signs a browser in with the caller's credentials */
   "POST /session/code": { response: { readonly code: string } };
+  /** Refresh the single sign-on session in the cookie, if any; never call it concurrently */
+  "POST /session/refresh": { response: { readonly active: boolean } };
+  /** Get or refresh the token of `rimrock login --issuer`; call again in `refresh_in` seconds */
+  "POST /session/token": { response: { readonly token: string; readonly refresh_in: number } };
   /** Redirect a browser to an issuer's sign-in page; `to` is the UI page to return to */
-  "GET /session/begin": { query: { readonly issuer: string; readonly to?: string }; status: 303 };
+  "GET /session/begin": {
+    query: {
+      readonly issuer: string;
+      readonly to?: string;
+      /** For `rimrock login`: the loopback port that receives the result, in place of the UI. */
+      readonly port?: number;
+      /** With `port`: the SHA-256 of the `Rimrock-Verifier` header, in base64url. */
+      readonly challenge?: string;
+    };
+    status: 303;
+  };
   /** Complete an OpenID Connect sign-in, and redirect the browser to the UI */
   "GET /session/callback": { status: 303 };
 }

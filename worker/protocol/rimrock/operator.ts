@@ -559,6 +559,7 @@ export interface SealedSecrets {
 export interface Resealed {
   readonly resealed: number;
   readonly unopened?: readonly string[];
+  readonly unopened_issuers?: readonly string[];
 }
 
 /** `rimrock.operator.NewHook` */
@@ -776,6 +777,9 @@ export interface Issuer {
   readonly jwks_uri?: string;
   readonly rules?: readonly IssuerRule[];
   readonly browser?: boolean;
+  readonly client_secret?: string;
+  readonly has_client_secret?: boolean;
+  readonly scopes?: readonly string[];
 }
 
 /** `rimrock.operator.Issuers` */
@@ -790,4 +794,5 @@ export interface IssuerRule {
   readonly kind: string;
   readonly principal: string;
   readonly roles?: readonly string[];
+  readonly allow_unverified_email?: boolean;
 }

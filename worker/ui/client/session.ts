@@ -7,7 +7,7 @@ import { get } from "./api.ts";
 import { PREFIX } from "./links.ts";
 import { link, restartLive } from "./live.ts";
 import { errorOf, unauthenticated } from "./read.ts";
-import { request } from "./request.ts";
+import { request, SESSION_ENDED, withSessionLock } from "./request.ts";
 import { Store } from "./store.ts";
 
 export type Session =
@@ -63,9 +63,10 @@ async function askWhoIsIn(): Promise<void> {
   } catch (error) {
     const { state } = session.get();
     if (state === "OUT") return;
-    if (SchedulerError.is(error, "UNAUTHENTICATED"))
-      session.set({ state: "OUT", why: state === "IN" ? "Your session has ended." : undefined });
-    else if (state === "UNKNOWN") session.set({ state: "IN" });
+    if (SchedulerError.is(error, "UNAUTHENTICATED")) {
+      const usual = state === "IN" ? "Your session has ended." : undefined;
+      session.set({ state: "OUT", why: error.cause === SESSION_ENDED ? error.message : usual });
+    } else if (state === "UNKNOWN") session.set({ state: "IN" });
   }
 }
 
@@ -74,7 +75,9 @@ export async function signIn(headers: Readonly<Record<string, string>>): Promise
     throw new Error(
       "Signing in requires HTTPS or localhost. Use an HTTPS address or an SSH tunnel.",
     );
-  await request(PREFIX + pathOf("POST /session", {}), { method: "POST", headers });
+  await withSessionLock(() =>
+    request(PREFIX + pathOf("POST /session", {}), { method: "POST", headers }),
+  );
   restartLive();
   await check();
   if (session.get().state === "OUT")
@@ -82,7 +85,9 @@ export async function signIn(headers: Readonly<Record<string, string>>): Promise
 }
 
 export async function signOut(): Promise<void> {
-  await request(PREFIX + pathOf("DELETE /session", {}), { method: "DELETE" });
+  await withSessionLock(() =>
+    request(PREFIX + pathOf("DELETE /session", {}), { method: "DELETE" }),
+  );
   restartLive();
   await check();
 }
