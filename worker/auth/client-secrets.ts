@@ -1,4 +1,4 @@
-/** The client secrets of issuers. One opens only for the provider and client that it was set for. */
+/** The client secrets of issuers. Each opens only for its own provider and client. */
 
 import type { IssuerEntry } from "../api/issuer-entry.ts";
 import { DEPLOYMENT, type Keys } from "./keys.ts";

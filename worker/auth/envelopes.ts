@@ -12,7 +12,7 @@ export interface Envelopes {
   /** In a browser it takes the place of `session`. `rimrock login` sends it as a bearer token. */
   signOn: SignOn;
   code: Credential;
-  /** Carries a session from the browser to `rimrock login`, which knows the challenge's verifier. */
+  /** Carries a session from the browser to `rimrock login`, which has the PKCE verifier. */
   handover: { readonly signOn: SignOn; readonly challenge: string };
   /** A sign-in that is under way at an issuer. `to` is the page to return to. */
   flow: Readonly<Record<"issuer" | "state" | "nonce" | "verifier" | "to", string>> & {

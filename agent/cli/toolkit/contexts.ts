@@ -50,7 +50,7 @@ export function readContexts(environment: Environment): Result<Contexts, string>
       );
 }
 
-/** Returns the file's path, and deletes the sessions of contexts that are gone. Throws a sentence. */
+/** Deletes the sessions of removed contexts. Returns the file's path. Throws a sentence. */
 export function writeContexts(environment: Environment, contexts: Contexts): string {
   const old = readContexts(environment);
   const path = writePrivate(environment, CONTEXTS_FILE, `${JSON.stringify(contexts, null, 2)}\n`);
@@ -61,7 +61,7 @@ export function writeContexts(environment: Environment, contexts: Contexts): str
   return path;
 }
 
-/** A file of its own, so that renewing it cannot undo a change of the contexts. Returns its path. */
+/** A separate file, so that renewing it cannot undo a change of contexts. Returns its path. */
 export function writeSession(environment: Environment, token: string): string {
   return writePrivate(environment, `session-${randomUUID()}`, token);
 }
