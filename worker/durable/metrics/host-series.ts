@@ -72,8 +72,7 @@ export const hostTable = new Map<string, Series>([
     "system/load_1min",
     gauge(
       "master_load1",
-      "Average number of requests that the master was processing or saving, over 1 minute. " +
-        "On Cloudflare it omits CPU time, and is near 1 under steady writes.",
+      "Requests being processed or saved, averaged over 1 minute. Omits CPU time on Cloudflare.",
     ),
   ),
   plain(
