@@ -24,7 +24,14 @@ export const mayImport = {
     "worker/api",
   ],
   "worker/config": ["worker/std", "worker/protocol", "worker/api", "worker/history", "worker/core"],
-  "worker/hooks": ["worker/protocol", "worker/api", "worker/runtime", "worker/auth", "worker/core"],
+  "worker/hooks": [
+    "worker/std",
+    "worker/protocol",
+    "worker/api",
+    "worker/runtime",
+    "worker/auth",
+    "worker/core",
+  ],
   "worker/ports": ["worker/std", "worker/protocol", "worker/api", "worker/core"],
   "worker/directory": [
     "worker/std",
