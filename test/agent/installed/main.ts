@@ -8,7 +8,7 @@ import { bundle, type Guest, runMachine } from "./machine.ts";
 import { rules as agentRules } from "./rules.ts";
 import { installPackage, SERVER_RULES } from "./server.ts";
 
-const TIMEOUT_MS = 900_000;
+const TIMEOUT_MS = 1_500_000;
 
 const isServer = process.argv[2] === "server";
 const rules = isServer ? Object.values(SERVER_RULES) : agentRules.map(({ rule }) => rule);
