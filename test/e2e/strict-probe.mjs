@@ -60,6 +60,10 @@ class Probe extends DurableObject {
   fetch(request) {
     this.setTimer();
     if (request.url.endsWith("/whole")) return new Response("whole");
+    if (request.url.endsWith("/flood")) {
+      const pull = (controller) => controller.enqueue(new Uint8Array(1 << 20));
+      return new Response(new ReadableStream({ pull }));
+    }
     const pull = (controller) =>
       scheduler.wait(20).then(() => controller.enqueue(new Uint8Array([46])));
     return new Response(new ReadableStream({ pull }));

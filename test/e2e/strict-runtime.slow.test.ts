@@ -127,16 +127,23 @@ test("an idle object is evicted despite its timer, but not while it streams", as
   await control({ evict: ["master"] });
   const stream = await fetch(`${url}/fetch/stream`);
   const instance = await probe("setTimer");
-  await control({ reset: true, evictAfterMs: 1 });
+  await control({ reset: true, evictAfterMs: 1_000 });
   const evictions = async () => (await control()).evictions.master;
   await expect.poll(evictions).toBe(1);
   await control({ evictAfterMs: 0 });
   expect(await probe("setTimer")).not.toBe(instance);
-  await control({ evictAfterMs: 1 });
+  await control({ evictAfterMs: 1_000 });
   await expect.poll(evictions).toBe(2);
   expect((await control({ cut: ["streams"] })).cuts.streams).toBe(1);
   await expect(stream.text()).rejects.toThrow("terminated");
   await expect.poll(evictions).toBe(3);
+});
+
+test("a stream that workerd abandons in a write does not prevent eviction", async () => {
+  await control({ evict: ["master"] });
+  await fetch(`${url}/fetch/flood`);
+  await control({ reset: true, cut: ["streams"], evictAfterMs: 1_000 });
+  await expect.poll(async () => (await control()).evictions.master).toBe(1);
 });
 
 test("an object's complete response keeps its length", async () => {

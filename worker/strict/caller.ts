@@ -6,6 +6,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { ObjectKind } from "../protocol/strict.ts";
 import { tick } from "./clock.ts";
+import type { IdleWatch } from "./eviction.ts";
 import { strict } from "./meter.ts";
 
 export interface Chain {
@@ -27,10 +28,11 @@ export class Caller {
   #subrequests = 0;
   /** When its writes so far count as durable, on the real clock. */
   durableAtMs = 0;
-  /** Set for objects: receives 1 when a timer is set, and -1 when it ends. */
-  onTimer: ((change: number) => void) | undefined;
+  /** Only an object has one. */
+  readonly idle: IdleWatch | undefined;
 
-  constructor(kind: ObjectKind | "edge", chain: Chain) {
+  constructor(kind: ObjectKind | "edge", chain: Chain, idle?: IdleWatch) {
+    this.idle = idle;
     this.#kind = kind;
     this.#chain = chain;
   }

@@ -6,6 +6,8 @@
 import { strict } from "./meter.ts";
 
 export const realNowMs: () => number = Date.now;
+export const realSetTimeout = setTimeout.bind(globalThis);
+export const realClearTimeout = clearTimeout.bind(globalThis);
 const realMonotonicMs = performance.now.bind(performance);
 const realWait = scheduler.wait.bind(scheduler);
 

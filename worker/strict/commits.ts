@@ -3,6 +3,7 @@
 import type { Caller } from "./caller.ts";
 import { realNowMs, waitUntil } from "./clock.ts";
 import { strict } from "./meter.ts";
+import { observe } from "./observe.ts";
 
 export function delayCommits(storage: DurableObjectStorage, caller: Caller): void {
   const wrote = (): void => {
@@ -25,17 +26,5 @@ export function delayCommits(storage: DurableObjectStorage, caller: Caller): voi
     const { durableAtMs } = caller;
     await sync();
     await waitUntil(durableAtMs);
-  };
-}
-
-function observe<Name extends string>(
-  target: Record<Name, (...args: never) => unknown>,
-  method: Name,
-  onCall: () => void,
-): void {
-  const original = target[method];
-  target[method] = (...args: never) => {
-    onCall();
-    return original.apply(target, args);
   };
 }

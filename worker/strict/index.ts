@@ -12,9 +12,9 @@ import { defined } from "../std/assert.ts";
 import { strictEnv } from "./bindings.ts";
 import { Caller, countedFetch, newChain, running } from "./caller.ts";
 import { freezeClock, tick } from "./clock.ts";
-import { trackStreams } from "./eviction.ts";
 import { emptyMeter, strict } from "./meter.ts";
 import { evictObjects, strictObject } from "./object.ts";
+import { trackStreams } from "./streams.ts";
 import { trackTimers } from "./timers.ts";
 
 freezeClock();

@@ -57,8 +57,7 @@ class StrictObject extends DurableObject<Env> {
     tick();
     const { kind, Class } = of;
     const id = ctx.id.toString();
-    const caller = new Caller(kind, arriving.get(id) ?? newChain("start"));
-    caller.onTimer = (change) => this.#idle.countTimer(change);
+    const caller = new Caller(kind, arriving.get(id) ?? newChain("start"), this.#idle);
     this.#kind = kind;
     this.#caller = caller;
     strict.meter.starts[kind]++;
@@ -80,7 +79,7 @@ class StrictObject extends DurableObject<Env> {
     // The wrapped class has the same method.
     const response = (await this.#receive(envelope, "fetch", [request])) as Response;
     await waitUntil(arrivalMs(this.#caller));
-    return this.#idle.follow(response);
+    return response;
   }
 
   override async alarm(...args: unknown[]): Promise<void> {

@@ -1,18 +1,15 @@
 /** Makes timers advance the frozen clock, and reports them to the object that set them. */
 
 import { running } from "./caller.ts";
-import { tick } from "./clock.ts";
-
-export const realSetTimeout = setTimeout.bind(globalThis);
-export const realClearTimeout = clearTimeout.bind(globalThis);
+import { realClearTimeout, realSetTimeout, tick } from "./clock.ts";
 
 /** Stands in for the runtime's timer ID, which is unique only within one object. */
 class Timer {
   readonly #id: ReturnType<typeof realSetTimeout>;
-  #onTimer = running.getStore()?.onTimer;
+  #idle = running.getStore()?.idle;
 
   constructor(run: () => void, delayMs: number | undefined) {
-    this.#onTimer?.(1);
+    this.#idle?.countTimer(1);
     this.#id = realSetTimeout(() => {
       tick();
       try {
@@ -29,8 +26,8 @@ class Timer {
   }
 
   #end(): void {
-    this.#onTimer?.(-1);
-    this.#onTimer = undefined;
+    this.#idle?.countTimer(-1);
+    this.#idle = undefined;
   }
 }
 
