@@ -16,6 +16,7 @@ import { buildFacts } from "./build.ts";
 import { runChecks } from "./check/run-checks.ts";
 import { volumeState } from "./core/operations.ts";
 import { type AgentState, newState } from "./core/state.ts";
+import { EndpointCopy } from "./endpoints/copy.ts";
 import { type Config, readCommandLine } from "./options/config.ts";
 import { helpText, variableOf } from "./options/table.ts";
 import { readTextFile } from "./options/text-files.ts";
@@ -134,7 +135,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   );
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
-  const transport = await connect(setup, state);
+  const { transport, endpoints } = await connect(setup, state);
   const tailBytes = (): number | undefined => runner.host.session.outputTailBytes;
   const logsSettled = (): Promise<void> => upkeep.logsSettled();
   const uploader = makeUploader(setup, { state, transport, tailBytes, logsSettled });
@@ -155,6 +156,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     clock,
     checkpoint,
     transport,
+    endpoints,
     usageFile: join(metaDirectory, "usage.json"),
     executorStreams: streams,
     executorApi: { endpoint, tokens },
@@ -218,21 +220,29 @@ function serveUpgrades(
   return upgrader;
 }
 
+interface Connection {
+  readonly transport: Transport;
+  /** Only for an agent that has a use for them. */
+  readonly endpoints: EndpointCopy | undefined;
+}
+
 /** The link and the DNS server share the machine's token. */
-async function connect(setup: Setup, state: AgentState): Promise<Transport> {
+async function connect(setup: Setup, state: AgentState): Promise<Connection> {
   const { config, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
-  if (config.dns !== undefined) {
+  const endpoints = config.dns && new EndpointCopy(log);
+  if (config.dns && endpoints) {
     const { serveDns } = await import("./dns/dns.ts");
-    orRefuse(await serveDns(config.dns, poster, log));
+    orRefuse(await serveDns(config.dns, { endpoints, poster, log }));
     log(`serving DNS for .mesos names at ${config.dns.ip}:${config.dns.port}`);
   }
-  return new SocketTransport({
+  const transport = new SocketTransport({
     mode: config.link,
     http: pollTransport(config.master, poster),
     dialer: createDialer({ ...config, outward: setup.outward }, poster),
     runtime: socketRuntime(log),
   });
+  return { transport, endpoints };
 }
 
 function orRefuse<T, E>(result: Result<T, E>, describe: (error: E) => string = String): T {

@@ -1,11 +1,11 @@
 /**
- * Finds a service's endpoints by its name in DNS. It asks the control plane only when it is asked
- * itself, and keeps the last answer for as long as it gets no newer one.
+ * Reads a service's endpoints by its name in DNS, for when the agent's copy lacks them. It asks the
+ * control plane only when it is asked itself, and keeps the last answer until it gets a newer one.
  */
 
-import type { ServiceEndpoints } from "../../worker/protocol/services/endpoints.ts";
 import { Recent } from "../../worker/std/recent.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { Service } from "../endpoints/copy.ts";
 
 const FRESH_MS = 1_000;
 /** How long a question waits for a newer answer before it gets the old one. */
@@ -15,7 +15,7 @@ const NAMES_KEPT = 5_000;
 const NEW_NAMES_PER_SECOND = 50;
 
 /** Undefined: there is no such service. The error is a clause. */
-export type Found = Result<ServiceEndpoints | undefined, string>;
+export type Found = Result<Service | undefined, string>;
 
 interface Options {
   /** Never throws. */

@@ -6,9 +6,9 @@ import {
   dnsLabelOf,
   dnsNameOf,
   type InstanceHost,
-  type ServiceEndpoints,
 } from "../../worker/protocol/services/endpoints.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
+import type { Service } from "../endpoints/copy.ts";
 import type { Found } from "./directory.ts";
 
 export const ZONE = "mesos";
@@ -66,7 +66,7 @@ async function hostsOf(
 }
 
 function targetsOf(
-  { id, ports, instances }: ServiceEndpoints,
+  { id, ports, instances }: Service,
   { portName, protocol }: { readonly portName: string | undefined; readonly protocol: string },
 ): Records | undefined {
   const isWanted = ports.map(

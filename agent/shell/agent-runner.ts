@@ -35,7 +35,7 @@ import {
 import { Launcher, type LauncherOptions } from "./launcher.ts";
 import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
-import type { Runtime, Transport } from "./ports.ts";
+import type { EndpointFollower, Runtime, Transport } from "./ports.ts";
 import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
 import { Sampler } from "./usage/sampler.ts";
@@ -49,6 +49,7 @@ interface AgentRunnerOptions extends LauncherOptions {
   /** Keeps the tasks' meters for the next process. */
   readonly usageFile: string;
   readonly transport: Transport;
+  readonly endpoints?: EndpointFollower;
   readonly executorStreams: ExecutorStreams;
   readonly log: Log;
   readonly answerCall: CallHandler;
@@ -114,6 +115,7 @@ export class AgentRunner {
       runtime,
       usage: this.#sampler,
       transport: options.transport,
+      endpoints: options.endpoints,
       commit: (batch) => this.#commit(batch),
       perform: (effect) => void this.#perform(effect),
       serveCall: ({ callId, call }) =>

@@ -18,12 +18,13 @@ import { registerRequest } from "../core/registration.ts";
 import { holdBack, lastStanding } from "../core/standing.ts";
 import type { AgentState } from "../core/state.ts";
 import { Session } from "./link/session.ts";
-import type { Runtime, Transport, UsageSource } from "./ports.ts";
+import type { EndpointFollower, Runtime, Transport, UsageSource } from "./ports.ts";
 
 export interface HostPorts {
   readonly runtime: Runtime;
   readonly transport: Transport;
   readonly usage?: UsageSource;
+  readonly endpoints?: EndpointFollower;
   /** Writes all of the batch's Changes or none. A batch may have no Changes. */
   commit(batch: Batch): Result<void, CommitError>;
   /** Results come back through `submit`. */
@@ -85,7 +86,7 @@ export class AgentHost {
       ports.transport,
       ports.runtime,
       (input) => this.submit(input),
-      ports.usage,
+      ports,
     );
   }
 

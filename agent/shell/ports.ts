@@ -28,6 +28,15 @@ export interface UsageSource {
   watch(durationMs: number): void;
 }
 
+/** What the session needs of the agent's copy of the services' endpoints. */
+export interface EndpointFollower {
+  /** Undefined: it wants no more changes. */
+  readonly version: string | undefined;
+  take(changes: link.EndpointChanges): void;
+  /** The control plane does not keep the copy up to date. */
+  drop(): void;
+}
+
 /** The request and the answer of each exchange; see worker/protocol/link/README.md. */
 export const exchanges = {
   register: ["rimrock.link.RegisterRequest", "rimrock.link.RegisterResponse"],

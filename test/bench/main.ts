@@ -17,6 +17,7 @@ import { auth } from "./auth.ts";
 import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
 import { costOfDeclines } from "./cost-declines.ts";
+import { costOfDns } from "./cost-dns.ts";
 import { declines } from "./decline.ts";
 import { unpackCommit } from "./earlier-commit.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
@@ -85,6 +86,7 @@ const benchmarks: readonly Benchmark[] = [
   paperOverhead,
   cost,
   costOfDeclines,
+  ...costOfDns,
   strictRestarts,
   historyEvents,
   historyOutbox,

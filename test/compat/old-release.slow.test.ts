@@ -18,6 +18,7 @@ import {
   startProcess,
   until,
 } from "../e2e/harness.ts";
+import { unusedPort } from "../support/unused-port.ts";
 
 afterEach(endEverything);
 
@@ -66,9 +67,10 @@ test("an agent of today registers with that release's control plane, runs tasks 
     },
   });
   try {
-    const agent = startAgent(url, newFolder());
+    const agent = startAgent(url, newFolder(), ["--dns", `127.0.0.1:${await unusedPort()}`]);
     expect(await exitOf(url, "--", "sh", "-c", "exit 3")).toBe(3);
     expect(await exitOf(url, "--timeout", "2", "--", "sleep", "1000")).toBe(124);
+    expect(agent.err.filter((line) => line.includes("DNS reads them instead"))).toHaveLength(1);
     agent.child.kill("SIGTERM");
     expect(await agent.ended).toBe(0);
   } finally {

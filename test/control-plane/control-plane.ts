@@ -47,7 +47,7 @@ export interface ControlPlaneOptions {
   readonly storeBounds?: StoreBounds | undefined;
   /** Carries a call between master and relay. Absent: it arrives at once. */
   readonly network?: <T>(call: () => Promise<T>) => Promise<T>;
-  /** Carries a call between master and built-in framework. Absent: `network` does. */
+  /** Carries a call to or from a built-in framework. Absent: `network` does. */
   readonly frameworkNetwork?: ControlPlaneOptions["network"];
   /** Replaces built-in frameworks. */
   readonly builtIns?: Partial<typeof builtIns>;
@@ -218,6 +218,12 @@ export class ControlPlane {
         },
         sockets: this.sockets(relayId).portsOf(instance),
         callMaster: (batch) => this.#send(instance, () => this.#stubs.master().relayBatch(batch)),
+        readEndpoints: (read) =>
+          this.#send(
+            instance,
+            () => this.#stubs.framework("services").readEndpoints(read),
+            this.#options.frameworkNetwork,
+          ),
         observe: this.#options.observeRelay?.(relayId, instance),
       };
       return { host: new RelayHost(ports, this.settings) };
@@ -236,6 +242,8 @@ export class ControlPlane {
         master: masterAccessOf(this.cluster),
         requestExchange: () =>
           this.#send(instance, () => this.#stubs.master().collect(name), frameworkNetwork),
+        reportEndpoints: (id) =>
+          this.#send(instance, () => this.#stubs.relay(id).endpointsChanged(id), frameworkNetwork),
         observe: observeFramework?.(name, instance),
       });
       const wipe = () => {

@@ -28,6 +28,7 @@ test("a registration is answered with the agent's id and its relay", async () =>
     relay_id: "relay-1",
     poll_hold_seconds: 25,
     accepts_usage: true,
+    pushes_endpoints: true,
   });
 });
 

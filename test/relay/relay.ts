@@ -231,6 +231,8 @@ function describe(effect: Exclude<RelayEffect, { type: "SET_TIMER" }>): string {
       return `input ${effect.requestId}: nothing`;
     case "REFUSE":
       return `${effect.requestId}: ${effect.code}`;
+    case "READ_ENDPOINTS":
+      return `endpoints: from ${effect.from}`;
     case "SEND_TO_MASTER":
       return `master: ${effect.messages.map(word).join(", ")}`;
     case "SEND_TO_CALLER": {

@@ -51,11 +51,17 @@ export function clusterLink(plane: MemoryPlane): ControlPlane {
 function registration(answer: ports.Applied): LinkAnswer<"register"> {
   if (answer.type !== "REPLIED" || answer.reply.type !== "REGISTERED") return failed(answer.type);
   const { agentId, relayId } = answer.reply;
-  return ok({ agent_id: { value: agentId }, relay_id: relayId, poll_hold_seconds: 25 });
+  return ok({
+    agent_id: { value: agentId },
+    relay_id: relayId,
+    poll_hold_seconds: 25,
+    pushes_endpoints: true,
+  });
 }
 
 function commands(answer: ports.PollAnswer): LinkAnswer<"poll"> {
-  return answer.type === "COMMANDS" ? ok({ commands: answer.commands }) : receipt(answer);
+  if (answer.type !== "COMMANDS") return receipt(answer);
+  return ok({ commands: answer.commands, endpoints: answer.endpoints });
 }
 
 function receipt(answer: ports.LinkAnswer): LinkAnswer<"report"> {

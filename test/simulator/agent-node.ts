@@ -5,6 +5,7 @@
 import { defaultExecutorTimes } from "../../agent/core/limits.ts";
 import { agentCapabilities } from "../../agent/core/registration.ts";
 import { type AgentState, newState } from "../../agent/core/state.ts";
+import { EndpointCopy } from "../../agent/endpoints/copy.ts";
 import { AgentHost, type Batch, type CommitError } from "../../agent/shell/host.ts";
 import { failed } from "../../agent/shell/link/session.ts";
 import type { Wire } from "../../agent/shell/link/socket.ts";
@@ -34,6 +35,8 @@ interface AgentOptions {
   readonly controlPlane: ControlPlane;
   /** Absent: poll. */
   readonly link?: LinkMode | undefined;
+  /** As with `--dns`. */
+  readonly followsEndpoints?: boolean | undefined;
 }
 
 interface Process {
@@ -47,6 +50,8 @@ export class AgentNode {
   readonly machine: Machine;
   crashes = 0;
   lostPowerMs = 0;
+  /** That of the latest process. */
+  endpoints: EndpointCopy | undefined;
   readonly #world: World;
   readonly #options: AgentOptions;
   #process: Process | undefined;
@@ -143,8 +148,11 @@ export class AgentNode {
     const state = newState(facts, this.machine.rows());
     const process = { state, effectsLeft: Number.POSITIVE_INFINITY };
     this.#process = process;
+    const runtime = this.#runtime(process);
+    if (this.#options.followsEndpoints) this.endpoints = new EndpointCopy(runtime.log);
     const host = new AgentHost(state, {
-      runtime: this.#runtime(process),
+      runtime,
+      endpoints: this.endpoints,
       transport: this.#transport(process),
       commit: (batch) => this.#commit(process, batch),
       perform: (effect) => {

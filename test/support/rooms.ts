@@ -134,12 +134,14 @@ export const mayImport = {
     "agent/outward",
     "agent/task-checks",
   ],
+  "agent/endpoints": ["worker/protocol", "agent/shell"],
   "agent/dns": [
     "worker/std",
     "worker/protocol",
     "worker/sdk", // only its paths
     "agent/containerizer",
     "agent/shell",
+    "agent/endpoints",
   ],
   "agent/options": [
     "worker/std",
@@ -188,6 +190,7 @@ export const mayImport = {
     "agent/outward",
     "agent/task-checks",
     "agent/shell",
+    "agent/endpoints",
     "agent/dns",
     "agent/options",
     "agent/api",

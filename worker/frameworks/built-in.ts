@@ -1,8 +1,10 @@
 /** A built-in framework: a pure core, and the HTTP views that its object serves. */
 
 import type { Identity } from "../api/identity.ts";
+import type { InstanceEntry, ServiceEntry } from "../protocol/link/endpoint-log.ts";
 import type { Traced } from "../protocol/trace.ts";
 import type { Operator } from "../sdk/operator.ts";
+import type { Change } from "../std/table.ts";
 import type { Core, Kinds } from "./core/contract.ts";
 
 export interface BuiltIn<K extends Kinds> {
@@ -11,6 +13,18 @@ export interface BuiltIn<K extends Kinds> {
   readonly core: Core<K>;
   /** The request's path is relative to the cluster, and keeps its percent escapes. */
   serve(request: Request, visit: Visit<K>): Response | Promise<Response>;
+  readonly endpoints?: EndpointSource<K["state"]>;
+}
+
+/** The addresses that the host publishes to agents, by the id of a service. */
+export interface EndpointSource<State> {
+  services(state: State): Iterable<string>;
+  /** The services whose entries may depend on the changed row. */
+  touchedBy(state: State, change: Change): Iterable<string>;
+  /** A cheap estimate of the length of all its entries. */
+  lengthOf(state: State, id: string): number;
+  service(state: State, id: string): ServiceEntry | undefined;
+  instances(state: State, id: string): ReadonlyMap<string, InstanceEntry>;
 }
 
 /** What a view may use while it answers one request. */

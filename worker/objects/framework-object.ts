@@ -65,6 +65,7 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
       alarm: this.#depth.alarm,
       abort: (reason) => ctx.abort(reason),
       master: masterAccessOf(clusterOf(stubs, { hasAddress: hasAddress(env) })),
+      reportEndpoints: (relayId) => stubs.relay(relayId).endpointsChanged(relayId),
       // A request that was admitted before its cluster was deleted may write after the wipe.
       requestExchange: () =>
         stubs

@@ -51,10 +51,12 @@ export const RELAY_METHODS = methodsOf<RelayRpc>()(
   "agentMetrics",
   "callerHungUp",
   "fromMaster",
+  "endpointsChanged",
 );
 
 export const FRAMEWORK_METHODS = methodsOf<Omit<FrameworkRpc, "wipe">>()(
   "exchange",
+  "readEndpoints",
   "stage",
   "checkStaged",
   "renewed",

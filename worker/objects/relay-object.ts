@@ -55,6 +55,7 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
       sockets: socketsOf(ctx, env),
       abort: (reason) => ctx.abort(reason),
       callMaster: (batch) => stubs.master().relayBatch(batch),
+      readEndpoints: (read) => stubs.framework("services").readEndpoints(read),
     };
     this.#host = new RelayHost(ports, settingsOf(env));
     ctx.blockConcurrencyWhile(async () => {

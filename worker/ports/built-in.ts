@@ -2,6 +2,8 @@
 
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { Author, Identity } from "../api/identity.ts";
+import type { RelayId } from "../protocol/ids.ts";
+import type { Step } from "../protocol/link/endpoint-log.ts";
 import type { Announcement } from "../protocol/records/events.ts";
 import type { AuditedCommand } from "../protocol/records/records.ts";
 import type { Traced } from "../protocol/trace.ts";
@@ -78,8 +80,25 @@ export interface FrameworkRecord {
   readonly continues?: true;
 }
 
+/** A relay's request for the endpoints that its agents follow. */
+export interface EndpointRead {
+  readonly relayId: RelayId;
+  readonly from: string;
+  /** An agent needs the whole table. */
+  readonly wantsAll: boolean;
+}
+
+export interface EndpointNews {
+  readonly version: string;
+  /** Undefined: the framework does not know the version `from`. */
+  readonly steps: readonly Step[] | undefined;
+  readonly all: readonly Step[] | undefined;
+}
+
 export interface FrameworkRpc {
   exchange(delivered: Delivered): Promise<Collected>;
+  /** Undefined: the framework has failed, or has no endpoints. */
+  readEndpoints(read: EndpointRead): Promise<EndpointNews | undefined>;
   /** Keeps a line's records for an import. Without a line, drops all that it keeps. */
   stage(line?: { readonly digest: string; readonly records: string }): Promise<void>;
   /** Whether the framework could start with the staged records. */
@@ -89,6 +108,6 @@ export interface FrameworkRpc {
   wipe(): Promise<void>;
 }
 
-export interface FrameworkPort extends Omit<FrameworkRpc, "exchange">, MeterPort {
+export interface FrameworkPort extends Omit<FrameworkRpc, "exchange" | "readEndpoints">, MeterPort {
   request(request: FrameworkRequest, body?: Uint8Array): Promise<Response>;
 }

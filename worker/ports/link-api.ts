@@ -69,6 +69,7 @@ export function relayAnswer(answer: RelayAnswer, { outputTailBytes }: SocketGran
     case "COMMANDS":
       return messageAnswer("rimrock.link.PollResponse", {
         commands: answer.commands,
+        endpoints: answer.endpoints,
         output_tail_bytes: outputTailBytes,
       });
     case "DONE":

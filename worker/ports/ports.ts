@@ -190,7 +190,11 @@ export interface MasterPort extends KeeperPort, MeterPort {
 }
 
 export type PollAnswer =
-  | { readonly type: "COMMANDS"; readonly commands: readonly link.Command[] }
+  | {
+      readonly type: "COMMANDS";
+      readonly commands: readonly link.Command[];
+      readonly endpoints?: link.EndpointChanges | undefined;
+    }
   | LinkRefusal;
 export type LinkAnswer = { readonly type: "DONE" } | LinkRefusal;
 export type LinkRefusal = { readonly type: "REFUSED" } & (

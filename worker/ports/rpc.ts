@@ -54,6 +54,8 @@ export interface MasterRpc
 export interface RelayRpc
   extends Omit<RelayPort, "call" | "openSocket" | "wipe" | keyof MeterPort> {
   fromMaster(call: MasterCall): Promise<void>;
+  /** From the services framework. False: no agent of this relay follows the endpoints. */
+  endpointsChanged(relayId: RelayId): Promise<boolean>;
 }
 
 /** On the answer of a relay object's `fetch`: nothing came from the agent, and why. */

@@ -56,8 +56,10 @@ export class AgentSocket {
   /** Whether the attachment could not hold the polls. */
   get isOverfull(): boolean {
     let length = 0;
-    for (const { request } of this.polls.values())
-      length += request.agent_id.value.length + request.session_id.length;
+    for (const { request } of this.polls.values()) {
+      const { agent_id, session_id, endpoints_version = "" } = request;
+      length += agent_id.value.length + session_id.length + endpoints_version.length;
+    }
     return length > IDS_LENGTH_MAX || this.polls.size > AGENTS_PER_SOCKET;
   }
 

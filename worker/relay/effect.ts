@@ -11,6 +11,8 @@ export type RelayEffect =
       readonly type: "ANSWER_POLL";
       readonly requestId: number;
       readonly commands: readonly link.Command[];
+      /** In every answer to an agent that follows them. */
+      readonly endpoints: link.EndpointChanges | undefined;
     }
   /** The poll goes on standing. */
   | {
@@ -38,6 +40,8 @@ export type RelayEffect =
       readonly batch: number;
       readonly messages: readonly RelayMessage[];
     }
+  /** ENDPOINTS_READ follows, also after a failure. */
+  | { readonly type: "READ_ENDPOINTS"; readonly from: string; readonly wantsAll: boolean }
   | {
       readonly type: "SEND_TO_CALLER";
       readonly callId: string;

@@ -3,6 +3,7 @@
  * answers it; a `callId` identifies an operator's call to an agent.
  */
 import type { RelayBatchAnswer, TurnMessage } from "../core/relay/exchange.ts";
+import type { EndpointNews } from "../ports/built-in.ts";
 import type { RelayedCall } from "../ports/ports.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
@@ -64,6 +65,9 @@ export type RelayInput =
       readonly answer: RelayBatchAnswer;
     }
   | { readonly type: "MASTER_FAILED"; readonly batch: number; readonly cause: BatchFailure }
+  | { readonly type: "ENDPOINTS_CHANGED" }
+  /** Without `news`, the read has failed. */
+  | { readonly type: "ENDPOINTS_READ"; readonly news: EndpointNews | undefined }
   /** A timer may be due. Firing early is harmless. */
   | { readonly type: "TIMER" };
 

@@ -1,12 +1,14 @@
 /**
- * The relay holds a poll until there are commands or a newer poll arrives. Over HTTP it also ends
- * when its time is up; a standing poll lasts as long as its socket. A held poll is not a sign of
- * life: workerd never reports a closed connection.
+ * The relay holds a poll until there are commands or changed endpoints, or a newer poll arrives.
+ * Over HTTP it also ends when its time is up; a standing poll lasts as long as its socket. A held
+ * poll is not a sign of life: workerd never reports a closed connection.
  */
+import { messageOf } from "../protocol/link/endpoint-log.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { awaitPoll, isHeldBack, noteConnected } from "./connection.ts";
 import { acknowledge, closeChannel, noteHeard, takeCommands } from "./delivery.ts";
 import type { RefusalCode } from "./effect.ts";
+import { changesAfter, followedVersion } from "./endpoints.ts";
 import type { PollInput } from "./input.ts";
 import {
   type Channel,
@@ -44,6 +46,7 @@ export class Poll implements Channel {
     closeChannel(turn, agent);
     agent.channel = this;
     this.#agent = agent;
+    agent.followsEndpoints = followedVersion(turn.state, this.#request) !== undefined;
     noteConnected(turn, agent);
     const { standing, timers, settings } = turn.state;
     if (this.#isStanding) {
@@ -56,20 +59,26 @@ export class Poll implements Channel {
   flush(turn: RelayTurn, agent: RelayedAgent): void {
     if (isHeldBack(turn, agent)) return;
     const commands = takeCommands(agent, this.#request);
-    if (commands.length === 0) return;
-    if (this.#mayPush(commands)) {
+    const version = followedVersion(turn.state, this.#request);
+    const endpoints = version === undefined ? undefined : changesAfter(turn, version);
+    const hasChanges = Boolean(endpoints?.changes?.length);
+    if (commands.length === 0 && !hasChanges) return;
+    if (this.#mayPush(commands) && !hasChanges) {
       turn.effects.push({ type: "PUSH_COMMANDS", requestId: this.requestId, commands });
       return;
     }
     agent.channel = undefined;
     this.#detach(turn);
-    turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands });
+    turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands, endpoints });
   }
 
   close(turn: RelayTurn, code?: RefusalCode): void {
     this.#detach(turn);
-    if (code !== undefined) refuse(turn, this.requestId, code);
-    else turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands: [] });
+    const { requestId } = this;
+    const version = followedVersion(turn.state, this.#request);
+    const endpoints = version === undefined ? undefined : messageOf(version, []);
+    if (code !== undefined) refuse(turn, requestId, code);
+    else turn.effects.push({ type: "ANSWER_POLL", requestId, commands: [], endpoints });
   }
 
   /** Acknowledgements need no confirmation and no flow control, so a next poll would be wasted. */

@@ -24,6 +24,7 @@ import {
 import { pollOverdue } from "./connection.ts";
 import { closeChannel, dropCommands, noteSignOfLife } from "./delivery.ts";
 import type { RefusalCode, RelayEffect } from "./effect.ts";
+import { doubtEndpoints, endpointsRead, readEndpoints } from "./endpoints.ts";
 import type { RelayInput } from "./input.ts";
 import { batchFailed, enqueue, retryBatch, sendBatch, takeAnswered } from "./master-queue.ts";
 import { Poll } from "./poll.ts";
@@ -65,6 +66,7 @@ export function stepRelay(
   handle(turn, stamped.input);
   runDue(turn);
   sendBatch(turn);
+  readEndpoints(turn);
   forgetEarly(turn);
   planRest(turn);
   const nextMs = state.timers.nextDueMs();
@@ -117,6 +119,12 @@ function handle(turn: RelayTurn, input: RelayInput): void {
       if (culprit?.requestId !== undefined) answerReport(turn, culprit.requestId, "TRY_AGAIN");
       return;
     }
+    case "ENDPOINTS_CHANGED":
+      doubtEndpoints(turn);
+      return;
+    case "ENDPOINTS_READ":
+      endpointsRead(turn, input);
+      return;
     case "TIMER":
       // `runDue` follows every input, so just note that the host's timer is spent.
       turn.state.timerSetMs = undefined;

@@ -9,6 +9,7 @@
 
 import type { MasterCall } from "../core/relay/exchange.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
+import type { FrameworkRpc } from "../ports/built-in.ts";
 import type { RelayAnswer } from "../ports/link-api.ts";
 import {
   type AgentAnswers,
@@ -32,7 +33,7 @@ import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import type { Served } from "../runtime/runtime.ts";
-import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime/runtime.ts";
+import { type CancelTimer, type ObjectPorts, stackOf, within } from "../runtime/runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { AgentGate } from "./agent-gate.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
@@ -40,14 +41,16 @@ import type { PlatformSocket } from "./agent-socket.ts";
 import { CallBody } from "./call-body.ts";
 import { type CallAnswer, Callers } from "./callers.ts";
 import type { RelayEffect, RestNote } from "./effect.ts";
+import { followsEndpoints } from "./endpoints.ts";
 import type { BatchFailure, RelayInput } from "./input.ts";
 import { stepRelay } from "./relay-core.ts";
 import { type SocketPorts, Sockets } from "./sockets.ts";
-import { createRelay, type RelayState, relaySettings, type Sender, sessionOf } from "./state.ts";
+import { createRelay, type RelayState, type Sender, sessionOf } from "./state.ts";
 
 const ALARM_INTERVAL_MS = 60_000;
 /** Agents that fall silent within this time share an alarm. */
 const ALARM_GRAIN_MS = 1_000;
+const READ_TIMEOUT_MS = 30_000;
 
 export interface RelayPorts extends ObjectPorts {
   readonly store: {
@@ -57,6 +60,7 @@ export interface RelayPorts extends ObjectPorts {
   };
   readonly sockets: SocketPorts;
   readonly callMaster: MasterRpc["relayBatch"];
+  readonly readEndpoints: FrameworkRpc["readEndpoints"];
   /** For traces: called after each step. */
   readonly observe?: (input: RelayInput, effects: readonly RelayEffect[]) => void;
 }
@@ -83,7 +87,7 @@ export class RelayHost implements Served<RelayRpc> {
 
   constructor(ports: RelayPorts, settings: MasterSettings) {
     this.#ports = ports;
-    this.#state = createRelay(relaySettings(settings));
+    this.#state = createRelay(settings);
     this.#gate = new AgentGate(this.#state, settings.principalLimits);
     this.#metrics = new AgentMetrics(ports.runtime, (agentId, call) => {
       const callId = ports.runtime.uuid();
@@ -168,6 +172,12 @@ export class RelayHost implements Served<RelayRpc> {
   fromMaster({ relayId, life, messages }: MasterCall): void {
     this.#identify(relayId);
     this.#step({ type: "FROM_MASTER", life, messages });
+  }
+
+  endpointsChanged(relayId: RelayId): boolean {
+    this.#identify(relayId);
+    this.#step({ type: "ENDPOINTS_CHANGED" });
+    return followsEndpoints(this.#state);
   }
 
   /** Accepts an agent's socket, or serves an operator's call. */
@@ -283,9 +293,11 @@ export class RelayHost implements Served<RelayRpc> {
 
   #perform(effect: RelayEffect): void {
     switch (effect.type) {
-      case "ANSWER_POLL":
-        this.#answer(effect.requestId, { type: "COMMANDS", commands: effect.commands });
+      case "ANSWER_POLL": {
+        const { requestId, commands, endpoints } = effect;
+        this.#answer(requestId, { type: "COMMANDS", commands, ...(endpoints && { endpoints }) });
         return;
+      }
       case "PUSH_COMMANDS":
         this.#sockets.push(effect.requestId, effect.commands);
         return;
@@ -310,6 +322,9 @@ export class RelayHost implements Served<RelayRpc> {
         return;
       case "SEND_TO_MASTER":
         this.#callMaster(effect);
+        return;
+      case "READ_ENDPOINTS":
+        void this.#readEndpoints(effect);
         return;
       case "SEND_TO_CALLER":
         this.#callers.send(effect);
@@ -351,6 +366,21 @@ export class RelayHost implements Served<RelayRpc> {
       },
       (error: unknown) => failed(failureOf(error)),
     );
+  }
+
+  async #readEndpoints({
+    from,
+    wantsAll,
+  }: RelayEffect & { type: "READ_ENDPOINTS" }): Promise<void> {
+    const { runtime, readEndpoints } = this.#ports;
+    const asked = readEndpoints({ relayId: this.#name(), from, wantsAll });
+    const news = await within(runtime, READ_TIMEOUT_MS, asked).catch(String);
+    const isRead = typeof news === "object";
+    if (!isRead && this.#state.endpoints.failures === 0)
+      runtime.log(
+        `could not read service endpoints from the services scheduler, so agents may give old DNS answers; retrying: ${news ?? "no response"}`,
+      );
+    this.#step({ type: "ENDPOINTS_READ", news: isRead ? news : undefined });
   }
 
   #setTimer(atMs: number | undefined): void {

@@ -3,6 +3,7 @@
  * nothing. The polls, which the sockets keep, then describe its whole state. In any other state a
  * timer or a call is pending, and the platform keeps the relay in memory.
  */
+import { resumeEndpoints } from "./endpoints.ts";
 import type { RelayInput } from "./input.ts";
 import { enqueue } from "./master-queue.ts";
 import { Poll } from "./poll.ts";
@@ -34,6 +35,7 @@ export function resume(turn: RelayTurn, { note, polls }: RelayInput & { type: "R
   state.life = note.life;
   state.note = note;
   state.isWatched = false;
+  resumeEndpoints(turn, polls);
   for (const poll of polls) {
     const agent = addAgent(turn, { ...sessionOf(poll.request), commands: [] }, -1);
     // Waking is not a sign of life: the socket knows when the agent was last heard.

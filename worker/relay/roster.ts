@@ -212,6 +212,7 @@ export function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number
       heardMs: nowMs,
       hasLeft: false,
       isDisconnected: false,
+      followsEndpoints: false,
     };
     state.agents.set(agentId, agent);
     noteSignOfLife(turn, agent);

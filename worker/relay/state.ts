@@ -1,10 +1,13 @@
 /** A relay's memory. The master's roster and the agents' next messages rebuild all of it. */
 import type { Proof } from "../api/identity.ts";
+import { isWhollyOpen } from "../api/realms.ts";
 import type { TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayMessage } from "../core/state/input.ts";
 import { agentSilenceMs, defaultSettings, type MasterSettings } from "../core/state/settings.ts";
+import type { EndpointRead } from "../ports/built-in.ts";
 import type { RelayedCall } from "../ports/ports.ts";
 import type { AgentId, SessionId } from "../protocol/ids.ts";
+import { EndpointLog } from "../protocol/link/endpoint-log.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { POLL_HOLD_MS } from "../protocol/link/polls.ts";
 import { TimerQueue } from "../std/timer-queue.ts";
@@ -51,6 +54,8 @@ export interface RelayedAgent extends Session {
   hasLeft: boolean;
   /** The master may take the agent for disconnected, and must hear of its next poll. */
   isDisconnected: boolean;
+  /** Its latest poll asked for the services' endpoints. */
+  followsEndpoints: boolean;
 }
 
 /** An operator's call that waits for (more of) its answer. */
@@ -88,6 +93,18 @@ export interface MasterQueue {
   nextBatch: number;
 }
 
+export interface Endpoints {
+  log: EndpointLog;
+  /** The next read, if one is needed. `from` counts only while the log has no version. */
+  wanted: Omit<EndpointRead, "relayId"> | undefined;
+  isReading: boolean;
+  failures: number;
+}
+
+export function noEndpoints(): Endpoints {
+  return { log: new EndpointLog(), wanted: undefined, isReading: false, failures: 0 };
+}
+
 export interface RelaySettings {
   /** An agent that sends nothing for this long is reported silent. */
   readonly silenceMs: number;
@@ -102,6 +119,9 @@ export function relaySettings(settings: Pick<MasterSettings, "agentPing">): Rela
 
 export interface RelayState {
   readonly settings: RelaySettings;
+  /** The cluster requires no authentication at all, so it hides nothing from any caller. */
+  readonly isOpen: boolean;
+  endpoints: Endpoints;
   readonly agents: Map<AgentId, RelayedAgent>;
   /** The agents with a standing poll. They have no silence timer: the host watches their pings. */
   readonly standing: Set<RelayedAgent>;
@@ -135,9 +155,11 @@ export interface RelayTurn extends RelayStamp {
   readonly effects: RelayEffect[];
 }
 
-export function createRelay(settings = relaySettings(defaultSettings)): RelayState {
+export function createRelay(settings: MasterSettings = defaultSettings): RelayState {
   return {
-    settings,
+    settings: relaySettings(settings),
+    isOpen: isWhollyOpen(settings.openRealms),
+    endpoints: noEndpoints(),
     agents: new Map(),
     standing: new Set(),
     strangers: new Map(),

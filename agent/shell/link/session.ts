@@ -15,6 +15,7 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Input } from "../../core/input.ts";
 import type {
+  EndpointFollower,
   LinkAnswer,
   LinkError,
   LinkRequest,
@@ -48,6 +49,7 @@ export class Session {
   readonly #runtime: Runtime;
   readonly #submit: (input: Input) => void;
   readonly #usage: UsageSource | undefined;
+  readonly #endpoints: EndpointFollower | undefined;
   #acceptsUsage = false;
   /** Rises whenever a registration ends. */
   #epoch = 0;
@@ -64,9 +66,10 @@ export class Session {
     transport: Transport,
     runtime: Runtime,
     submit: (input: Input) => void,
-    usage?: UsageSource,
+    { usage, endpoints }: { usage?: UsageSource; endpoints?: EndpointFollower } = {},
   ) {
     this.#usage = usage;
+    this.#endpoints = endpoints;
     this.transport = transport;
     this.#runtime = runtime;
     this.#submit = submit;
@@ -103,6 +106,7 @@ export class Session {
         acknowledged_command: acknowledgedCommand,
         accepts_task_text: true,
         accepts_pushes: true,
+        ...(this.#endpoints && { endpoints_version: this.#endpoints.version }),
       };
       this.#send("poll", message, (answer) => {
         if (answer.ok) return done(this.#deliver(answer.value));
@@ -176,6 +180,7 @@ export class Session {
   #registered({ session_id }: link.RegisterRequest, answer: link.RegisterResponse): void {
     const { agent_id, relay_id } = answer;
     this.#acceptsUsage = answer.accepts_usage === true;
+    if (!answer.pushes_endpoints) this.#endpoints?.drop();
     this.#registration = { relayId: relay_id, sender: { agent_id, session_id } };
     this.outputTailBytes = answer.output_tail_bytes ?? 0;
     if (!this.#everRegistered) {
@@ -198,6 +203,8 @@ export class Session {
       this.#acceptsUsage = true;
       this.#usage?.watch(command.watch_usage_ms);
     }
+    if (answer.endpoints === undefined) this.#endpoints?.drop();
+    else this.#endpoints?.take(answer.endpoints);
     this.outputTailBytes = answer.output_tail_bytes ?? 0;
     this.#refusedPolls = 0;
     this.#submit({ type: "COMMANDS", commands });

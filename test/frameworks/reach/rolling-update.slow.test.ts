@@ -42,7 +42,7 @@ async function setUp() {
   onTestFailed(() => console.error([cluster, agent, proxy].map(textOf).join("\n")));
   await expect.poll(() => textOf(agent), patiently).toContain("registered as");
   const records = () => dig(dnsPort, "+short _http._web._tcp.marathon.mesos SRV");
-  return { cluster, services: operator.services, proxy, records };
+  return { cluster, services: operator.services, agent, dnsPort, proxy, records };
 }
 
 const proxies = requirement("proxies");
@@ -50,7 +50,7 @@ const needed = proxies.missing ? proxies : requirement("dig");
 const title = "an update, kill -9 of the control plane and a scale-down lose no request";
 
 test.skipIf(needed.missing)(needed.title(title), async () => {
-  const { cluster, services, proxy, records } = await setUp();
+  const { cluster, services, agent, dnsPort, proxy, records } = await setUp();
   const port = await unusedPort();
   await finished(services, await services.deploy(webApp({ version: "old", port, drainSeconds })));
   await expect.poll(() => ask(port), patiently).toBe("200 old");
@@ -81,6 +81,14 @@ test.skipIf(needed.missing)(needed.title(title), async () => {
   const left = (await instances())[0]?.ports[0];
   expect(proxy.configuration().match(/\d+ check/g)).toEqual([`${left} check`]);
   await expect.poll(records, patiently).toEqual([`0 1 ${left} 127-0-0-1.ip.mesos.`]);
+
+  // Without a control plane, only the agent's own copy can deny a name.
+  expect(textOf(agent)).not.toContain("DNS reads them instead");
+  process.kill(cluster.pidOf("control-plane"), "SIGSTOP");
+  const unknown = await dig(dnsPort, "other.marathon.mesos").finally(() =>
+    process.kill(cluster.pidOf("control-plane"), "SIGCONT"),
+  );
+  expect(unknown.join()).toContain("NXDOMAIN");
 });
 
 const drainTitle = "a drain of the machine with both instances loses no request";

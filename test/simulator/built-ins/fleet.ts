@@ -115,6 +115,7 @@ export class Fleet {
       info,
       link: linkModes[this.#world.dice("link").below(linkModes.length)],
       controlPlane: clusterLink(this.#plane),
+      followsEndpoints: this.#world.options.builtIns?.includes("services") && this.#joined % 3 > 0,
     });
     agent.machine.startProgram = (task, exit) => {
       const process = new Process(this.#world.clock, { task, agent, exit });

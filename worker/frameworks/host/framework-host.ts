@@ -12,6 +12,8 @@ import type { BuiltInName } from "../../api/built-ins.ts";
 import type {
   Collected,
   Delivered,
+  EndpointNews,
+  EndpointRead,
   FrameworkRequest,
   FrameworkRpc,
   MasterAccess,
@@ -26,6 +28,7 @@ import { least } from "../../std/least.ts";
 import type { LogFields } from "../../std/log-line.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import type { Kinds } from "../core/contract.ts";
+import { EndpointFeed, type FeedPorts } from "./endpoint-feed.ts";
 import { exportStore } from "./export.ts";
 import { hasStaged, importStaged, rehearseImport, stageLine } from "./import.ts";
 import { Life, type LifePorts } from "./life.ts";
@@ -41,6 +44,7 @@ const LINE_FEED = 10;
 /** For the log: what the framework was doing when it threw, and the consequence. */
 const FAULTS = {
   exchange: "processing offers and task updates; the master will retry",
+  endpoints: "sending service endpoints to agents, which keep their old ones; the relay will retry",
   checkImport: "checking a backup before its import; the backup is rejected, and nothing changes",
   renew: "disconnecting from the master after an import or restore; it reloads its saved state",
   load: "loading its saved state before an import; the import will replace that state",
@@ -48,7 +52,10 @@ const FAULTS = {
   timer: `handling a scheduled time or deadline; it retries in ${RETRY_MS / 1_000} s`,
 };
 
-export interface FrameworkPorts<K extends Kinds = Kinds> extends ObjectPorts, LifePorts<K> {
+export interface FrameworkPorts<K extends Kinds = Kinds>
+  extends ObjectPorts,
+    LifePorts<K>,
+    FeedPorts {
   readonly name: BuiltInName;
   readonly texts: Texts;
   readonly master: MasterAccess;
@@ -64,6 +71,8 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   readonly #streams: Streams<K["notice"]>;
   readonly #wakeUp: WakeUp;
   #life: Life<K> | undefined;
+  /** Belongs to `#life`. */
+  #feed: EndpointFeed<K["state"]> | undefined;
   /** Set while an exchange is expected. */
   #requestAgainMs: number | undefined;
 
@@ -88,6 +97,10 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
         type: "FAILED",
       }
     );
+  }
+
+  readEndpoints(read: EndpointRead): EndpointNews | undefined {
+    return this.#logged("endpoints", () => this.#use(() => this.#feed?.read(read)));
   }
 
   async fetch(request: Request): Promise<Response> {
@@ -196,6 +209,8 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   #use<T>(change: (life: Life<K>) => T): T {
     try {
       this.#life ??= new Life(this.#builtIn, this.#store, this.#ports);
+      const { endpoints } = this.#builtIn;
+      this.#feed ??= endpoints && new EndpointFeed(endpoints, this.#life, this.#store, this.#ports);
       const result = change(this.#life);
       this.#proceed(this.#life);
       return result;
@@ -225,11 +240,13 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
         ),
       );
     }
-    this.#wakeUp.set(least([life.nextDueMs(), this.#requestAgainMs]));
+    this.#feed?.proceed();
+    this.#wakeUp.set(least([life.nextDueMs(), this.#requestAgainMs, this.#feed?.dueMs]));
   }
 
   #dropLife(): void {
     this.#life = undefined;
+    this.#feed = undefined;
     this.#streams.closeAll();
   }
 

@@ -24,7 +24,10 @@ export class Life<K extends Kinds> {
   readonly state: K["state"];
   /** The notices of each step, until the host takes them. */
   readonly notices: (readonly K["notice"][])[] = [];
+  /** The services whose endpoints may have changed, until the host takes them. */
+  readonly touched = new Set<string>();
   readonly #core: BuiltIn<K>["core"];
+  readonly #endpoints: BuiltIn<K>["endpoints"];
   readonly #ports: LifePorts<K>;
   readonly #store: Store;
   readonly #subscription: Subscription;
@@ -34,12 +37,13 @@ export class Life<K extends Kinds> {
   #hasSubscribed: boolean;
 
   constructor(
-    { core, frameworkName }: BuiltIn<K>,
+    { core, frameworkName, endpoints }: BuiltIn<K>,
     store: Store,
     ports: LifePorts<K>,
     origin?: { readonly isImported: true },
   ) {
     this.#core = core;
+    this.#endpoints = endpoints;
     this.#ports = ports;
     this.#store = store;
     this.#subscription = new Subscription(frameworkName, store);
@@ -144,6 +148,8 @@ export class Life<K extends Kinds> {
     const outcome = this.#core.step(this.state, stamped);
     this.#store.save(outcome.changes);
     onSaved?.(outcome);
+    for (const change of outcome.changes)
+      for (const id of this.#endpoints?.touchedBy(this.state, change) ?? []) this.touched.add(id);
     const notices: K["notice"][] = [];
     const refusals: MasterEvent[] = [];
     const requests: AuthoredCall[] = [];

@@ -70,6 +70,7 @@ async function register(context: EdgeContext): Promise<Answer> {
     output_tail_bytes: context.var.bucket?.tailBytes,
     poll_hold_seconds: POLL_HOLD_MS / 1_000,
     accepts_usage: true,
+    pushes_endpoints: true,
   });
 }
 

@@ -32,6 +32,7 @@ export interface RegisterResponse {
   readonly poll_hold_seconds: number;
   readonly output_tail_bytes?: number;
   readonly accepts_usage?: boolean;
+  readonly pushes_endpoints?: boolean;
 }
 
 /** `rimrock.link.AgentTask` */
@@ -55,12 +56,21 @@ export interface PollRequest {
   readonly accepts_task_text?: boolean;
   readonly hold_ms?: number;
   readonly accepts_pushes?: boolean;
+  readonly endpoints_version?: string;
 }
 
 /** `rimrock.link.PollResponse` */
 export interface PollResponse {
   readonly commands?: readonly Command[];
   readonly output_tail_bytes?: number;
+  readonly endpoints?: EndpointChanges;
+}
+
+/** `rimrock.link.EndpointChanges` */
+export interface EndpointChanges {
+  readonly base: string;
+  readonly version: string;
+  readonly changes?: readonly string[];
 }
 
 /** `rimrock.link.SocketTerms` */

@@ -3,7 +3,9 @@
 import { brokenInvariant } from "../../../../worker/frameworks/services/core/invariants.ts";
 import type { ServicesKinds, State } from "../../../../worker/frameworks/services/core/state.ts";
 import type { KillMode, Service, Stray } from "../../../../worker/protocol/services/answers.ts";
+import { dnsLabelOf, type EndpointPage } from "../../../../worker/protocol/services/endpoints.ts";
 import { instancesOf, isPod, tasksOf } from "../../../../worker/protocol/services/run-spec.ts";
+import { textOf } from "../../../frameworks/reach/sample.ts";
 import { Violation } from "../../world.ts";
 import type { Process } from "../process.ts";
 import type { Stage, Step, Workload } from "../workload.ts";
@@ -68,6 +70,7 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     this.#rules.checkVolumes();
     const problems = this.#pool ? [await this.#pool.unsettled()] : [];
     for (const shape of this.#shapes) problems.push(await this.#unsettled(shape));
+    problems.push(await this.#staleCopy());
     return problems.filter(Boolean).join("; ") || undefined;
   }
 
@@ -84,6 +87,19 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     }
     for (const { id } of (await client.get("/volumes"))?.volumes ?? [])
       await client.post("/volumes/delete", { id });
+  }
+
+  async #staleCopy(): Promise<string | undefined> {
+    const { client, fleet } = this.#stage;
+    const page = await client.get<EndpointPage>("/services/endpoints", {});
+    for (const { name, endpoints } of fleet.agents) {
+      for (const { id } of endpoints ? this.#shapes : []) {
+        const served = page?.services.find((service) => service.id === id);
+        const copied = endpoints?.find(dnsLabelOf(id));
+        if (textOf(copied) !== textOf(served)) return `${name} has ${textOf(copied)} for ${id}`;
+      }
+    }
+    return undefined;
   }
 
   #deploy(shapes: readonly Shape[], quality: "GOOD" | "BAD"): Promise<unknown> {

@@ -6,6 +6,7 @@ import {
   ignoredProxyLabels,
   isProxyLabel,
   type ServiceEndpoints,
+  type ServicePort,
   type ServingInstance,
 } from "../../../protocol/services/endpoints.ts";
 import { isPod, type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
@@ -39,15 +40,19 @@ export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): Servic
     ),
     ...(ignoredLabels.length > 0 && { ignoredLabels }),
     role: spec.role,
-    ports: ports.map(({ name, protocols, servicePort }, index) => ({
-      name,
-      protocols,
-      servicePort,
-      isHttp: speaksHttp(spec, name, index),
-    })),
+    ports: shownPortsOf(spec),
     instances,
     members,
   };
+}
+
+export function shownPortsOf(spec: RunSpec): ServicePort[] {
+  return portsOf(spec).map(({ name, protocols, servicePort }, index) => ({
+    name,
+    protocols,
+    servicePort,
+    isHttp: speaksHttp(spec, name, index),
+  }));
 }
 
 function addressesOf(

@@ -1,0 +1,147 @@
+/**
+ * The agent's copy of all services' endpoints, which the link keeps up to date (decision 33). It
+ * lives in memory, and stays as it is while the control plane is unreachable.
+ */
+
+import {
+  type EntryChange,
+  type InstanceEntry,
+  NO_VERSION,
+  PARTIAL,
+  SERVICE_KEY,
+  type ServiceEntry,
+} from "../../worker/protocol/link/endpoint-log.ts";
+import type { EndpointChanges } from "../../worker/protocol/link/messages.ts";
+import { dnsLabelOf, type ServiceEndpoints } from "../../worker/protocol/services/endpoints.ts";
+import type { EndpointFollower } from "../shell/ports.ts";
+
+export type Service = Omit<ServiceEndpoints, "labels" | "ignoredLabels">;
+
+/** The copy cannot say: it is not there yet, or had no room for the service. */
+export const UNKNOWN = "UNKNOWN";
+
+const READS = "DNS reads them instead, which costs up to one request a second for each name";
+
+interface Listed {
+  readonly number: number;
+  readonly service: Service | typeof UNKNOWN;
+}
+
+export class EndpointCopy implements EndpointFollower {
+  version: string | undefined = NO_VERSION;
+  readonly #log: (line: string) => void;
+  /** By service and key, as of `version`. */
+  readonly #entries = new Map<string, Map<string, ServiceEntry | InstanceEntry>>();
+  /** By DNS label and service, as of the last version that was not partial. */
+  #named: Map<string, Map<string, Listed>> | undefined;
+  /** The services in which the two differ. */
+  readonly #changed = new Set<string>();
+  #isPushed = true;
+
+  constructor(log: (line: string) => void) {
+    this.#log = log;
+  }
+
+  /** The oldest service with this DNS label. Undefined: there is none. */
+  find(label: string): Service | typeof UNKNOWN | undefined {
+    if (this.#named === undefined) return UNKNOWN;
+    const listed = [...(this.#named.get(label)?.values() ?? [])];
+    return listed.sort((a, b) => a.number - b.number)[0]?.service;
+  }
+
+  take({ base, version, changes: texts = [] }: EndpointChanges): void {
+    const changes = parse(texts);
+    if (changes === undefined || (base !== this.version && base !== NO_VERSION)) {
+      // The relay would answer every poll at once with the same changes.
+      this.#log(
+        `the control plane pushed invalid service endpoints; please report this bug; until the agent restarts, ${READS}`,
+      );
+      this.#reset(undefined);
+      return;
+    }
+    if (!this.#isPushed) this.#log("the control plane now pushes service endpoints to this agent");
+    this.#isPushed = true;
+    if (base === NO_VERSION) this.#clear();
+    for (const change of changes) this.#apply(change);
+    this.version = version;
+    if (version !== NO_VERSION && !version.endsWith(PARTIAL)) this.#publish();
+  }
+
+  drop(): void {
+    if (this.version === undefined) return;
+    if (this.#isPushed)
+      this.#log(
+        `the control plane does not push service endpoints to this agent, because it runs an older release or the agent has no key; ${READS}`,
+      );
+    this.#isPushed = false;
+    this.#reset(NO_VERSION);
+  }
+
+  #reset(version: string | undefined): void {
+    this.version = version;
+    this.#entries.clear();
+    this.#changed.clear();
+    this.#named = undefined;
+  }
+
+  #clear(): void {
+    for (const id of this.#entries.keys()) this.#changed.add(id);
+    this.#entries.clear();
+  }
+
+  #apply([id, key, entry]: EntryChange): void {
+    const entries = this.#entries.get(id) ?? new Map();
+    if (entry === null) entries.delete(key);
+    else entries.set(key, entry);
+    if (entries.size > 0) this.#entries.set(id, entries);
+    else this.#entries.delete(id);
+    this.#changed.add(id);
+  }
+
+  #publish(): void {
+    this.#named ??= new Map();
+    for (const id of this.#changed) {
+      const label = dnsLabelOf(id);
+      const services = this.#named.get(label) ?? new Map<string, Listed>();
+      const listed = listedOf(id, this.#entries.get(id));
+      if (listed === undefined) services.delete(id);
+      else services.set(id, listed);
+      if (services.size > 0) this.#named.set(label, services);
+      else this.#named.delete(label);
+    }
+    this.#changed.clear();
+  }
+}
+
+function listedOf(
+  id: string,
+  entries: ReadonlyMap<string, ServiceEntry | InstanceEntry> | undefined,
+): Listed | undefined {
+  const own = entries?.get(SERVICE_KEY);
+  if (entries === undefined || own === undefined || !("number" in own)) return undefined;
+  const { number, role, ports } = own;
+  if (ports === undefined) return { number, service: UNKNOWN };
+  const instances: Service["instances"][number][] = [];
+  const members: Service["members"][number][] = [];
+  for (const [key, entry] of entries) {
+    if ("number" in entry) continue;
+    const { addresses, isMember, ...host } = entry;
+    if (addresses !== undefined) instances.push({ id: key, ...host, addresses });
+    if (isMember) members.push({ id: key, ...host });
+  }
+  return { number, service: { id, number, role, ports, instances, members } };
+}
+
+/** Undefined if a text is not a list of changes. */
+function parse(texts: readonly string[]): EntryChange[] | undefined {
+  try {
+    const changes: EntryChange[] = texts.flatMap((text) => JSON.parse(text));
+    const isValid = changes.every(
+      ([id, key, entry]) =>
+        typeof id === "string" && typeof key === "string" && typeof entry === "object",
+    );
+    return isValid ? changes : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * What `--dns` adds to the bill: the same cluster runs with and without it, with the production
+ * control plane and agents on virtual time. Objects sleep after ten idle seconds.
+ */
+import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
+import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
+import { listPrice, MESSAGES_PER_REQUEST, MONTH_MS } from "../../worker/protocol/billing.ts";
+import { assert } from "../../worker/std/assert.ts";
+import { app, type DnsCluster, dnsCluster } from "../frameworks/reach/dns-cluster.ts";
+import { counts, priced } from "./cost.ts";
+import type { Benchmark, Measured } from "./figure.ts";
+
+const NAMES = ["web", "api", "db"];
+const HOUR_MS = 3_600_000;
+const HOURS_PER_MONTH = MONTH_MS / HOUR_MS;
+const WARM_UP_MS = 300_000;
+
+interface Scenario {
+  readonly key: string;
+  readonly name: string;
+  readonly nodes: number;
+  readonly link: LinkMode;
+  /** Of each of the three services. */
+  readonly instances: number;
+  readonly times: number;
+  readonly atMost?: number;
+  run(cluster: DnsCluster, lookUpAll: () => Promise<void>): Promise<void>;
+}
+
+const idle = {
+  nodes: 100,
+  instances: 3,
+  times: HOURS_PER_MONTH,
+  atMost: 1,
+  run: (cluster, lookUpAll) => cluster.pass(HOUR_MS, lookUpAll),
+} satisfies Partial<Scenario>;
+
+const scenarios: readonly Scenario[] = [
+  {
+    ...idle,
+    link: "socket",
+    key: "sockets",
+    name: "a month of 100 nodes with three busy names; counts of an hour",
+  },
+  { ...idle, link: "poll", key: "polls", name: "the same month with long polls" },
+  {
+    ...idle,
+    link: "socket",
+    key: "restarts",
+    name: "the same month with WebSockets and a rolling restart every hour",
+    async run(cluster, lookUpAll) {
+      await cluster.change("/services/restart?id=/web");
+      await cluster.pass(HOUR_MS, lookUpAll);
+    },
+  },
+  {
+    key: "rollout",
+    name: "one rolling restart of 1,000 instances on 1,000 nodes",
+    nodes: 1_000,
+    link: "socket",
+    instances: 1_000,
+    times: 1,
+    async run(cluster) {
+      await cluster.change("/services/restart?id=/web");
+      await cluster.pass(WARM_UP_MS);
+      const { json } = await cluster.request("GET", "/services/service?id=/web");
+      assert(json.state === "running", "the restart has ended");
+    },
+  },
+];
+
+export const costOfDns: readonly Benchmark[] = scenarios.map((scenario) => ({
+  name: `cost/dns/${scenario.key}`,
+  measure: async () => [await measure(scenario)],
+}));
+
+async function measure(scenario: Scenario): Promise<Measured> {
+  const without = await count(scenario, { hasDns: false });
+  const withDns = await count(scenario, { hasDns: true });
+  const { name, times, atMost } = scenario;
+  const added = counts((kind) => withDns[kind] - without[kind]);
+  const { figure, samples, facts } = priced(`added by DNS: ${name}`, added, times);
+  const secondsAwake = (withDns.awakeMs - without.awakeMs) / 1_000;
+  return {
+    figure: { ...figure, budget: atMost === undefined ? undefined : { atMost } },
+    samples: [sum(samples) + times * listPrice({ awake_seconds: secondsAwake })],
+    facts: { ...facts, secondsAwake },
+  };
+}
+
+async function count({ nodes, link, instances, run }: Scenario, options: { hasDns: boolean }) {
+  const cluster = await dnsCluster({ storeBounds: STORE_BOUNDS });
+  for (let at = 0; at < nodes; at++) {
+    cluster.addNode(link, options);
+    await cluster.advance(25);
+  }
+  const upgradeStrategy = { minimumHealthCapacity: 0.99, maximumOverCapacity: 0.01 };
+  const apps = NAMES.map((name) =>
+    app(`/${name}`, name === "web" ? instances : 3, { upgradeStrategy }),
+  );
+  await cluster.change("/services", apps);
+  await cluster.pass(WARM_UP_MS);
+  const before = totals(cluster);
+  await run(cluster, async () => {
+    for (const node of options.hasDns ? cluster.nodes : []) {
+      for (const name of NAMES) {
+        const found = await cluster.lookUp(node, `${name}.marathon.mesos`);
+        assert(found.ok && found.value?.ips?.length === 1, "every lookup has an answer");
+      }
+      // What a resolver with a search domain tries first.
+      await cluster.lookUp(node, "example.com.marathon.mesos");
+    }
+  });
+  const after = totals(cluster);
+  return {
+    ...counts((kind) => after[kind] - before[kind]),
+    awakeMs: after.awakeMs - before.awakeMs,
+  };
+}
+
+function totals(cluster: DnsCluster) {
+  const { plane, reads, linkRequests } = cluster;
+  const objects = cluster.objects();
+  const frames = plane.state.tables.relay.rows().map(({ id }) => plane.sockets(id).received);
+  const events = sum(frames.map((received) => received.events));
+  const pings = sum(frames.map((received) => received.pings));
+  const calls = sum(objects.map(({ billed }) => billed.requests)) - events;
+  const alarms = sum(objects.map(({ billed }) => billed.alarmsSet));
+  return {
+    workerRequests: reads + linkRequests,
+    objectRequests: calls + (events + pings) / MESSAGES_PER_REQUEST,
+    rowsWritten:
+      plane.store.rowsWritten +
+      plane.texts("services").rowsWritten +
+      plane.relayRowsWritten +
+      alarms,
+    awakeMs: sum(objects.map(({ awakeMs }) => awakeMs)),
+  };
+}
+
+function sum(amounts: readonly number[]): number {
+  return amounts.reduce((total, amount) => total + amount, 0);
+}

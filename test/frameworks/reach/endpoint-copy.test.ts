@@ -1,0 +1,94 @@
+import { expect, test, vi } from "vitest";
+import { EndpointCopy, UNKNOWN } from "../../../agent/endpoints/copy.ts";
+import type { EndpointSource } from "../../../worker/frameworks/built-in.ts";
+import { EndpointTable, TABLE_LENGTH } from "../../../worker/frameworks/host/endpoint-table.ts";
+import {
+  EndpointLog,
+  messageOf,
+  NO_VERSION,
+  STEP_LENGTH,
+} from "../../../worker/protocol/link/endpoint-log.ts";
+import { prng } from "../../../worker/std/prng.ts";
+
+/** The number of instances, by service. */
+type Sizes = Map<string, number>;
+
+const host = { hostname: "h".repeat(3_000), agentIp: "192.0.2.1", ip: "192.0.2.1", addresses: [] };
+const source: EndpointSource<Sizes> = {
+  services: (sizes) => sizes.keys(),
+  touchedBy: () => [],
+  lengthOf: (sizes, id) => (id === "/huge" && sizes.has(id) ? TABLE_LENGTH : (sizes.get(id) ?? 0)),
+  service: (sizes, id) => (sizes.has(id) ? { number: 1, ports: [] } : undefined),
+  instances: (sizes, id) =>
+    new Map(Array.from({ length: sizes.get(id) ?? 0 }, (_, n) => [`i${n}`, host])),
+};
+
+function sizeIn(copy: EndpointCopy, id: string) {
+  const found = copy.find(id.slice(1));
+  return typeof found === "object" ? found.instances.length : found;
+}
+
+test("slow readers see only tables that existed, and end at the last, whatever recurs", () => {
+  const random = prng(1);
+  const ids = ["/a", "/b"];
+  const sizes: Sizes = new Map();
+  const table = new EndpointTable(source, sizes, "salt");
+  const log = new EndpointLog();
+  const shown = () => String(ids.map((id) => sizes.get(id)));
+  const existed = new Set([shown(), String([UNKNOWN, UNKNOWN])]);
+  const copies = Array.from({ length: 3 }, () => new EndpointCopy(expect.fail));
+  const poll = (copy: EndpointCopy): string => {
+    const { version = NO_VERSION } = copy;
+    if (!log.after(version) && !log.after(NO_VERSION)) log.extend(table.all(), table.version);
+    const steps = log.after(version, STEP_LENGTH) ?? log.after(NO_VERSION, STEP_LENGTH);
+    copy.take(messageOf(version, steps ?? []));
+    return String(ids.map((id) => sizeIn(copy, id)));
+  };
+  for (let round = 0; round < 150; round++) {
+    const id = ids[random.below(2)] ?? "";
+    if (random.below(4) === 0) sizes.delete(id);
+    else sizes.set(id, 12 * random.below(3));
+    existed.add(shown());
+    log.extend(table.update([id]), table.version);
+    for (const [slowness, copy] of copies.entries())
+      if (random.below(slowness + 1) === 0) expect(existed).toContain(poll(copy));
+  }
+  for (const copy of copies) {
+    for (let polls = 0; polls < 100 && copy.version !== table.version; polls++) poll(copy);
+    expect(poll(copy)).toBe(shown());
+  }
+  expect(new EndpointTable(source, sizes, "salt").version).toBe(table.version);
+});
+
+test("the log forgets its oldest steps", () => {
+  const log = new EndpointLog();
+  const changes = " ".repeat(STEP_LENGTH);
+  for (let n = 0; n < 100; n++) log.extend([{ from: `${n}`, to: `${n + 1}`, changes }], `${n + 1}`);
+  expect([log.after("0"), log.after("50")?.length]).toEqual([undefined, 50]);
+});
+
+test("a service that does not fit is left to reading, and displaces no other", () => {
+  const sizes: Sizes = new Map(Object.entries({ "/a": 1, "/huge": 1, "/b": 1 }));
+  const table = new EndpointTable(source, sizes, "salt");
+  const copy = new EndpointCopy(expect.fail);
+  copy.take(messageOf(NO_VERSION, table.all()));
+  expect(["/a", "/huge", "/b"].map((id) => sizeIn(copy, id))).toEqual([1, UNKNOWN, 1]);
+  sizes.delete("/huge");
+  copy.take(messageOf(NO_VERSION, table.update(["/huge"])));
+  expect(sizeIn(copy, "/huge")).toBeUndefined();
+});
+
+test.each([
+  { base: "", changes: ["{"] },
+  { base: "", changes: ["[1]"] },
+  { base: "", changes: ['[["/a","",1]]'] },
+  { base: "other", changes: [] },
+])("an agent stops following after the invalid changes %j", (invalid) => {
+  const log = vi.fn();
+  const copy = new EndpointCopy(log);
+  copy.take({ base: "", version: "1", changes: ["[]"] });
+  copy.take({ ...invalid, version: "2" });
+  copy.drop();
+  expect([copy.version, copy.find("a")]).toEqual([undefined, UNKNOWN]);
+  expect(log.mock.calls).toEqual([[expect.stringContaining("invalid service endpoints")]]);
+});
