@@ -221,7 +221,8 @@ function explainAwake(object: string): Omit<Explained, "kind"> {
     return {
       description: "relays (which hold the agents' connections) staying awake",
       remedy:
-        "A relay sleeps while all its agents use WebSockets and have nothing to report. Upgrade agents that poll.",
+        "A relay sleeps while all its agents use WebSockets and have nothing to report. " +
+        "Upgrade agents that poll. With many busy agents, this cost cannot be avoided.",
     };
   return {
     description: `the scheduler of ${object} staying awake`,
