@@ -8,6 +8,9 @@ import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
 import { printJson, warn } from "../toolkit/print.ts";
 import { chooseTarget } from "../toolkit/target.ts";
 
+/** A second Ctrl-C exits only after this time, because under npx each one arrives twice. */
+const PROTECTED_MS = 15_000;
+
 export const clusterCheck = defineCommand({
   name: "cluster check",
   summary: "Test this Rimrock installation, its platform and the network path to it",
@@ -50,12 +53,10 @@ suits a bug report.`,
     const { runChecks, table } = await import("../../cluster-check/run-checks.ts");
     const interrupt = new AbortController();
     const offInterrupt = context.onInterrupt(() => {
-      warn(
-        context,
-        "removing the scratch cluster; press Ctrl-C again to leave that to a later check",
-      );
+      if (interrupt.signal.aborted) return;
+      warn(context, "removing the scratch cluster");
       interrupt.abort();
-      offInterrupt();
+      setTimeout(offInterrupt, PROTECTED_MS).unref();
     });
     context.onReaderGone(() => interrupt.abort());
     const started = new Date().toISOString();
