@@ -42,6 +42,7 @@ export class Meter implements Served<MeterPort> {
   #activeMs: number;
   #countedUntilMs: number;
   #cancelTick: CancelTimer | undefined;
+  /** Stays set after a failed write: a full disk must not fill the log. */
   #isStoring = false;
 
   constructor(ports: MeterPorts) {

@@ -14,6 +14,7 @@ import {
   FRAMEWORK_METHODS,
   KEEPER_METHODS,
   MASTER_METHODS,
+  METER_METHODS,
   RELAY_METHODS,
 } from "../../../worker/objects/methods.ts";
 import { RelayObject } from "../../../worker/objects/relay-object.ts";
@@ -33,21 +34,21 @@ describe.each([
     name: "default",
     object: MasterObject,
     hosts: [MasterHost, Keeper],
-    open: [...MASTER_METHODS, ...KEEPER_METHODS, ...HANDLERS, "probe"],
+    open: [...MASTER_METHODS, ...KEEPER_METHODS, ...METER_METHODS, ...HANDLERS, "probe"],
   },
   {
     binding: "RELAY",
     name: "default/relay-1",
     object: RelayObject,
     hosts: [RelayHost],
-    open: [...RELAY_METHODS, "wipe", ...HANDLERS, ...SOCKET_HANDLERS, "probe"],
+    open: [...RELAY_METHODS, ...METER_METHODS, "wipe", ...HANDLERS, ...SOCKET_HANDLERS, "probe"],
   },
   {
     binding: "FRAMEWORK",
     name: "default/runs",
     object: FrameworkObject,
     hosts: [FrameworkHost],
-    open: [...FRAMEWORK_METHODS, "wipe", ...HANDLERS, "probe"],
+    open: [...FRAMEWORK_METHODS, ...METER_METHODS, "wipe", ...HANDLERS, "probe"],
   },
   {
     binding: "DIRECTORY",
