@@ -8,6 +8,7 @@
  * 5. An instance may sleep while it has no timer and no open call, in or out. Else it is billed.
  */
 import type { Counts } from "../../worker/ports/meter.ts";
+import { MemoryBudget } from "../../worker/runtime/memory.ts";
 import type { ObjectPorts, Runtime } from "../../worker/runtime/runtime.ts";
 import type { Clock, Timer } from "../simulator/clock.ts";
 
@@ -212,7 +213,7 @@ export class MemoryObject<H extends Host> {
     };
     const nowMs = (): number => clock.nowMs;
     return {
-      runtime: { ...runtime, nowMs, monotonicMs: nowMs, after },
+      runtime: { ...runtime, nowMs, monotonicMs: nowMs, after, memory: new MemoryBudget() },
       alarm: {
         getAlarm: async () => this.#alarm?.atMs ?? null,
         setAlarm: (atMs) => instance.write(() => this.#setAlarm(atMs)),

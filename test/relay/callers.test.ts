@@ -1,6 +1,9 @@
 /** What operators leave unread of agents' answers is bounded, for each and for all. */
+
 import { expect, test } from "vitest";
-import { ALL_CALLERS_QUEUED_BYTES, type CallAnswer, Callers } from "../../worker/relay/callers.ts";
+import { type CallAnswer, Callers } from "../../worker/relay/callers.ts";
+import { MemoryBudget, QUEUED_BYTES } from "../../worker/runtime/memory.ts";
+import { systemRuntime } from "../../worker/runtime/runtime.ts";
 import { assert } from "../../worker/std/assert.ts";
 
 const PIECE = 256 * 1024;
@@ -8,7 +11,10 @@ const HEAD = { status: 200, contentType: "text/plain", messageContentType: undef
 
 class Relay {
   readonly abandoned: string[] = [];
-  readonly callers = new Callers({ onAbandoned: (callId) => this.abandoned.push(callId) });
+  readonly callers = new Callers({
+    runtime: { ...systemRuntime, memory: new MemoryBudget(), after: () => () => {} },
+    onAbandoned: (callId) => this.abandoned.push(callId),
+  });
 
   /** An answer of so many pieces, sent as long as its caller has room. */
   async answer(callId: string, pieces: number, last = false): Promise<ReadableStream<Uint8Array>> {
@@ -61,7 +67,7 @@ test("callers that read nothing are cut off beyond a bound for all, answers that
       }),
     );
     const kept = read.reduce((sum, length) => sum + length, 0);
-    expect(kept).toBeGreaterThan(ALL_CALLERS_QUEUED_BYTES / 2);
-    expect(kept).toBeLessThanOrEqual(ALL_CALLERS_QUEUED_BYTES);
+    expect(kept).toBeGreaterThan(QUEUED_BYTES / 2);
+    expect(kept).toBeLessThanOrEqual(QUEUED_BYTES);
   }
 });

@@ -1,6 +1,6 @@
 /** Credentials, extra headers and Retry-After in the SDK. */
 import { inspect } from "node:util";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import {
   type AccessOptions,
   inProcessTransport,
@@ -106,6 +106,19 @@ test("a call that is aborted while it waits is not repeated", async () => {
   setTimeout(() => abort.abort(), 1_000);
   await vi.runAllTimersAsync();
   expect([await done, seen.length]).toEqual(["ABORTED", 1]);
+});
+
+test("the time that the master waits before a 429 does not count toward the next attempt", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const answers = Array.from({ length: 5 }, () => busy("1"));
+  const transport = inProcessTransport(async () => {
+    await new Promise((resolve) => setTimeout(resolve, 8_000));
+    return answers.shift() ?? new Response();
+  });
+  const call = new Operator({ master, transport }).change({ type: "TEARDOWN" });
+  await Promise.all([call, vi.advanceTimersByTimeAsync(60_000)]);
+  expect(answers).toEqual([]);
 });
 
 test("a long Retry-After fails a call at once, and delays a scheduler's next attempt", async () => {

@@ -44,6 +44,15 @@ export const edgeErrors = {
       `The request body is larger than the limit of ${limit} bytes. Split it into several ` +
       "requests.",
   }),
+  ...withStatus(
+    429,
+    {
+      BODY_TOO_SLOW: () =>
+        "The request body arrived at less than 256 KB a second while other requests waited for " +
+        "memory, so the request was not executed. Try again.",
+    },
+    { "Retry-After": "5" },
+  ),
   ...withStatus(500, {
     TURN_FAILED: () =>
       "Internal error in the master; the request changed nothing. See the master's log for " +

@@ -44,11 +44,12 @@ import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { traceFields } from "../protocol/trace.ts";
 import type * as master from "../protocol/v1/master.ts";
+import { ifRoom } from "../runtime/reservation.ts";
 import type { Served } from "../runtime/runtime.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime/runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { least } from "../std/least.ts";
-import { refusal } from "./answers.ts";
+import { NO_ROOM_REFUSAL, refusal } from "./answers.ts";
 import { type ArrivalPorts, Arrivals } from "./arrivals.ts";
 import { BuiltInLinks, type BuiltInPorts } from "./built-in-links.ts";
 import { Gate } from "./gate.ts";
@@ -157,7 +158,8 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   apply(claimed: Principal, input: EdgeInput): Promise<Applied> {
-    return this.#arrivals.one(() => this.#apply(claimed, input));
+    const apply = () => this.#arrivals.one(() => this.#apply(claimed, input));
+    return ifRoom(this.#runtime, claimed.reserved, apply) ?? Promise.resolve(NO_ROOM_REFUSAL);
   }
 
   applyCalls(
@@ -257,9 +259,8 @@ export class MasterHost implements Served<MasterRpc> {
     const caller = this.#gate.enter(principal, { call: type, permission });
     if (!caller.ok) return { refused: caller.error };
     const relayId = this.#current().state.tables.agent.get(agentId)?.relayId;
-    if (relayId && kind === "CHANGE" && (principal.proof || type === "UPGRADE_AGENT")) {
+    if (relayId && kind === "CHANGE" && (principal.proof || type === "UPGRADE_AGENT"))
       this.#turn(caller.value, { type: "AGENT_CALLED", callName: type, agentId });
-    }
     const rights = rightsToRelay(caller.value, type);
     return relayId && rights ? { relayId, rights } : relayId;
   }
@@ -464,9 +465,8 @@ export class MasterHost implements Served<MasterRpc> {
 
   #deliver(delivery: Delivery, turn: number): void {
     if (this.#builtIns?.deliver(delivery)) return;
-    if (delivery.type === "EVENTS_STORED") {
-      this.#current().recorder.stored(delivery.number);
-    } else if ("relayId" in delivery) this.#relays.push(turn, delivery);
+    if (delivery.type === "EVENTS_STORED") this.#current().recorder.stored(delivery.number);
+    else if ("relayId" in delivery) this.#relays.push(turn, delivery);
     else this.#streams.deliver(delivery);
   }
 
@@ -481,7 +481,7 @@ export class MasterHost implements Served<MasterRpc> {
     this.#timers.linger();
     const life = this.#current();
     const nowMs = Math.max(life.nowMs, this.#runtime.nowMs());
-    const parts = { life, store: this.#ports.store, outbox: this.#outbox, slices: this.#slices };
+    const parts = { ...this.#ports, life, outbox: this.#outbox, slices: this.#slices };
     return readingOf(parts, { principal, nowMs, loggingLevel: this.#loggingLevel(nowMs) });
   }
 

@@ -2,24 +2,23 @@
  * The event streams of operators.
  *
  * 1. A stream starts with a snapshot, which is rendered on demand. Later events follow it.
- * 2. All readers share one log of events, and each reads at its own pace. A reader that falls
- *    `BEHIND_BYTES` behind is cut off, the slowest first.
+ * 2. All readers share one log of events, and each reads at its own pace. The log counts toward the
+ *    memory budget, and the slowest reader is cut off first.
  */
+
 import type { Snapshot } from "../core/operator/snapshot.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
 import { EventReader, type StreamEnd } from "../runtime/event-reader.ts";
+import { QueueAccount } from "../runtime/queue-account.ts";
 import type { CancelTimer, Runtime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import { encodeMessage } from "./encode-message.ts";
 import type { LongRead } from "./long-reads.ts";
 import { readSubscribed } from "./reads.ts";
 import type { Piece, Slice, Slices } from "./slices.ts";
-
-/** The limit of the shared log. The object has 128 MB in all. */
-export const BEHIND_BYTES = 16 * 1024 * 1024;
 
 /** How far the stream writes ahead of its reader. */
 const AHEAD_BYTES = 64 * 1024;
@@ -65,9 +64,21 @@ export class OperatorStreams {
   /** The number of the first event in the log. */
   #logStart = 0;
   #logBytes = 0;
+  readonly #account: QueueAccount;
 
   constructor(options: StreamOptions) {
     this.#options = options;
+    this.#account = new QueueAccount(options.runtime, {
+      queuedBytes: () => {
+        this.#trim();
+        return this.#logBytes;
+      },
+      cutSlowest: () => {
+        const start = this.#logStart;
+        // The log shrinks only when all readers at its start have gone.
+        for (const { next, reader } of [...this.#open.values()]) if (next === start) reader.cut();
+      },
+    });
   }
 
   get ids(): readonly StreamId[] {
@@ -116,14 +127,11 @@ export class OperatorStreams {
       if (!records.has(encoding)) records.set(encoding, recordOf(event, encoding));
     }
     this.#log.push(records);
-    for (const record of records.values()) this.#logBytes += record.byteLength;
+    const bytes = [...records.values()].reduce((sum, { byteLength }) => sum + byteLength, 0);
+    this.#logBytes += bytes;
     for (const [, stream] of streams) this.#advance(stream);
     this.#trim();
-    while (this.#logBytes > BEHIND_BYTES) {
-      const slowest = [...this.#open.values()].find(({ next }) => next === this.#logStart);
-      defined(slowest, "a trimmed log starts at a reader's position").reader.cut();
-      this.#trim();
-    }
+    this.#account.added(bytes);
   }
 
   /** Sends a HEARTBEAT, unless the reader is behind and so does not need one. */

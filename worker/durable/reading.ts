@@ -1,6 +1,7 @@
 /** What a read sees of the master's host. */
 
 import type { Principal } from "../core/state/input.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import type { Life } from "./life.ts";
 import type { Outbox } from "./outbox.ts";
 import type { QueryContext } from "./records/query.ts";
@@ -9,6 +10,7 @@ import type { MasterStore } from "./store/master-store.ts";
 
 interface HostParts {
   readonly life: Life;
+  readonly runtime: Runtime;
   readonly store: MasterStore;
   readonly outbox: Outbox;
   readonly slices: Slices;
@@ -16,7 +18,7 @@ interface HostParts {
 
 /** The caller sees the address at which it reached the master. */
 export function readingOf(
-  { life, store, outbox, slices }: HostParts,
+  { life, runtime, store, outbox, slices }: HostParts,
   read: Pick<QueryContext, "nowMs" | "loggingLevel"> & { readonly principal: Principal },
 ): QueryContext {
   const { address } = read.principal;
@@ -26,6 +28,7 @@ export function readingOf(
   const shell = () => ({
     ...vitals.metrics(read.nowMs),
     ...slices.metrics(),
+    ...runtime.memory.metrics(runtime.nowMs()),
     "master/event_queue_dispatches": effects,
     "registrar/queued_operations": turns,
     "registrar/registry_size_bytes": store.sizeBytes,

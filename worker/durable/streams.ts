@@ -2,8 +2,8 @@
  * The open RecordIO event streams of frameworks and operators.
  *
  * 1. The core sends a framework no more than it reads, so only a stalled reader is cut off.
- * 2. As a last resort against huge events, all frameworks together may leave
- *    `ALL_STREAMS_QUEUED_BYTES` unread. The reader with the largest backlog is cut off first.
+ * 2. As a last resort against huge events, what frameworks leave unread counts toward the memory
+ *    budget. The reader with the largest backlog is cut off first.
  */
 
 import type { RelayEffect } from "../core/relay/exchange.ts";
@@ -11,14 +11,12 @@ import type { StreamId } from "../protocol/ids.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
-import { cutLargest, EventReader } from "../runtime/event-reader.ts";
+import { accountOf, EventReader } from "../runtime/event-reader.ts";
+import type { QueueAccount } from "../runtime/queue-account.ts";
 import { unreachable } from "../std/assert.ts";
 import { encodeMessage } from "./encode-message.ts";
 import { OperatorStreams, type StreamOptions } from "./operator-streams.ts";
 import type { Delivery } from "./outbox.ts";
-
-/** The object has 128 MB for everything. */
-export const ALL_STREAMS_QUEUED_BYTES = 32 * 1024 * 1024;
 
 interface FrameworkStream {
   readonly encoding: MessageEncoding;
@@ -36,11 +34,13 @@ export class Streams {
   readonly operators: OperatorStreams;
   readonly #open = new Map<StreamId, FrameworkStream>();
   readonly #options: Options;
-  /** An upper bound on the bytes queued in all streams, recounted when it passes the limit. */
-  #queuedAtMost = 0;
+  readonly #account: QueueAccount;
 
   constructor(options: Options) {
     this.#options = options;
+    this.#account = accountOf(options.runtime, () =>
+      [...this.#open.values()].map(({ reader }) => reader),
+    );
     this.operators = new OperatorStreams(options);
   }
 
@@ -88,8 +88,7 @@ export class Streams {
     if (stream === undefined) return;
     const record = encodeRecord(encodeMessage("mesos.v1.scheduler.Event", event, stream.encoding));
     stream.reader.write(record);
-    this.#queuedAtMost += record.byteLength;
-    if (this.#queuedAtMost > ALL_STREAMS_QUEUED_BYTES) this.#cutLargest();
+    this.#account.added(record.byteLength);
   }
 
   /** Calls `onRead` once the reader has consumed everything, which may be at once. */
@@ -123,10 +122,5 @@ export class Streams {
     if (stream?.isAwaited !== true) return;
     stream.isAwaited = false;
     this.#options.onRead(streamId);
-  }
-
-  #cutLargest(): void {
-    const readers = [...this.#open.values()].map(({ reader }) => reader);
-    this.#queuedAtMost = cutLargest(readers, ALL_STREAMS_QUEUED_BYTES);
   }
 }

@@ -23,7 +23,8 @@ import {
 } from "../ports/ports.ts";
 import type { ProbeObjects } from "../ports/probe.ts";
 import { type BuildFacts, versionFacts } from "../protocol/build-facts.ts";
-import { stackOf } from "../runtime/runtime.ts";
+import { Reservation } from "../runtime/reservation.ts";
+import { stackOf, systemRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import type { Bucket } from "./bucket.ts";
 import {
@@ -99,8 +100,17 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     context.set("bucket", options.bucket);
     const metered = deployment.meter?.(context.req.raw);
     context.set("metered", metered);
-    await next();
+    const reservation = new Reservation(systemRuntime);
+    context.set("reservation", reservation);
+    try {
+      await next();
+    } finally {
+      reservation.release();
+    }
     metered?.end();
+    // The metrics cover only the master's isolate.
+    if (reservation.isRejected)
+      logRequest(context, "warn", "no memory is free for this request, so it gets HTTP 429");
     await discardBody(context.req.raw);
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });

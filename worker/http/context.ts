@@ -2,8 +2,7 @@
 
 import type { Context } from "hono";
 import type { Answer } from "../api/answer.ts";
-import { edgeErrors } from "../api/edge-errors.ts";
-import { type ApiRequest, type Checked, decoded, decodeText, readBounded } from "../api/request.ts";
+import { type ApiRequest, type Checked, decoded, decodeText } from "../api/request.ts";
 import { requestErrors } from "../api/request-errors.ts";
 import type { Keys } from "../auth/keys.ts";
 import type { Principal } from "../core/state/input.ts";
@@ -15,7 +14,8 @@ import { REQUEST_BYTES } from "../protocol/limits.ts";
 import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
 import { REQUEST_ID_HEADER, type Traced } from "../protocol/trace.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
-import { err, ok } from "../std/result.ts";
+import { readRequestBody } from "../runtime/request-body.ts";
+import type { Reservation } from "../runtime/reservation.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { Bucket } from "./bucket.ts";
 
@@ -35,6 +35,8 @@ export interface EdgeEnv {
     database: HistoryDatabase | undefined;
     /** The request's body once it has been read, so that a route can run again. */
     body: Checked<Uint8Array> | undefined;
+    /** The memory for the body. Undefined for a built-in framework's request to the master. */
+    reservation: Reservation | undefined;
     /** Set by a read of the master, for the headers of the answer. */
     readAt: EventCursor | undefined;
     /** Keeps the last output of tasks. */
@@ -108,28 +110,19 @@ export async function readText(context: EdgeContext): Promise<Checked<string>> {
 
 /** Notes the body's length, which counts towards an authenticated caller's limit. */
 async function readCounted(context: EdgeContext, limit: number): Promise<Checked<Uint8Array>> {
-  const body = context.get("body") ?? (await readBytes(context.req.raw, limit));
-  // Only a password leads to a second run.
-  if (context.get("principal").proof?.salt !== undefined) context.set("body", body);
+  const reservation = context.get("reservation");
+  const body = context.get("body") ?? (await readRequestBody(context.req.raw, limit, reservation));
   const principal = context.get("principal");
-  if (body.ok && principal.proof)
-    context.set("principal", { ...principal, bytes: body.value.length });
+  // Only a password leads to a second run.
+  if (principal.proof?.salt !== undefined) context.set("body", body);
+  if (!body.ok) return body;
+  const reserved = reservation?.reserved;
+  context.set("principal", {
+    ...principal,
+    ...(principal.proof && { bytes: body.value.length }),
+    ...(reserved && { reserved }),
+  });
   return body;
-}
-
-async function readBytes(request: Request, limit: number): Promise<Checked<Uint8Array>> {
-  const length = request.headers.get("Content-Length") ?? "";
-  if (Number(length) > limit) return err(edgeErrors.BODY_TOO_LARGE(limit));
-  try {
-    // The platform cuts a body off at its declared length, and reads it much faster in one piece.
-    const bytes =
-      /^\d{1,15}$/.test(length) || request.body === null
-        ? new Uint8Array(await request.arrayBuffer())
-        : await readBounded(request.body, limit);
-    return bytes && bytes.length <= limit ? ok(bytes) : err(edgeErrors.BODY_TOO_LARGE(limit));
-  } catch (cause) {
-    return err(edgeErrors.BODY_BROKEN(cause));
-  }
 }
 
 /**

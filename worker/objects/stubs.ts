@@ -37,6 +37,13 @@ import type { RelayId } from "../protocol/ids.ts";
 import { cursorIn } from "../protocol/records/events.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { encodeJson } from "../protocol/wire/json.ts";
+import {
+  COUNTED_IN_HEADER,
+  NO_ROOM,
+  ROOM_WAIT_MS,
+  UNCOUNTED_BYTES,
+} from "../runtime/reservation.ts";
+import { systemRuntime } from "../runtime/runtime.ts";
 import { Recent } from "../std/recent.ts";
 import {
   DIRECTORY_METHODS,
@@ -113,7 +120,8 @@ function masterPort(stubs: Stubs): MasterPort {
     ...rpc,
     apply: (principal, input) => {
       const type = callTypeOf(input);
-      if (type === undefined || ALWAYS_SERVED.has(type)) return rpc.apply(principal, input);
+      if (type === undefined || ALWAYS_SERVED.has(type))
+        return whenRoom(() => rpc.apply(principal, input));
       const everywhere = revokes(input);
       return ifServed(stubs, type, {
         checked: () => rpc.applyIfServed(principal, input, { everywhere }),
@@ -143,6 +151,18 @@ function masterPort(stubs: Stubs): MasterPort {
     subscribeOperator: (principal, encoding) =>
       post({ type: "OPERATOR_SUBSCRIBE", principal, encoding }, streamOf),
   };
+}
+
+/** A master in another isolate cannot let a call wait without keeping it in memory. */
+async function whenRoom(apply: () => Promise<Applied>): Promise<Applied> {
+  for (let [waitedMs, pauseMs] = [0, 100]; ; waitedMs += pauseMs, pauseMs *= 2) {
+    const applied = await apply();
+    const reply = applied.type === "REPLIED" ? applied.reply : undefined;
+    const error = reply?.type === "REFUSED" ? reply.error : undefined;
+    const isFull = error?.code === "OVER_LIMIT" && error.what === NO_ROOM.what;
+    if (!isFull || waitedMs + pauseMs > ROOM_WAIT_MS / 2) return applied;
+    await new Promise<void>((resolve) => systemRuntime.after(pauseMs, resolve));
+  }
 }
 
 /** The same master, with responses that name `url` as its address. */
@@ -245,9 +265,13 @@ function frameworkPort(stubs: Stubs, name: BuiltInName): FrameworkPort {
       const body = new Uint8Array(head.length + rest.length);
       body.set(head);
       body.set(rest, head.length);
+      const isCounted = rest.length > UNCOUNTED_BYTES;
+      const headers: HeadersInit = isCounted
+        ? { [COUNTED_IN_HEADER]: systemRuntime.memory.isolate }
+        : {};
       // A redirect is meant for the client; the stub would follow it into the object.
       return reach(name, () =>
-        stub().fetch(OBJECT_URL, { method: "POST", body, redirect: "manual" }),
+        stub().fetch(OBJECT_URL, { method: "POST", headers, body, redirect: "manual" }),
       );
     },
     wipe: () => reach(name, () => stub().wipe()),

@@ -57,7 +57,8 @@ export function linkError(
 }
 
 export function unreadable(error: ErrorAnswer): Answer {
-  return linkError(error.code === "METHOD_NOT_ALLOWED" ? error : linkErrors.BAD_REQUEST(error));
+  const keepsCode = error.code === "METHOD_NOT_ALLOWED" || error.status === 429;
+  return linkError(keepsCode ? error : linkErrors.BAD_REQUEST(error));
 }
 
 export function relayAnswer(answer: RelayAnswer, { outputTailBytes }: SocketGrant): Answer {

@@ -254,7 +254,13 @@ export interface RelayPort extends MeterPort {
   /** Held until there are commands, at most for its `hold_ms` or `POLL_HOLD_MS`. */
   poll(relayId: RelayId, request: link.PollRequest): Promise<PollAnswer>;
   /** `bytes`: length of the report as it came. */
-  report(relayId: RelayId, report: link.ReportRequest, bytes: number): Promise<LinkAnswer>;
+  /** `countedIn`: the isolate whose memory budget already includes the report. */
+  report(
+    relayId: RelayId,
+    report: link.ReportRequest,
+    bytes: number,
+    countedIn?: string,
+  ): Promise<LinkAnswer>;
   callReply(relayId: RelayId, reply: link.CallReply): Promise<LinkAnswer>;
   /** Held until the operator has sent something, at most `POLL_HOLD_MS`. */
   callInput(relayId: RelayId, request: link.CallInputRequest): Promise<CallInputAnswer>;

@@ -3,17 +3,18 @@
  *
  * 1. A slow caller slows the agent down: the relay confirms a piece only when there is room for the
  *    next, so it holds at most `CALLER_QUEUED_BYTES` plus one piece per caller.
- * 2. All callers together leave at most `ALL_CALLERS_QUEUED_BYTES` unread, finished answers
- *    included. The caller with the largest backlog is cut off first.
+ * 2. What all callers leave unread, finished answers included, counts toward the memory budget. The
+ *    caller with the largest backlog is cut off first.
  */
+
 import type { CallRefusal } from "../ports/ports.ts";
+import { QueueAccount } from "../runtime/queue-account.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import { AnswerBody } from "./answer-body.ts";
 import type { BodyPiece, CallBody } from "./call-body.ts";
 import type { CallHead, RelayEffect } from "./effect.ts";
 
 const CALLER_QUEUED_BYTES = 1024 * 1024;
-/** The object has 128 MB for everything. */
-export const ALL_CALLERS_QUEUED_BYTES = 20 * 1024 * 1024;
 
 export type CallAnswer =
   | ({ readonly type: "ANSWERED"; readonly body: ReadableStream<Uint8Array> } & CallHead)
@@ -38,9 +39,17 @@ export class Callers {
   /** Every answer that may have unread bytes, finished answers included. */
   readonly #bodies = new Map<AnswerBody, { readonly callId: string; readonly caller: Caller }>();
   readonly #onAbandoned: (callId: string) => void;
+  readonly #account: QueueAccount;
 
-  constructor(options: { readonly onAbandoned: (callId: string) => void }) {
+  constructor(options: {
+    readonly runtime: Runtime;
+    readonly onAbandoned: (callId: string) => void;
+  }) {
     this.#onAbandoned = options.onAbandoned;
+    this.#account = new QueueAccount(options.runtime, {
+      queuedBytes: () => [...this.#bodies.keys()].reduce((sum, { unread }) => sum + unread, 0),
+      cutSlowest: () => this.#cutSlowest(),
+    });
   }
 
   park(callId: string, input?: CallBody): Promise<CallAnswer> {
@@ -70,7 +79,7 @@ export class Callers {
       caller.body?.close();
       this.#end(callId, caller);
     }
-    this.#boundAll();
+    this.#account.added(data.length);
   }
 
   /** The caller's connection was closed. */
@@ -130,17 +139,12 @@ export class Callers {
     this.#onAbandoned(callId);
   }
 
-  #boundAll(): void {
-    let unread = 0;
-    for (const body of this.#bodies.keys()) unread += body.unread;
-    while (unread > ALL_CALLERS_QUEUED_BYTES) {
-      const [most] = [...this.#bodies].sort(([a], [b]) => b.unread - a.unread);
-      if (most === undefined) return;
-      const [body, { callId, caller }] = most;
-      unread -= body.unread;
-      breakOff(caller, "the client is reading the response too slowly");
-      this.#abandon(callId, caller);
-    }
+  #cutSlowest(): void {
+    const [slowest] = [...this.#bodies].sort(([a], [b]) => b.unread - a.unread);
+    if (slowest === undefined) return;
+    const [, { callId, caller }] = slowest;
+    breakOff(caller, "the client is reading the response too slowly");
+    this.#abandon(callId, caller);
   }
 }
 

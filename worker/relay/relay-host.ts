@@ -32,6 +32,7 @@ import type { AgentId, RelayId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
+import { ifRoom, NO_ROOM, reportMemory } from "../runtime/reservation.ts";
 import type { Served } from "../runtime/runtime.ts";
 import { type CancelTimer, type ObjectPorts, stackOf, within } from "../runtime/runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
@@ -71,9 +72,7 @@ export class RelayHost implements Served<RelayRpc> {
   readonly #gate: AgentGate;
   readonly #metrics: AgentMetrics;
   readonly #sockets: Sockets;
-  readonly #callers = new Callers({
-    onAbandoned: (callId) => this.#step({ type: "CALL_ABANDONED", callId }),
-  });
+  readonly #callers: Callers;
   readonly #held = new Map<number, (answer: RelayAnswer) => void>();
   #nextRequestId = 1;
   #relayId: RelayId | undefined;
@@ -88,6 +87,10 @@ export class RelayHost implements Served<RelayRpc> {
   constructor(ports: RelayPorts, settings: MasterSettings) {
     this.#ports = ports;
     this.#state = createRelay(settings);
+    this.#callers = new Callers({
+      runtime: ports.runtime,
+      onAbandoned: (callId) => this.#step({ type: "CALL_ABANDONED", callId }),
+    });
     this.#gate = new AgentGate(this.#state, settings.principalLimits);
     this.#metrics = new AgentMetrics(ports.runtime, (agentId, call) => {
       const callId = ports.runtime.uuid();
@@ -146,11 +149,15 @@ export class RelayHost implements Served<RelayRpc> {
     return answer;
   }
 
-  async report(relayId: RelayId, report: link.ReportRequest, bytes: number): Promise<LinkAnswer> {
+  async report(
+    ...[relayId, report, bytes, countedIn]: Parameters<RelayRpc["report"]>
+  ): Promise<LinkAnswer> {
     const refusal = this.#refusal(report, bytes);
     if (refusal !== undefined) return refusal;
     const requestId = this.#nextRequestId++;
-    return linkAnswer(await this.#hold(relayId, { type: "REPORT", requestId, report, bytes }));
+    const hold = () => this.#hold(relayId, { type: "REPORT", requestId, report, bytes });
+    const held = ifRoom(this.#ports.runtime, reportMemory(bytes, countedIn), hold);
+    return held ? linkAnswer(await held) : { type: "REFUSED", code: "OVER_LIMIT", ...NO_ROOM };
   }
 
   async callReply(relayId: RelayId, reply: link.CallReply): Promise<LinkAnswer> {

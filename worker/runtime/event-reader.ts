@@ -7,7 +7,9 @@
  * 3. The platform does not report a client that left before the response started. Only its unread
  *    events reveal it.
  */
+
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
+import { QueueAccount } from "./queue-account.ts";
 import type { Runtime } from "./runtime.ts";
 
 /** Long enough for a reader to survive a short pause. */
@@ -120,13 +122,13 @@ export function streamHeaders(
   };
 }
 
-/** Cuts off the readers with the largest backlogs until the rest fits. Returns its bytes. */
-export function cutLargest(readers: readonly EventReader[], bytesMax: number): number {
-  let bytes = readers.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0);
-  for (const reader of readers.toSorted((a, b) => b.queuedBytes - a.queuedBytes)) {
-    if (bytes <= bytesMax) break;
-    bytes -= reader.queuedBytes;
-    reader.cut();
-  }
-  return bytes;
+/** Counts what these readers leave unread toward the memory budget. */
+export function accountOf(runtime: Runtime, readers: () => readonly EventReader[]): QueueAccount {
+  return new QueueAccount(runtime, {
+    queuedBytes: () => readers().reduce((sum, { queuedBytes }) => sum + queuedBytes, 0),
+    cutSlowest: () =>
+      readers()
+        .toSorted((a, b) => b.queuedBytes - a.queuedBytes)[0]
+        ?.cut(),
+  });
 }

@@ -6,11 +6,14 @@
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { LogFields } from "../std/log-line.ts";
 import { writeLog } from "./log.ts";
+import { MemoryBudget } from "./memory.ts";
 
 export type CancelTimer = () => void;
 
 /** Everything that is not deterministic: clocks, timers, randomness and the log. */
 export interface Runtime {
+  /** Shared by everything that runs in the same isolate. */
+  readonly memory: MemoryBudget;
   /** Wall-clock time; may jump backwards. */
   nowMs(): number;
   /** For measuring durations. On the edge it stands still while code runs. */
@@ -41,6 +44,7 @@ const SEEDS_AT_ONCE = 256;
 const seeds: number[] = [];
 
 export const systemRuntime: Runtime = {
+  memory: new MemoryBudget(),
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   after: (delayMs, run) => {

@@ -51,6 +51,8 @@ export class MasterClient {
   readonly #configured: string;
   readonly #transport: Transport;
   readonly #callTimeoutMs: number;
+  /** Restarts the time limit that aborts a signal. */
+  readonly #timeLimits = new WeakMap<AbortSignal, () => void>();
   /** Where the leader was found; differs from the configured URL after a redirect. */
   #leader: string;
 
@@ -157,7 +159,10 @@ export class MasterClient {
     );
   }
 
-  /** A 429 has changed nothing, so any call is repeated, for up to half of its time limit. */
+  /**
+   * A 429 has changed nothing, so any call is repeated, with pauses of up to half of its time limit
+   * in all. The master may wait for memory before each 429, so each attempt has the full limit.
+   */
   async #patiently<R extends Response | undefined>(
     url: string,
     attempt: () => Promise<R>,
@@ -170,6 +175,7 @@ export class MasterClient {
       if (waitMs === undefined || waitMs > leftMs) return response;
       leftMs -= waitMs;
       await response.body?.cancel();
+      this.#timeLimits.get(signal)?.();
       await pause(waitMs, signal);
       if (signal.aborted) throw failure(signal.reason, url, signal);
     }
@@ -223,17 +229,25 @@ export class MasterClient {
     const abort = (): void => controller.abort(caller?.reason);
     if (caller?.aborted) abort();
     caller?.addEventListener("abort", abort, { once: true });
-    const timer = setTimeout(() => {
+    const expire = (): void => {
       const seconds = this.#callTimeoutMs / 1_000;
       const message = `${this.#leader} did not respond within ${seconds} s`;
       controller.abort(new SchedulerError("UNAVAILABLE", message));
-    }, this.#callTimeoutMs);
+    };
+    let timer = setTimeout(expire, this.#callTimeoutMs);
+    this.#timeLimits.set(controller.signal, () => {
+      clearTimeout(timer);
+      timer = setTimeout(expire, this.#callTimeoutMs);
+      // A scheduler's call has another limit, which includes its wait for a batch.
+      if (caller !== undefined) this.#timeLimits.get(caller)?.();
+    });
     try {
       return await abortable(work(controller.signal), controller.signal);
     } catch (cause) {
       throw failure(cause, this.#leader, caller);
     } finally {
       clearTimeout(timer);
+      this.#timeLimits.delete(controller.signal);
       caller?.removeEventListener("abort", abort);
     }
   }

@@ -1,15 +1,17 @@
 /** The stream of operator events, end to end. */
+
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { createState } from "../../../worker/core/load.ts";
 import { takeSnapshot } from "../../../worker/core/operator/snapshot.ts";
-import { BEHIND_BYTES, OperatorStreams } from "../../../worker/durable/operator-streams.ts";
+import { OperatorStreams } from "../../../worker/durable/operator-streams.ts";
 import { Slices } from "../../../worker/durable/slices.ts";
 import { store } from "../../../worker/objects/master-object.ts";
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
 import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
+import { MemoryBudget, QUEUED_BYTES } from "../../../worker/runtime/memory.ts";
 import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { masterStub, post, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
 import { delayDurability } from "../store-faults.ts";
@@ -99,13 +101,13 @@ test("no byte leaves before its rows are durable, and what came after the state 
   expect((await operator.nextEvent())?.type).toBe("AGENT_ADDED");
 });
 
-test("events are kept for a reader that is behind, up to 16 MB, and an active reader gets them all", async () => {
+test("events are kept for a reader that is behind, up to 32 MB, and an active reader gets them all", async () => {
   const log = await runInDurableObject(masterStub(), async () => {
     const ended: string[] = [];
     const onEnd = (streamId: StreamId): void => void ended.push(streamId);
     const streams = new OperatorStreams({
       onEnd,
-      runtime: systemRuntime,
+      runtime: { ...systemRuntime, memory: new MemoryBudget() },
       slices: new Slices(systemRuntime),
     });
     const cold = { get: () => undefined, range: () => [] };
@@ -130,14 +132,14 @@ test("events are kept for a reader that is behind, up to 16 MB, and an active re
     const status = {
       task_id: { value: "t" },
       state: "TASK_RUNNING",
-      message: "x".repeat(BEHIND_BYTES / 8),
+      message: "x".repeat(QUEUED_BYTES / 8),
     } as const;
     const task_updated = { framework_id: { value: "f" }, status, state: status.state };
     const event = { type: "TASK_UPDATED", task_updated } as const;
     // All in one turn, so no reader can keep up.
     for (let sent = 0; sent < 7; sent++) streams.publish(event);
     const hasRead = async (events: number) => {
-      while (bytesRead <= (events * BEHIND_BYTES) / 8) await sleep(5);
+      while (bytesRead <= (events * QUEUED_BYTES) / 8) await sleep(5);
     };
     await hasRead(7);
     ended.push("all read");

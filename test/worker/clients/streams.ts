@@ -1,11 +1,13 @@
 /** Event streams: headers, readers that stall, readers that go away. */
+
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { Slices } from "../../../worker/durable/slices.ts";
-import { ALL_STREAMS_QUEUED_BYTES, Streams } from "../../../worker/durable/streams.ts";
+import { Streams } from "../../../worker/durable/streams.ts";
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
 import { EVENTS_STALLED_MS, type StreamEnd } from "../../../worker/runtime/event-reader.ts";
+import { MemoryBudget, QUEUED_BYTES } from "../../../worker/runtime/memory.ts";
 import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { masterStub, request, scalar, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
@@ -135,7 +137,7 @@ function inObject(
     const onEnd = (streamId: StreamId, cause: StreamEnd): void =>
       void log.push(`${streamId} ${cause}`);
     const onRead = (streamId: StreamId): void => void log.push(`${streamId} has read`);
-    const runtime = { ...systemRuntime, nowMs };
+    const runtime = { ...systemRuntime, nowMs, memory: new MemoryBudget() };
     await run(log, new Streams({ onEnd, onRead, runtime, slices: new Slices(runtime) }));
     return log;
   });
@@ -215,7 +217,7 @@ test("when all readers together leave 32 MB unread, the largest backlog is cut",
     const ids = Array.from({ length: 40 }, (_, at) => `s${at}` as StreamId);
     // Keep a reference: workerd frees an abandoned stream with its queue.
     const bodies = ids.map((id) => streams.open(id, "application/json"));
-    const each = (ALL_STREAMS_QUEUED_BYTES * 3) / 4 / ids.length;
+    const each = (QUEUED_BYTES * 3) / 4 / ids.length;
     for (const id of ids) streams.send(id, message(id === "s7" ? 1.2 * each : each));
     expect(bodies).toHaveLength(ids.length);
   });

@@ -6,6 +6,7 @@
 import type { BuiltInName } from "../../api/built-ins.ts";
 import type { Author, Identity, Proof } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
+import type { Reserved } from "../../api/reserved.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type { Announcement } from "../../protocol/records/events.ts";
@@ -23,6 +24,8 @@ export interface Principal extends Identity, Traced {
   readonly source?: string;
   /** The length of the request's body. */
   readonly bytes?: number;
+  /** The memory that the edge has reserved for the body, in its own isolate. */
+  readonly reserved?: Reserved;
   /** The address at which the caller reached the master, unless the deployment sets one. */
   readonly address?: MasterSettings["address"];
 }

@@ -121,6 +121,30 @@ export const hostTable = new Map<string, Series>([
     "registrar/state_store_ms",
     summary("store_write_duration_seconds", "Time until recent writes were saved to disk."),
   ),
+  plain(
+    "rimrock/memory/budget_bytes",
+    gauge(
+      "memory_budget_bytes",
+      "Memory for requests, streams and caches in the master's isolate.",
+    ),
+  ),
+  ...labelled(
+    "rimrock/memory/{use}_bytes",
+    ["requests", "streams", "caches"],
+    gauge("memory_used_bytes", "Estimated use of the memory budget."),
+  ),
+  plain("rimrock/memory/waits", counter("memory_waits_total", "Requests that waited for memory.")),
+  plain(
+    "rimrock/memory/rejections",
+    counter("memory_rejections_total", "Requests that got HTTP 429 for lack of memory."),
+  ),
+  plain(
+    "rimrock/memory/streams_cut",
+    counter(
+      "memory_stream_cuts_total",
+      "Times that slow readers were disconnected to free memory.",
+    ),
+  ),
   plain("rimrock/events/last", counter("events_total", "The number of the latest event.")),
   plain("rimrock/events/kept", gauge("events_kept", "Events stored in the event log.")),
   plain("rimrock/events/bytes", gauge("events_kept_bytes", "Size of the event log.")),

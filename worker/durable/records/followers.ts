@@ -19,7 +19,7 @@ export function createFollowers(context: FollowerContext) {
     usage,
     series,
     archive: new Archive(context),
-    taskCache: new TaskCache(),
+    taskCache: new TaskCache(context.ports.runtime.memory),
     streams: new EventStreams(context),
     hooks: new HookDeliveries(context),
     ...(history && { history: new HistoryOutbox(context, history) }),

@@ -20,6 +20,8 @@ import type {
 } from "../../ports/built-in.ts";
 import { traceFields } from "../../protocol/trace.ts";
 import { streamHeaders } from "../../runtime/event-reader.ts";
+import { readRequestBody } from "../../runtime/request-body.ts";
+import { COUNTED_IN_HEADER, Reservation } from "../../runtime/reservation.ts";
 import type { Served } from "../../runtime/runtime.ts";
 import { type ObjectPorts, stackOf } from "../../runtime/runtime.ts";
 import { Operator } from "../../sdk/operator.ts";
@@ -104,7 +106,26 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   }
 
   async fetch(request: Request): Promise<Response> {
-    const bytes = new Uint8Array(await request.arrayBuffer());
+    const { runtime } = this.#ports;
+    const countedIn = request.headers.get(COUNTED_IN_HEADER) ?? runtime.memory.isolate;
+    if (countedIn === runtime.memory.isolate)
+      return this.#respond(new Uint8Array(await request.arrayBuffer()));
+    const reservation = new Reservation(runtime);
+    try {
+      // The edge has checked the length.
+      const read = await readRequestBody(request, Number.POSITIVE_INFINITY, reservation);
+      if (read.ok) return await this.#respond(read.value);
+      const { status, headers, body: message } = read.error;
+      return Response.json(
+        { message },
+        { status, headers: { ...headers, "Content-Type": "application/json" } },
+      );
+    } finally {
+      reservation.release();
+    }
+  }
+
+  #respond(bytes: Uint8Array): Response | Promise<Response> {
     const end = bytes.indexOf(LINE_FEED);
     // Only the edge's port sends requests here, so the first line needs no validation.
     const asked: FrameworkRequest = JSON.parse(new TextDecoder().decode(bytes.subarray(0, end)));

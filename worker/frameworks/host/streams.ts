@@ -5,14 +5,14 @@
 
 import { hasExpired } from "../../api/identity.ts";
 import type { Visitor } from "../../ports/built-in.ts";
-import { cutLargest, EventReader, streamHeaders } from "../../runtime/event-reader.ts";
+import { accountOf, EventReader, streamHeaders } from "../../runtime/event-reader.ts";
+import type { QueueAccount } from "../../runtime/queue-account.ts";
 import { type CancelTimer, type Runtime, stackOf, within } from "../../runtime/runtime.ts";
 
 /** One client of Marathon gives up after 15 s of silence. */
 const SIGN_OF_LIFE_MS = 10_000;
 export const STREAMS_MAX = 5_000;
 export const STREAMS_PER_CREDENTIAL = 100;
-const ALL_QUEUED_BYTES = 16 * 1024 * 1024;
 
 export interface StreamPorts {
   readonly runtime: Runtime;
@@ -34,8 +34,10 @@ interface Stream<Notice> extends Listener<Notice> {
 export class Streams<Notice> {
   readonly #ports: StreamPorts;
   readonly #open = new Set<Stream<Notice>>();
+  readonly #account: QueueAccount;
 
   constructor(ports: StreamPorts) {
+    this.#account = accountOf(ports.runtime, () => [...this.#open].map(({ reader }) => reader));
     this.#ports = ports;
   }
 
@@ -62,17 +64,15 @@ export class Streams<Notice> {
     if (steps.length === 0 || this.#open.size === 0) return;
     const streams = [...this.#open];
     await sync();
-    let queuedBytes = this.#queuedBytes();
     for (const stream of streams) {
       try {
-        for (const notices of steps) queuedBytes += this.#write(stream, stream.textOf(notices));
+        for (const notices of steps) this.#write(stream, stream.textOf(notices));
       } catch (error) {
         this.#ports.runtime.logError(
           `could not write an event to a client's stream, so the stream was closed and the client must reconnect: ${stackOf(error)}`,
         );
         this.#close(stream);
       }
-      if (queuedBytes > ALL_QUEUED_BYTES) queuedBytes = this.#cutSlowest();
     }
   }
 
@@ -103,24 +103,11 @@ export class Streams<Notice> {
     return now !== undefined && JSON.stringify(now.acls) === JSON.stringify(caller.acls);
   }
 
-  /** Returns the bytes written. */
-  #write(stream: Stream<Notice>, text: string): number {
-    if (text === "" || !this.#open.has(stream)) return 0;
+  #write(stream: Stream<Notice>, text: string): void {
+    if (text === "" || !this.#open.has(stream)) return;
     const bytes = new TextEncoder().encode(text);
     stream.reader.write(bytes);
-    return bytes.length;
-  }
-
-  #queuedBytes(): number {
-    return [...this.#open].reduce((sum, { reader }) => sum + reader.queuedBytes, 0);
-  }
-
-  /** Returns the bytes that remain queued. */
-  #cutSlowest(): number {
-    return cutLargest(
-      [...this.#open].map(({ reader }) => reader),
-      ALL_QUEUED_BYTES,
-    );
+    this.#account.added(bytes.length);
   }
 
   #close(stream: Stream<Notice>): void {

@@ -21,6 +21,7 @@ import type { RelayPort, SocketGrant } from "../../ports/ports.ts";
 import type { Messages } from "../../protocol/descriptors.ts";
 import type { RelayId } from "../../protocol/ids.ts";
 import { POLL_HOLD_MS } from "../../protocol/link/polls.ts";
+import { systemRuntime } from "../../runtime/runtime.ts";
 import { Recent } from "../../std/recent.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, requestOf } from "../context.ts";
 
@@ -37,7 +38,7 @@ export const linkRoutes = {
     relay.poll(id, posted.message),
   ),
   "/agent-link/v1/relay/:relay/report": toRelay("rimrock.link.ReportRequest", (relay, id, posted) =>
-    relay.report(id, posted.message, posted.body.length),
+    relay.report(id, posted.message, posted.body.length, systemRuntime.memory.isolate),
   ),
   "/agent-link/v1/relay/:relay/call-reply": toRelay("rimrock.link.CallReply", (relay, id, posted) =>
     relay.callReply(id, posted.message),
@@ -84,6 +85,8 @@ function toRelay<N extends RelayRequest>(
       limit: bytesMaxOf(name),
     });
     if (!posted.ok) return unreadable(posted.error);
+    // A reply waits for its reader, who may be slow. The relay counts what readers leave unread.
+    if (name === "rimrock.link.CallReply") context.get("reservation")?.release();
     const message = underKey(posted.value.message, grant.keyId);
     if (!message.ok) return message.error;
     const relay = context.get("cluster").relay(id);

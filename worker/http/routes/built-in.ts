@@ -21,7 +21,9 @@ export function builtInRoute({ builtIn, foreignRoot = "", permission }: BuiltInE
       return entranceErrors.CROSS_SITE_CHANGE();
     const body = isRead ? ok(undefined) : await requestOf(context).bytes(REQUEST_BYTES);
     if (!body.ok) return body.error;
-    const { cluster, principal } = context.var;
+    const { cluster } = context.var;
+    // The framework's own requests to the master do not carry this body.
+    const { reserved: _, ...principal } = context.var.principal;
     const call = `${isRead ? "READ" : "CHANGE"}_${builtIn.toUpperCase()}`;
     const caller = await cluster.master.admit(
       principal,
