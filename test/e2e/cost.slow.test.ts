@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "vitest";
+import { listPrice } from "../../worker/protocol/billing.ts";
 import type { CostReport } from "../../worker/protocol/records/cost.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { plainClient } from "../bench/scale/clients.ts";
@@ -66,7 +67,7 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   await expect.poll(uncounted, patience).toEqual(before);
   const { objects } = await report();
   for (const name of ["master", "relay-1", "jobs"])
-    expect(objects.find((it) => it.name === name)?.counted.rows_written).toBeGreaterThan(0);
+    expect(objects.find((it) => it.name === name)?.counted.object_requests).toBeGreaterThan(1);
 
   // The local proxy merges these calls, but Cloudflare would bill each.
   const offers: mesos.Offer[] = [];
@@ -88,11 +89,14 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   expect(listed.out[0]).toBe("framework");
   client.close();
 
-  const { since } = await report();
+  const { since, counted } = await report();
   await killAndAwaitRestart(cluster, "control-plane");
   await expect.poll(async () => (await report()).since, patience).toBe(since);
-  // What is stored is rounded by at most an eighth, and the framework may have been removed.
+  // What is stored is off by at most a step: about an eighth of all usage.
   const stored = (await report()).causes.find((it) => it.description.startsWith("DECLINE"));
-  expect(Math.abs((stored?.counted.worker_requests ?? 0) / 2_000 - 1)).toBeLessThan(0.15);
+  const off = Math.abs((stored?.counted.worker_requests ?? 0) - 2_000);
+  expect(listPrice({ worker_requests: off, object_requests: off })).toBeLessThan(
+    listPrice(counted) / 7,
+  );
   expect((await fetch(`${cluster.url}/cost?hours=25`)).status).toBe(400);
 });
