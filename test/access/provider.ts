@@ -132,7 +132,8 @@ export class Browser {
     let response = await this.send("/whoami");
     if (response.status === 401) {
       const refreshed = await this.send("/session/refresh", { method: "POST" });
-      response = refreshed.ok ? await this.send("/whoami") : refreshed;
+      if (refreshed.status !== 404)
+        response = refreshed.ok ? await this.send("/whoami") : refreshed;
     }
     if (!response.ok) return `${response.status} ${await response.text()}`;
     const { kind, principal } = await response.json();

@@ -81,6 +81,7 @@ test(
       "POST /agent-link/v1/token 401",
       "POST /agent-link/v1/relay/relay-1/call-reply 410",
       "POST /agent-link/v1/relay/relay-1/call-input 410",
+      "POST /session/refresh 404",
       "POST /session/token 401",
       "GET /session/begin 404",
       "GET /session/callback 401",

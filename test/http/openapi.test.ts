@@ -340,6 +340,10 @@ async function signIn(checker: OpenApiChecker) {
   const finished = await browse(`/session/callback?code=c&state=${state}`, { Cookie });
   const [, token] = finished.headers.get("Set-Cookie").split(/[=;]/);
   await operatorOf(checker, send, token).sessions.token();
-  expect(await sessions.refresh()).toEqual({ active: false });
+  const withCookie = (request) => {
+    request.headers.set("Cookie", finished.headers.get("Set-Cookie").split(";")[0]);
+    return send(request);
+  };
+  await operatorOf(checker, withCookie, token).sessions.refresh();
   await issuers.remove("sso");
 }

@@ -13,6 +13,7 @@ export const sessionErrors = {
       "This sign-in link is incomplete. Run rimrock login again, and open the whole URL.",
   }),
   ...withStatus(404, {
+    NO_SIGN_ON: () => "This browser has no single sign-on session to refresh. Sign in first.",
     NO_BROWSER_ISSUER: () =>
       "No identity provider with this name is configured for browser sign-in on this cluster.",
   }),

@@ -133,7 +133,7 @@ export class Sessions extends RouteGroup {
    * Refreshes the single sign-on session in the cookie, after a request got 401. Providers may
    * accept a refresh token only once, so hold the Web Lock "rimrock-session" while you call it.
    */
-  refresh(options: CallOptions = {}): Promise<{ readonly active: boolean }> {
+  refresh(options: CallOptions = {}): Promise<void> {
     return this.routes.call("POST /session/refresh", options);
   }
 

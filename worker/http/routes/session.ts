@@ -80,15 +80,13 @@ async function signOut(context: EdgeContext): Promise<Outcome<undefined>> {
   return { ...EMPTY, headers: { "Set-Cookie": await cookies.header("session") } };
 }
 
-async function refresh(
-  context: ContextOf<"POST /session/refresh">,
-): Promise<Reply<"POST /session/refresh">> {
+async function refresh(context: EdgeContext): Promise<Outcome<undefined>> {
   const old = await cookiesOf(context).read("signOn");
-  if (old === undefined) return reply(context, { active: false });
+  if (old === undefined) return sessionErrors.NO_SIGN_ON();
   const next = await refreshSignOn(context, old);
   if (next.ok) {
     const headers = next.value === old ? {} : await signOnHeaders(context, next.value);
-    return reply(context, { active: true }, headers);
+    return { ...EMPTY, headers };
   }
   const { error } = next;
   if (error.status !== 401) return error;

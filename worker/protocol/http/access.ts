@@ -59,8 +59,8 @@ export interface AccessRoutes {
   "DELETE /session": { response: undefined };
   /** Create a short-lived code that signs a browser in with the caller's credentials */
   "POST /session/code": { response: { readonly code: string } };
-  /** Refresh the single sign-on session in the cookie, if any; never call it concurrently */
-  "POST /session/refresh": { response: { readonly active: boolean } };
+  /** Refresh the single sign-on session in the cookie; never call it concurrently */
+  "POST /session/refresh": { response: undefined };
   /** Get or refresh the token of `rimrock login --issuer`; call again in `refresh_in` seconds */
   "POST /session/token": { response: { readonly token: string; readonly refresh_in: number } };
   /** Redirect a browser to an issuer's sign-in page; `to` is the UI page to return to */

@@ -44,10 +44,9 @@ function refresh(prefix: string): Promise<boolean> {
       keepalive: true,
       signal: AbortSignal.timeout(REFRESH_TIMEOUT_MS),
     });
-    if (response.ok) return (await response.json()).active === true;
     if (response.status === 401) throw await errorIn(response, SESSION_ENDED);
     if (response.status === 429 || response.status >= 500) throw await errorIn(response);
-    return false;
+    return response.ok;
   }).finally(() => {
     refreshing = undefined;
   });
