@@ -41,7 +41,7 @@ suits a bug report.`,
   examples: [
     "rimrock cluster check",
     "rimrock cluster check --address https://rimrock.example.com",
-    "rimrock cluster check --long --json > report.json",
+    "rimrock cluster check --long --json",
   ],
   // It chooses the target itself, because the emulated agent needs the headers and certificates.
   isLocal: true,
