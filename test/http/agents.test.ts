@@ -1,8 +1,10 @@
 /** The agents' link, and operators' calls to an agent, as far as the edge decides. */
+
 import { expect, test } from "vitest";
 import type { CallError } from "../../worker/api/master-errors.ts";
 import { ObjectUnreached } from "../../worker/ports/ports.ts";
 import type { AgentId, RelayId } from "../../worker/protocol/ids.ts";
+import { systemRuntime } from "../../worker/runtime/runtime.ts";
 import { anonymous, edge, outcome, requestId } from "./edge.ts";
 
 const agent_id = { value: "a" };
@@ -61,7 +63,13 @@ test("a report and a piece of an answer are answered when they are taken", async
   const { post, asked } = edge({ relay: { report: done, callReply: done } });
   expect((await post("/agent-link/v1/relay/relay-1/report", report)).status).toBe(200);
   expect((await post("/agent-link/v1/relay/relay-1/call-reply", reply)).status).toBe(200);
-  expect(asked[0]).toEqual(["relay.report", "relay-1", report, JSON.stringify(report).length]);
+  expect(asked[0]).toEqual([
+    "relay.report",
+    "relay-1",
+    report,
+    JSON.stringify(report).length,
+    systemRuntime.memory.isolate,
+  ]);
 });
 
 test.each([
