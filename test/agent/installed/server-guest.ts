@@ -16,7 +16,7 @@ const sh = (script: string): string =>
 const show = (property: string): string => sh(`systemctl show -P ${property} ${UNIT}`);
 const assertWeightKept = (): void =>
   assert.match(
-    sh(`curl -fsS --retry 300 --retry-delay 2 --retry-all-errors ${AS_ADMIN} ${API}/weights`),
+    sh(`curl -fs --retry 300 --retry-delay 2 --retry-all-errors ${AS_ADMIN} ${API}/weights`),
     /"kept"/,
   );
 
