@@ -20,8 +20,6 @@ interface Scenario {
   readonly name: string;
   readonly nodes: number;
   readonly link: LinkMode;
-  /** Of each of the three services. */
-  readonly instances: number;
   readonly times: number;
   readonly atMost?: number;
   run(cluster: DnsCluster, lookUpAll: () => Promise<void>): Promise<void>;
@@ -29,7 +27,6 @@ interface Scenario {
 
 const idle = {
   nodes: 100,
-  instances: 3,
   times: HOURS_PER_MONTH,
   atMost: 1,
   run: (cluster, lookUpAll) => cluster.pass(HOUR_MS, lookUpAll),
@@ -53,20 +50,6 @@ const scenarios: readonly Scenario[] = [
       await cluster.pass(HOUR_MS, lookUpAll);
     },
   },
-  {
-    key: "rollout",
-    name: "one rolling restart of 1,000 instances on 1,000 nodes",
-    nodes: 1_000,
-    link: "socket",
-    instances: 1_000,
-    times: 1,
-    async run(cluster) {
-      await cluster.change("/services/restart?id=/web");
-      await cluster.pass(WARM_UP_MS);
-      const { json } = await cluster.request("GET", "/services/service?id=/web");
-      assert(json.state === "running", "the restart has ended");
-    },
-  },
 ];
 
 export const costOfDns: readonly Benchmark[] = scenarios.map((scenario) => ({
@@ -88,16 +71,14 @@ async function measure(scenario: Scenario): Promise<Measured> {
   };
 }
 
-async function count({ nodes, link, instances, run }: Scenario, options: { hasDns: boolean }) {
+async function count({ nodes, link, run }: Scenario, options: { hasDns: boolean }) {
   const cluster = await dnsCluster({ storeBounds: STORE_BOUNDS });
   for (let at = 0; at < nodes; at++) {
     cluster.addNode(link, options);
     await cluster.advance(25);
   }
   const upgradeStrategy = { minimumHealthCapacity: 0.99, maximumOverCapacity: 0.01 };
-  const apps = NAMES.map((name) =>
-    app(`/${name}`, name === "web" ? instances : 3, { upgradeStrategy }),
-  );
+  const apps = NAMES.map((name) => app(`/${name}`, 3, { upgradeStrategy }));
   await cluster.change("/services", apps);
   await cluster.pass(WARM_UP_MS);
   const before = totals(cluster);
