@@ -60,6 +60,19 @@ test("the host cannot postpone or delete the immediate alarm, and sets its own a
   expect(alarm.deleteAlarm).not.toHaveBeenCalled();
 });
 
+test.each(["the host's alarm", "an event"])("%s renews an alarm that never came", async (cause) => {
+  const { arrive, call, alarm, depth, runtime } = object();
+  arrive(DEPTH_MAX);
+  call();
+  const laterMs = NOW_MS + 60_000;
+  runtime.nowMs = () => laterMs;
+  for (let count = 0; count < 2; count++) {
+    if (cause === "an event") arrive(DEPTH_MAX);
+    else await depth.alarm.setAlarm(laterMs + 60_000);
+  }
+  expect(alarm.setAlarm.mock.calls).toEqual([[NOW_MS], [laterMs]]);
+});
+
 test("an alarm that cannot be set is logged, and set again at the next event", async () => {
   const { arrive, call, alarm, runtime } = object();
   alarm.setAlarm.mockRejectedValueOnce(new Error("disk"));

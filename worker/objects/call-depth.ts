@@ -23,6 +23,11 @@ export const DEPTH_FROM_EDGE = 2;
 export const DEPTH_MAX = 7;
 /** Half of the subrequests that one request may make, leaving room for webhooks and history. */
 export const CALLS_PER_EVENT_MAX = 5_000;
+/**
+ * An alarm this late has probably fired in an instance that replaced this one. Setting it again
+ * ends this instance, as the host's own alarm would have (`durable/timers.ts`).
+ */
+const ALARM_OVERDUE_MS = 60_000;
 
 type Alarm = ObjectPorts["alarm"];
 
@@ -39,15 +44,18 @@ export class CallDepth {
   #depth: number | undefined;
   #calls = 0;
   #held: (() => void)[] = [];
-  #isAlarmSet = false;
+  /** When the immediate alarm was set. Undefined once it has fired. */
+  #alarmMs: number | undefined;
 
   constructor({ alarm, runtime }: Pick<ObjectPorts, "alarm" | "runtime">) {
     this.#alarm = alarm;
     this.#runtime = runtime;
     this.alarm = {
       getAlarm: () => alarm.getAlarm(),
-      setAlarm: async (atMs) => (this.#isAlarmSet ? undefined : await alarm.setAlarm(atMs)),
-      deleteAlarm: async () => (this.#isAlarmSet ? undefined : await alarm.deleteAlarm()),
+      setAlarm: async (atMs) =>
+        this.#alarmMs === undefined ? await alarm.setAlarm(atMs) : this.#setAlarm(),
+      deleteAlarm: async () =>
+        this.#alarmMs === undefined ? await alarm.deleteAlarm() : this.#setAlarm(),
     };
   }
 
@@ -72,7 +80,7 @@ export class CallDepth {
   }
 
   serveAlarm<T>(handle: () => T): T {
-    this.#isAlarmSet = false;
+    this.#alarmMs = undefined;
     return this.serve(DEPTH_OF_EVENT, handle);
   }
 
@@ -110,10 +118,11 @@ export class CallDepth {
   }
 
   #setAlarm(): void {
-    if (this.#isAlarmSet) return;
-    this.#isAlarmSet = true;
-    this.#alarm.setAlarm(this.#runtime.nowMs()).catch((error: unknown) => {
-      this.#isAlarmSet = false;
+    const nowMs = this.#runtime.nowMs();
+    if (this.#alarmMs !== undefined && nowMs < this.#alarmMs + ALARM_OVERDUE_MS) return;
+    this.#alarmMs = nowMs;
+    this.#alarm.setAlarm(nowMs).catch((error: unknown) => {
+      this.#alarmMs = undefined;
       this.#runtime.logError(
         `could not set a wake-up timer (Durable Object alarm), so calls to other objects wait for the next request: ${String(error)}`,
       );
