@@ -175,6 +175,21 @@ test("a receiver that rejects everything gets its hook disabled; later events wa
   expect((await scene.sent("a")).slice(30)).toEqual(["r5"]);
 });
 
+test.each([
+  { format: "json", count: 6, isDisabled: false },
+  { format: "slack", count: 5, isDisabled: true },
+])("a $format receiver has worked, then rejects $count events", async ({ format, ...expected }) => {
+  const scene = await HookScene.start();
+  await scene.add("a", { format });
+  await scene.change("x");
+  await scene.sent("a");
+  scene.answers.set("a", { status: 400 });
+  await scene.change(...roles(6));
+  for (let attempt = 0; attempt < 4 * expected.count; attempt++) await scene.retry("a");
+  const { rejected, disabled } = await scene.hook("a");
+  expect({ count: rejected?.count, isDisabled: disabled !== undefined }).toEqual(expected);
+});
+
 test("410 disables a hook at once; enabling resumes it, or skips what is waiting", async () => {
   const scene = await HookScene.start();
   await scene.add("a");

@@ -8,7 +8,7 @@ export interface HookRow extends Row {
   readonly origin: string;
   /** The URL and the signing secret: see `hooks/target.ts`. */
   readonly sealed: string;
-  /** Only for lists: the sealed copy decides. Absent for `json`. */
+  /** The sealed copy decides what is sent. Absent for `json`. */
   readonly format?: HookFormat | undefined;
   readonly filter: HookFilter;
   readonly createdMs: number;

@@ -110,7 +110,10 @@ export class HookFeed {
       this.progress = { ...this.progress, rejections };
       if (rejections >= REJECTION.attempts) {
         this.#drop(parcel, problem, nowMs);
-        return (this.progress.drops ?? 0) < DROPS_MAX
+        const { drops = 0, delivered } = this.progress;
+        // A program that takes JSON may reject the types that it does not know, even `hook.gap`.
+        const isSelective = this.row.format === undefined && delivered > 0;
+        return drops < DROPS_MAX || isSelective
           ? undefined
           : `${DROPS_MAX} messages in a row were rejected; check the webhook's format: ${problem}`;
       }
