@@ -87,7 +87,7 @@ export class CallBatches {
     // Compressing the short answer would take longer than sending it.
     const all = { ...headers, ...types, "Accept-Encoding": "identity" };
     const init = { method: "POST", headers: all, body: batchBody(calls) };
-    return this.#client.exchange(path, init, async (response) => {
+    const use = async (response: Response): Promise<void> => {
       const answered = pairAnswers(calls, await response.text());
       if (answered === undefined) {
         const message =
@@ -96,7 +96,9 @@ export class CallBatches {
         throw new SchedulerError("PROTOCOL", message);
       }
       for (const [call, answer] of answered) call.resolve(refusalIn(answer, response));
-    });
+    };
+    const signals = calls.map(({ signal }) => signal);
+    return this.#client.exchange(path, init, use, signals);
   }
 }
 

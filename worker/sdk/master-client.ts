@@ -94,15 +94,18 @@ export class MasterClient {
     });
   }
 
-  /** Sends any request, and passes the 2xx response to `use` within the time limit. */
+  /**
+   * Sends any request, and passes the 2xx response to `use` within the time limit. `carried`: the
+   * signals of the calls in this request, whose time limits restart with its own.
+   */
   exchange<T>(
     path: string,
     { signal: caller, ...init }: RequestInit,
     use: (response: Response) => Promise<T>,
+    carried?: readonly AbortSignal[],
   ): Promise<T> {
-    return this.#timed(caller ?? undefined, async (signal) =>
-      use(await this.follow(path, init, signal)),
-    );
+    const work = async (signal: AbortSignal) => use(await this.follow(path, init, signal));
+    return this.#timed(caller ?? undefined, work, carried);
   }
 
   /** Sends and decodes the answer as `answer`. Rejects with a `SchedulerError`. */
@@ -178,6 +181,7 @@ export class MasterClient {
       this.#timeLimits.get(signal)?.();
       await pause(waitMs, signal);
       if (signal.aborted) throw failure(signal.reason, url, signal);
+      this.#timeLimits.get(signal)?.();
     }
   }
 
@@ -224,6 +228,7 @@ export class MasterClient {
   async #timed<T>(
     caller: AbortSignal | undefined,
     work: (signal: AbortSignal) => Promise<T>,
+    carried: readonly AbortSignal[] = caller ? [caller] : [],
   ): Promise<T> {
     const controller = new AbortController();
     const abort = (): void => controller.abort(caller?.reason);
@@ -239,7 +244,7 @@ export class MasterClient {
       clearTimeout(timer);
       timer = setTimeout(expire, this.#callTimeoutMs);
       // A scheduler's call has another limit, which includes its wait for a batch.
-      if (caller !== undefined) this.#timeLimits.get(caller)?.();
+      for (const signal of carried) this.#timeLimits.get(signal)?.();
     });
     try {
       return await abortable(work(controller.signal), controller.signal);
