@@ -163,13 +163,12 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   applyCalls(
-    claimed: Principal,
-    batchStreamId: StreamId | undefined,
-    calls: readonly SizedCall[],
+    ...[claimed, batchStreamId, calls]: Parameters<MasterRpc["applyCalls"]>
   ): Promise<readonly Applied[]> {
-    return this.#arrivals.all(calls, ({ call, bytes, streamId = batchStreamId }) =>
-      this.#apply({ ...claimed, bytes }, { type: "SCHEDULER_CALL", streamId, call }),
-    );
+    const apply = ({ call, bytes, streamId = batchStreamId }: SizedCall): Applied =>
+      this.#apply({ ...claimed, bytes }, { type: "SCHEDULER_CALL", streamId, call });
+    const applied = ifRoom(this.#runtime, claimed.reserved, () => this.#arrivals.all(calls, apply));
+    return applied ?? Promise.resolve(calls.map(() => NO_ROOM_REFUSAL));
   }
 
   #apply(claimed: Principal, input: EdgeInput | MachineInput | Subscription): Applied {

@@ -123,11 +123,14 @@ function masterPort(stubs: Stubs): MasterPort {
       if (type === undefined || ALWAYS_SERVED.has(type))
         return whenRoom(() => rpc.apply(principal, input));
       const everywhere = revokes(input);
-      return ifServed(stubs, type, {
-        checked: () => rpc.applyIfServed(principal, input, { everywhere }),
-        unchecked: (master) => master[everywhere ? "applyEverywhere" : "apply"](principal, input),
-      });
+      return whenRoom(() =>
+        ifServed(stubs, type, {
+          checked: () => rpc.applyIfServed(principal, input, { everywhere }),
+          unchecked: (master) => master[everywhere ? "applyEverywhere" : "apply"](principal, input),
+        }),
+      );
     },
+    applyCalls: (...batch) => whenRoom(() => rpc.applyCalls(...batch)),
     ask: (principal, call) =>
       ALWAYS_SERVED.has(call.type)
         ? rpc.ask(principal, call)
@@ -154,15 +157,22 @@ function masterPort(stubs: Stubs): MasterPort {
 }
 
 /** A master in another isolate cannot let a call wait without keeping it in memory. */
-async function whenRoom(apply: () => Promise<Applied>): Promise<Applied> {
+async function whenRoom<T extends Applied | readonly Applied[]>(
+  apply: () => Promise<T>,
+): Promise<T> {
   for (let [waitedMs, pauseMs] = [0, 100]; ; waitedMs += pauseMs, pauseMs *= 2) {
     const applied = await apply();
-    const reply = applied.type === "REPLIED" ? applied.reply : undefined;
-    const error = reply?.type === "REFUSED" ? reply.error : undefined;
-    const isFull = error?.code === "OVER_LIMIT" && error.what === NO_ROOM.what;
-    if (!isFull || waitedMs + pauseMs > ROOM_WAIT_MS / 2) return applied;
+    if (!foundNoRoom(applied) || waitedMs + pauseMs > ROOM_WAIT_MS / 2) return applied;
     await new Promise<void>((resolve) => systemRuntime.after(pauseMs, resolve));
   }
+}
+
+/** A batch finds room for all of its calls or for none. */
+function foundNoRoom(applied: Applied | readonly Applied[]): boolean {
+  const first = "type" in applied ? applied : applied[0];
+  const reply = first?.type === "REPLIED" ? first.reply : undefined;
+  const error = reply?.type === "REFUSED" ? reply.error : undefined;
+  return error?.code === "OVER_LIMIT" && error.what === NO_ROOM.what;
 }
 
 /** The same master, with responses that name `url` as its address. */
