@@ -202,6 +202,16 @@ test("removing the issuer ends a session at once, and signing out revokes its co
   expect(await browser.whoami()).toMatch(/^401 .*no longer accepts/);
 });
 
+test("adding a removed issuer again does not bring its sessions back", async () => {
+  const { admin, provider, browser } = await signedIn();
+  await admin.json("issuer remove staff");
+  await admin.json(`${SET} ${RULE} --client-secret-file -`, { input: CLIENT_SECRET });
+  expect(await browser.whoami()).toMatch(/^401 .*no longer accepts/);
+  await browser.signIn(provider);
+  await admin.json(`${SET} ${RULE}`);
+  expect((await browser.send("/whoami")).status).toBe(200);
+});
+
 test("a session serves neither other sites nor other clusters, and a page cannot read it", async () => {
   const { admin, site, browser } = await signedIn();
   await admin.json("cluster create blue");

@@ -28,7 +28,7 @@ export interface SignOn {
 
 /** `issuer.rules` must be those of the session's cluster. */
 export async function digestsOf(issuer: IssuerEntry): Promise<Pick<SignOn, "client" | "rules">> {
-  const client = [issuer.issuer, issuer.audience];
+  const client = [issuer.issuer, issuer.audience, issuer.registration];
   return {
     client: await shortDigest(client),
     rules: await shortDigest([client, issuer.jwks_uri, issuer.rules]),

@@ -55,7 +55,7 @@ function factsAbout(listing: Listing, cluster: string): ReadonlyMap<string, Fact
   const hosts = clusterNamed(listing, cluster)?.hosts;
   if (hosts) facts.set(`cluster ${cluster}`, { field: "hosts", text: hosts.join(", ") || "none" });
   for (const entry of listing.issuers) {
-    const { name, clientSecret, ...trust } = issuerFor(entry, cluster);
+    const { name, clientSecret, registration: _, ...trust } = issuerFor(entry, cluster);
     if (!trust.rules?.length) continue;
     facts.set(`issuer ${name}`, { field: "trust", text: JSON.stringify(trust), issuer: name });
     // A fact of its own, so that a new secret closes no streams and disables no webhooks.

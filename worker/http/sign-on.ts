@@ -60,7 +60,10 @@ export async function refreshSignOn(context: EdgeContext, old: SignOn): Promise<
   if (Date.now() >= old.endsMs) return ended("it lasts at most 12 hours. Sign in again");
   const found = await providerOf(context, old);
   if (found === undefined)
-    return ended(`this cluster no longer accepts the identity provider ${old.issuer}`);
+    return ended(
+      `this cluster no longer accepts the identity provider ${old.issuer} as it was configured ` +
+        "when you signed in",
+    );
   const hasSameRules = (await digestsOf(found.issuer)).rules === old.rules;
   if (hasSameRules && Date.now() < old.staleMs) return ok(old);
   if (old.refreshToken === undefined)

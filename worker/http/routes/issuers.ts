@@ -3,6 +3,7 @@
 import { credentialErrors, directoryErrors } from "../../api/access-errors.ts";
 import type { IssuerEntry } from "../../api/issuer-entry.ts";
 import { openClientSecret, sealClientSecret } from "../../auth/client-secrets.ts";
+import { randomHex } from "../../auth/keys.ts";
 import { withEmailDefaults } from "../../auth/login-rules.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { changeDirectory } from "../change-directory.ts";
@@ -13,7 +14,7 @@ export const issuerRoutes = {
   "GET /issuers": async (context) => {
     const { issuers } = await context.var.directory.fresh();
     return reply(context, {
-      issuers: issuers.map(({ clientSecret, ...issuer }) => ({
+      issuers: issuers.map(({ clientSecret, registration: _, ...issuer }) => ({
         ...issuer,
         has_client_secret: clientSecret && true,
       })),
@@ -49,7 +50,9 @@ async function putIssuer(
     const sealed = await sealClientSecret(keys, given, new TextEncoder().encode(client_secret));
     clientSecret = { sealed, setMs: Date.now() };
   }
-  const issuer = { ...given, rules: withEmailDefaults(given, old?.rules ?? []), clientSecret };
+  const rules = withEmailDefaults(given, old?.rules ?? []);
+  const registration = old ? old.registration : randomHex(8);
+  const issuer = { ...given, rules, clientSecret, registration };
   return await changeDirectory(context, { type: "SET_ISSUER", issuer });
 }
 
