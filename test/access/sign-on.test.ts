@@ -304,6 +304,23 @@ test("rimrock login signs in through a browser, and parallel commands refresh on
   expect(readdirSync(dirname(user.contextsFile))).toEqual(["contexts.json"]);
 });
 
+test("rimrock logout warns if the provider has not revoked the session", async () => {
+  const scene = await configured();
+  const { user } = await logIn(scene);
+  vi.spyOn(console, "error").mockImplementation(() => {});
+  vi.spyOn(console, "warn").mockImplementation(() => {});
+  scene.provider.failure = () => refusal("unknown_error", "database", 500);
+  expect(await user.run("logout")).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/not revoked at staff.*HTTP status 500/s),
+  });
+  expect(readdirSync(dirname(user.contextsFile))).toEqual(["contexts.json"]);
+  await scene.browser.signIn(Object.assign(scene.provider, { failure: undefined }));
+  scene.provider.failure = () => refusal("unknown_error", "database", 500);
+  expect((await scene.browser.send("/session", { method: "DELETE" })).ok).toBe(true);
+  expect(await scene.browser.whoami()).toMatch(/^401/);
+});
+
 test("rimrock login reports why a sign-in or a session has failed", async () => {
   const scene = await configured();
   const { user } = await logIn(scene);

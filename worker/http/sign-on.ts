@@ -84,15 +84,17 @@ export async function refreshSignOn(context: EdgeContext, old: SignOn): Promise<
   }
 }
 
-/** Makes copies of the session useless. Signing out must work without the provider, too. */
-export async function revokeSignOn(context: EdgeContext, signOn: SignOn): Promise<void> {
-  if (signOn.refreshToken === undefined) return;
+/** Keeps copies of the session from being refreshed. */
+export async function revokeSignOn(context: EdgeContext, signOn: SignOn): Promise<Checked<void>> {
+  if (signOn.refreshToken === undefined) return ok(undefined);
   try {
     const found = await providerOf(context, signOn);
     if (found) await revokeRefreshToken(context.var.keys, found.issuer, signOn.refreshToken);
+    return ok(undefined);
   } catch (error) {
     const what = `could not revoke a refresh token at the identity provider ${signOn.issuer}`;
     logRequest(context, "error", `${what}: ${messageOf(error)}`);
+    return err(sessionErrors.PROVIDER_UNAVAILABLE(signOn.issuer, messageOf(error)));
   }
 }
 

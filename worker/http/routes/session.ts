@@ -75,8 +75,11 @@ async function signIn(context: EdgeContext): Promise<Outcome<undefined>> {
 
 async function signOut(context: EdgeContext): Promise<Outcome<undefined>> {
   const cookies = cookiesOf(context);
-  const signOn = (await bearerSignOn(context)) ?? (await cookies.read("signOn"));
-  if (signOn) await revokeSignOn(context, signOn);
+  const bearer = await bearerSignOn(context);
+  const signOn = bearer ?? (await cookies.read("signOn"));
+  const revoked = signOn && (await revokeSignOn(context, signOn));
+  // A browser must lose its cookie even without the provider. A token has only the revocation.
+  if (bearer && revoked?.ok === false) return revoked.error;
   return { ...EMPTY, headers: { "Set-Cookie": await cookies.header("session") } };
 }
 
