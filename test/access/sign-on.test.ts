@@ -6,6 +6,7 @@ import { inspect } from "node:util";
 import { afterEach, expect, test, vi } from "vitest";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
+import { TestDeployment } from "../control-plane/deployment.ts";
 import { Browser, CLIENT_SECRET, Provider, refusal } from "./provider.ts";
 import { SITE, User } from "./user.ts";
 
@@ -18,8 +19,8 @@ const SET = "issuer set staff --browser --issuer https://id.example --audience r
 const RULE = "--claim groups=ops --kind operator --principal {sub}";
 const passMinutes = (minutes: number) => vi.setSystemTime(Date.now() + minutes * 60_000);
 
-async function configured() {
-  const [admin, provider] = [await User.admin(), new Provider()];
+async function configured(site?: TestDeployment) {
+  const [admin, provider] = [await User.admin(site), new Provider()];
   const input = `${CLIENT_SECRET}\n`;
   const printed = await admin.json(`${SET} ${RULE} --client-secret-file -`, { input });
   return { admin, site: admin.site, provider, printed, browser: new Browser(admin.site) };
@@ -302,6 +303,13 @@ test("rimrock login signs in through a browser, and parallel commands refresh on
   await user.json("logout");
   expect(provider.refreshTokens.size).toBe(0);
   expect(readdirSync(dirname(user.contextsFile))).toEqual(["contexts.json"]);
+});
+
+test("a login of the command also counts in an API that needs no credentials", async () => {
+  const scene = await configured(await TestDeployment.start({ openRealms: ["readwrite"] }));
+  const { out, err } = await logIn(scene);
+  expect(out).toContain("as u1 (operator)");
+  expect(err).not.toContain("not verified");
 });
 
 test("rimrock logout warns if the provider has not revoked the session", async () => {

@@ -29,9 +29,9 @@ export class User {
     onTestFinished(() => rmSync(this.home, { recursive: true }));
   }
 
-  /** Logged in to a new deployment. */
-  static async admin(): Promise<User> {
-    const user = new User(await TestDeployment.start());
+  /** Logged in, by default to a new deployment. */
+  static async admin(site?: TestDeployment): Promise<User> {
+    const user = new User(site ?? (await TestDeployment.start()));
     await user.json(`login ${SITE}`, { input: user.site.admin });
     return user;
   }

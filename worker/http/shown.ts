@@ -2,6 +2,7 @@
 
 import { PRINCIPAL_LENGTH_MAX } from "../api/identity.ts";
 import type { Envelopes } from "../auth/envelopes.ts";
+import { isSealed } from "../auth/sign-on.ts";
 import { peekClaims, TOKEN_ISSUER } from "../auth/tokens.ts";
 import { decodeBase64 } from "../protocol/wire/base64.ts";
 import { Secret } from "../std/secret.ts";
@@ -37,7 +38,8 @@ export function shownIn(headers: Headers): Shown | undefined {
   };
 }
 
-export function isOwnToken({ secret }: Shown): boolean {
+export function isOwnToken({ secret, principal }: Shown): boolean {
+  if (principal === undefined && isSealed(secret.reveal())) return true;
   return peekClaims(secret)?.iss === TOKEN_ISSUER;
 }
 
