@@ -146,15 +146,23 @@ test("the depth limit is measured, and so is whether events reset it", async () 
 test("the long checks pass, and fail where their assumption is broken", async () => {
   const cutting = await startFaultyProxy(plain.url, { cutsAfterMs: 1_000 });
   const hiding = await startFaultyProxy(plain.url, { hidesHangUps: true });
-  await strictControl(strict.url, { depthLimit: 4 });
-  onTestFinished(async () => void (await strictControl(strict.url, { depthLimit: 16 })));
+  // Creating a run takes a chain of four. Removing the cluster needs the real limit again.
+  const shallowBurst: typeof long.burstCheck = {
+    ...long.burstCheck,
+    async run(scene) {
+      await strictControl(strict.url, { depthLimit: 3 });
+      return await long.burstCheck
+        .run(scene)
+        .finally(() => strictControl(strict.url, { depthLimit: 16 }));
+    },
+  };
   const short = { sleepMs: 20_000, alarmMs: 3_000, idleMs: 1_000, restoreGapMs: 10 };
   const results = await Promise.all([
     run(plain.url, { long: table.long }, short),
     run(cutting, { long: [long.hibernationCheck, long.idleStreamCheck] }, { sleepMs: 6_000 }),
     run(hiding, { long: [long.hangUpCheck] }, { lateMs: 1_000 }),
     run(plain.url, { long: [long.hibernationCheck] }, { sleepMs: 0 }),
-    run(strict.url, { long: [long.burstCheck] }),
+    run(strict.url, { long: [shallowBurst] }),
   ]);
   expect(results.map(othersIn)).toEqual([
     { restore: "skipped: point-in-time restore exists only on Cloudflare" },
@@ -167,6 +175,15 @@ test("the long checks pass, and fail where their assumption is broken", async ()
     { "200 tasks": like(/^failed: 200 finished .* the platform refused \d+ call/) },
   ]);
   expect(await clusterNames(plain.url)).toEqual(["default"]);
+});
+
+test("checks at the same time start and delete their objects in strict mode", async () => {
+  const checks = { long: [long.hangUpCheck] };
+  const results = await Promise.all([1, 2, 3, 4].map(() => run(strict.url, checks, { lateMs: 0 })));
+  for (const lines of results)
+    expect(lines.at(-1)).toMatchObject({ check: "cleanup", result: "ok" });
+  expect(results.flatMap((lines) => othersIn(lines)["scratch cluster"] ?? [])).toEqual([]);
+  expect(await clusterNames(strict.url)).toEqual(["default"]);
 });
 
 test("Ctrl-C removes the scratch cluster", async () => {

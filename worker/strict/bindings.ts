@@ -3,7 +3,7 @@
 import type { Env } from "../objects/env.ts";
 import type { ObjectKind } from "../protocol/strict.ts";
 import { type Caller, type Chain, countedFetch } from "./caller.ts";
-import { realNowMs, tick, waitUntil } from "./clock.ts";
+import { realNowMs, tick } from "./clock.ts";
 import { strict } from "./meter.ts";
 
 /**
@@ -96,8 +96,9 @@ function envelopeFor({ id, kind, caller }: Target, method: string): Envelope {
 }
 
 async function callMethod(target: Target, method: string, args: unknown[]): Promise<unknown> {
+  const caller = target.caller();
   const reply = await target.stub.call(envelopeFor(target, method), method, args).finally(tick);
-  await waitUntil(reply.arrivesAtMs);
+  await caller.waitUntil(reply.arrivesAtMs);
   return reply.value;
 }
 

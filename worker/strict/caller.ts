@@ -5,7 +5,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { ObjectKind } from "../protocol/strict.ts";
-import { tick } from "./clock.ts";
+import { tick, waitUntil } from "./clock.ts";
 import type { IdleWatch } from "./eviction.ts";
 import { strict } from "./meter.ts";
 
@@ -28,6 +28,8 @@ export class Caller {
   #subrequests = 0;
   /** When its writes so far count as durable, on the real clock. */
   durableAtMs = 0;
+  /** Inside `blockConcurrencyWhile`. */
+  isExclusive = false;
   /** Only an object has one. */
   readonly idle: IdleWatch | undefined;
 
@@ -48,6 +50,14 @@ export class Caller {
   enter(chain: Chain): void {
     this.#chain = chain;
     this.#subrequests = 0;
+  }
+
+  /**
+   * Waits out a latency. workerd runs an object's timers in order, so inside an exclusive section
+   * this one could wait behind a timer that the section blocks.
+   */
+  waitUntil(atMs: number): Promise<void> {
+    return waitUntil(this.isExclusive ? 0 : atMs);
   }
 
   /** Counts a call and returns its chain. Throws the platform's error beyond a limit. */

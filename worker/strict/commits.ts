@@ -1,7 +1,7 @@
 /** Commit latency. On Cloudflare, a write is durable only once other data centers have it. */
 
 import type { Caller } from "./caller.ts";
-import { realNowMs, waitUntil } from "./clock.ts";
+import { realNowMs } from "./clock.ts";
 import { strict } from "./meter.ts";
 import { observe } from "./observe.ts";
 
@@ -25,6 +25,6 @@ export function delayCommits(storage: DurableObjectStorage, caller: Caller): voi
   storage.sync = async () => {
     const { durableAtMs } = caller;
     await sync();
-    await waitUntil(durableAtMs);
+    await caller.waitUntil(durableAtMs);
   };
 }

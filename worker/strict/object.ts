@@ -64,7 +64,15 @@ class StrictObject extends DurableObject<Env> {
     started.set(id, { kind, name: ctx.id.name });
     delayCommits(ctx.storage, caller);
     const block = ctx.blockConcurrencyWhile.bind(ctx);
-    ctx.blockConcurrencyWhile = (work) => block(() => running.run(caller, work));
+    ctx.blockConcurrencyWhile = (work) =>
+      block(async () => {
+        caller.isExclusive = true;
+        try {
+          return await running.run(caller, work);
+        } finally {
+          caller.isExclusive = false;
+        }
+      });
     const bindings = strictEnv(env, () => caller);
     this.#inner = running.run(caller, () => new Class(ctx, bindings));
   }
