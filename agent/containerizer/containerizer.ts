@@ -21,6 +21,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerSpec } from "./docker/spec.ts";
 import type { Isolator } from "./isolators.ts";
+import type { ResolverFiles, Resolvers } from "./resolvers.ts";
 
 /** Names one run of a container, its files and its cgroup. `containerId` validates it. */
 export type ContainerId = Brand<string, "ContainerId">;
@@ -192,6 +193,8 @@ export interface ContainerSpec {
   readonly confinement?: Confinement | undefined;
   /** Default: the host's. */
   readonly hostname?: string;
+  /** Only `Resolvers` sets it. Default: the host's files. */
+  readonly resolver?: ResolverFiles | undefined;
   readonly volumes?: readonly VolumeMount[];
   /** Its persistent volumes, which it sees at their paths in the work directory. */
   readonly agentFolders?: readonly AgentFolder[];
@@ -428,6 +431,7 @@ export interface ContainerizerOptions {
   /** Lets containerizers share `gpus`. Default: each has a pool of its own. */
   readonly gpuPool?: GpuOwners;
   readonly docker?: DockerOptions;
+  readonly resolvers?: Resolvers | undefined;
   readonly imagePulled?: (by: ImagePuller, tookMs: number) => void;
   readonly log?: (line: string) => void;
 }

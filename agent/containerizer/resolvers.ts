@@ -1,0 +1,42 @@
+/**
+ * How containerizers give a container the agent's DNS server. `agent/dns` implements it. This file
+ * has no Node types, because the container spec refers to it.
+ */
+
+import type { Result } from "../../worker/std/result.ts";
+import type { ContainerId, ContainerSpec, FileError, RecoveredContainer } from "./containerizer.ts";
+
+/** The files that replace a container's name resolution files. They are rewritten in place. */
+export interface ResolverFiles {
+  /** Absolute. Only this container's. */
+  readonly directory: string;
+  /** Each file in `directory` replaces the one in /etc. The first is resolv.conf. */
+  readonly names: readonly string[];
+  /** What resolv.conf lists, for a runtime that must write that file itself. */
+  readonly servers: readonly string[];
+  readonly search: readonly string[];
+}
+
+/** A network of containers whose default route leads through this machine. */
+export interface RoutedNetwork {
+  /** For the log. Equal for the containers of one network. */
+  readonly name: string;
+  /** Where the container's queries come from, like "172.17.0.0/16" or "10.1.0.5/32". */
+  readonly subnets: readonly string[];
+}
+
+/**
+ * `onHost` and `inNetwork` add `resolver` to the spec, unless the container brings its own DNS
+ * settings or the agent has no server on port 53. Of several calls, the last counts.
+ */
+export interface Resolvers {
+  /** For a container that uses the host's network. */
+  onHost(spec: ContainerSpec): Result<ContainerSpec, FileError>;
+  /** For a container with its own network namespace. Resolves once the server listens for it. */
+  inNetwork(spec: ContainerSpec, network: RoutedNetwork): Promise<Result<ContainerSpec, FileError>>;
+  /** `pid`: a process in its namespaces. */
+  started(id: ContainerId, pid: number): void;
+  /** Takes over the files of the running containers, and deletes all others. */
+  recover(containers: readonly RecoveredContainer[]): Promise<void>;
+  release(id: ContainerId): void;
+}
