@@ -3,7 +3,7 @@
  * process has this run's marker in its environment and its folder under one temporary folder, and
  * `endEverything` (after each test) kills every process that matches either.
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs";
@@ -36,12 +36,12 @@ export interface TestProcess {
 export function startProcess(
   command: string,
   args: readonly string[],
-  options: { cwd?: string; env?: Readonly<Record<string, string>> } = {},
+  options: { cwd?: string; env?: Readonly<Record<string, string>>; stdio?: StdioOptions } = {},
 ): TestProcess {
   const child = spawn(command, args, {
     cwd: options.cwd ?? ROOT,
     detached: true,
-    stdio: ["ignore", "pipe", "pipe"],
+    stdio: options.stdio ?? ["ignore", "pipe", "pipe"],
     env: {
       ...process.env,
       XDG_CONFIG_HOME,
@@ -67,6 +67,15 @@ export async function succeed(started: TestProcess): Promise<TestProcess> {
   const end = await started.ended;
   if (end !== 0) throw new Error(`ended with ${end}:\n${textOf(started)}`);
   return started;
+}
+
+/** Waits until the output matches. Throws with the output if the process ends first. */
+export function says(started: TestProcess, pattern: RegExp): Promise<RegExpExecArray> {
+  return until(() => pattern.exec(textOf(started)) ?? undefined, {
+    what: () => `it says ${pattern}:\n${textOf(started)}`,
+    withinMs: 120_000,
+    unless: () => started.child.exitCode !== null,
+  });
 }
 
 export function rimrock(

@@ -23,6 +23,7 @@ export type RequirementName =
   | "openssl"
   | "perl"
   | "network-namespaces"
+  | "test-bed"
   | "proxies"
   | "server-tools"
   | "mpi"
@@ -96,6 +97,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   perl: () => (onPath("perl") ? undefined : "perl missing; apt-get install perl-base"),
   "network-namespaces": () =>
     onPath("ip") ? probes.root() : "ip missing; apt-get install iproute2",
+  "test-bed": () =>
+    onPath("dnsmasq")
+      ? (probes["network-namespaces"]() ?? probes.cgroups())
+      : "dnsmasq missing; apt-get install dnsmasq-base",
   proxies: () => {
     const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
     return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;

@@ -2,9 +2,8 @@
  * A cluster that requires authentication, with one agent on each of several machines, and a client
  * machine on which commands run. This process is the network's switch and hosts the control plane.
  */
-import { execFileSync } from "node:child_process";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ServingInstance } from "../../worker/protocol/services/endpoints.ts";
 import { Operator } from "../../worker/sdk/index.ts";
@@ -19,7 +18,8 @@ import {
   textOf,
   until,
 } from "../e2e/harness.ts";
-import { addressScript, BRIDGE, ip, Machine } from "./machine.ts";
+import { INSTALLED } from "./install.ts";
+import { createSwitch, Machine, PATH } from "./machine.ts";
 import { commandsOf } from "./readme.ts";
 import type { Workload } from "./workload.ts";
 
@@ -60,10 +60,7 @@ export class Site {
   }
 
   async open(): Promise<void> {
-    ip("link set lo up");
-    // By default a bridge takes the lowest address of its ports, so a new machine could change it.
-    ip(`link add ${BRIDGE} address 02:00:00:00:00:01 type bridge`);
-    execFileSync("sh", ["-ec", addressScript(BRIDGE, `${this.#network}.1`)]);
+    createSwitch(process.pid, `${this.#network}.1`);
     const settings = { agents: 0, port: 5050, args: ["--host", "0.0.0.0"] };
     this.#cluster = await startCluster({ ...settings, env: { RIMROCK_OPEN: "no" } });
     this.token = readFileSync(join(this.#cluster.dataDir, "admin-token"), "utf8").trim();
@@ -213,21 +210,18 @@ export class Site {
   }
 
   async #boot(machine: Machine): Promise<void> {
-    await machine.boot(this.#folder);
+    await machine.boot(this.#folder, { opt: INSTALLED });
+    machine.plugInto(process.pid);
     const nodes = Array.from({ length: 20 }, (_, n) => `${this.#network}.${11 + n} node${n + 1}\n`);
     machine.write(
       "/etc/hosts",
       `127.0.0.1 localhost\n${this.#network}.2 client\n${nodes.join("")}`,
     );
     machine.write("/etc/resolv.conf", `nameserver ${machine.address}\n`);
-    const command = `#!/bin/sh\nexec "${process.execPath}" "${ROOT}/agent/bin/rimrock.mjs" "$@"\n`;
-    machine.write("/usr/local/bin/rimrock", command, 0o755);
-    // The programs of this host's user, such as another Python, are not on the machines.
-    const path = `${dirname(process.execPath)}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`;
     const login = `export RIMROCK_MASTER=${this.master} RIMROCK_TOKEN=${this.token}\ncd ${EXAMPLES}/${this.#example}`;
     machine.write(
       "/etc/rimrock.sh",
-      `export PATH=${path}\n${machine === this.client ? login : ""}\n`,
+      `export PATH=${PATH}\n${machine === this.client ? login : ""}\n`,
     );
   }
 

@@ -1,0 +1,187 @@
+/**
+ * Three machines made of namespaces, each with a default root agent, and a fourth, `control`, with
+ * the switch, the control plane, the machines' resolver and the user's shell. The host's network is
+ * not changed, and the machines cannot reach it. They end with this process, even if it is killed.
+ *
+ *   const needs = requirement("test-bed");
+ *   const bed = new TestBed();
+ *   beforeAll(() => bed.open());
+ *   afterAll(() => bed.close());
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ProcessList } from "../../agent/dev/data-folder.ts";
+import { Operator } from "../../worker/sdk/index.ts";
+import { defined } from "../../worker/std/assert.ts";
+import {
+  endEverything,
+  newFolder,
+  ROOT,
+  says,
+  type TestProcess,
+  textOf,
+  until,
+} from "../e2e/harness.ts";
+import { createSwitch, Machine, PATH } from "../workloads/machine.ts";
+
+/** The only name that the machines' resolver knows. */
+export const OUTSIDE = { name: "outside.example.test", address: "192.0.2.7" } as const;
+const DATA = "/var/lib/rimrock";
+
+export interface BedOptions {
+  /** More flags for the agent of a machine. */
+  readonly agentFlags?: (machine: Machine) => readonly string[];
+  /** Runs before the machine's agent first starts. */
+  readonly prepare?: (machine: Machine) => void | Promise<void>;
+}
+
+export class TestBed {
+  readonly control = new Machine("control", "10.77.0.1");
+  readonly nodes = [
+    new Machine("node1", "10.77.0.11"),
+    new Machine("node2", "10.77.0.12"),
+    new Machine("node3", "10.77.0.13"),
+  ] as const;
+  /** The control plane, as the machines reach it. */
+  readonly master = `http://${this.control.address}:5050`;
+  /** The control plane, as this process reaches it. */
+  url = "";
+  /** An administrator's. */
+  token = "";
+  readonly #options: BedOptions;
+  readonly #agents = new Map<Machine, TestProcess>();
+  #controlPlane: TestProcess | undefined;
+
+  constructor(options: BedOptions = {}) {
+    this.#options = options;
+  }
+
+  get operator(): Operator {
+    return new Operator({ master: this.url, credentials: { token: this.token } });
+  }
+
+  /** Resolves when all agents have joined. */
+  async open(): Promise<void> {
+    const { control, nodes } = this;
+    const folder = newFolder();
+    await Promise.all([control, ...nodes].map((machine) => machine.boot(folder)));
+    createSwitch(control.pid, control.address);
+    for (const node of nodes) node.plugInto(control.pid);
+    for (const machine of [control, ...nodes]) {
+      machine.write("/etc/hosts", `127.0.0.1 localhost\n${machine.address} ${machine.name}\n`);
+      machine.write("/etc/resolv.conf", `nameserver ${control.address}\n`);
+    }
+    const [port] = await Promise.all([
+      control.expose(5050),
+      this.#startResolver(),
+      this.startControlPlane(),
+    ]);
+    this.url = `http://127.0.0.1:${port}`;
+    this.token = readFileSync(control.pathOf(`${DATA}/admin-token`), "utf8").trim();
+    const joining = await this.sh(`rimrock token create --kind join --uses ${nodes.length}`);
+    for (const node of nodes) {
+      await this.#options.prepare?.(node);
+      this.startAgent(node, "--join", joining.trim());
+    }
+    for (const node of nodes) await this.untilConnected(node);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.control, ...this.nodes].map((machine) => machine.dismantle()));
+    await endEverything();
+  }
+
+  /** Runs a script on `control`, where `rimrock` is logged in. Throws unless it succeeds. */
+  sh(script: string): Promise<string> {
+    return this.control.sh(script, this.#login);
+  }
+
+  /** Starts a program on `control`, where `rimrock` is logged in. */
+  start(...argv: readonly string[]): TestProcess {
+    return this.control.start(argv, this.#login);
+  }
+
+  /** With the data of the previous start. */
+  async startControlPlane(): Promise<void> {
+    const argv = ["rimrock", "start", "--agents", "0", "--host", "0.0.0.0", "--data", DATA];
+    this.#controlPlane = this.control.start(argv, { PATH, RIMROCK_OPEN: "no" });
+    await says(this.#controlPlane, /Ctrl-C/);
+  }
+
+  async stopControlPlane(): Promise<void> {
+    const started = defined(this.#controlPlane, "the control plane was started");
+    process.kill(pidOnHost(started), "SIGTERM");
+    await started.ended;
+  }
+
+  /** Where this process finds the /proc directory of a process of `rimrock start`. */
+  procOf(name: "control-plane" | "front-door"): string {
+    const text = readFileSync(this.control.pathOf(`${DATA}/processes.json`), "utf8");
+    const child = (JSON.parse(text) as ProcessList).children.find((it) => it.name === name);
+    return this.control.pathOf(`/proc/${defined(child, `${name} runs`).pid}`);
+  }
+
+  /** Does not wait. `flags` are added to those of the options. */
+  startAgent(node: Machine, ...flags: readonly string[]): TestProcess {
+    const argv = [process.execPath, join(ROOT, "agent/bin/rimrock-agent.mjs")];
+    // Each machine would otherwise offer what this host has.
+    argv.push("--master", this.master, "--resources", "cpus:4;mem:4096;disk:4096");
+    argv.push(...(this.#options.agentFlags?.(node) ?? []), ...flags);
+    const agent = node.start(argv, { PATH });
+    this.#agents.set(node, agent);
+    return agent;
+  }
+
+  /** The latest agent process of the machine; its log is in `err`. */
+  agentOf(node: Machine): TestProcess {
+    return defined(this.#agents.get(node), "the machine's agent was started");
+  }
+
+  /** `kill -9` of only the agent's process. Its tasks go on. */
+  async killAgent(node: Machine): Promise<void> {
+    const agent = this.agentOf(node);
+    process.kill(pidOnHost(agent), "SIGKILL");
+    await until(() => agent.child.exitCode !== null || agent.child.signalCode !== null, {
+      what: () => `the agent of ${node.name} has ended`,
+    });
+  }
+
+  /** Waits until the machine's latest agent process has registered. */
+  async untilConnected(node: Machine): Promise<void> {
+    await says(this.agentOf(node), /registered as/);
+  }
+
+  /** The first result that is neither false nor undefined. A failure shows the agents' logs. */
+  eventually<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
+    return until(async () => (await look()) || sleep(100, undefined), {
+      what: () => `${what}\n${this.logs()}`,
+      withinMs: 180_000,
+    });
+  }
+
+  /** The end of each agent's log. */
+  logs(): string {
+    return [...this.#agents]
+      .map(([{ name }, agent]) => `--- ${name}\n${textOf(agent).slice(-3_000)}`)
+      .join("\n");
+  }
+
+  get #login(): Readonly<Record<string, string>> {
+    return { PATH, RIMROCK_MASTER: this.master, RIMROCK_TOKEN: this.token };
+  }
+
+  async #startResolver(): Promise<void> {
+    const flags = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts"];
+    flags.push("--bind-interfaces", `--listen-address=${this.control.address}`, "--address=/#/");
+    flags.push(`--host-record=${OUTSIDE.name},${OUTSIDE.address}`);
+    await says(this.control.start(["dnsmasq", ...flags], { PATH }), /started/);
+  }
+}
+
+/** The pid of a program that was started on a machine. `started.pid` is that of `nsenter`. */
+export function pidOnHost(started: TestProcess): number {
+  const pid = Number(readFileSync(`/proc/${started.pid}/task/${started.pid}/children`, "utf8"));
+  if (!(pid > 0)) throw new Error(`the program is not running:\n${textOf(started)}`);
+  return pid;
+}
