@@ -93,6 +93,7 @@ function containerizerOptions({ config, work, gpus, log, counters }: Setup): Con
     users: config.isolation.users,
     disk: config.isolation.disk,
     gpus,
+    networks: config.networks,
     docker: config.docker,
     imagePulled: (by, tookMs) => counters.imagePulls[by].add(tookMs, Date.now()),
     log,

@@ -129,7 +129,11 @@ const flags: Readonly<Record<string, string | ((view: AgentView) => string | und
   master: ({ config }) => config.master.host,
   max_completed_executors_per_framework: String(COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX),
   memory_profiling: OFF,
+  network_cni_config_dir: (view) =>
+    usesCgroups(view) ? view.config.networks.configDirectory : undefined,
   network_cni_metrics: OFF,
+  network_cni_plugins_dir: (view) =>
+    usesCgroups(view) ? view.config.networks.pluginDirectories.join(":") : undefined,
   network_cni_root_dir_persist: OFF,
   oversubscribed_resources_interval: FOR_EVER,
   perf_duration: NOT_AWAITED,

@@ -21,6 +21,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerSpec } from "./docker/spec.ts";
 import type { Isolator } from "./isolators.ts";
+import type { NetworkOptions } from "./network/options.ts";
 import type { ResolverFiles, Resolvers } from "./resolvers.ts";
 
 /** Names one run of a container, its files and its cgroup. `containerId` validates it. */
@@ -430,6 +431,8 @@ export interface ContainerizerOptions {
   readonly gpus?: readonly GpuDevice[];
   /** Lets containerizers share `gpus`. Default: each has a pool of its own. */
   readonly gpuPool?: GpuOwners;
+  /** Default: containers cannot join networks. */
+  readonly networks?: NetworkOptions;
   readonly docker?: DockerOptions;
   readonly resolvers?: Resolvers | undefined;
   readonly imagePulled?: (by: ImagePuller, tookMs: number) => void;

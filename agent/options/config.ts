@@ -19,6 +19,7 @@ import {
   readContainerizer,
   readImageOptions,
   readIsolationOptions,
+  readNetworkOptions,
   unboundedOption,
 } from "./containers.ts";
 import { type GivenOptions, type OptionSources, readOptions } from "./sources.ts";
@@ -80,6 +81,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
     attributes: given.value("attributes") ?? [],
     domain: given.value("domain"),
     images: readImageOptions(given),
+    networks: readNetworkOptions(given),
     certificates: given.value("ca"),
     /** Garbage collection of sandboxes. */
     collection: {

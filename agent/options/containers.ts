@@ -6,8 +6,10 @@ import type { SeccompOptions, UserRange } from "../containerizer/containerizer.t
 import type { ImageSource } from "../containerizer/images/options.ts";
 import { type MesosContainerizerKind, mesosContainerizerKinds } from "../containerizer/index.ts";
 import type { Isolator } from "../containerizer/isolators.ts";
+import type { NetworkOptions } from "../containerizer/network/options.ts";
 import type { GivenOptions } from "./sources.ts";
 import type { OptionName } from "./table.ts";
+import { readJsonFile } from "./text-files.ts";
 import { commaList } from "./values.ts";
 
 /** What chose the containerizer: its name, `--isolation`, or the agent's privileges. */
@@ -100,6 +102,15 @@ export function readImageOptions(given: GivenOptions) {
     source: given.value("docker-registry") ?? defaultSource,
     storeDirectory: given.value("docker-store-dir"),
     collection: given.value("image-gc-config"),
+  };
+}
+
+export function readNetworkOptions(given: GivenOptions): NetworkOptions {
+  return {
+    configDirectory: given.value("network-cni-config-dir"),
+    pluginDirectories: given.value("network-cni-plugins-dir"),
+    bridgeSubnet: given.value("network-bridge-subnet"),
+    readJson: readJsonFile,
   };
 }
 

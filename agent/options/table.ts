@@ -7,6 +7,11 @@ import { parseUserRange } from "../containerizer/cgroups/user-namespaces.ts";
 import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
 import { containerizers, mesosContainerizerKinds } from "../containerizer/index.ts";
 import { isolatorNames, parseIsolation } from "../containerizer/isolators.ts";
+import { DEFAULT_BRIDGE_SUBNET, parseSubnet } from "../containerizer/network/default-bridge.ts";
+import {
+  DEFAULT_CONFIG_DIRECTORY,
+  DEFAULT_PLUGIN_DIRECTORIES,
+} from "../containerizer/network/networks.ts";
 import { defaultExecutorTimes, EXECUTOR_REREGISTRATION_MAX_MS } from "../core/limits.ts";
 import type { OptionSpec } from "./arguments.ts";
 import * as values from "./values.ts";
@@ -209,6 +214,26 @@ export const agentOptions = {
     help: "NVIDIA GPUs that tasks can use, as device minor numbers like 0,1",
     otherwise: "all that nvidia-smi lists",
     parse: values.gpuDevices,
+  },
+  "network-cni-config-dir": {
+    placeholder: "DIR",
+    help: "Directory of CNI configuration files. Each defines a network that containers can join by name",
+    fallback: DEFAULT_CONFIG_DIRECTORY,
+    isPath: true,
+    parse: values.path,
+  },
+  "network-cni-plugins-dir": {
+    placeholder: "DIRS",
+    help: "Directories of CNI plugins, separated by colons",
+    fallback: DEFAULT_PLUGIN_DIRECTORIES.join(":"),
+    isPath: true,
+    parse: values.searchPath,
+  },
+  "network-bridge-subnet": {
+    placeholder: "CIDR",
+    help: "Addresses for containers in bridge mode that run without Docker. They are private to this machine",
+    fallback: DEFAULT_BRIDGE_SUBNET,
+    parse: parseSubnet,
   },
   containerizers: {
     placeholder: "LIST",

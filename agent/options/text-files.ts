@@ -19,6 +19,14 @@ export function parseJsonFile(text: string): Result<unknown, string> {
   return repeated === undefined ? parsed : err(repeated);
 }
 
+/** The error is a clause. */
+export function readJsonFile(path: string): Result<unknown, string> {
+  const text = readTextFile(path);
+  if (!text.ok) return text;
+  const unreadable = unreadableLine(text.value);
+  return unreadable === undefined ? parseJsonFile(text.value) : err(unreadable);
+}
+
 export function jsonMistake(text: string, error: DecodeError): string {
   if (error.code !== "JSON_MALFORMED") return describeDecodeError(error);
   const line = text.slice(0, error.offset).split("\n").length;

@@ -124,6 +124,12 @@ export function path(text: string): Parsed<string> {
   return ok(resolve(text));
 }
 
+export function searchPath(text: string): Parsed<readonly string[]> {
+  const directories = text.split(":").filter((directory) => directory !== "");
+  if (directories.length > 0) return ok(directories.map((directory) => resolve(directory)));
+  return err("names no directory");
+}
+
 export function absolutePath(text: string): Parsed<string | undefined> {
   if (text === "") return ok(undefined);
   return isAbsolute(text) ? path(text) : err(`'${text}' is a relative path; make it absolute`);

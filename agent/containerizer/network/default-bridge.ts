@@ -1,0 +1,78 @@
+/**
+ * The network of bridge mode, unless a file defines one of the same name.
+ *
+ * The bridge and the address pool are named after the subnet, and not after the agent. So agents on
+ * one machine share both, and host-local's lock keeps them from assigning an address twice.
+ */
+
+import { statSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { BRIDGE_NETWORK } from "../../../worker/protocol/networks.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { type PluginList, PORTMAP } from "./network-file.ts";
+
+/** Outside the default ranges of Docker, Podman, Kubernetes, Nomad and the large clouds. */
+export const DEFAULT_BRIDGE_SUBNET = "10.237.0.0/20";
+
+/** The error completes a sentence that starts with the option's name. */
+export function parseSubnet(text: string): Result<string, string> {
+  const [, address = "", length = "0"] = /^((?:\d{1,3}\.){3}\d{1,3})\/(\d\d?)$/.exec(text) ?? [];
+  const isAddress = address.split(".").every((octet) => Number(octet) < 256);
+  if (!isAddress || Number(length) < 8 || Number(length) > 30) {
+    return err(`'${text}' is not an IPv4 subnet from /8 to /30; write one like 10.50.0.0/24`);
+  }
+  const { first } = rangeOf(text);
+  const subnet = `${[24, 16, 8, 0].map((shift) => (first >>> shift) & 255).join(".")}/${length}`;
+  return subnet === text ? ok(text) : err(`'${text}' is not the start of a subnet; use ${subnet}`);
+}
+
+/** The name of the interface, at most 15 characters. */
+export function bridgeDevice(subnet: string): string {
+  if (subnet === DEFAULT_BRIDGE_SUBNET) return "rimrock0";
+  return `rr-${rangeOf(subnet).first.toString(16)}-${subnet.split("/")[1]}`;
+}
+
+/** Under /run, so that a reboot releases every address. A bridge belongs to one namespace. */
+export function addressPoolDirectory(subnet: string): string {
+  return `/run/rimrock/cni/${statSync("/proc/self/ns/net").ino}/${bridgeDevice(subnet)}`;
+}
+
+export function defaultBridge(subnet: string): PluginList {
+  const ipam = {
+    type: "host-local",
+    ranges: [[{ subnet }]],
+    routes: [{ dst: "0.0.0.0/0" }],
+    dataDir: addressPoolDirectory(subnet),
+  };
+  // Hairpin mode lets a container reach itself through its own host port.
+  const settings = { isGateway: true, ipMasq: true, hairpinMode: true };
+  const bridge = { type: "bridge", bridge: bridgeDevice(subnet), ...settings, ipam };
+  // 0.4.0 is the first version that the firewall plugin supports.
+  const plugins = [bridge, PORTMAP, { type: "firewall" }];
+  return { name: BRIDGE_NETWORK, cniVersion: "0.4.0", plugins };
+}
+
+/** A clause, if the bridge would take over addresses that the machine reaches another way. */
+export function subnetConflict(
+  subnet: string,
+  interfaces = networkInterfaces(),
+): string | undefined {
+  const own = rangeOf(subnet);
+  for (const [device, addresses = []] of Object.entries(interfaces)) {
+    if (device === bridgeDevice(subnet)) continue;
+    for (const { family, cidr } of addresses) {
+      const other = family === "IPv4" && cidr !== null ? rangeOf(cidr) : undefined;
+      if (other === undefined || other.last < own.first || own.last < other.first) continue;
+      return `its subnet ${subnet} overlaps ${cidr} of ${device}; set --network-bridge-subnet`;
+    }
+  }
+  return undefined;
+}
+
+function rangeOf(cidr: string): { readonly first: number; readonly last: number } {
+  const [address = "", length] = cidr.split("/");
+  const number = address.split(".").reduce((sum, octet) => sum * 256 + Number(octet), 0);
+  const size = 2 ** (32 - Number(length));
+  const first = number - (number % size);
+  return { first, last: first + size - 1 };
+}
