@@ -22,8 +22,7 @@ export const UNKNOWN = "UNKNOWN";
 
 const READS = "DNS reads them instead, which costs up to one request a second for each name";
 
-interface Listed {
-  readonly number: number;
+export interface Listed extends Pick<Service, "id" | "number" | "role" | "routes"> {
   readonly service: Service | typeof UNKNOWN;
 }
 
@@ -36,6 +35,7 @@ export class EndpointCopy implements EndpointFollower {
   #named: Map<string, Map<string, Listed>> | undefined;
   /** The services in which the two differ. */
   readonly #changed = new Set<string>();
+  readonly #listeners = new Set<() => void>();
   #isPushed = true;
 
   constructor(log: (line: string) => void) {
@@ -47,6 +47,19 @@ export class EndpointCopy implements EndpointFollower {
     if (this.#named === undefined) return UNKNOWN;
     const listed = [...(this.#named.get(label)?.values() ?? [])];
     return listed.sort((a, b) => a.number - b.number)[0]?.service;
+  }
+
+  /** All services, oldest first. Undefined: there is no copy. */
+  list(): readonly Listed[] | undefined {
+    if (this.#named === undefined) return undefined;
+    const listed = [...this.#named.values()].flatMap((services) => [...services.values()]);
+    return listed.sort((a, b) => a.number - b.number);
+  }
+
+  /** Calls `listener` whenever `list` and `find` may have changed. Returns the way to stop that. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   take({ base, version, changes: texts = [] }: EndpointChanges): void {
@@ -81,7 +94,9 @@ export class EndpointCopy implements EndpointFollower {
     this.version = version;
     this.#entries.clear();
     this.#changed.clear();
+    if (this.#named === undefined) return;
     this.#named = undefined;
+    for (const listener of this.#listeners) listener();
   }
 
   #clear(): void {
@@ -99,6 +114,7 @@ export class EndpointCopy implements EndpointFollower {
   }
 
   #publish(): void {
+    if (this.#named !== undefined && this.#changed.size === 0) return;
     this.#named ??= new Map();
     for (const id of this.#changed) {
       const label = dnsLabelOf(id);
@@ -110,6 +126,7 @@ export class EndpointCopy implements EndpointFollower {
       else this.#named.delete(label);
     }
     this.#changed.clear();
+    for (const listener of this.#listeners) listener();
   }
 }
 
@@ -119,8 +136,9 @@ function listedOf(
 ): Listed | undefined {
   const own = entries?.get(SERVICE_KEY);
   if (entries === undefined || own === undefined || !("number" in own)) return undefined;
-  const { number, role, ports } = own;
-  if (ports === undefined) return { number, service: UNKNOWN };
+  const { number, role, ports, routes } = own;
+  const outline = { id, number, role, ...(routes && { routes }) };
+  if (ports === undefined) return { ...outline, service: UNKNOWN };
   const instances: Service["instances"][number][] = [];
   const members: Service["members"][number][] = [];
   for (const [key, entry] of entries) {
@@ -129,7 +147,7 @@ function listedOf(
     if (addresses !== undefined) instances.push({ id: key, ...host, addresses });
     if (isMember) members.push({ id: key, ...host });
   }
-  return { number, service: { id, number, role, ports, instances, members } };
+  return { ...outline, service: { ...outline, ports, instances, members } };
 }
 
 /** Undefined if a text is not a list of changes. */

@@ -183,6 +183,27 @@ test("the older of two services keeps a name, and a set's members have theirs", 
   expect(await targets(c, node, "b-a")).toBe(2);
 });
 
+test("a copy lists the services with their routes, and reports each change", async () => {
+  const { c, node } = await setUp();
+  const copy = node.endpoints ?? expect.fail("no DNS");
+  const seen: unknown[] = [];
+  const stop = copy.onChange(() => seen.push(copy.list()?.map(({ id, routes }) => [id, routes])));
+  await c.change("/services", app("/api", 0, { rimrock: { hosts: ["a.example/api"] } }));
+  await c.pass(60_000);
+  await expectCopies(c, "/api");
+  stop();
+  await c.change("/services/delete?id=/api&force=true");
+  await c.advance(1_000);
+  const routes = [{ host: "a.example", path: "/api", port: 0 }];
+  expect(seen).toEqual([
+    [
+      ["/web", undefined],
+      ["/api", routes],
+    ],
+  ]);
+  expect(copy.list()).toHaveLength(1);
+});
+
 test("the framework forgets a relay whose agents no longer follow", async () => {
   const { c } = await setUp();
   for (const node of c.nodes) node.losePower(Number.POSITIVE_INFINITY);
@@ -236,7 +257,7 @@ test.each([
   "only an agent that may read endpoints gets them: %s",
   async (_, hasKey, openRealms, getsThem) => {
     const site = await TestDeployment.start({ openRealms });
-    const labels = { HAPROXY_0_VHOST: "private", team: "private" };
+    const labels = { HAPROXY_0_GROUP: "private", team: "private" };
     await site.json("/services", { body: app("/web", 0, { labels, env: { KEY: "private" } }) });
     const machine = hasKey ? await Machine.joined(site) : new Machine(site);
     if (!hasKey) await machine.register();

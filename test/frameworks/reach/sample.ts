@@ -18,8 +18,9 @@ export function sample(
 /** For comparing a service in an agent's copy with the API's, which has another order. */
 export function textOf(service: ReturnType<EndpointCopy["find"]>): string {
   if (typeof service !== "object") return String(service);
-  const { id, number, role, ports, instances, members } = service;
+  const { id, number, role, ports, routes, instances, members } = service;
   const sorted = (hosts: readonly object[]) =>
     hosts.map((host) => JSON.stringify(host, Object.keys({ ...host, port: 0 }).sort())).sort();
-  return [JSON.stringify([id, number, role, ports]), sorted(instances), sorted(members)].join(" ");
+  const outline = JSON.stringify([id, number, role, ports, routes]);
+  return [outline, sorted(instances), sorted(members)].join(" ");
 }

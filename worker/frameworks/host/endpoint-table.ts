@@ -13,6 +13,7 @@ import type { EndpointSource } from "../built-in.ts";
 
 /** In characters, roughly. The whole table must fit into one call, and into a relay's memory. */
 export const TABLE_LENGTH = 16_000_000;
+const PLACEHOLDER_ROUTES = 4;
 /** The sum of two hashes is still an exact number. */
 const HASHES = 2 ** 52;
 
@@ -90,9 +91,14 @@ export class EndpointTable<State> {
   *#entries(id: string, length: number | undefined): Entries {
     const service = this.#source.service(this.#state, id);
     if (service === undefined) return;
-    yield [SERVICE_KEY, length === undefined ? { number: service.number } : service];
+    yield [SERVICE_KEY, length === undefined ? placeholderOf(service) : service];
     if (length !== undefined) yield* this.#source.instances(this.#state, id);
   }
+}
+
+/** A service without room keeps its first routes, so that no younger service gets them. */
+function placeholderOf({ number, role, routes }: ServiceEntry): ServiceEntry {
+  return routes ? { number, role, routes: routes.slice(0, PLACEHOLDER_ROUTES) } : { number };
 }
 
 /** Cuts changes into steps of bounded length. */

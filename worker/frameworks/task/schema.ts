@@ -116,11 +116,14 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ["healthcheck", "healthChecks"],
   ["livenessProbe", "healthChecks"],
   ["readinessProbe", "readinessChecks"],
+  ["hosts", "rimrock.hosts"],
+  ["host", "rimrock.hosts"],
 ]);
 
 function unknownField(key: string, known: readonly string[]): string {
+  const other = OTHER_NAMES.get(key);
   const meant =
-    known.find((name) => name === OTHER_NAMES.get(key)) ??
+    (known.some((name) => name === other?.split(".")[0]) ? other : undefined) ??
     known.find((name) => key.length > 2 && name.startsWith(key)) ??
     nearest(key.slice(0, QUOTED_LENGTH), known);
   return `is not a known field${meant === undefined ? "" : `; did you mean '${meant}'?`}`;

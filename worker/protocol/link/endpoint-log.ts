@@ -21,7 +21,7 @@ export const STEP_LENGTH = 32_000;
 const HISTORY_LENGTH = 2_000_000;
 
 /** Without `ports`, the table has no room for the service, and readers must fetch it themselves. */
-export type ServiceEntry = Pick<ServiceEndpoints, "number" | "role"> &
+export type ServiceEntry = Pick<ServiceEndpoints, "number" | "role" | "routes"> &
   Partial<Pick<ServiceEndpoints, "ports">>;
 
 export interface InstanceEntry extends Omit<InstanceHost, "id"> {

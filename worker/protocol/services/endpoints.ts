@@ -23,6 +23,8 @@ export interface ServiceEndpoints {
   /** Only services of one role may share a host name. */
   readonly role?: string | undefined;
   readonly ports: readonly ServicePort[];
+  /** From `rimrock.hosts` and `HAPROXY_0_VHOST`, including those that an older service has. */
+  readonly routes?: readonly HostRoute[] | undefined;
   /** Those that are running, healthy, ready and not draining. */
   readonly instances: readonly ServingInstance[];
   /** A set's members that have an agent, healthy or not: they need each other to get there. */
@@ -35,6 +37,16 @@ export interface ServicePort {
   readonly servicePort?: number | undefined;
   /** Its name or a check shows that it speaks plain HTTP. */
   readonly isHttp: boolean;
+}
+
+/** The HTTP requests that a service asks for. */
+export interface HostRoute {
+  /** In lowercase. `*.example.com` stands for one more label. */
+  readonly host: string;
+  /** A prefix of the request's path; `/` matches all. */
+  readonly path: string;
+  /** An index into the service's `ports`, and into each instance's `addresses`. */
+  readonly port: number;
 }
 
 export interface InstanceHost {

@@ -38,6 +38,23 @@ export interface RimrockOptions {
   readonly set?: SetOptions | undefined;
   /** Sets the number of instances automatically. `instances` is then 1, or 0 to stop it. */
   readonly pool?: PoolOptions | undefined;
+  /**
+   * The hostnames at which routers and proxies serve the service: `shop.example.com`, with a path
+   * prefix `shop.example.com/api/`, or `*.example.com`. Default: none.
+   */
+  readonly hosts?: readonly (string | HostOptions)[] | undefined;
+}
+
+export interface HostOptions {
+  /** A hostname, or a wildcard such as `*.example.com`. Required. */
+  readonly host: string;
+  /** Only requests whose path starts with this. The path is forwarded unchanged. Default: `/`. */
+  readonly path?: string | undefined;
+  /**
+   * The port's name, or the number that the program listens on. Default: the first port that has an
+   * HTTP check or is named `http` or `http-*`, otherwise the first TCP port.
+   */
+  readonly port?: string | number | undefined;
 }
 
 export interface PoolOptions {

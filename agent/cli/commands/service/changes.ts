@@ -5,6 +5,7 @@ import type {
   ChangeParameters,
   Plan,
 } from "../../../../worker/protocol/services/answers.ts";
+import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { canAsk, confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import {
   type CommandContext,
@@ -103,6 +104,11 @@ services are deployed again.
 ${WAIT_HELP}`,
   flags: {
     file: { kind: "texts", short: "f", placeholder: "FILE", help: "the same as the argument FILE" },
+    host: {
+      kind: "texts",
+      placeholder: "HOST[/PATH]",
+      help: "add this hostname to the service's rimrock.hosts",
+    },
     ...changeFlags,
     ...anywayFlag,
     ...yesFlag,
@@ -111,6 +117,7 @@ ${WAIT_HELP}`,
   examples: [
     "rimrock service deploy web.json --plan",
     "rimrock service deploy db.yaml web.ts --wait",
+    "rimrock service deploy web.yaml --host shop.example.com",
   ],
   run: async (values, context) => {
     const files = values.file.length > 0 ? [...values.file, ...context.operands.words] : undefined;
@@ -118,9 +125,24 @@ ${WAIT_HELP}`,
       context,
       files ?? someOperands(context, "file, or - for standard input"),
     );
-    return await change(context, values, (how) => context.operator.services.deploy(text, how));
+    const sent = values.host.length > 0 ? withHosts(text, values.host) : text;
+    return await change(context, values, (how) => context.operator.services.deploy(sent, how));
   },
 });
+
+function withHosts(json: string, added: readonly string[]): string {
+  const service: unknown = JSON.parse(json);
+  if (!isObject(service) || ["apps", "pods", "groups"].some((field) => field in service))
+    failUsage(
+      "--host needs exactly one service; for several, set rimrock.hosts in each definition",
+    );
+  const rimrock = service.rimrock ?? {};
+  const own = isObject(rimrock) ? (rimrock.hosts ?? []) : undefined;
+  // The control plane reports a field of the wrong type.
+  if (!isObject(rimrock) || !Array.isArray(own)) return json;
+  const hosts = [...own, ...new Set(added.filter((host) => !own.includes(host)))];
+  return JSON.stringify({ ...service, rimrock: { ...rimrock, hosts } });
+}
 
 export const scale = defineCommand({
   name: "service scale",

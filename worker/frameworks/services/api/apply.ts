@@ -24,6 +24,7 @@ export function readingOf(visit: ServicesVisit): Reading {
     dialect: "RIMROCK",
     tree: treeOf(visit.state()),
     defaultRole: defaultRoleOf(visit.caller),
+    clusterHost: new URL(visit.clusterUrl).hostname,
   };
 }
 

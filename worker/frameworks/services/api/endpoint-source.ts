@@ -6,7 +6,8 @@ import type { EndpointSource } from "../../built-in.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { rowsOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { endpointsOf, shownPortsOf } from "./endpoints-of.ts";
+import { routesOf } from "../model/hosts.ts";
+import { endpointsOf, outlineOf } from "./endpoints-of.ts";
 
 /** Typical lengths as JSON, without the service's id. */
 const ENTRY_LENGTH = 200;
@@ -26,11 +27,12 @@ export const endpointSource: EndpointSource<State> = {
     const spec = state.services.get(id)?.spec;
     if (spec === undefined) return 0;
     const entries = 1 + state.index.instancesOfService.get(id).size;
-    return entries * (ENTRY_LENGTH + 2 * id.length + PORT_LENGTH * portsOf(spec).length);
+    const entryLength = ENTRY_LENGTH + 2 * id.length + PORT_LENGTH * portsOf(spec).length;
+    return entries * entryLength + JSON.stringify(routesOf(spec)).length;
   },
   service(state, id) {
     const row = state.services.get(id);
-    return row && { number: row.seq, role: row.spec.role, ports: shownPortsOf(row.spec) };
+    return row && { number: row.seq, ...outlineOf(row.spec) };
   },
   instances(state, id) {
     const row = state.services.get(id);

@@ -6,19 +6,22 @@ import {
   ignoredProxyLabels,
   isProxyLabel,
   type ServiceEndpoints,
-  type ServicePort,
   type ServingInstance,
 } from "../../../protocol/services/endpoints.ts";
-import { isPod, type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { routeText } from "../../../protocol/services/hosts.ts";
+import { type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { isServing } from "../core/instance-facts.ts";
 import type { InstanceRow, ServiceRow } from "../core/rows.ts";
 import { definitionOf, hostOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { numberOf, routesOf } from "../model/hosts.ts";
+import { shownPortsOf } from "../model/ports.ts";
 
 export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): ServiceEndpoints {
   const ports = portsOf(spec);
   const instances: ServingInstance[] = [];
   const members: InstanceHost[] = [];
+  const places = new Map<RunSpec, readonly number[]>();
   for (const instance of instancesOfService(state, id)) {
     const host = hostOf(state, instance);
     if (host === undefined) continue;
@@ -27,7 +30,8 @@ export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): Servic
     const own = definitionOf(state, instance).spec;
     const ownPorts = own === spec ? ports : portsOf(own);
     const all = addressesOf(instance, ownPorts, host);
-    const addresses = own === spec ? all : placesIn(ownPorts, ports).map((at) => all[at] ?? null);
+    if (own !== spec && !places.has(own)) places.set(own, placesIn(own, spec));
+    const addresses = places.get(own)?.map((at) => all[at] ?? null) ?? all;
     instances.push({ ...host, addresses });
   }
   const ignoredLabels = ignoredProxyLabels(spec.labels, ports.length);
@@ -39,20 +43,15 @@ export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): Servic
       Object.entries(spec.labels).filter(([name]) => isProxyLabel(name, ports.length)),
     ),
     ...(ignoredLabels.length > 0 && { ignoredLabels }),
-    role: spec.role,
-    ports: shownPortsOf(spec),
+    ...outlineOf(spec),
     instances,
     members,
   };
 }
 
-export function shownPortsOf(spec: RunSpec): ServicePort[] {
-  return portsOf(spec).map(({ name, protocols, servicePort }, index) => ({
-    name,
-    protocols,
-    servicePort,
-    isHttp: speaksHttp(spec, name, index),
-  }));
+export function outlineOf(spec: RunSpec): Pick<ServiceEndpoints, "role" | "ports" | "routes"> {
+  const routes = routesOf(spec);
+  return { role: spec.role, ports: shownPortsOf(spec), ...(routes.length > 0 && { routes }) };
 }
 
 function addressesOf(
@@ -68,24 +67,33 @@ function addressesOf(
   });
 }
 
-/** Finds each port in another version: by its name, or else at its place if no name claims that. */
-function placesIn(other: readonly Port[], ports: readonly Port[]): readonly number[] {
-  const named = ports.map(({ name }) =>
-    name ? other.findIndex((each) => each.name === name) : -1,
-  );
-  return named.map((at, index) => (at < 0 && !named.includes(index) ? index : at));
-}
-
-function speaksHttp(spec: RunSpec, name: string | undefined, index: number): boolean {
-  if (/^http(?:-|$)/.test(name ?? "")) return true;
-  if (isPod(spec)) {
-    const probes = spec.containers.flatMap(({ healthCheck }) => healthCheck?.http ?? []);
-    return probes.some(({ endpoint, scheme }) => endpoint === name && scheme !== "HTTPS");
+/**
+ * Finds each port of `spec` in another version: by its name, by a route that leads to it, by its
+ * number, or else at its place. No port is found twice.
+ */
+function placesIn(other: RunSpec, spec: RunSpec): readonly number[] {
+  const [ports, otherPorts] = [portsOf(spec), portsOf(other)];
+  const routed = new Map(routesOf(other).map((route) => [routeText(route), route.port]));
+  const ways: readonly ((port: Port, index: number) => number | undefined)[] = [
+    ({ name }) => (name ? otherPorts.findIndex((each) => each.name === name) : undefined),
+    (_, index) =>
+      routesOf(spec)
+        .map((route) => (route.port === index ? routed.get(routeText(route)) : undefined))
+        .find((at) => at !== undefined),
+    (port) =>
+      otherPorts.findIndex(
+        (each) =>
+          numberOf(each) === (numberOf(port) ?? -1) &&
+          each.protocols.join() === port.protocols.join(),
+      ),
+    (_, index) => index,
+  ];
+  const places = ports.map(() => -1);
+  for (const way of ways) {
+    for (const [index, port] of ports.entries()) {
+      const at = places[index] === -1 ? (way(port, index) ?? -1) : -1;
+      if (at >= 0 && !places.includes(at)) places[index] = at;
+    }
   }
-  return (
-    spec.healthChecks.some(
-      ({ protocol, portIndex }) => protocol.endsWith("HTTP") && portIndex === index,
-    ) ||
-    spec.readinessChecks.some(({ protocol, portName }) => protocol === "HTTP" && portName === name)
-  );
+  return places;
 }

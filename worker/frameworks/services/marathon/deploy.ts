@@ -26,8 +26,14 @@ interface Submission extends Omit<ChangeRequest, "force"> {
   readonly event?: "api_post_event" | "pod_created_event" | "pod_updated_event";
 }
 
-export function readingOf({ state, caller, dropped }: Exchange): Reading {
-  return { dialect: "MARATHON", tree: treeOf(state), defaultRole: defaultRoleOf(caller), dropped };
+export function readingOf({ state, caller, dropped, visit }: Exchange): Reading {
+  return {
+    dialect: "MARATHON",
+    tree: treeOf(state),
+    defaultRole: defaultRoleOf(caller),
+    clusterHost: new URL(visit.clusterUrl).hostname,
+    dropped,
+  };
 }
 
 /** `answer` runs right after the step, so it may read the state. */

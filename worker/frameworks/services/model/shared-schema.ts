@@ -16,6 +16,7 @@ import {
   whole,
 } from "../../task/schema.ts";
 import { name, word } from "../../task/task-schema.ts";
+import { hostsSchema } from "./hosts.ts";
 import { segmentsOf } from "./ids.ts";
 import { poolSchema } from "./pool.ts";
 
@@ -108,6 +109,7 @@ export const rimrock = fields({
   placement: v.optional(oneOf("spread", "pack")),
   set: v.optional(setOptions),
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
+  hosts: v.optional(hostsSchema),
 });
 
 export const script = v.pipe(word, v.nonEmpty("must not be empty"));

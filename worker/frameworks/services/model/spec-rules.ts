@@ -20,6 +20,7 @@ import type { Problems } from "../../task/refusal.ts";
 import { decimal } from "../../task/schema.ts";
 import { appProblems, marathonAppProblems } from "./app-rules.ts";
 import { enforcedRole, isSingleInstance } from "./defaults.ts";
+import { hostProblems } from "./hosts.ts";
 import { podProblems } from "./pod-rules.ts";
 import { mostInstancesOf, poolProblems } from "./pool.ts";
 import { INSTANCES_MAX } from "./shared-schema.ts";
@@ -28,7 +29,8 @@ import type { Reading, Tree } from "./tree.ts";
 /** Each member gets the list of all in one variable. */
 const MEMBERS_MAX = 256;
 
-export function* specProblems(spec: RunSpec, { dialect, tree }: Reading): Problems {
+export function* specProblems(spec: RunSpec, reading: Reading): Problems {
+  const { dialect, tree } = reading;
   const stored = tree.spec(spec.id);
   if (stored !== undefined && isPod(stored) !== isPod(spec)) {
     yield ["", "Applications and Pods may not share the same id"];
@@ -42,6 +44,7 @@ export function* specProblems(spec: RunSpec, { dialect, tree }: Reading): Proble
   yield* poolProblems(spec);
   yield* countProblems(spec);
   yield* policyProblems(spec);
+  yield* hostProblems(spec, reading);
   if (spec.rimrock.placement === "pack") yield* packingProblems(spec);
   if (stored !== undefined) yield* updateProblems(stored, spec, dialect);
 }

@@ -20,6 +20,8 @@ export interface Reading {
   readonly tree: Tree;
   /** For a service that names no role, outside a group that enforces one. */
   readonly defaultRole: string;
+  /** The hostname at which the caller has reached the cluster. */
+  readonly clusterHost?: string | undefined;
   /** Collects warnings, by service, about what was sent but is not stored. */
   readonly dropped?: Map<string, readonly string[]> | undefined;
 }

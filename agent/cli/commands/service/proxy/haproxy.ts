@@ -1,5 +1,6 @@
 /** The configuration of HAProxy 2.6 or newer. */
 
+import { isWildcard } from "../../../../../worker/protocol/services/hosts.ts";
 import {
   HEADER_KILOBYTES,
   IDLE_TIMEOUT,
@@ -7,6 +8,7 @@ import {
   type ProxyProgram,
   type Route,
   virtualHostsOf,
+  wildcardPattern,
 } from "./routes.ts";
 
 const GLOBAL = [
@@ -47,12 +49,19 @@ export const haproxy: ProxyProgram = {
 };
 
 function virtualHosts(routes: readonly Route[], { bind, httpPort }: ProxyOptions): string[] {
-  const rules = virtualHostsOf(routes).flatMap(({ host, rules }) =>
-    rules.map(({ path, route }) => {
+  const hosts = virtualHostsOf(routes);
+  const hasWildcards = hosts.some(({ host }) => isWildcard(host));
+  const rules = hosts.flatMap(({ host, rules }) => {
+    const pattern = isWildcard(host) ? `-m reg '${wildcardPattern(host)}'` : host;
+    const condition = `if { req.hdr(host),field(1,:) -i ${pattern} }`;
+    const uses = rules.map(({ path, route }) => {
       const below = path === "/" ? "" : ` { path_beg ${path} }`;
-      return `  use_backend ${route.name} if { req.hdr(host),field(1,:) -i ${host} }${below}`;
-    }),
-  );
+      return `  use_backend ${route.name} ${condition}${below}`;
+    });
+    // The host's other paths must not fall to a wildcard, whose service may have another role.
+    const isPartial = hasWildcards && rules.at(-1)?.path !== "/";
+    return isPartial ? [...uses, `  use_backend unrouted ${condition}`] : uses;
+  });
   if (rules.length === 0) return [];
   return [
     "",
@@ -61,6 +70,7 @@ function virtualHosts(routes: readonly Route[], { bind, httpPort }: ProxyOptions
     "  mode http",
     ...HTTP_FRONTEND,
     ...rules,
+    ...(hasWildcards ? ["", "backend unrouted", "  mode http"] : []),
   ];
 }
 

@@ -1,6 +1,7 @@
 /** The configuration of nginx. A fragment belongs into its `http` block. */
 
 import { addressText } from "../../../../../worker/protocol/services/endpoints.ts";
+import { isWildcard } from "../../../../../worker/protocol/services/hosts.ts";
 import {
   HEADER_KILOBYTES,
   IDLE_TIMEOUT,
@@ -10,6 +11,7 @@ import {
   type Route,
   type VirtualHost,
   virtualHostsOf,
+  wildcardPattern,
 } from "./routes.ts";
 
 /** With its default bucket size, nginx refuses the whole file for one longer name. */
@@ -52,7 +54,7 @@ export const nginx: ProxyProgram = {
           ? []
           : server([`${listen(options, route.port)};`], [{ path: "/", route }]),
       ),
-      ...hosts.flatMap(({ host, rules }) => server([`${shared};`, `server_name ${host};`], rules)),
+      ...hosts.flatMap(({ host, rules }) => server([`${shared};`, serverName(host)], rules)),
     ];
     if (options.isFragment) return http;
     // Otherwise the first service would get the requests for unknown hosts.
@@ -64,6 +66,11 @@ export const nginx: ProxyProgram = {
     ];
   },
 };
+
+/** nginx's own wildcard would cover any number of labels. */
+function serverName(host: string): string {
+  return `server_name ${isWildcard(host) ? `~${wildcardPattern(host)}` : host};`;
+}
 
 function upstream({ name, servers }: Route): string[] {
   const lines = servers.map((address) => `server ${address};`);

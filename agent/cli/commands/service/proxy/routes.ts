@@ -6,14 +6,23 @@
 import { isIP } from "node:net";
 import {
   addressText,
+  type HostRoute,
   type ServiceEndpoints,
 } from "../../../../../worker/protocol/services/endpoints.ts";
+import {
+  commaList,
+  conflictText,
+  HOSTNAME,
+  HostTable,
+  isRouteHost,
+  isWildcard,
+  PATH,
+  PATH_RULE,
+  portLabelsOf,
+  routeText,
+} from "../../../../../worker/protocol/services/hosts.ts";
 import { cutText } from "../../../../../worker/std/cut-text.ts";
 
-const VIRTUAL_HOST = /^(?=.{1,253}$)[a-z\d][a-z\d-]*(?:\.[a-z\d][a-z\d-]*)*$/;
-const PATH = /^\/[\w./~-]{0,200}$/;
-/** The values that marathon-lb reads as true. */
-const TRUE = /^(?:true|t|yes|y)$/i;
 const PLAIN_ID = /^\/[a-z\d][a-z\d./-]{0,200}$/;
 
 /** What every proxy allows a request, so that a service behaves the same behind each. */
@@ -42,15 +51,9 @@ export interface Route {
   readonly name: string;
   readonly mode: "http" | "tcp";
   readonly port: number | undefined;
-  readonly addresses: readonly HostPath[];
+  readonly addresses: readonly HostRoute[];
   /** Like `10.0.0.1:31000`, sorted. */
   readonly servers: readonly string[];
-}
-
-/** The requests for a host name whose path starts with `path`. */
-interface HostPath {
-  readonly host: string;
-  readonly path: string;
 }
 
 export interface VirtualHost {
@@ -60,10 +63,9 @@ export interface VirtualHost {
 }
 
 interface Routing extends ProxyOptions, Pick<ProxyProgram, "passesTcp"> {
-  /** By port or virtual host: the service that has it. */
-  readonly owners: Map<number | string, string>;
-  /** By host name: the oldest service that uses it. */
-  readonly firstUsers: Map<string, ServiceEndpoints>;
+  /** By port: the service that has it. */
+  readonly owners: Map<number, string>;
+  readonly hosts: HostTable<ServiceEndpoints>;
   readonly problems: string[];
 }
 
@@ -78,7 +80,7 @@ export function proxyConfiguration(
     ...options,
     passesTcp: program.passesTcp,
     owners,
-    firstUsers: new Map(),
+    hosts: new HostTable(),
     problems: [],
   };
   const routes = services.flatMap((service) => {
@@ -93,13 +95,15 @@ export function proxyConfiguration(
   return { text: lines.join("\n"), problems: routing.problems };
 }
 
+/** Wildcards come last. */
 export function virtualHostsOf(routes: readonly Route[]): readonly VirtualHost[] {
   const hosts = new Map<string, VirtualHost["rules"]>();
   for (const route of routes) {
     for (const { host, path } of route.addresses)
       hosts.set(host, [...(hosts.get(host) ?? []), { path, route }]);
   }
-  return [...hosts].map(([host, rules]) => ({
+  const sorted = [...hosts].sort(([a], [b]) => Number(isWildcard(a)) - Number(isWildcard(b)));
+  return sorted.map(([host, rules]) => ({
     host,
     rules: rules.toSorted((a, b) => b.path.length - a.path.length),
   }));
@@ -110,6 +114,11 @@ export function prefixPattern(path: string): string {
   return `^${path.replaceAll(".", "[.]")}`;
 }
 
+/** A regular expression for the hosts that a checked wildcard covers. */
+export function wildcardPattern(host: string): string {
+  return `^[^.]+${host.slice(1).replaceAll(".", "[.]")}$`;
+}
+
 /** Reports what the configuration leaves out, and why. */
 type Omitter = (what: string, why: string) => undefined;
 
@@ -117,58 +126,54 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   const { id, labels } = service;
   const { protocols = [], servicePort, isHttp } = service.ports[index] ?? {};
   const label = (name: string) => labels[`HAPROXY_${index}_${name}`];
-  const groups = listOf(label("GROUP") ?? labels.HAPROXY_GROUP);
+  const groups = commaList(label("GROUP") ?? labels.HAPROXY_GROUP);
   if (!protocols.includes("tcp") || (routing.group && !groups.includes(routing.group)))
     return undefined;
-  if (!TRUE.test(label("ENABLED")?.trim() ?? "true")) return undefined;
+  const given = portLabelsOf(labels, index);
+  if (!given.isEnabled) return undefined;
   const omit: Omitter = (what, why) =>
     void routing.problems.push(
       `service ${id}: the proxy configuration omits ${what}, because ${why}`,
     );
   const named = (name: string) => `the label HAPROXY_${index}_${name}`;
   const whole = `the service's port at index ${index}`;
-  const claim = (what: number | string): boolean => {
-    const owner = routing.owners.get(what);
-    if (owner === undefined) routing.owners.set(what, id);
-    else
-      omit(typeof what === "number" ? `the proxy port ${what}` : what, `${owner} already uses it`);
+  const claim = (port: number): boolean => {
+    const owner = routing.owners.get(port);
+    if (owner === undefined) routing.owners.set(port, id);
+    else omit(`the proxy port ${port}`, `${owner} already uses it`);
     return owner === undefined;
   };
-  const names = listOf(label("VHOST")?.toLowerCase());
-  const mode = label("MODE") ?? (isHttp || names.length > 0 || !routing.passesTcp ? "http" : "tcp");
+  const routes = service.routes?.filter(({ port }) => port === index) ?? [];
+  const hasHosts = given.hosts.length + routes.length > 0;
+  const mode = given.mode ?? (isHttp || hasHosts || !routing.passesTcp ? "http" : "tcp");
   if (mode !== "http" && mode !== "tcp")
     return omit(whole, `${named("MODE")} must be http or tcp, not ${quoted(mode)}`);
   if (mode === "tcp" && !routing.passesTcp)
     return omit(whole, `${named("MODE")} is tcp, which only --haproxy supports`);
-  const paths = pathsOf(label("PATH"), omit);
-  if (label("PATH") && names.length === 0)
+  const paths = given.paths.filter((path) => isPath(path, omit));
+  if (label("PATH") && given.hosts.length === 0)
     omit(`the paths in ${named("PATH")}`, `they need a hostname in ${named("VHOST")}`);
-  const addresses = names.flatMap((host) => {
+  const isUsable = (host: string, isValid: boolean, source: string) => {
     const what = `the hostname ${quoted(host)}`;
-    if (mode === "tcp")
-      return omit(what, `routing by hostname needs ${named("MODE")} to be http`) ?? [];
-    if (!VIRTUAL_HOST.test(host))
-      return omit(what, `it is not a valid hostname; correct ${named("VHOST")}`) ?? [];
-    const first = routing.firstUsers.get(host) ?? service;
-    // Otherwise another team could take over /login of an existing site.
-    if (first.role !== service.role)
-      return (
-        omit(
-          what,
-          `${first.id} already uses it, and only services in the same role can share a hostname`,
-        ) ?? []
-      );
-    routing.firstUsers.set(host, first);
-    return paths
-      .filter((path) => claim(path === "/" ? host : host + path))
-      .map((path) => ({ host, path }));
-  });
+    if (mode === "tcp") return omit(what, `routing by hostname needs ${named("MODE")} to be http`);
+    return isValid || omit(what, `it is not a valid hostname; correct ${source}`);
+  };
+  // `routes` repeats the labels, but only up to a limit, and not from an older control plane.
+  const wanted = [
+    ...given.hosts
+      .filter((host) => isUsable(host, HOSTNAME.test(host), named("VHOST")))
+      .flatMap((host) => paths.map((path) => ({ host, path, port: index }))),
+    ...routes.filter(
+      ({ host, path }) => isUsable(host, isRouteHost(host), "rimrock.hosts") && isPath(path, omit),
+    ),
+  ];
+  const addresses = claimHosts(service, wanted, routing, omit);
   const asked = label("PORT") ?? servicePort?.toString();
   const { from, to } = routing.ports;
   const isAllowed = /^\d+$/.test(asked ?? "") && Number(asked) >= from && Number(asked) <= to;
   if (asked !== undefined && !isAllowed)
     omit(`the proxy port ${quoted(asked)}`, `it is outside --ports ${from}-${to}`);
-  if (asked === undefined && names.length === 0)
+  if (asked === undefined && !hasHosts)
     omit(whole, `it has no proxy port or hostname; set ${named("PORT")} or ${named("VHOST")}`);
   const port = isAllowed && claim(Number(asked)) ? Number(asked) : undefined;
   if (port === undefined && addresses.length === 0) return undefined;
@@ -177,17 +182,24 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   return { name: `${name}_${index}`, mode, port, addresses, servers };
 }
 
-/** As in marathon-lb, blanks separate several paths. */
-function pathsOf(text: string | undefined, omit: Omitter): readonly string[] {
-  const paths = new Set((text?.trim() || "/").split(/\s+/));
-  return [...paths].filter(
-    (path) =>
-      PATH.test(path) ||
-      omit(
-        `the path ${quoted(path)}`,
-        "a path must start with /, followed by at most 200 letters, digits and . _ ~ - /",
-      ),
-  );
+/** Returns the routes that the service gets. */
+function claimHosts(
+  service: ServiceEndpoints,
+  wanted: readonly HostRoute[],
+  { hosts }: Routing,
+  omit: Omitter,
+): readonly HostRoute[] {
+  const distinct = new Map(wanted.map((route) => [routeText(route), route]));
+  return [...distinct.values()].filter((route) => {
+    const conflict = hosts.claim(service, route);
+    if (conflict === undefined) return true;
+    const what = conflict.code === "ROLE" ? `the hostname ${quoted(route.host)}` : routeText(route);
+    return omit(what, conflictText(conflict.code, conflict.owner.id));
+  });
+}
+
+function isPath(path: string, omit: Omitter): true | undefined {
+  return PATH.test(path) || omit(`the path ${quoted(path)}`, `a path ${PATH_RULE}`);
 }
 
 /** An agent reports its own address, so that is checked too. */
@@ -210,10 +222,6 @@ function serversOf(
       );
     });
   return [...new Set(addresses.map(addressText))].sort();
-}
-
-function listOf(text = ""): readonly string[] {
-  return [...new Set(text.split(",").map((word) => word.trim()))].filter((word) => word !== "");
 }
 
 function quoted(text: string): string {
