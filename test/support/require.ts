@@ -20,6 +20,7 @@ export type RequirementName =
   | "debian-packages"
   | "curl"
   | "dig"
+  | "git"
   | "openssl"
   | "perl"
   | "network-namespaces"
@@ -93,6 +94,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       : "a JDK or Maven missing; apt-get install default-jdk-headless maven",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
   dig: () => (onPath("dig") ? undefined : "dig missing; apt-get install bind9-dnsutils"),
+  git: () => (onPath("git") ? undefined : "git missing; apt-get install git"),
   openssl: () => (onPath("openssl") ? undefined : "openssl missing; apt-get install openssl"),
   perl: () => (onPath("perl") ? undefined : "perl missing; apt-get install perl-base"),
   "network-namespaces": () =>

@@ -40,16 +40,14 @@ export interface RunTask {
   readonly imageSecret?: string;
   readonly ports?: readonly HostPort[];
   readonly volumes?: readonly RunVolume[];
-  /**
-   * Files to create in the sandbox, 1 MB in total. Their content is deleted when the run succeeds.
-   */
+  /** Files to create in the sandbox. Their content is deleted when the run succeeds. */
   readonly files?: readonly RunFile[];
   /** The working directory. Default: the sandbox, or the image's own. */
   readonly workdir?: string;
 }
 
 export interface RunVolume {
-  /** An absolute path on the agent. */
+  /** An absolute path on the agent, or `./NAME` for a file or folder in `files`. */
   readonly hostPath: string;
   /** Where it appears in the task. */
   readonly containerPath: string;
@@ -64,6 +62,8 @@ export interface RunFile {
   readonly base64?: string;
   /** Default: false. */
   readonly executable?: boolean;
+  /** Unpacks the file, an archive such as `app.tgz`, into the sandbox. Default: false. */
+  readonly extract?: boolean;
 }
 
 export interface RunSettings {

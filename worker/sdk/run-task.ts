@@ -128,10 +128,10 @@ function urisOf(files: readonly RunFile[]): readonly mesos.CommandInfoURI[] {
   return [
     // An old agent quotes the first URI in its error, so keep that one short.
     { value: FIRST_URI, output_file: files[0]?.name, extract: false },
-    ...files.map(({ name, base64 = "", executable = false }) => ({
+    ...files.map(({ name, base64 = "", executable = false, extract = false }) => ({
       value: `data:;base64,${base64}`,
       output_file: name,
-      extract: false,
+      extract,
       executable,
     })),
   ];

@@ -127,7 +127,7 @@ async function readDefinition(context: CommandContext): Promise<string> {
     context,
     'specify one run definition: a file, "-" for standard input, or inline JSON',
   );
-  if (!given.trimStart().startsWith("{")) return await readDefinitions(context, [given]);
+  if (!given.trimStart().startsWith("{")) return await readDefinitions(context, [given], "run");
   const repeated = repeatedKey(given);
   return repeated === undefined ? given : fail(repeated);
 }

@@ -2,9 +2,10 @@
 
 import type { FieldChange, ServiceAction } from "../../../worker/protocol/services/answers.ts";
 import type { Artifact } from "../../../worker/protocol/services/task-fields.ts";
-import { splitFetch } from "../../../worker/protocol/task-files.ts";
+import { shownName, splitFetch } from "../../../worker/protocol/task-files.ts";
+import type { Terminal } from "./command.ts";
 import { lastOf } from "./names.ts";
-import type { Colour } from "./print.ts";
+import { type Colour, paint, printable } from "./print.ts";
 
 export const MARKS: { readonly [A in ServiceAction]: readonly [Colour, string] } = {
   create: ["green", "+"],
@@ -17,8 +18,17 @@ export const MARKS: { readonly [A in ServiceAction]: readonly [Colour, string] }
 const VALUE_COLUMNS = 60;
 const FILES_LISTED = 10;
 
+const DIFF_COLORS: Readonly<Record<string, Colour>> = { "+": "green", "-": "red" };
+
+export function fieldLines(terminal: Terminal, change: Partial<FieldChange>): readonly string[] {
+  const diff = (change.diff ?? []).map(
+    (line) => `  ${paint(terminal, DIFF_COLORS[line.charAt(0)] ?? "dim", printable(line))}`,
+  );
+  return [printable(fieldText(change)), ...diff];
+}
+
 /** Long values are shown around their first difference. */
-export function fieldText({ field, before, after, restarts }: Partial<FieldChange>): string {
+function fieldText({ field, before, after, restarts }: Partial<FieldChange>): string {
   const [old = "", fresh = ""] = [before, after].map((value) => JSON.stringify(value) ?? "(none)");
   let same = 0;
   while (same < old.length && old[same] === fresh[same]) same++;
@@ -31,6 +41,6 @@ export function fieldText({ field, before, after, restarts }: Partial<FieldChang
 }
 
 export function fileNames(fetch: readonly Artifact[]): string {
-  const names = splitFetch(fetch).files.map(({ name }) => name);
+  const names = splitFetch(fetch).files.map(shownName);
   return lastOf(names, FILES_LISTED);
 }

@@ -2,7 +2,11 @@
 
 import { createReadStream } from "node:fs";
 import { dirname, extname } from "node:path";
-import { foreignFormat, NOMAD_JOB } from "../../../worker/protocol/definition-kind.ts";
+import {
+  type DefinitionKind,
+  foreignFormat,
+  NOMAD_JOB,
+} from "../../../worker/protocol/definition-kind.ts";
 import { REQUEST_BYTES } from "../../../worker/protocol/limits.ts";
 import { parseYaml } from "../../../worker/sdk/definition-yaml.ts";
 import { ok, type Result } from "../../../worker/std/result.ts";
@@ -10,8 +14,8 @@ import { errnoOf } from "../../containerizer/host/files.ts";
 import { decodeText, parseJsonFile } from "../../options/text-files.ts";
 import { type CommandContext, fail, type Keyboard } from "./command.ts";
 import { runModule } from "./definition-module.ts";
+import { type Origin, withLocalFiles } from "./files/local-files.ts";
 import { readAll } from "./hidden-input.ts";
-import { type Origin, withLocalFiles } from "./local-files.ts";
 import { printable, warn } from "./print.ts";
 
 const HCL_JOB = /^job "[^"\n]+" \{\s*$/m;
@@ -30,8 +34,12 @@ export interface Definition {
 }
 
 /** The definitions of all files, as one JSON text. */
-export async function readDefinitions(context: Context, paths: readonly string[]): Promise<string> {
-  return joinedJson(await readEachDefinition(context, paths));
+export async function readDefinitions(
+  context: Context,
+  paths: readonly string[],
+  kind: DefinitionKind,
+): Promise<string> {
+  return joinedJson(await readEachDefinition(context, paths, kind));
 }
 
 export function joinedJson(definitions: readonly Definition[]): string {
@@ -42,6 +50,7 @@ export function joinedJson(definitions: readonly Definition[]): string {
 export async function readEachDefinition(
   context: Context,
   paths: readonly string[],
+  kind?: DefinitionKind,
 ): Promise<readonly Definition[]> {
   const definitions: Definition[] = [];
   for (const path of paths) {
@@ -57,6 +66,7 @@ export async function readEachDefinition(
       path === "-" || /^\/(dev\/(stdin$|fd\/)|proc\/)/.test(path) ? undefined : dirname(path);
     const origin: Origin = {
       folder,
+      kind,
       refuse: (reason) => fail(`${source}: ${reason}`),
       warn: (message) => warn(context, printable(`${source}: ${message}`)),
     };

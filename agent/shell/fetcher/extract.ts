@@ -35,6 +35,8 @@ export interface Extraction {
   readonly stage: string;
   /** Limit on the unpacked size. */
   readonly bytesMax: number;
+  /** A tar archive's files get the current time instead of the stored one. */
+  readonly touch?: boolean;
   /** Creates the output file for a `.gz`. */
   readonly create: (name: string) => Promise<FileHandle>;
 }
@@ -50,7 +52,7 @@ const untar: Extract = (from, options) =>
     list: ["tar", "--numeric-owner", "-tvf", ARCHIVE],
     parse: tarMember,
     // As root, tar would otherwise restore the archive's owners.
-    unpack: ["tar", "--no-same-owner", "-xf", ARCHIVE],
+    unpack: ["tar", "--no-same-owner", from.touch ? "-xmf" : "-xf", ARCHIVE],
   });
 
 /** The error is a clause. */

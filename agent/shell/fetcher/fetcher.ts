@@ -6,6 +6,7 @@
 import { constants } from "node:fs";
 import { copyFile, type FileHandle, open, realpath, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { archiveParts } from "../../../worker/protocol/task-files.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -101,8 +102,10 @@ async function fetchOne(fetch: Fetch): Promise<Result<void, string>> {
   const unpack = extract[plan.archive];
   const create = (name: string) => createFile(join(directory, name), account);
   const from = { name: inside, bytesMax: limits.bytesMax, create, stage: request.cache.newPath() };
+  // With the fixed time in our own archives, a web server would not tell two versions apart.
+  const touch = archiveParts(plan.names.join("/")) !== undefined;
   const extracted = await withFile(open(path, O_RDONLY | O_NOFOLLOW), (archive) =>
-    unpack({ ...from, archive }, { directory, account, signal }),
+    unpack({ ...from, archive, touch }, { directory, account, signal }),
   );
   // Mesos does not unpack these, so a failure is not fatal: the task may unpack them itself.
   if (plan.archive === "TAR_ZSTD" && !signal.aborted) {

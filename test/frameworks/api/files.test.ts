@@ -1,8 +1,10 @@
 /** The field `files`, from the local disk to the task. */
 import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { afterAll, expect, test } from "vitest";
 import { app, openShell } from "./shell.ts";
 
@@ -20,14 +22,15 @@ const BINARY = Buffer.from([0, 255, 13, 10, 128]);
 write("conf/a.ini", "a");
 write("conf/deep/empty", "");
 write("run:me", BINARY, 0o755);
-write("128k", Buffer.alloc(128 * 1024));
-write("768k", Buffer.alloc(768 * 1024));
+write("128k", randomBytes(128 * 1024));
+write("768k", randomBytes(768 * 1024));
 for (let n = 0; n < 257; n++) write(`many/${n}`, "");
-for (const name of ["nothing", "loop", "broken"]) mkdirSync(join(folder, name));
+for (const name of ["nothing", "loop", "broken", "back"]) mkdirSync(join(folder, name));
 symlinkSync("conf/a.ini", join(folder, "link"));
-symlinkSync(".", join(folder, "loop/again"));
+symlinkSync("../back", join(folder, "loop/on"));
+symlinkSync("../loop", join(folder, "back/again"));
 symlinkSync("self", join(folder, "self"));
-symlinkSync("gone", join(folder, "broken/link"));
+symlinkSync("../gone", join(folder, "broken/link"));
 execFileSync("mkfifo", [join(folder, "pipe")]);
 
 const COMMANDS = { service: "apply -f", job: "apply -f", run: "runs submit" };
@@ -84,11 +87,12 @@ test("an edited file rolls out and rolls back, and the plan names it", async () 
     'files.link: "1 B, #" → (none)  (restarts)',
     'files.a.ini: (none) → "1 B, #"  (restarts)',
   ]);
+  expect(out).toContain("@@ line 1\n      -one (no newline)\n      +two (no newline)\n");
   expect(sandbox()).toEqual({ "app.ini": "two", "a.ini": "a" });
   const shown = (await cli("service show a")).out;
   expect(shown).toMatch(/files +app.ini, a.ini\n.*files.app.ini, files.link/s);
   expect(out + shown).not.toContain("base64");
-  await cli("service rollback a");
+  expect((await cli("service rollback a")).out).toMatch(/-two.*\n *\+one/);
   expect(sandbox()).toEqual({ "app.ini": "one", link: "a" });
 });
 
@@ -104,8 +108,78 @@ test.for([
   expect((await cli("apply -f -", stored)).out).toContain("No changes");
   expect((await cli(`${kind} show a`)).out).toMatch(new RegExp(`files +${at}\n`));
   expect((await send(kind, { files: [at, "link"] })).err).toMatch(
-    new RegExp(`but the limit for a ${kind} is ${Number.parseInt(at, 10)} KB; download .* 'fetch'`),
+    new RegExp(
+      `but the limit for a ${kind} is ${Number.parseInt(at, 10)} KB .* download .* 'fetch'`,
+    ),
   );
+});
+
+test("a job's plan quotes an edited text file, but not a binary one", async () => {
+  const { send } = await open();
+  const files = ["edited"];
+  const edit = (text: string) =>
+    ["text", "\0binary"].map((it, at) => write(`edited/${at}`, `${it}${text}\n`));
+  edit("1");
+  await send("job", { files });
+  edit("\x1b2");
+  const { out } = await send("job", { files });
+  expect(out).toMatch(
+    /files.edited\/0: .*\n +@@ line 1\n +-text1\n +\+text.+2\n +files.edited\/1: /,
+  );
+  expect(out).not.toMatch(/binary|base64/);
+  expect(out).not.toContain("\x1b");
+});
+
+test("a folder of many files is one archive, which rolls out only when its content changes", async () => {
+  const { cli, cluster, send } = await open();
+  const files = ["many", "conf"];
+  await send("service", { files });
+  expect(cluster.tasks()[0].info.command.uris).toMatchObject([
+    { output_file: expect.stringMatching(/^\.rimrock-files\/many\/\w+\.tgz$/), extract: true },
+    { output_file: "conf/a.ini" },
+    { output_file: "conf/deep/empty" },
+  ]);
+  expect((await cli("service show a")).out).toContain("many (archive), conf/a.ini");
+  write("many/0", "");
+  expect((await send("service", { files })).out).toContain("No changes");
+  // As if another version of zlib had compressed it.
+  const stored = JSON.parse((await cli("service show a --definition")).out);
+  const tar = gunzipSync(Buffer.from(stored.fetch[0].uri.split(",")[1], "base64"));
+  stored.fetch[0].uri = `data:;base64,${gzipSync(tar, { level: 1 }).toString("base64")}`;
+  expect((await cli("apply -f -", stored)).out).toContain("No changes");
+  write("many/0", "edited");
+  expect((await send("service", { files })).out).toMatch(/files.many \(archive\): "[^"]{9,40}" → /);
+});
+
+test("a pod's containers have files of their own", async () => {
+  const { cli, sandbox } = await open();
+  const pod = (files: unknown[]) => {
+    const container = { name: "c", resources: { cpus: 0.1 }, exec: { command: { shell: "a" } } };
+    return write("pod.json", JSON.stringify({ id: "p", containers: [{ ...container, files }] }));
+  };
+  write("pod.ini", "one\n");
+  expect(await cli(`apply -f ${pod(["pod.ini"])}`)).toMatchObject({ code: 0 });
+  expect(sandbox()).toEqual({ "pod.ini": "one\n" });
+  write("pod.ini", "two\n");
+  const { out } = await cli(`apply -f ${pod(["pod.ini"])}`);
+  expect(out).toMatch(/containers\[0\].files.pod.ini: .*\(restarts\)\n.*\n +-one\n +\+two\n/);
+  expect((await cli("service show p")).out).toMatch(/files +pod.ini\n/);
+  const stored = JSON.parse((await cli("service show p --definition")).out);
+  expect((await cli("apply -f -", stored)).out).toContain("No changes");
+  const twice = pod(["pod.ini", { name: "pod.ini", base64: "" }]);
+  expect((await cli(`apply -f ${twice}`)).err).toContain("two are named 'pod.ini'");
+});
+
+test("a volume mounts what files has sent", async () => {
+  const { cluster, send } = await open();
+  const volumes = ["./conf/a.ini:/etc/a.ini:ro", "./many/:/srv"];
+  expect(await send("service", { files: ["conf", "many"], volumes })).toMatchObject({ code: 0 });
+  expect(cluster.tasks()[0].info.container.volumes).toEqual([
+    { host_path: "./conf/a.ini", container_path: "/etc/a.ini", mode: "RO" },
+    { host_path: "./many/", container_path: "/srv", mode: "RW" },
+  ]);
+  const { err } = await send("run", { files: ["many:."], volumes: ["./../x:/x"] });
+  expect(err).toContain("'./../x' is not in 'files'");
 });
 
 test("paths on standard input are relative to the current directory, also in a group", async () => {
@@ -119,12 +193,14 @@ test("files from outside the definition's folder are named, also in a dry run", 
   const { cli } = await open();
   write("project/site/index.html", "");
   symlinkSync("../../conf", join(folder, "project/site/assets"));
-  const files = ["site", "../run:me", `${folder}/link`];
+  const files = ["site", "site/assets:site/assets", "../run:me", `${folder}/link`];
   const path = write("project/a.json", JSON.stringify(app("a", { files })));
   const named = (err: string) => err.match(/(?<=files: includes )\S+(?=, which is outside)/g);
   const outside = ["conf", "run:me", "conf/a.ini"].map((it) => join(realpathSync(folder), it));
   for (const line of [`apply -f ${path} --dry-run`, `apply -f ${path}`])
     expect(named((await cli(line)).err)).toEqual(outside);
+  const linked = write("project/d.json", JSON.stringify(app("d", { files: ["site"] })));
+  expect((await cli(`apply -f ${linked}`)).err).toContain("conf, which is outside the folder");
   const own = write("project/b.json", JSON.stringify(app("b", { files: ["site/index.html"] })));
   expect((await cli(`apply -f ${own}`)).err).not.toContain("includes");
   const piped = await cli("apply -f - --dry-run", app("c", { files: ["package.json"] }));
@@ -136,21 +212,21 @@ test("a file that cannot be shipped is named, and nothing is saved", async () =>
   const volumes = [{ name: "data", size: 1 }];
   for (const [files, message] of [
     [["none"], `a.json: files: "none": ${folder}/none does not exist`],
-    [["broken"], "broken/link does not exist"],
+    [["broken"], `broken/link is a symbolic link to ${folder}/gone, which is outside the folder`],
     [[""], "the path is empty"],
-    [["nothing"], "the folder contains no files"],
-    [["loop"], "loop/again is a symbolic link that forms a loop"],
+    [["nothing:."], "the folder contains no files"],
+    [["loop"], "back/again is a symbolic link that forms a loop"],
     [["self"], "self is a symbolic link that forms a loop"],
     [["pipe"], "pipe is not a regular file"],
     [["link:../x"], "the name ../x is not a relative path inside the sandbox"],
-    [["conf:/etc"], "the name /etc/a.ini is not a relative path inside the sandbox"],
+    [["conf:/etc"], "the name /etc is not a relative path inside the sandbox"],
     [["link:stdout"], "the name stdout is reserved for the logs"],
-    [["conf:stderr"], "other than stdout and stderr"],
+    [["conf:stderr"], "the name stderr is reserved for the logs"],
     [["conf", "link:conf/a.ini"], "two are named 'conf/a.ini'"],
     [["conf", "link:conf"], "'conf' cannot be both a file and the folder of 'conf/a.ini'"],
     [["link:data/x"], "'data/x' conflicts with the volume at 'data'"],
-    [["many"], "at most 256 files"],
-    [["768k", "768k:b"], "exceed the limit (768 KB in a service, 128 KB in a job, 1 MB in a run)"],
+    [["many:data"], "'data/0' conflicts with the volume at 'data'"],
+    [["768k", "768k:b"], "the limit for a service is 768 KB after compression. Largest: 768k"],
     ["conf", "files: must be a list"],
   ]) {
     const { code, err } = await send("service", { files, volumes });

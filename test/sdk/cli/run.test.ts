@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -363,8 +364,8 @@ describe("what a task brings along", () => {
   const path = (name: string): string => join(folder, name);
   writeFileSync(path("worker"), "#!/bin/sh\n", { mode: 0o755 });
   writeFileSync(path("a:b"), "ab");
-  writeFileSync(path("large"), new Uint8Array(1024 ** 2));
-  writeFileSync(path("larger"), new Uint8Array(3 * 1024 ** 2));
+  writeFileSync(path("large"), randomBytes(1024 ** 2));
+  writeFileSync(path("larger"), randomBytes(3 * 1024 ** 2));
   afterAll(() => rmSync(folder, { recursive: true }));
 
   test("files travel as data, with their executable bit and the name that they are given", async () => {
@@ -431,17 +432,17 @@ describe("what a task brings along", () => {
   });
 
   test.each([
-    [["--file", path("larger")], "uploads total 3.0MB, but the limit is 1MB per task"],
-    [["--file", path("large"), "--file", path("worker")], "the limit is 1MB per task"],
-    [["--file", path("none")], "cannot be read (ENOENT)"],
-    [["--file", folder], "is a directory: upload a tar archive"],
-    [["--file", `${path("worker")}:/etc/x`], "NAME must be a relative path"],
-    [["--file", `${path("worker")}:../x`], "must be a file path inside the task's sandbox"],
-    [["--file", `${path("worker")}:stdout`], "is reserved for the task's logs"],
+    [["--file", path("larger")], "total 3 MB (3 MB compressed), but the limit for a run is 1 MB"],
+    [["--file", path("large"), "--file", path("worker")], "the limit for a run is 1 MB"],
+    [["--file", path("none")], "none does not exist"],
+    [["--file", `${folder}:.`], "Largest: larger (3 MB), large (1 MB), worker (10 B), a:b (2 B)."],
     [
-      ["--file", path("worker"), "--file", path("worker")],
-      'two --file flags use the name "worker"',
+      ["--file", `${path("worker")}:/etc/x`],
+      'mount it in a definition file: volumes: ["./worker:/etc/x:ro"]',
     ],
+    [["--file", `${path("worker")}:../x`], "is not a relative path inside the sandbox"],
+    [["--file", `${path("worker")}:stdout`], "is reserved for the logs"],
+    [["--file", path("worker"), "--file", path("worker")], "two are named 'worker'"],
     [["--volume", "data:/data"], "must be an absolute path"],
     [["--volume", "/data"], "use HOST:CONTAINER or HOST:CONTAINER:ro"],
     [["--volume", "/a:/b:rx"], "use HOST:CONTAINER or HOST:CONTAINER:ro"],

@@ -26,7 +26,7 @@ import {
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { formatBytes, formatNumber } from "../../std/readable.ts";
 import type { Result } from "../../std/result.ts";
-import { fileProblems, files } from "../task/files.ts";
+import { fileProblems, files, sentMountProblems } from "../task/files.ts";
 import * as queue from "../task/queue-fields.ts";
 import {
   below,
@@ -178,6 +178,7 @@ function* writtenProblems(written: WrittenTask): Problems {
   const { env = {}, volumes = [], secrets = {}, secretFiles = {} } = written;
   yield* below("/ports", short.hostPortProblems(written.ports ?? []));
   yield* short.persistentProblems(volumes);
+  yield* sentMountProblems(written.files ?? [], volumes);
   for (const [name, value] of Object.entries(env)) {
     if (typeof value === "string" || !Object.hasOwn(secrets, name)) continue;
     yield [`/env/${name}`, `conflicts with 'secrets.${name}'; give only one of them`];

@@ -54,7 +54,7 @@ export function hasFiles(definition: RunDefinition): boolean {
 export function withoutContents(definition: RunDefinition): RunDefinition {
   const strip = (task: RunTask): RunTask => ({
     ...task,
-    files: task.files?.map(({ name, executable }) => ({ name, executable })),
+    files: task.files?.map(({ base64: _, ...file }) => file),
   });
   const { each: _, ...rest } = definition;
   return "tasks" in rest ? { ...rest, tasks: rest.tasks.map(strip) } : strip(rest);

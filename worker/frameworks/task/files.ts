@@ -3,7 +3,9 @@
 import * as v from "valibot";
 import type { RunFile } from "../../protocol/runs.ts";
 import {
+  archiveParts,
   bytesOfFiles,
+  FILE_NAME_BYTES,
   FILES_BYTES,
   FILES_MAX,
   LARGE_FILES_ADVICE,
@@ -19,13 +21,14 @@ const file = fields({
       (given) => isInSandbox(given) && !isOutputFile(given.split("/", 1).join()),
       "must be a relative path inside the sandbox, other than stdout and stderr",
     ),
-    v.maxBytes(1024, "must not be longer than 1024 bytes"),
+    v.maxBytes(FILE_NAME_BYTES, `must not be longer than ${FILE_NAME_BYTES} bytes`),
   ),
   base64: textThat(
     (data) => data.length % 4 === 0 && /^[A-Za-z\d+/]*={0,2}$/.test(data),
     "must be base64",
   ),
   executable: v.optional(flag),
+  extract: v.optional(flag),
 });
 
 const localPath = v.never(
@@ -50,6 +53,28 @@ export function* fileProblems(given: readonly RunFile[], mounts: readonly unknow
     const mount = mounts.find((path) => path === name || isAbove(path));
     if (mount !== undefined)
       yield ["/files", `'${name}' conflicts with the volume at '${mount}'; choose another name`];
+  }
+}
+
+/** In Compose, `./NAME` is on the user's computer. Here it would be an empty folder unless sent. */
+export function* sentMountProblems(
+  given: readonly RunFile[],
+  volumes: readonly object[],
+): Problems {
+  for (const [index, volume] of volumes.entries()) {
+    const hostPath = "hostPath" in volume ? String(volume.hostPath) : "";
+    if (!hostPath.startsWith("./")) continue;
+    const path = hostPath.slice(2).replace(/\/$/, "");
+    const isSent = ({ name }: RunFile): boolean => {
+      const sent = archiveParts(name)?.path;
+      const mayHold = sent === "." || (sent !== undefined && path.startsWith(`${sent}/`));
+      return mayHold || `${sent ?? name}/`.startsWith(`${path}/`);
+    };
+    if (isInSandbox(path) && given.some(isSent)) continue;
+    yield [
+      `/volumes(${index})`,
+      `'${hostPath}' is not in 'files'; list it there, or mount an absolute path on the agent`,
+    ];
   }
 }
 

@@ -8,7 +8,7 @@ import { artifactOf } from "../../protocol/task-files.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { ok, type Result } from "../../std/result.ts";
 import { shellQuoted } from "../../std/shell-words.ts";
-import { files as fileList, fileProblems, fileSizeProblems } from "./files.ts";
+import { files as fileList, fileProblems, fileSizeProblems, sentMountProblems } from "./files.ts";
 import { below, checked, type Problems, type Refusal } from "./refusal.ts";
 import { parse } from "./schema.ts";
 import * as short from "./short-fields.ts";
@@ -65,6 +65,7 @@ export function longForm(document: unknown, kind: Kind): Result<unknown, Refusal
     ...(given.command?.length === 0 || given.command?.[0] === "" ? [EMPTY_COMMAND] : []),
     ...(kind === "job" ? short.persistentProblems(given.volumes ?? []) : []),
     ...fileProblems(given.files ?? [], mounts),
+    ...sentMountProblems(given.files ?? [], given.volumes ?? []),
     ...fileSizeProblems(given.files ?? [], kind),
     ...(isOnHost(networked) ? below("/ports", hostProblems(given.ports ?? [], kind)) : []),
   ]);

@@ -80,10 +80,11 @@ export function hostPortsOf(given: readonly Port[]): HostPort[] {
 }
 
 const MOUNT_TEXT = /^([^:]+):([^:]+)(?::(ro|rw))?$/i;
-const ABSOLUTE = "must be an absolute path on the agent";
+const HOST_PATH = /^\.?\//;
+const ABSOLUTE = "must be an absolute path on the agent, or ./NAME for something in 'files'";
 
 const hostMount = fields({
-  hostPath: v.pipe(path, v.startsWith("/", ABSOLUTE)),
+  hostPath: v.pipe(path, v.regex(HOST_PATH, ABSOLUTE)),
   containerPath: path,
   mode: v.optional(oneOf("RO", "RW")),
 });
@@ -94,7 +95,7 @@ const mountText = v.pipe(
     "must be HOST_PATH:PATH, with an optional :ro or :rw",
   ),
   v.regex(/^[/.~]/, "a persistent volume needs a size; write {name: data, size: 1G, path: /data}"),
-  v.startsWith("/", `the host path ${ABSOLUTE}`),
+  v.regex(HOST_PATH, `the host path ${ABSOLUTE}`),
   v.transform((given): unknown => {
     const [, hostPath, containerPath, mode] = MOUNT_TEXT.exec(given) ?? [];
     return { hostPath, containerPath, mode };

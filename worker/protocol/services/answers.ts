@@ -211,6 +211,8 @@ export interface FieldChange {
   readonly field: string;
   readonly before?: unknown;
   readonly after?: unknown;
+  /** For an edited text file, the first lines of a unified diff. */
+  readonly diff?: readonly string[];
   readonly restarts: boolean;
 }
 

@@ -1,5 +1,6 @@
 /** A pod: containers that share an agent, a network and volumes, and start and end together. */
 
+import type { RunFile } from "../runs.ts";
 import type { Check, Command, PodHealthCheck } from "./checks.ts";
 import type {
   KillSelection,
@@ -114,4 +115,11 @@ interface VolumeMount {
 }
 
 /** As sent. */
-export type PodFile = Written<Pod> & Pick<Pod, "id">;
+export type PodFile = Written<Omit<Pod, "containers">> &
+  Pick<Pod, "id"> & {
+    /** The containers, which start and end together. */
+    readonly containers?: readonly (Written<PodContainer> & {
+      /** Files or folders to copy into this container's sandbox, as in a service's `files`. */
+      readonly files?: readonly (string | RunFile)[];
+    })[];
+  };

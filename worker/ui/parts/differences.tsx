@@ -7,6 +7,11 @@ const SHOWN_CHARACTERS = 2_000;
 const cut = (text: string): string =>
   text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text;
 
+function diffLine(line: string) {
+  if (line.startsWith("-")) return <del>{line}</del>;
+  return line.startsWith("+") ? <ins>{line}</ins> : <samp>{line}</samp>;
+}
+
 export function Differences({
   of,
 }: {
@@ -14,14 +19,15 @@ export function Differences({
 }) {
   return (
     <dl class="facts differences">
-      {of.map(({ field, before, after, restarts }) => (
+      {of.map(({ field, before, after, diff, restarts }) => (
         <div key={field}>
           <dt>
             {field} {restarts && <small>(restarts instances)</small>}
           </dt>
           <dd>
-            {before && <del>{`− ${cut(before)}`}</del>}
-            {after && <ins>{`+ ${cut(after)}`}</ins>}
+            {diff?.map(diffLine)}
+            {!diff && before && <del>{`− ${cut(before)}`}</del>}
+            {!diff && after && <ins>{`+ ${cut(after)}`}</ins>}
           </dd>
         </div>
       ))}

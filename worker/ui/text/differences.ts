@@ -1,10 +1,19 @@
 /** What differs between two definitions. */
 
+import type { Change } from "../../sdk/definition-changes.ts";
+
 export interface Difference {
   readonly field: string;
   /** As JSON. Undefined if the field is absent. */
   readonly before: string | undefined;
   readonly after: string | undefined;
+  /** The changed lines of a text file, which are shown instead. */
+  readonly diff?: readonly string[];
+}
+
+export function shownChange(change: Partial<Change>): Difference[] {
+  const { field, before, after, diff } = change;
+  return differencesOf(before, after, field).map((it) => (diff ? { ...it, diff } : it));
 }
 
 /** Descends into objects, and into lists of equal length. */

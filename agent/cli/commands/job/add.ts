@@ -48,7 +48,7 @@ is invalid, none are saved. Replacing a job keeps its history, and a paused job 
       if (flag) failUsage(`--${flag} needs a command after --, or --cmd; ${USAGE}`);
       if (/^\w[\w-]*$/.test(name) && !existsSync(name))
         failUsage(`"${name}" is not a file; ${USAGE}`);
-      return await saveJobs(context, values, await readDefinitions(context, words));
+      return await saveJobs(context, values, await readDefinitions(context, words, "job"));
     }
     if (extra !== undefined) failUsage(`unexpected argument "${extra}"; ${USAGE}`);
     if (args.length > 0 && values.cmd !== undefined) failUsage("use --cmd or -- COMMAND, not both");

@@ -7,6 +7,7 @@ import {
   parentRules,
   scheduleOf,
 } from "../../../../worker/protocol/jobs/job.ts";
+import { artifactOf } from "../../../../worker/protocol/task-files.ts";
 import {
   type CommandContext,
   type Flags,
@@ -14,8 +15,9 @@ import {
   failUsage,
   orFail,
 } from "../../toolkit/command.ts";
+import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
-import { imageOf, pairs, readFiles, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
+import { imageOf, pairs, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
 import { queueFlags, queueSettings } from "../run/queue-flags.ts";
 
@@ -168,11 +170,6 @@ function surroundingsOf(values: FlagValues<typeof taskFlags>): Fields {
     ]),
     secrets: sources,
     container: docker || volumes.length > 0 ? { type: "MESOS", docker, volumes } : undefined,
-    fetch: orFail(readFiles(values.file), failUsage).map(({ name, base64, executable }) => ({
-      uri: `data:;base64,${base64}`,
-      destPath: name,
-      extract: false,
-      executable,
-    })),
+    fetch: readFileFlags(values.file, "job", failUsage).map(artifactOf),
   };
 }

@@ -4,7 +4,7 @@ import type { SavedJob, SavedJobs } from "../../../../worker/protocol/jobs/answe
 import type { SchedulePreview } from "../../../../worker/protocol/jobs/job.ts";
 import { formatCount, formatNumber } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
-import { fieldText, MARKS } from "../../toolkit/change-text.ts";
+import { fieldLines, MARKS } from "../../toolkit/change-text.ts";
 import {
   type CommandContext,
   type Flags,
@@ -77,14 +77,14 @@ function isRescheduled({ action, fields }: SavedJob): boolean {
 function printPlan(terminal: Terminal, { jobs, unchecked }: SavedJobs): void {
   for (const { name, action, words, paused, fields, preview, misfit, warnings = [] } of jobs) {
     const lines = [
-      ...fields.map(fieldText),
       ...(preview && action !== "none" ? previewLines(preview) : []),
       ...(misfit ? [`! ${misfit}`] : []),
       ...warnings.map((warning) => `! ${warning}`),
     ];
     const title = `${VERBS[action]} job ${name}: ${words}${paused ? "; paused" : ""}`;
     terminal.out(`${paint(terminal, ...MARKS[action])} ${title}\n`);
-    for (const line of lines) terminal.out(`    ${printable(line)}\n`);
+    const changes = fields.flatMap((field) => fieldLines(terminal, field));
+    for (const line of [...changes, ...lines.map(printable)]) terminal.out(`    ${line}\n`);
   }
   if (unchecked !== undefined) terminal.out(`${printable(unchecked)}\n`);
 }

@@ -7,7 +7,6 @@ import {
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
-  RUN_FILES_BYTES,
   type RunTask,
 } from "../../../../worker/protocol/runs.ts";
 import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
@@ -19,7 +18,6 @@ import {
   nameOf,
   runVariables,
 } from "../../../../worker/sdk/run-task.ts";
-import { formatExactBytes } from "../../../../worker/std/bytes.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import {
   type CommandContext,
@@ -34,15 +32,9 @@ import {
   EXIT_TIMEOUT,
   exitCodeOf,
 } from "../../toolkit/exit-code.ts";
+import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
-import {
-  imageOf,
-  pairs,
-  readFiles,
-  taskFlags,
-  taskName,
-  volumeOf,
-} from "../../toolkit/run-command.ts";
+import { imageOf, pairs, taskFlags, taskName, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
 import { submitRun } from "../runs.ts";
 import { gangFlags, gangSettings } from "./gang-flags.ts";
@@ -84,9 +76,9 @@ Each member of a gang gets $RIMROCK_MEMBER_INDEX (from 0), $RIMROCK_MEMBER_COUNT
 ADDRESS:PORT of all members in $RIMROCK_MEMBER_ADDRESSES. If one fails, all are stopped, and a
 retry starts all again. With --launcher, the run ends with member 0 and has its exit code.
 
---file uploads up to ${formatExactBytes(RUN_FILES_BYTES)} in total, and keeps the executable
-bit. The files are placed in the task's sandbox, $MESOS_SANDBOX, which is the working directory
-unless --workdir or the image sets another. --image and --volume need agents started with
+--file copies a file or folder into the task's sandbox, $MESOS_SANDBOX, which is the working
+directory unless --workdir or the image sets another. "--file ." copies the current folder's
+contents. In a folder, what git ignores is skipped. --image and --volume need agents started with
 --containerizer cgroups. With --json, each line of stdout is one event: STATE, OUTPUT and
 finally EXIT.
 
@@ -145,6 +137,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
   examples: [
     "rimrock run --cpus 0.5 --mem 64 -- sh -c 'echo hi; exit 3'",
     "rimrock run --instances 4 --env LEVEL=debug --file worker -- ./worker --once",
+    "rimrock run --file . -- make test",
     "rimrock run --image python:3 --file job.py --mem 512M --timeout 10m -- python job.py",
     "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
     "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
@@ -170,7 +163,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
       ...orFail(runSecrets(values), refuse),
       image: orFail(imageOf(values.image, values["image-secret"]), refuse),
       volumes: orFail(parseEach(values.volume, volumeOf), refuse),
-      files: orFail(readFiles(values.file), refuse),
+      files: readFileFlags(values.file, "run", refuse),
     };
     const gang = gangSettings(values);
     const { instances = 1, ...queue } = { ...(await queueSettings(values, context)), ...gang };

@@ -124,6 +124,7 @@ ${WAIT_HELP}`,
     const text = await readDefinitions(
       context,
       files ?? someOperands(context, "file, or - for standard input"),
+      "service",
     );
     const sent = values.host.length > 0 ? withHosts(text, values.host) : text;
     return await change(context, values, (how) => context.operator.services.deploy(sent, how));

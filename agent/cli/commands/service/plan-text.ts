@@ -1,7 +1,7 @@
 /** Prints what a change does to each service. */
 
 import type { Plan, PlannedService } from "../../../../worker/protocol/services/answers.ts";
-import { fieldText, MARKS } from "../../toolkit/change-text.ts";
+import { fieldLines, MARKS } from "../../toolkit/change-text.ts";
 import type { Terminal } from "../../toolkit/command.ts";
 import { counted, paint, printable } from "../../toolkit/print.ts";
 
@@ -21,7 +21,7 @@ export function printPlan(terminal: Terminal, { services, replaces = [], uncheck
 
 function serviceLines(terminal: Terminal, service: PlannedService): readonly string[] {
   const { id, action, summary, fields, misfit, warnings = [] } = service;
-  const lines = fields.map((field) => printable(fieldText(field)));
+  const lines = fields.flatMap((field) => fieldLines(terminal, field));
   if (misfit !== undefined) {
     const verdict = misfit.impossible
       ? paint(terminal, "red", "cannot run:")

@@ -86,7 +86,9 @@ function factsOf(service: Service): Page["facts"] {
     ready: `${counts.ready} of ${counts.wanted}`,
     ...poolFacts(service.pool),
     command: scriptLines(programOf(service.definition)),
-    files: isPod(service.definition) ? "" : fileNames(service.definition.fetch),
+    files: isPod(service.definition)
+      ? service.definition.containers.map(({ artifacts }) => fileNames(artifacts)).filter(Boolean)
+      : fileNames(service.definition.fetch),
     "per instance": formatAmounts(
       Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0)),
     ),

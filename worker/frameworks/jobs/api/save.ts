@@ -5,11 +5,11 @@ import type { SavedJob, SavedJobs } from "../../../protocol/jobs/answers.ts";
 import type { Job, SchedulePreview } from "../../../protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
+import { definitionChanges, PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { bodyOf, granted, parametersOf, refuse, valid } from "../../route.ts";
-import { definitionChanges } from "../../task/changes.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
 import { taskWarnings } from "../../task/warnings.ts";
 import { saveProblem } from "../core/save-rules.ts";
@@ -94,7 +94,7 @@ function savedJob(visit: JobsVisit, job: Job, { paused = false }): SavedJob {
   const words = whenInWords(job);
   const before = storedJob(visit, name);
   if (before === undefined) return { name, action: "create", fields: [], paused, words };
-  const fields = [...definitionChanges(before, job)];
+  const fields = [...definitionChanges(before, job, PLAN_DIFFS)];
   const action = fields.length > 0 ? "update" : "none";
   return { name, action, fields, paused: visit.state().job(name).paused !== undefined, words };
 }

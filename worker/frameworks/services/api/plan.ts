@@ -7,6 +7,7 @@ import {
   isResident,
   type RunSpec,
 } from "../../../protocol/services/run-spec.ts";
+import { PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
 import { rollingBounds } from "../core/bounds.ts";
@@ -86,7 +87,7 @@ function plannedService(state: State, change: Described): PlannedService {
   const data = volumeEffects(state, change);
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
-  const fields = before && spec ? differences(before.spec, spec) : [];
+  const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const facts = { outdated: stopped, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";
   const title = spec ? titleOf(change, spec, facts) : `Delete ${id}${stops}`;

@@ -1,6 +1,7 @@
 /** A pod as it is sent: always whole. */
 
 import * as v from "valibot";
+import { files } from "../../task/files.ts";
 import {
   amount,
   duration,
@@ -59,6 +60,7 @@ const container = fields({
     [],
   ),
   artifacts: v.optional(listOf(task.artifact), []),
+  files: v.optional(files),
   lifecycle: v.optional(fields({ killGracePeriodSeconds: v.optional(duration(amount(0))) })),
   tty: v.optional(flag),
   linuxInfo: v.optional(task.linuxInfo),

@@ -9,10 +9,12 @@ import type {
   PortDefinition,
   PortMapping,
 } from "../../../protocol/services/task-fields.ts";
+import { artifactOf } from "../../../protocol/task-files.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { ok, type Result } from "../../../std/result.ts";
+import { fileProblems, fileSizeProblems } from "../../task/files.ts";
 import { longForm } from "../../task/long-form.ts";
-import { type Refusal, refuse } from "../../task/refusal.ts";
+import { checked, eachBelow, type Refusal, refuse } from "../../task/refusal.ts";
 import { type Dialect, parse } from "../../task/schema.ts";
 import { isOnHost } from "../../task/task-rules.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
@@ -184,8 +186,9 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
     scaling: { ...pod.scaling, instances },
     role: pod.role ?? defaults.role,
     networks: normalNetworks(pod.networks),
-    containers: pod.containers.map(({ healthCheck, check, ...container }) => ({
+    containers: pod.containers.map(({ healthCheck, check, files = [], ...container }) => ({
       ...container,
+      artifacts: [...container.artifacts, ...files.map(artifactOf)],
       ...(healthCheck && { healthCheck: withDelay(healthCheck, dialect) }),
       ...(check && { check: withDelay(check, dialect) }),
     })),
@@ -200,5 +203,16 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
     },
     rimrock,
   };
-  return ok(withDefaultDrain(read, pod.rimrock, reading));
+  return checked(withDefaultDrain(read, pod.rimrock, reading), [
+    ...eachBelow("/containers", pod.containers, ({ files = [], volumeMounts }) =>
+      fileProblems(
+        files,
+        volumeMounts.map(({ mountPath }) => mountPath),
+      ),
+    ),
+    ...fileSizeProblems(
+      pod.containers.flatMap(({ files = [] }) => files),
+      "service",
+    ),
+  ]);
 }

@@ -12,7 +12,7 @@ import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Differences } from "../../parts/differences.tsx";
 import { type Draft, FileEditor, formatOf, jsonOfFile } from "../../parts/file-editor.tsx";
 import { PlanView, useBoxes } from "../../parts/plan.tsx";
-import { differencesOf } from "../../text/differences.ts";
+import { shownChange } from "../../text/differences.ts";
 import { DueTimes } from "./due-times.tsx";
 
 const example = (): string => `name: hello
@@ -100,7 +100,7 @@ function Step({ name, action, words, fields, preview, misfit, warnings = [] }: S
         <span class="muted">{words}</span>
       </p>
       <Differences
-        of={fields.flatMap(({ field, before, after }) => differencesOf(before, after, field))}
+        of={fields.flatMap(shownChange)}
       />
       <div>{preview && <DueTimes {...preview} />}</div>
       <div>

@@ -12,7 +12,8 @@ import { Empty, Section } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, Time } from "../../parts/time.tsx";
-import { differencesOf } from "../../text/differences.ts";
+import { definitionChanges, PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
+import { shownChange } from "../../text/differences.ts";
 import { deploymentMarks } from "../../text/services.ts";
 import { confirmRollBack } from "./actions.tsx";
 
@@ -85,7 +86,9 @@ function Changes({ id, version }: { readonly id: string; readonly version: strin
       definition(version),
       get("GET /services/versions", { id, cursor: version, limit: 1 }),
     ]);
-    return earlier ? differencesOf(await definition(earlier.version), after) : null;
+    if (!earlier) return null;
+    const before = await definition(earlier.version);
+    return [...definitionChanges(before, after, PLAN_DIFFS)].flatMap(shownChange);
   });
   return (
     <Loaded

@@ -10,7 +10,7 @@ import { useRead } from "../../client/read.ts";
 import { Confirm } from "../../parts/dialog.tsx";
 import { Differences } from "../../parts/differences.tsx";
 import { PlanView, useBoxes } from "../../parts/plan.tsx";
-import { differencesOf } from "../../text/differences.ts";
+import { shownChange } from "../../text/differences.ts";
 
 interface PlannedProps {
   readonly label: string;
@@ -64,8 +64,8 @@ const CONSENTS = {
 };
 
 function Step({ id, summary, fields, misfit, destroys_data, warnings = [] }: PlannedService) {
-  const differences = fields.flatMap(({ field, before, after, restarts }) =>
-    differencesOf(before, after, field).map((difference) => ({ ...difference, restarts })),
+  const differences = fields.flatMap(({ restarts, ...change }) =>
+    shownChange(change).map((difference) => ({ ...difference, restarts })),
   );
   // The summaries of older masters do not name the service.
   const title = summary.includes(id) ? summary : `${id} ${summary}`;

@@ -1,0 +1,129 @@
+/**
+ * Which paths git ignores. It reads git's files instead of running git, which may be missing, and
+ * which runs programs that a repository's configuration names. File errors are thrown.
+ */
+
+import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname, join, relative, resolve, sep } from "node:path";
+import { type IgnoreRule, matchesRules, parseRules, type RuleScope } from "./ignore-rules.ts";
+
+/** What holds for the entries of one folder. Its paths have one character per byte. */
+export interface Ignoring extends RuleScope {
+  readonly rules: readonly IgnoreRule[];
+  /** The paths in git's index and their folders. Git never ignores those. */
+  readonly tracked: ReadonlySet<string>;
+  /** The folder is ignored, so only its tracked entries count. */
+  readonly isIgnored: boolean;
+}
+
+/**
+ * For a folder that the user has named. Outside a repository, `project` stands for the root if it
+ * contains the folder. Both are real paths.
+ */
+export function ignoringAt(folder: string, project: string): Ignoring {
+  const root = repositoryOf(folder) ?? (isWithin(folder, project) ? project : folder);
+  let [at, ignoring] = [root, ignoringAtRoot(root)];
+  for (const name of relative(root, folder).split(sep).filter(Boolean)) {
+    at = join(at, name);
+    ignoring = ignoringBelow(ignoring, at, name);
+  }
+  // The user wants this folder, such as a build's output, whatever its parents say.
+  return ignoring.isIgnored ? withOwnRules({ ...ignoring, ...NO_RULES }, folder) : ignoring;
+}
+
+const NO_RULES = { rules: [], isIgnored: false } as const;
+
+/** For the subfolder `name`, which is at `folder`. */
+export function ignoringBelow(above: Ignoring, folder: string, name: string): Ignoring {
+  if (existsSync(join(folder, ".git"))) return ignoringAtRoot(folder);
+  const path = above.prefix + bytesOf(name);
+  const isIgnored = above.isIgnored || matchesRules(above.rules, { path, isFolder: true });
+  return withOwnRules({ ...above, prefix: `${path}/`, isIgnored }, folder);
+}
+
+export function ignores(
+  { prefix, rules, tracked, isIgnored }: Ignoring,
+  { name, isFolder }: { readonly name: string; readonly isFolder: boolean },
+): boolean {
+  if (name === ".git") return true;
+  const path = prefix + bytesOf(name);
+  return !tracked.has(path) && (isIgnored || matchesRules(rules, { path, isFolder }));
+}
+
+export function isWithin(path: string, folder: string): boolean {
+  return join(path, sep).startsWith(join(folder, sep));
+}
+
+function repositoryOf(folder: string): string | undefined {
+  if (existsSync(join(folder, ".git"))) return folder;
+  return dirname(folder) === folder ? undefined : repositoryOf(dirname(folder));
+}
+
+function ignoringAtRoot(root: string): Ignoring {
+  const dotGit = join(root, ".git");
+  // In a submodule or a linked work tree, `.git` is a file that names the directory.
+  const own = resolve(root, /^gitdir: (.*)/.exec(read(dotGit).toString())?.[1] ?? dotGit);
+  const common = resolve(own, read(join(own, "commondir")).toString().trim());
+  const user = join(process.env.XDG_CONFIG_HOME || join(homedir(), ".config"), "git");
+  const config = [join(user, "config"), join(homedir(), ".gitconfig"), join(common, "config")]
+    .map(read)
+    .join("\n");
+  const excludes = setting(config, "excludesFile")?.replace(/^~(?=\/)/, homedir);
+  const ignoresCase = /^(true|yes|on|1)$/i.test(setting(config, "ignoreCase") ?? "");
+  const scope = { prefix: "", ignoresCase };
+  const rules = [resolve(root, excludes ?? join(user, "ignore")), join(common, "info/exclude")]
+    .map((path) => read(path).toString("latin1"))
+    .flatMap((text) => parseRules(text, scope));
+  const hashBytes = setting(config, "objectFormat") === "sha256" ? 32 : 20;
+  const tracked = trackedPaths(read(join(own, "index")), hashBytes);
+  return withOwnRules({ ...scope, rules, tracked, isIgnored: false }, root);
+}
+
+function withOwnRules(ignoring: Ignoring, folder: string): Ignoring {
+  const path = join(folder, ".gitignore");
+  // Git does not follow a symbolic link here.
+  if (!lstatSync(path, { throwIfNoEntry: false })?.isFile()) return ignoring;
+  const own = parseRules(readFileSync(path, "latin1"), ignoring);
+  return { ...ignoring, rules: [...ignoring.rules, ...own] };
+}
+
+/** The last value. The keys that we read each occur in only one section. */
+function setting(config: string, key: string): string | undefined {
+  const line = new RegExp(`^[ \\t]*${key}[ \\t]*=[ \\t]*(?:"(.*?)"|([^#;\\n]*))`, "gim");
+  const [, quoted, plain] = [...config.matchAll(line)].at(-1) ?? [];
+  return quoted ?? plain?.trim();
+}
+
+/** Source: gitformat-index(5), versions 2 to 4. */
+function trackedPaths(index: Buffer, hashBytes: number): ReadonlySet<string> {
+  const paths = new Set<string>();
+  if (index.length < 12) return paths;
+  const isCompressed = index.readUInt32BE(4) === 4;
+  let [start, path] = [12, ""];
+  for (let left = index.readUInt32BE(8); left > 0; left--) {
+    const flagsAt = start + 40 + hashBytes;
+    let at = flagsAt + (index.readUInt16BE(flagsAt) & 0x4000 ? 4 : 2);
+    // Version 4 says how much to drop from the end of the previous path.
+    let dropped = isCompressed ? -1 : path.length;
+    for (let byte = isCompressed ? 0x80 : 0; byte & 0x80; ) {
+      byte = index.readUInt8(at++);
+      dropped = (dropped + 1) * 0x80 + (byte & 0x7f);
+    }
+    const end = index.indexOf(0, at);
+    path = path.slice(0, path.length - dropped) + index.toString("latin1", at, end);
+    for (let it = path; it !== "" && !paths.has(it); it = it.replace(/\/?[^/]*$/, ""))
+      paths.add(it);
+    start = isCompressed ? end + 1 : start + ((end - start + 8) & ~7);
+  }
+  return paths;
+}
+
+/** Empty unless a regular file is there. */
+function read(path: string): Buffer {
+  return existsSync(path) && statSync(path).isFile() ? readFileSync(path) : Buffer.alloc(0);
+}
+
+function bytesOf(name: string): string {
+  return Buffer.from(name).toString("latin1");
+}

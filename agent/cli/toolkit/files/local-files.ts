@@ -1,0 +1,197 @@
+/** Reads the paths in `--file` and in a definition's `files` into what the cluster stores. */
+
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readFileSync,
+  readSync,
+  realpathSync,
+  statSync,
+} from "node:fs";
+import { basename, dirname, join, posix, resolve } from "node:path";
+import {
+  type DefinitionKind,
+  kindOfDefinition,
+} from "../../../../worker/protocol/definition-kind.ts";
+import type { RunFile } from "../../../../worker/protocol/runs.ts";
+import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
+import { isInSandbox, isOutputFile } from "../../../../worker/sdk/run-task.ts";
+import { errnoOf } from "../../../containerizer/host/files.ts";
+import { isWithin } from "./git-ignore.ts";
+import { ENTRIES_MAX, pack, UNPACKED_BYTES } from "./pack.ts";
+import { type Entry, entriesAt, type Place, type Walk } from "./walk.ts";
+
+/** The lists in which a group holds its services, a pod its containers, and a run its tasks. */
+const NESTED = ["apps", "groups", "pods", "containers", "tasks"];
+/** Listing goes on beyond the limit, to find the largest entries, but not through a whole disk. */
+const LISTED_MAX = 5 * ENTRIES_MAX;
+
+export interface Origin {
+  /** The folder of the definition's file. Without one, paths are relative to the current folder. */
+  readonly folder: string | undefined;
+  /** What the command expects. Default: what the definition's fields show. */
+  readonly kind: DefinitionKind | undefined;
+  readonly refuse: (reason: string) => never;
+  readonly warn: (message: string) => void;
+}
+
+export function withLocalFiles(definition: unknown, origin: Origin): unknown {
+  if (!isObject(definition)) return definition;
+  const kind = origin.kind ?? kindOfDefinition(definition) ?? "service";
+  const filled = Object.entries(definition).map(([field, value]) => {
+    if (!Array.isArray(value)) return [field, value];
+    if (NESTED.includes(field))
+      return [field, value.map((it) => withLocalFiles(it, { ...origin, kind }))];
+    if (field !== "files") return [field, value];
+    const paths = value.filter((entry) => typeof entry === "string");
+    const source: Source = { ...origin, kind, label: "files:", mounts: mountsOf(definition) };
+    return [field, [...readPaths(paths, source), ...value.filter((it) => typeof it !== "string")]];
+  });
+  return Object.fromEntries(filled);
+}
+
+/** The values of `--file`. The user has typed them, so no path needs a warning. */
+export function readFileFlags(
+  texts: readonly string[],
+  kind: DefinitionKind,
+  refuse: (reason: string) => never,
+): readonly RunFile[] {
+  const origin = { folder: undefined, kind, refuse, warn: () => {} };
+  return readPaths(texts, { ...origin, label: "--file", mounts: [] });
+}
+
+interface Source extends Origin {
+  readonly kind: DefinitionKind;
+  /** Starts each message. */
+  readonly label: "files:" | "--file";
+  /** The paths of the task's volumes. */
+  readonly mounts: readonly string[];
+}
+
+function readPaths(texts: readonly string[], source: Source): readonly RunFile[] {
+  if (texts.length === 0) return [];
+  const { label, kind, folder = "." } = source;
+  const project = realpathSync(folder);
+  const named = texts.map((text) => {
+    const refuse = (reason: string): never => source.refuse(`${label} "${text}": ${reason}`);
+    return { place: orRefuse(() => placeOf(text, { project, refuse }), refuse), refuse };
+  });
+  const isNamed = ({ local, name }: Place): boolean =>
+    named.some(({ place }) => place.name === name && place.local === local);
+  const hasNamedBelow = ({ local }: Place): boolean =>
+    named.some(({ place }) => place.local.startsWith(join(local, "/")));
+  const listing = new Map<string, readonly Entry[]>();
+  const piped = new Map<string, Buffer>();
+  for (const { place, refuse } of named) {
+    const walk = { project, isNamed, hasNamedBelow, refuse };
+    const entries = orRefuse(() => listPlace(place, walk, source, piped), refuse);
+    listing.set(place.name, [...(listing.get(place.name) ?? []), ...entries]);
+  }
+  const refuse = (reason: string): never => source.refuse(`${label.replace(/:?$/, ":")} ${reason}`);
+  const conflict = conflictOf([...listing.values()].flat(), source.mounts);
+  if (conflict !== undefined) refuse(conflict);
+  const contentOf = ({ local }: Entry): Buffer => piped.get(local) ?? readFileSync(local);
+  const packed = orRefuse(() => pack(listing, kind, contentOf), refuse);
+  return packed.ok ? packed.value : refuse(packed.error);
+}
+
+/** Reads `PATH`, `PATH:NAME` or `PATH:FOLDER/`. A colon may be part of a file's own name. */
+function placeOf(text: string, { project, refuse }: Omit<Walk, "isNamed">): Place {
+  const colon = existsSync(resolve(project, text)) ? -1 : text.lastIndexOf(":");
+  const local = colon < 0 ? text : text.slice(0, colon);
+  if (local === "") refuse("the path is empty; write PATH or PATH:NAME");
+  const given = colon < 0 ? "" : text.slice(colon + 1);
+  const written = given === "" || given.endsWith("/") ? given + basename(local) : given;
+  const name = posix.normalize(written);
+  const path = resolve(project, local);
+  if (!isInSandbox(name) && !(name === "." && statSync(path).isDirectory())) {
+    const advice = name.startsWith("/")
+      ? `leave out the name, and mount it in a definition file: volumes: ["./${basename(local)}:${name}:ro"]`
+      : "use PATH:NAME";
+    refuse(`the name ${written} is not a relative path inside the sandbox; ${advice}`);
+  }
+  // A walk reports real paths.
+  return { local: join(realpathSync(dirname(path)), basename(path)), name };
+}
+
+function listPlace(
+  place: Place,
+  walk: Walk & { readonly hasNamedBelow: (place: Place) => boolean },
+  source: Source,
+  piped: Map<string, Buffer>,
+): readonly Entry[] {
+  const facts = statSync(place.local);
+  if (source.label === "--file" && !facts.isFile() && !facts.isDirectory()) {
+    const content = readStream(place.local);
+    piped.set(place.local, content);
+    return [{ ...place, kind: "FILE", bytes: content.length, executable: false }];
+  }
+  // Someone else's definition could name the user's private files.
+  const real = realpathSync(place.local);
+  if (source.folder === undefined) source.warn(`files: includes ${real}`);
+  else if (!isWithin(real, walk.project))
+    source.warn(`files: includes ${real}, which is outside the definition's folder`);
+  const entries: Entry[] = [];
+  for (const entry of entriesAt(place, walk)) if (entries.push(entry) > LISTED_MAX) break;
+  // Another entry may have named the folder's only file.
+  if (entries.length === 0 && !walk.hasNamedBelow(place))
+    walk.refuse("the folder contains no files, or git ignores them all");
+  // The volume takes the place of such a folder.
+  return entries.filter((it) => it.kind !== "EMPTY_FOLDER" || !source.mounts.includes(it.name));
+}
+
+/** Reads a pipe, such as /dev/stdin, until it ends or exceeds the limit. */
+function readStream(path: string): Buffer {
+  const [file, content] = [openSync(path, "r"), Buffer.allocUnsafe(UNPACKED_BYTES + 1)];
+  try {
+    for (let length = 0; ; ) {
+      const read = readSync(file, content, length, content.length - length, null);
+      if (read === 0) return content.subarray(0, length);
+      length += read;
+    }
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** The cluster checks this too, but it cannot see into an archive. */
+function conflictOf(entries: readonly Entry[], mounts: readonly string[]): string | undefined {
+  const byName = new Map<string, Entry>();
+  for (const entry of entries) {
+    if (byName.has(entry.name))
+      return `must have different names, but two are named '${entry.name}'; use PATH:NAME`;
+    byName.set(entry.name, entry);
+  }
+  for (const { name } of entries) {
+    for (let path = name; path !== "."; path = posix.dirname(path)) {
+      if (isOutputFile(path)) return `the name ${path} is reserved for the logs; use PATH:NAME`;
+      if (mounts.includes(path))
+        return `'${name}' conflicts with the volume at '${path}'; choose another name`;
+      if (path !== name && (byName.get(path)?.kind ?? "EMPTY_FOLDER") !== "EMPTY_FOLDER")
+        return `'${path}' cannot be both a file and the folder of '${name}'`;
+    }
+  }
+  return undefined;
+}
+
+function mountsOf({ volumes, volumeMounts, container }: Record<string, unknown>): string[] {
+  const all = [volumes, volumeMounts, isObject(container) ? container.volumes : []].flat();
+  return all
+    .filter(isObject)
+    .flatMap((it) => ["size" in it && it.name, it.path, it.containerPath, it.mountPath])
+    .filter((path) => typeof path === "string");
+}
+
+/** Reports the file system's errors. */
+function orRefuse<Value>(action: () => Value, refuse: (reason: string) => never): Value {
+  try {
+    return action();
+  } catch (cause) {
+    if (!(cause instanceof Error && "path" in cause)) throw cause;
+    const code = errnoOf(cause);
+    if (code === "ELOOP") return refuse(`${cause.path} is a symbolic link that forms a loop`);
+    const problem = code === "ENOENT" ? "does not exist" : `cannot be read (${code})`;
+    return refuse(`${cause.path} ${problem}`);
+  }
+}
