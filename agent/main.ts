@@ -23,6 +23,7 @@ import { readTextFile } from "./options/text-files.ts";
 import { HEADERS_VARIABLE } from "./outward/headers.ts";
 import { Outward } from "./outward/outward.ts";
 import { waitForFarHosts } from "./outward/proxy.ts";
+import { openRouter } from "./router/router.ts";
 import {
   agentFacts,
   describeAgent,
@@ -43,6 +44,7 @@ import { Checkpoint, describeCheckpointError } from "./shell/checkpoint.ts";
 import { ContainerInputs } from "./shell/containers/container-input.ts";
 import { ExecutorStreams } from "./shell/executor-streams.ts";
 import { History } from "./shell/history.ts";
+import type { LeaveReason } from "./shell/host.ts";
 import { closeInheritedDescriptors } from "./shell/inherited-descriptors.ts";
 import { createDialer, socketRuntime } from "./shell/link/dialer.ts";
 import { pollTransport } from "./shell/link/poll.ts";
@@ -52,6 +54,7 @@ import { stderrLog } from "./shell/log.ts";
 import { LogFile } from "./shell/log-file.ts";
 import { claimWorkDirectory, thisMachine } from "./shell/machine-identity.ts";
 import { reportToGuard } from "./shell/on-trial.ts";
+import type { OutputUploader } from "./shell/output/uploader.ts";
 import type { Transport } from "./shell/ports.ts";
 import { reconfigure } from "./shell/reconfiguration.ts";
 import { keepStartReserve } from "./shell/reserve-space.ts";
@@ -115,7 +118,9 @@ async function prepare(given: Config): Promise<Setup> {
   const work = orRefuse(await takeWorkDirectory(config.workDirectory), describeWorkDirectoryError);
   logFile = new LogFile(work.path);
   const outward = new Outward({ certificates: config.certificates, keepAlive: true });
-  return { config, work, gpus, outward, counters: new Counters(), log };
+  const router =
+    config.router && orRefuse(await openRouter(config.router, work.metaDirectory, log));
+  return { config, work, gpus, outward, counters: new Counters(), log, router };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -128,8 +133,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const clock = new SteadyClock(metaDirectory);
   const isolators = workingIsolators(setup);
   const state = newState(agentFacts(setup, { port, isolators }, clock), rows);
-  orRefuse(claimWorkDirectory(metaDirectory, thisMachine(state.facts.ip)));
-  orRefuse(reconfigure(metaDirectory, state.facts.agentInfo, config.reconfigurationPolicy));
+  checkIdentity(setup, state);
   log(
     `agent ${rows.agent[0]?.id ?? "(new)"} starting in ${work.path}, ${describeAgent(config, port)}`,
   );
@@ -171,7 +175,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
       parts.containers.observe(changes);
       upkeep.follow(changes);
     },
-    exit: (reason) => void uploader.leave(reason, () => exit(reason, log)),
+    exit: (reason) => void leave(setup, uploader, reason),
   });
   const upgrader = serveUpgrades(setup, upgrade, state, runner.host);
   handleSignals(runner.host, config, log);
@@ -183,6 +187,18 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   keepStartReserve(metaDirectory);
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
+}
+
+function checkIdentity({ config, work }: Setup, { facts }: AgentState): void {
+  orRefuse(claimWorkDirectory(work.metaDirectory, thisMachine(facts.ip)));
+  // Without the router's attributes: no policy forbids adding, moving or removing a router.
+  const configured = { ...facts.agentInfo, attributes: config.attributes };
+  orRefuse(reconfigure(work.metaDirectory, configured, config.reconfigurationPolicy));
+}
+
+async function leave(setup: Setup, uploader: OutputUploader, reason: LeaveReason): Promise<void> {
+  await Promise.all([setup.router?.close(), uploader.leave(reason, () => {})]);
+  exit(reason, setup.log);
 }
 
 function makeTransfers({ config, counters, log }: Setup, state: AgentState): VolumeTransfers {
@@ -230,7 +246,8 @@ interface Connection {
 async function connect(setup: Setup, state: AgentState): Promise<Connection> {
   const { config, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
-  const endpoints = config.dns && new EndpointCopy(log);
+  const endpoints = (config.dns ?? config.router) && new EndpointCopy(log);
+  if (endpoints) setup.router?.follow(endpoints);
   if (config.dns && endpoints) {
     const { serveDns } = await import("./dns/dns.ts");
     orRefuse(await serveDns(config.dns, { endpoints, poster, log }));

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { UNPRIVILEGED_USER } from "../worker/protocol/isolation.ts";
 import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
+import { routerAttributes } from "../worker/protocol/router.ts";
 import { quantitiesOf, quantityOf } from "../worker/resources/quantities.ts";
 import { renderResources } from "../worker/resources/render.ts";
 import { ok, type Result } from "../worker/std/result.ts";
@@ -25,6 +26,7 @@ import { readMachine, withDiscovered } from "./discovery/machine.ts";
 import { type Config, UNIT } from "./options/config.ts";
 import { describeChoice } from "./options/containers.ts";
 import type { Outward } from "./outward/outward.ts";
+import type { Router } from "./router/router.ts";
 import { ContainerSpecs } from "./shell/container-specs.ts";
 import { ClientContainerRecords } from "./shell/containers/client-container.ts";
 import { ClientContainers } from "./shell/containers/client-containers.ts";
@@ -54,6 +56,7 @@ export interface Setup {
   readonly outward: Outward;
   readonly counters: Counters;
   readonly log: Log;
+  readonly router?: Router | undefined;
 }
 
 /** Adds the Docker containerizer if the agent looks for a daemon, and finds one. */
@@ -195,7 +198,10 @@ export function agentFacts(
       hostname: config.hostname,
       port,
       resources: renderResources(resources, { refinedReservations: true }),
-      attributes: config.attributes,
+      attributes: [
+        ...config.attributes,
+        ...(setup.router ? routerAttributes(setup.router.info) : []),
+      ],
       domain: config.domain,
     },
     ip: config.ip,

@@ -51,6 +51,7 @@ export function metricsOf(view: AgentView, nowMs: number): Metrics {
     ...taskMetrics(view),
     ...systemMetrics(),
     ...diskMetrics(view),
+    ...view.router?.metrics(),
     ...counters.imagePulls.DOCKER.metrics("containerizer/docker/image_pull_ms", nowMs),
     ...counters.imagePulls.MESOS.metrics(STORE_PULLS, nowMs),
   };

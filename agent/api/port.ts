@@ -2,11 +2,10 @@
  * Chooses the API's port. A configured port must be free. Otherwise the agent tries its previous
  * port, where surviving executors look for it, then the default, then any free port.
  */
-import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { err, type Result } from "../../worker/std/result.ts";
 import type { Config } from "../options/config.ts";
+import { lastPort, rememberPort } from "../shell/last-port.ts";
 import { type Listener, listen } from "./server.ts";
 
 /** The error is a sentence. */
@@ -23,7 +22,9 @@ export async function takePort(
     if (listener.ok) {
       const left = previous.find((last) => last !== listener.value.port);
       if (left !== undefined) log(describeMove(left, listener.value.port, isPortGiven));
-      return remember(listener.value, path);
+      const stored = rememberPort(path, listener.value.port);
+      if (!stored.ok) listener.value.close();
+      return stored.ok ? listener : stored;
     }
     const isTaken = listener.error === "EADDRINUSE" && !isPortGiven;
     if (!isTaken) {
@@ -38,25 +39,4 @@ export async function takePort(
 function describeMove(from: number, to: number, isPortGiven: boolean): string {
   const why = isPortGiven ? "as set by --port" : `because ${from} is in use`;
   return `the agent API moved from port ${from} to ${to}, ${why}; custom executors that are still running cannot reconnect, so their tasks will be lost`;
-}
-
-function lastPort(path: string): readonly number[] {
-  try {
-    const text = readFileSync(path, "utf8").trim();
-    const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-    return port >= 1 && port <= 65_535 ? [port] : [];
-  } catch {
-    // No port is recorded, so choose a new one.
-    return [];
-  }
-}
-
-function remember(listener: Listener, path: string): Result<Listener, string> {
-  try {
-    writeFileSync(path, `${listener.port}\n`, { mode: 0o600 });
-    return ok(listener);
-  } catch (cause) {
-    listener.close();
-    return err(`cannot write ${path}: ${errnoOf(cause)}`);
-  }
 }

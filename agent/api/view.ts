@@ -33,6 +33,7 @@ export interface AgentView {
   readonly port: number;
   readonly version: VersionFacts;
   readonly counters: Counters;
+  readonly router?: { metrics(): Record<string, number> } | undefined;
   /** Removes old sandboxes. */
   readonly collector: SandboxCollector;
   readonly fetchCache: FetchCache;

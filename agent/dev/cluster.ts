@@ -34,6 +34,8 @@ export interface ClusterOptions {
   readonly port: number;
   /** The front door's address; this machine only when absent. */
   readonly host?: string;
+  /** The port of the first agent's router; 0: the previous or any free one. Absent: no router. */
+  readonly router?: number | "DEFAULT" | undefined;
   readonly agents: number;
   readonly dataDir: string;
   readonly containerizer: string;
@@ -141,13 +143,10 @@ class LocalCluster implements Cluster {
   }
 
   async start(): Promise<void> {
-    const { host = LOCAL_HOST, port, dataDir, prepare } = this.#options;
-    if (REFUSED_PORTS.has(port)) {
-      const why = "is reserved for another protocol, so browsers and fetch() block it";
-      throw new Error(`port ${port} ${why}; choose another with --port`);
-    }
+    const { host = LOCAL_HOST, port, router, dataDir, prepare } = this.#options;
     this.#port = port;
-    if (port !== 0) await checkPortIsFree(host, port);
+    await checkPort(host, port, "--port");
+    if (typeof router === "number") await checkPort(LOCAL_HOST, router, "--router");
     const { RIMROCK_OUTPUT_KEY = "" } = process.env;
     // Neither agents nor their tasks may inherit it.
     delete process.env.RIMROCK_OUTPUT_KEY;
@@ -239,7 +238,7 @@ class LocalCluster implements Cluster {
         if (message.kind === "LISTENING") {
           this.#port = message.port;
           resolve();
-        } else reject(listenError(host, this.#port, message.errno));
+        } else reject(listenError(host, this.#port, message.errno, "--port"));
       };
       this.#frontDoor = superviseProcess({
         name: "front-door",
@@ -321,19 +320,25 @@ class LocalCluster implements Cluster {
   }
 }
 
-async function checkPortIsFree(host: string, port: number): Promise<void> {
+async function checkPort(host: string, port: number, flag: string): Promise<void> {
+  if (port === 0) return;
+  if (REFUSED_PORTS.has(port)) {
+    const why = "is reserved for another protocol, so browsers and fetch() block it";
+    throw new Error(`port ${port} ${why}; choose another with ${flag}`);
+  }
   const probe = createServer();
   await new Promise<void>((resolve, reject) => {
-    probe.once("error", (error) => reject(listenError(host, port, errnoOf(error))));
+    probe.once("error", (error) => reject(listenError(host, port, errnoOf(error), flag)));
     probe.listen({ host, port }, () => probe.close(() => resolve()));
   });
 }
 
-function listenError(host: string, port: number, errno: string): Error {
+function listenError(host: string, port: number, errno: string, flag: string): Error {
+  const flags = flag === "--port" ? "--host or --port" : flag;
   return new Error(
     errno === "EADDRINUSE"
-      ? `port ${port} of ${host} is already in use: choose another with --port (0 picks a free port)`
-      : `cannot listen on ${host}:${port} (${errno}): choose another address with --host or --port`,
+      ? `port ${port} of ${host} is already in use: choose another with ${flag} (0 picks a free port)`
+      : `cannot listen on ${host}:${port} (${errno}): choose another address with ${flags}`,
   );
 }
 
@@ -343,7 +348,7 @@ function listenError(host: string, port: number, errno: string): Error {
  */
 type LocalAgentOptions = Pick<
   ClusterOptions,
-  "containerizer" | "agents" | "cpus" | "mem" | "openRealms"
+  "containerizer" | "agents" | "cpus" | "mem" | "openRealms" | "router"
 > & {
   readonly masterUrl: string;
   readonly workDirectory: string;
@@ -359,7 +364,8 @@ const FIRST_PORT = 31_000;
 const LAST_PORT = 32_000;
 
 export function localAgentArguments(options: LocalAgentOptions): string[] {
-  const { masterUrl, workDirectory, containerizer } = options;
+  const { masterUrl, workDirectory, containerizer, router, number } = options;
+  const routerAddress = router === "DEFAULT" ? LOCAL_HOST : `${LOCAL_HOST}:${router}`;
   return [
     ...["--master", masterUrl],
     ...["--work-dir", workDirectory],
@@ -367,6 +373,9 @@ export function localAgentArguments(options: LocalAgentOptions): string[] {
     ...["--resources", resourcesText(options)],
     // An agent's own port must not be a way around the master's credentials.
     ...(isWhollyOpen(options.openRealms) ? ["--insecure-local"] : []),
+    ...(router !== undefined && number === 1
+      ? ["--router", routerAddress, "--router-local-names"]
+      : []),
     "--die-with-parent",
   ];
 }

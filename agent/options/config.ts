@@ -74,6 +74,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
     /** Without --port, the agent picks a free port if the default is taken. */
     isPortGiven: given.text("port") !== undefined,
     dns: given.value("dns"),
+    router: readRouter(given),
     insecureLocal: given.has("insecure-local"),
     /** Only the resources that were given; the agent discovers the other kinds. */
     resources: readResources(given, defaultRole) ?? [],
@@ -175,6 +176,16 @@ function readListen(given: GivenOptions): string | undefined {
   const problem =
     "accepts connections from other machines, and --insecure-local disables authentication";
   return given.refuse("listen", `${address} ${problem}; remove one of the two options`);
+}
+
+function readRouter(given: GivenOptions) {
+  const address = given.value("router");
+  const hasLocalNames = given.has("router-local-names");
+  if (hasLocalNames && !address?.ip.startsWith("127."))
+    given.mistakes.push(
+      "--router-local-names serves every service, so it needs a loopback address; pass --router 127.0.0.1",
+    );
+  return address && { ...address, hasLocalNames };
 }
 
 function readResources(given: GivenOptions, defaultRole: string): Resources | undefined {

@@ -1,6 +1,7 @@
 /** The agent's options, each declared once with its help, its default and its parser. */
 
 import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
+import { DEFAULT_ROUTER_PORT } from "../../worker/protocol/router.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { parseCapabilities } from "../containerizer/cgroups/space/privileges.ts";
 import { parseUserRange } from "../containerizer/cgroups/user-namespaces.ts";
@@ -120,6 +121,16 @@ export const agentOptions = {
     placeholder: "IPV4[:PORT]",
     help: "Run a DNS server on this address that resolves service names, like web.marathon.mesos",
     parse: values.dnsAddress,
+  },
+  router: {
+    placeholder: "IPV4[:PORT]",
+    help:
+      "Run an HTTP router on this address that serves the hostnames in services' rimrock.hosts. " +
+      `Without a port, it uses ${DEFAULT_ROUTER_PORT} or a free one`,
+    parse: values.routerAddress,
+  },
+  "router-local-names": {
+    help: "Let a router on a loopback address serve every service with a TCP port to this machine, at names like web.localhost",
   },
   "executor-registration-timeout": {
     placeholder: "TIME",

@@ -69,6 +69,14 @@ export function dnsAddress(text: string): Parsed<Address> {
   return err(`'${text}' is not an address; write one like 127.0.0.1:53`);
 }
 
+export function routerAddress(text: string): Parsed<{ ip: string; port: number | undefined }> {
+  const [ip = "", number, extra] = text.split(":");
+  const isPort = number === undefined || number === "0" || port(number).ok;
+  if (ipv4(ip).ok && isPort && extra === undefined)
+    return ok({ ip, port: number === undefined ? undefined : Number(number) });
+  return err(`'${text}' is not an address; write one like 127.0.0.1:8080`);
+}
+
 export function fileCount(text: string): Parsed<number> {
   const count = /^\d{1,3}$/.test(text) ? Number(text) : 0;
   return count >= 1 ? ok(count) : err(`'${text}' is not a number from 1 to 999`);

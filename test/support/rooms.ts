@@ -143,6 +143,13 @@ export const mayImport = {
     "agent/shell",
     "agent/endpoints",
   ],
+  "agent/router": [
+    "worker/std",
+    "worker/protocol",
+    "agent/containerizer",
+    "agent/shell",
+    "agent/endpoints",
+  ],
   "agent/options": [
     "worker/std",
     "worker/protocol",
@@ -192,6 +199,7 @@ export const mayImport = {
     "agent/shell",
     "agent/endpoints",
     "agent/dns",
+    "agent/router",
     "agent/options",
     "agent/api",
     "agent/check",

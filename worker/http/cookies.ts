@@ -2,13 +2,12 @@
 import { parse, serialize } from "hono/utils/cookie";
 import { type Envelopes, LIFETIME_SECONDS, openEnvelope, sealEnvelope } from "../auth/envelopes.ts";
 import type { Keys } from "../auth/keys.ts";
+import { UI_COOKIE_PREFIX } from "../protocol/router.ts";
 
 type Purpose = "session" | "signOn" | "flow";
 
-const PREFIX = "__Host-rimrock";
-
 export function hasOurCookie(headers: Headers): boolean {
-  return headers.get("Cookie")?.includes(PREFIX) === true;
+  return headers.get("Cookie")?.includes(UI_COOKIE_PREFIX) === true;
 }
 
 export class Cookies {
@@ -53,6 +52,6 @@ export class Cookies {
     const [, port = ""] = /^\w+:\/\/[^/]*:(\d+)\//.exec(this.#request.url) ?? [];
     // Both kinds of session share a cookie, so that each replaces the other.
     const kind = purpose === "flow" ? purpose : "session";
-    return `${PREFIX}-${kind}-${this.#scope.replace(/\W/g, "-")}-${port}`;
+    return `${UI_COOKIE_PREFIX}-${kind}-${this.#scope.replace(/\W/g, "-")}-${port}`;
   }
 }

@@ -54,6 +54,7 @@ Installs the Rimrock agent for the control plane $control_plane.
   --domain TEXT          region and zone, like 'eu/eu-1'
   --containerizer NAME   how tasks run: cgroups, or process for no isolation (default: cgroups)
   --work-dir DIR         directory for agent state and task files (default: /var/lib/rimrock-agent)
+  --router IPV4:PORT     serve the services' hostnames over HTTP here, like 127.0.0.1:8080
   --ca FILE              PEM certificates to trust in addition to the public CAs
   --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
   --root DIR             install under DIR without starting the agent (for packaging)
@@ -305,7 +306,7 @@ main() {
   : >"$work/header-files"
   while [ $# -gt 0 ]; do
     case $1 in
-      --name | --hostname | --resources | --attributes | --domain | --containerizer | --work-dir)
+      --name | --hostname | --resources | --attributes | --domain | --containerizer | --work-dir | --router)
         need_value "$1" $#
         case $2 in *"
 "*) fail "$1 has a line break" ;; esac

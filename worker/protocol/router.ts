@@ -12,6 +12,8 @@ export const ROUTER_ATTRIBUTE = "rimrock_router";
 export const ROUTER_DOMAIN_ATTRIBUTE = "rimrock_router_domain";
 export const LOCAL_DOMAIN = "localhost";
 export const DEFAULT_ROUTER_PORT = 5080;
+/** Starts the names of the web UI's cookies, which the router never passes to or from a service. */
+export const UI_COOKIE_PREFIX = "__Host-rimrock";
 
 export interface RouterInfo extends Address {
   /** It serves every service with a TCP port at `localHostOf(id)`, as on a local cluster. */

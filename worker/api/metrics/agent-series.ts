@@ -82,6 +82,30 @@ const table = new Map<string, Series>([
       "Attempts to delete a terminated task's sandbox directory, by result.",
     ),
   ),
+  ...labelled(
+    "rimrock/router/responses_{code}",
+    ["1xx", "2xx", "3xx", "4xx", "5xx"],
+    counter("agent_router_responses_total", "Responses of the agent's router, by status class."),
+  ),
+  plain(
+    "rimrock/router/retries",
+    counter("agent_router_retries_total", "Attempts of the router to pass on a request again."),
+  ),
+  plain(
+    "rimrock/router/connections",
+    gauge("agent_router_connections", "Open connections from clients to the router."),
+  ),
+  plain(
+    "rimrock/router/connections_max",
+    gauge("agent_router_connections_limit", "The most connections that the router keeps open."),
+  ),
+  plain(
+    "rimrock/router/connections_dropped",
+    counter(
+      "agent_router_connections_dropped_total",
+      "Connections that the router closed to stay within its limits.",
+    ),
+  ),
   plain("system/cpus_total", gauge("agent_machine_cpus", "Number of CPUs on the machine.")),
   plain("system/load_1min", gauge("agent_machine_load1", "Load average over 1 minute.")),
   plain("system/load_5min", gauge("agent_machine_load5", "Load average over 5 minutes.")),

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isWhollyOpen, type Realm } from "../../../../worker/api/realms.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
+import { DEFAULT_ROUTER_PORT, routerOf } from "../../../../worker/protocol/router.ts";
 import {
   STRICT_DEFAULTS,
   STRICT_HEAP_MB,
@@ -10,9 +11,9 @@ import {
 } from "../../../../worker/protocol/strict.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
-import type { Cluster } from "../../../dev/cluster.ts";
+import type { Cluster, ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
-import { type CommandContext, defineCommand } from "../../toolkit/command.ts";
+import { type CommandContext, defineCommand, failUsage } from "../../toolkit/command.ts";
 import { plainResources, scalarIn } from "../../toolkit/print.ts";
 import { administratorAt, hasOtherLogin, planAccess, reportAccess } from "./access.ts";
 import { accessFlags, respellMesosSwitch } from "./realms.ts";
@@ -31,6 +32,9 @@ export const start = defineCommand({
   description: `Runs in the foreground. Ctrl-C stops the cluster and its tasks. The cluster's state is kept in
 the --data directory, and the next start resumes from it. The administrator token is in the file
 admin-token in that directory.
+
+The first agent runs an HTTP router on 127.0.0.1, at which each service with a TCP port gets a URL
+such as http://web.localhost:${DEFAULT_ROUTER_PORT}. See docs/guides/urls.md.
 
 On a loopback address, authentication is disabled by default. --credentials or RIMROCK_OPEN=no
 requires it for every API; each --authenticate_http_* flag requires it for one API only, as in
@@ -53,6 +57,11 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
       placeholder: "ADDRESS",
       help: "address to listen on; 0.0.0.0 needs --credentials or --open",
       fallback: "127.0.0.1",
+    },
+    router: {
+      kind: "text",
+      placeholder: "PORT",
+      help: `port of the services' URLs, or off (default: ${DEFAULT_ROUTER_PORT}, or a free port)`,
     },
     agents: {
       kind: "integer",
@@ -110,12 +119,14 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
       );
       return 2;
     }
+    const router = routerChoice(values);
     const access = planAccess(values, context);
     // Starting removes the credentials from this process's environment.
     const environment = { ...context.environment };
     const interrupted = untilInterrupted(context);
     const starting = startCluster({
       ...values,
+      router,
       trustedProxies: values["trusted-proxy"],
       openRealms: access.open,
       prepare: access.prepare,
@@ -136,6 +147,22 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
     return 0;
   },
 });
+
+function routerChoice(values: {
+  router?: string | undefined;
+  port: number;
+  agents: number;
+}): ClusterOptions["router"] {
+  const { router, port, agents } = values;
+  if (router === undefined) return port === 0 || port === DEFAULT_ROUTER_PORT ? 0 : "DEFAULT";
+  if (router === "off") return undefined;
+  if (!/^\d+$/.test(router) || Number(router) > MAX_PORT)
+    failUsage(`--router takes a port from 0 to ${MAX_PORT}, or off, not "${router}"`);
+  if (agents === 0) failUsage("--router needs an agent to run in; remove --agents 0");
+  if (port !== 0 && Number(router) === port)
+    failUsage(`--router and --port are both ${port}; the router needs a port of its own`);
+  return Number(router);
+}
 
 /** Resolves on the first Ctrl-C, or when npm exits: it does not forward every signal. */
 function untilInterrupted(context: CommandContext): Promise<void> {
@@ -171,10 +198,14 @@ async function announce(
       throw error;
     }),
   );
+  const router = joined.find((agent) => agent.router?.hasLocalNames)?.router;
   if (json) {
-    terminal.out(`${JSON.stringify({ url, data, agents: joined, open })}\n`);
+    const listed = joined.map(({ id, resources }) => ({ id, resources }));
+    const routerUrl = router && `http://${router.ip}:${router.port}`;
+    terminal.out(`${JSON.stringify({ url, data, agents: listed, open, router: routerUrl })}\n`);
     return;
   }
+  if (router) terminal.out(`Router for services: http://SERVICE.localhost:${router.port}\n`);
   for (const { id, resources } of joined) {
     const [cpus, mem] = [scalarIn(resources, "cpus"), scalarIn(resources, "mem")];
     terminal.out(`  agent ${shortId(id)}: ${cpus} CPUs, ${mem} MB\n`);
@@ -239,8 +270,9 @@ export async function waitForAgents<T>(count: number, list: () => Promise<T[]>):
 export async function activeAgents(operator: Operator, signal?: AbortSignal) {
   const { get_agents } = await operator.ask({ type: "GET_AGENTS" }, { signal });
   const active = get_agents?.agents?.filter((agent) => agent.active) ?? [];
-  return active.map(({ agent_info: { id, resources } }) => ({
+  return active.map(({ agent_info: { id, resources, attributes } }) => ({
     id: id?.value ?? "",
     resources: plainResources(resources),
+    router: routerOf(attributes),
   }));
 }

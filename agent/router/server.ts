@@ -1,0 +1,221 @@
+/** The router's listener: admits visitors' connections, and hands their requests to `Exchange`. */
+
+import { once } from "node:events";
+import { createServer, IncomingMessage, type Server, ServerResponse } from "node:http";
+import type { AddressInfo, Socket } from "node:net";
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
+import { Exchange, type Parts, type Switch } from "./exchange.ts";
+import { hasBody, responseHeaders, upgradeHeaders } from "./headers.ts";
+import type { Limits } from "./limits.ts";
+import { rawPage, sendPage } from "./pages.ts";
+import type { RouteTable } from "./table.ts";
+import { Upstreams } from "./upstreams.ts";
+
+/**
+ * Node treats every request with `Upgrade` as the end of HTTP on its connection, and does not parse
+ * its body. Java and curl offer `h2c` with ordinary requests, and HTTP/2 would also get past the
+ * routes. Node 20 has no option to choose, but asks this property.
+ */
+class VisitorRequest extends IncomingMessage {
+  declare offersUpgrade: boolean;
+
+  get upgrade(): boolean {
+    if (!this.offersUpgrade) return false;
+    return this.method === "CONNECT" || !(hasBody(this) || /h2/i.test(this.headers.upgrade ?? ""));
+  }
+
+  set upgrade(isOffered: boolean) {
+    this.offersUpgrade = isOffered;
+  }
+}
+
+export class RouterServer {
+  readonly #server: Server;
+  readonly #parts: Parts;
+  /** With the number of pipelined requests that wait on each. */
+  readonly #connections = new Map<Socket, number>();
+  /** Those without a request, or whose request's headers are incomplete. Oldest first. */
+  readonly #idle = new Set<Socket>();
+  /** Without WebSockets. */
+  readonly #open = new Map<Socket, ServerResponse>();
+  readonly #counts = { retries: 0, dropped: 0, responses: [0, 0, 0, 0, 0] };
+  #pipelined = 0;
+  /** Set while the router closes. */
+  #onLastResponse: (() => void) | undefined;
+
+  constructor(table: RouteTable, limits: Limits) {
+    this.#parts = { table, limits, upstreams: new Upstreams(limits), counts: this.#counts };
+    const server = createServer({
+      IncomingMessage: VisitorRequest,
+      maxHeaderSize: limits.headerBytes,
+      headersTimeout: limits.headersMs,
+      connectionsCheckingInterval: Math.ceil(limits.headersMs / 4),
+      keepAliveTimeout: limits.keepAliveMs,
+      requestTimeout: 0,
+      keepAlive: true,
+      keepAliveInitialDelay: 60_000,
+    });
+    server.timeout = limits.stalledMs;
+    // Node would silently drop the headers beyond its limit, even one that frames the body.
+    server.maxHeadersCount = 0;
+    server.on("connection", (socket) => this.#admit(socket));
+    server.on("request", (_, response) => this.#queue(response));
+    server.on("checkContinue", (_, response) => this.#queue(response));
+    server.on("upgrade", (request, _, head) => this.#upgrade(request, head));
+    // A failed accept, as for lack of descriptors, must not end the agent.
+    server.on("error", () => {});
+    this.#server = server;
+  }
+
+  /** Returns the port, or the errno. */
+  async listen({ ip, port }: Address): Promise<Result<number, string>> {
+    try {
+      const { connections: backlog } = this.#parts.limits;
+      await once(this.#server.listen({ host: ip, port, backlog }), "listening");
+    } catch (cause) {
+      return err(errnoOf(cause));
+    }
+    // A TCP server's address has a port.
+    return ok((this.#server.address() as AddressInfo).port);
+  }
+
+  /** Stops listening, and gives open requests `closeMs` to finish. */
+  async close(): Promise<void> {
+    this.#server.close();
+    for (const response of this.#open.values()) response.shouldKeepAlive = false;
+    await new Promise<void>((resolve) => {
+      this.#onLastResponse = resolve;
+      if (this.#open.size === 0) resolve();
+      else setTimeout(resolve, this.#parts.limits.closeMs).unref();
+    });
+    for (const socket of this.#connections.keys()) socket.destroy();
+    this.#parts.upstreams.destroy();
+  }
+
+  metrics(): Record<string, number> {
+    const { retries, dropped, responses } = this.#counts;
+    return {
+      "rimrock/router/connections": this.#connections.size,
+      "rimrock/router/connections_max": this.#parts.limits.connections,
+      "rimrock/router/connections_dropped": dropped,
+      "rimrock/router/retries": retries,
+      ...Object.fromEntries(responses.map((n, at) => [`rimrock/router/responses_${at + 1}xx`, n])),
+    };
+  }
+
+  /** At the limit, an idle connection makes room, so that opening many locks nobody out. */
+  #admit(socket: Socket): void {
+    if (this.#connections.size >= this.#parts.limits.connections) {
+      const [oldest] = this.#idle;
+      if (oldest === undefined) socket.write(rawPage("FULL"));
+      this.#drop(oldest ?? socket);
+      if (oldest === undefined) return;
+    }
+    this.#connections.set(socket, 0);
+    this.#idle.add(socket);
+    socket.once("close", () => this.#forget(socket));
+  }
+
+  #drop(socket: Socket): void {
+    this.#counts.dropped++;
+    this.#forget(socket);
+    socket.destroy();
+  }
+
+  #forget(socket: Socket): void {
+    this.#pipelined -= this.#connections.get(socket) ?? 0;
+    this.#connections.delete(socket);
+    this.#idle.delete(socket);
+  }
+
+  /** Node reports pipelined requests at once, and each would take a connection to an instance. */
+  #queue(response: ServerResponse): void {
+    const { socket } = response.req;
+    if (!this.#connections.has(socket)) return;
+    if (response.socket !== null) return void this.#serve(response);
+    const { pipelined, headerCount } = this.#parts.limits;
+    if (this.#pipelined >= pipelined || response.req.rawHeaders.length > 2 * headerCount)
+      return void this.#drop(socket);
+    const count = (change: number): boolean => {
+      const waiting = this.#connections.get(socket);
+      if (waiting === undefined) return false;
+      this.#connections.set(socket, waiting + change);
+      this.#pipelined += change;
+      return true;
+    };
+    count(1);
+    // Node is still handing the socket over when it emits the event.
+    response.once("socket", () => process.nextTick(() => count(-1) && this.#serve(response)));
+  }
+
+  #serve(response: ServerResponse, onSwitch?: Switch): void {
+    const { socket, rawHeaders, headersDistinct, url = "" } = response.req;
+    if (socket.destroyed) return;
+    this.#idle.delete(socket);
+    this.#open.set(socket, response);
+    if (this.#onLastResponse) response.shouldKeepAlive = false;
+    response.once("close", () => {
+      if (response.headersSent) this.#count(response.statusCode);
+      if (this.#open.get(socket) !== response) return;
+      if (this.#connections.has(socket)) this.#idle.add(socket);
+      this.#finish(socket);
+    });
+    if (rawHeaders.length > 2 * this.#parts.limits.headerCount) sendPage(response, "HEADERS");
+    else if (headersDistinct.host?.length !== 1 || !url.startsWith("/"))
+      sendPage(response, "MALFORMED");
+    else new Exchange(this.#parts, response, onSwitch).start();
+  }
+
+  #count(status: number): void {
+    const { responses } = this.#counts;
+    const index = Math.min(Math.floor(status / 100), responses.length) - 1;
+    responses[index] = (responses[index] ?? 0) + 1;
+  }
+
+  #finish(socket: Socket): void {
+    this.#open.delete(socket);
+    if (this.#open.size === 0) this.#onLastResponse?.();
+  }
+
+  /** Node has let go of the socket, so this does what its server does for other requests. */
+  #upgrade(request: IncomingMessage, head: Buffer): void {
+    const { socket } = request;
+    socket.on("error", () => {});
+    const response = new ServerResponse(request);
+    try {
+      response.assignSocket(socket);
+    } catch {
+      // The request was pipelined behind one whose response is not finished.
+      return void this.#drop(socket);
+    }
+    socket.unshift(head);
+    socket.setTimeout(this.#parts.limits.stalledMs, () => socket.destroy());
+    socket.on("drain", () => response.emit("drain"));
+    response.shouldKeepAlive = false;
+    response.once("finish", () => socket.destroySoon());
+    const giveUp = () => socket.destroy();
+    socket.once("end", giveUp);
+    this.#serve(response, (answer, upstream) => {
+      socket.off("end", giveUp);
+      this.#count(101);
+      this.#finish(socket);
+      socket.write(switchingHead(answer), "latin1");
+      join(socket, upstream);
+    });
+  }
+}
+
+function switchingHead(response: IncomingMessage): string {
+  const headers = [...responseHeaders(response), ...upgradeHeaders(response)];
+  const lines = headers.map((text, index) => (index % 2 === 0 ? `${text}: ` : `${text}\r\n`));
+  return `HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`;
+}
+
+function join(visitor: Socket, upstream: Socket): void {
+  upstream.setTimeout(0).on("error", () => visitor.destroy());
+  upstream.once("close", () => visitor.destroySoon());
+  visitor.once("close", () => upstream.destroy());
+  visitor.pipe(upstream).pipe(visitor);
+}

@@ -1,0 +1,90 @@
+/** Finds the instances for a request, in the agent's copy of the endpoints. */
+
+import type { IncomingMessage } from "node:http";
+import { localHostOf } from "../../worker/protocol/router.ts";
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import { type Claim, defaultPortOf, HostTable } from "../../worker/protocol/services/hosts.ts";
+import { type EndpointCopy, type Listed, UNKNOWN } from "../endpoints/copy.ts";
+import { isLocalVisitor } from "./headers.ts";
+
+export interface Target {
+  readonly addresses: readonly Address[];
+  /** The index of the instance that was chosen last. */
+  turn: number;
+}
+
+export type Endpoints = Pick<EndpointCopy, "list" | "onChange">;
+
+/** In every spelling that some server resolves, so that `/public/../admin` stays private. */
+const DOT_SEGMENT = /^[^?]*?(?:[/\\]|%2f|%5c)(?:\.|%2e){2}(?:[/\\;?#]|%2f|%5c|%3b|$)/i;
+
+interface Tables {
+  readonly named: HostTable<Listed>;
+  readonly local: ReadonlyMap<string, Claim<Listed>>;
+  readonly targets: Map<Claim<Listed>, Target>;
+}
+
+export class RouteTable {
+  readonly #hasLocalNames: boolean;
+  #endpoints: Endpoints | undefined;
+  #tables: Tables | undefined;
+  #isStale = true;
+
+  constructor({ hasLocalNames }: { readonly hasLocalNames: boolean }) {
+    this.#hasLocalNames = hasLocalNames;
+  }
+
+  follow(endpoints: Endpoints): void {
+    this.#endpoints = endpoints;
+    this.#isStale = true;
+    endpoints.onChange(() => {
+      this.#isStale = true;
+    });
+  }
+
+  find(request: IncomingMessage): Target | "NO_TABLE" | "NO_ROUTE" | "DOT_SEGMENT" {
+    const tables = this.#current();
+    if (tables === undefined) return "NO_TABLE";
+    const { headers, url = "/" } = request;
+    const host = (headers.host ?? "").toLowerCase().replace(/\.?(?::\d{0,5})?$/, "");
+    const claim =
+      tables.named.find(host, url) ??
+      (isLocalVisitor(request) ? tables.local.get(host) : undefined);
+    if (claim === undefined) return "NO_ROUTE";
+    if (claim.route.path !== "/" && DOT_SEGMENT.test(url)) return "DOT_SEGMENT";
+    const { service } = claim.service;
+    if (service === UNKNOWN) return "NO_TABLE";
+    const known = tables.targets.get(claim);
+    if (known !== undefined) return known;
+    const addresses = service.instances.flatMap((it) => it.addresses[claim.route.port] ?? []);
+    // In a cluster that keeps changing, a fixed start would favor the first instances.
+    const target = { addresses, turn: Math.floor(Math.random() * addresses.length) };
+    tables.targets.set(claim, target);
+    return target;
+  }
+
+  /** Built at the first request after a change. */
+  #current(): Tables | undefined {
+    if (!this.#isStale) return this.#tables;
+    this.#isStale = false;
+    const services = this.#endpoints?.list();
+    this.#tables = services && {
+      named: HostTable.of(services),
+      local: localClaims(this.#hasLocalNames ? services : []),
+      targets: new Map(),
+    };
+    return this.#tables;
+  }
+}
+
+/** `/a.b` and `/b/a` have the same name, and the older service gets it. */
+function localClaims(services: readonly Listed[]): Map<string, Claim<Listed>> {
+  const claims = new Map<string, Claim<Listed>>();
+  for (const listed of services) {
+    const host = localHostOf(listed.id);
+    const port = listed.service === UNKNOWN ? undefined : defaultPortOf(listed.service.ports);
+    if (port !== undefined && !claims.has(host))
+      claims.set(host, { service: listed, route: { host, path: "/", port } });
+  }
+  return claims;
+}
