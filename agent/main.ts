@@ -9,6 +9,7 @@ import type { Result } from "../worker/std/result.ts";
 import { answerLinkedCall } from "./api/call-request.ts";
 import { Counters } from "./api/counters.ts";
 import type { AgentAnswer } from "./api/exchange.ts";
+import { PortForwards } from "./api/port-forwards.ts";
 import { Verbosity } from "./api/verbosity.ts";
 import type { AgentView } from "./api/view.ts";
 import { VolumeTransfers } from "./api/volume-transfers.ts";
@@ -17,6 +18,7 @@ import { runChecks } from "./check/run-checks.ts";
 import { volumeState } from "./core/operations.ts";
 import { type AgentState, newState } from "./core/state.ts";
 import { EndpointCopy } from "./endpoints/copy.ts";
+import { DIAL_ARGUMENT, serveDials } from "./forward/dialer.ts";
 import { type Config, readCommandLine } from "./options/config.ts";
 import { helpText, variableOf } from "./options/table.ts";
 import { readTextFile } from "./options/text-files.ts";
@@ -76,6 +78,7 @@ await main();
 async function main(): Promise<void> {
   // The agent runs itself with this argument to perform one check from a task's network.
   if (process.argv[2] === CHECK_ARGUMENT) return await makeOneCheck();
+  if (process.argv[2] === DIAL_ARGUMENT) return serveDials();
   const read = readCommandLine({
     args: process.argv.slice(2),
     env: process.env,
@@ -147,6 +150,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const view: AgentView = {
     ...parts,
     inputs: new ContainerInputs(parts.containers, parts.inputs),
+    forwards: new PortForwards(),
     isolators,
     version: versionFacts(MESOS_VERSION, buildFacts),
     collector: upkeep.collector,
@@ -181,8 +185,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   handleSignals(runner.host, config, log);
   const submit = runner.host.submit.bind(runner.host);
   const { isTokenOptional } = config.executors;
-  const executors = { state, tokens, streams, isTokenOptional, submit };
-  listener.serve(view, { access, log, executors });
+  listener.serve(view, { access, log, executors: { state, tokens, streams, isTokenOptional, submit } });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));

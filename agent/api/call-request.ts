@@ -69,6 +69,8 @@ export async function answerLinkedCall(
     ({ accept, "message-accept": message_accept, traceparent })[name];
   const request = agentRequest({ method: "POST", header, caller, body, signal });
   try {
+    if (relayed.port_forward)
+      return await view.forwards.answer(view, relayed.port_forward, request);
     if (records !== undefined) return await attachInput(view, request, records || undefined);
     return await answerDecoded(view, call, request);
   } catch (cause) {

@@ -16,6 +16,7 @@ import type { FilesRoot } from "../shell/files.ts";
 import type { History } from "../shell/history.ts";
 import type { SandboxCollector } from "../shell/upkeep/sandbox-collector.ts";
 import type { Counters } from "./counters.ts";
+import type { PortForwards } from "./port-forwards.ts";
 import type { Verbosity } from "./verbosity.ts";
 
 export interface AgentView {
@@ -26,6 +27,7 @@ export interface AgentView {
   /** The containers that clients launch. */
   readonly containers: ClientContainers;
   readonly inputs: ContainerInputs;
+  readonly forwards: PortForwards;
   readonly config: Config;
   /** The isolators in use, except Docker's. */
   readonly isolators: readonly Isolator[];

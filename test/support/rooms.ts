@@ -160,7 +160,9 @@ export const mayImport = {
     "agent/outward",
     "agent/shell",
   ],
+  "agent/forward": ["worker/std", "worker/protocol", "worker/api"],
   "agent/api": [
+    "agent/forward",
     "worker/std",
     "worker/protocol",
     "worker/resources",
@@ -201,6 +203,7 @@ export const mayImport = {
     "agent/dns",
     "agent/router",
     "agent/options",
+    "agent/forward",
     "agent/api",
     "agent/check",
     "agent/upgrade",
@@ -240,6 +243,7 @@ export const mayImport = {
     "agent/cli/toolkit",
   ],
   "agent/cli/commands": [
+    "agent/forward",
     "worker/std",
     "worker/protocol",
     "worker/resources",

@@ -199,6 +199,36 @@ export const upgradeErrors = {
   }),
 };
 
+/** `ports`: the task's TCP ports as a list for people, which may be empty. */
+const portHint = (ports: string): string =>
+  ports === "" ? "It declares no TCP ports." : `Its TCP ports: ${ports}.`;
+
+export const forwardErrors = {
+  ...withStatus(400, {
+    FORWARD_INVALID: (problem: string) => `Invalid port forward request: ${problem}.`,
+    PORT_NEEDED: (ports: string) => `Specify which port of the task to forward. ${portHint(ports)}`,
+    PORT_UNKNOWN: (name: string, ports: string) =>
+      `The task has no port named '${name}'. ${portHint(ports)}`,
+    PORT_NOT_ALLOCATED: (port: string, ports: string) =>
+      `Port ${port} is not allocated to the task, and other ports of its machine cannot be ` +
+      `forwarded. ${portHint(ports)}`,
+    PORT_IS_UDP: (port: string) => `Port ${port} is a UDP port. Only TCP ports can be forwarded.`,
+  }),
+  ...withStatus(404, {
+    TASK_NOT_RUNNING: (id: string) => `Task '${id}' is not running on this agent.`,
+    FORWARD_UNKNOWN: () =>
+      "The port forward has ended: the agent restarted, or the client was disconnected for too long.",
+  }),
+  ...withStatus(501, {
+    FORWARD_UNSUPPORTED: (id: string) =>
+      `Agent ${shortId(id)} is too old to forward ports. Run: rimrock agent upgrade ${shortId(id)}`,
+  }),
+  ...withStatus(503, {
+    TOO_MANY_FORWARDS: (limit: number) =>
+      `This agent has reached its limit of ${limit} port forwards. Stop one, or try again later.`,
+  }),
+};
+
 const UNCHANGED = "The volume is unchanged.";
 
 export const volumeErrors = {

@@ -7,7 +7,7 @@
 import type { OwnRoutes } from "../protocol/http/contract.ts";
 import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
 import { relayedCalls } from "./agent-calls.ts";
-import { upgradeErrors, volumeErrors } from "./agent-errors.ts";
+import { forwardErrors, upgradeErrors, volumeErrors } from "./agent-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { backupErrors } from "./backup-errors.ts";
 import type { BuiltInName } from "./built-ins.ts";
@@ -70,6 +70,12 @@ const administer = {
   isAtEdge: true,
 } as const;
 
+const portForward = {
+  kind: "CHANGE",
+  permission: relayedCalls.LAUNCH_NESTED_CONTAINER_SESSION.permission,
+  errors: [relayErrors, forwardErrors],
+} as const;
+
 const definitions = (builtIn: BuiltInName) => ({
   ...document(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
   builtIn,
@@ -87,6 +93,9 @@ export const masterEndpoints = {
   "/agent/rimrock-agent.mjs": open,
   "/agent/:agent/api/v1/*": { api: "AGENT", errors: [relayErrors] },
   "/agent/:agent/upgrade": { ...relayedCalls.UPGRADE_AGENT, errors: [relayErrors, upgradeErrors] },
+  "/agent/:agent/port-forward": portForward,
+  "/agent/:agent/port-forward/receive": portForward,
+  "/agent/:agent/port-forward/send": portForward,
   "/agent-link/v1/register": {
     kind: "CHANGE",
     permission: mayWith("REGISTER_AGENT"),

@@ -168,7 +168,7 @@ function handleReport(turn: Turn, input: Report): void {
       giveUpHook(turn, input);
       return;
     case "AGENT_CALLED":
-      auditAgentCall(turn, input.callName, input.agentId);
+      auditAgentCall(turn, input);
       return;
     case "AGENT_WATCHED":
       watchAgent(turn, input.agentId);

@@ -30,6 +30,7 @@ import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
 import type {
   Applied,
+  CallAudit,
   EdgeInput,
   MasterPort,
   RefusedRead,
@@ -253,19 +254,22 @@ export class MasterHost implements Served<MasterRpc> {
     agentId: AgentId,
     principal: Principal = self,
     type: RelayedCallType = "UNKNOWN",
+    audit?: CallAudit,
   ): RelayId | RestrictedRelay | RefusedRead | undefined {
     const { kind, permission } = relayedCalls[type];
-    const caller = this.#gate.enter(principal, { call: type, permission });
+    const { call, target } = audit ?? { call: type };
+    const caller = this.#gate.enter(principal, { call, permission });
     if (!caller.ok) return { refused: caller.error };
     const relayId = this.#current().state.tables.agent.get(agentId)?.relayId;
-    if (relayId && kind === "CHANGE" && (principal.proof || type === "UPGRADE_AGENT"))
-      this.#turn(caller.value, { type: "AGENT_CALLED", callName: type, agentId });
+    const isAudited = audit ? target !== undefined : kind === "CHANGE";
+    if (relayId && isAudited && (principal.proof || type === "UPGRADE_AGENT"))
+      this.#turn(caller.value, { type: "AGENT_CALLED", callName: call, agentId, target });
     const rights = rightsToRelay(caller.value, type);
     return relayId && rights ? { relayId, rights } : relayId;
   }
 
-  agentRefused(principal: Principal, type: RelayedCallType): void {
-    this.#gate.refused(principal, type, { code: "NOT_AUTHORIZED", action: type });
+  agentRefused(principal: Principal, type: RelayedCallType, audit?: CallAudit): void {
+    this.#gate.refused(principal, audit?.call ?? type, { code: "NOT_AUTHORIZED", action: type });
   }
 
   read(principal: Principal, call: master.Call): ShortRead | RefusedRead | undefined {

@@ -41,7 +41,7 @@ import type { Handlers } from "./handler.ts";
 import { beginTrace, logIfUnavailable, logRequest } from "./request-log.ts";
 import { addEndpoint, byEndpoint, type Guard } from "./router.ts";
 import { aclRoutes } from "./routes/acls.ts";
-import { agentApiRoute, agentUpgradeRoutes } from "./routes/agent-api.ts";
+import { agentApiRoute, agentUpgradeRoutes, withDelivery } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkRoutes } from "./routes/agent-link.ts";
 import { backupRoutes } from "./routes/backup.ts";
@@ -63,6 +63,7 @@ import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute } from "./routes/master-api.ts";
 import { metricsRoutes } from "./routes/metrics.ts";
+import { portForwardRoutes } from "./routes/port-forward.ts";
 import { probeRoute } from "./routes/probe.ts";
 import { schedulerRoute } from "./routes/scheduler-api.ts";
 import { deliverSecrets, secretRoutes } from "./routes/secrets.ts";
@@ -138,6 +139,18 @@ function guardOf(entrance: Entrance, key: string, endpoint: Endpoint): Guard {
       const served = "foreignRoot" in endpoint ? foreignApi(entered) : entered;
       return async (context) => respond(context, withReadAt(context, await served(context)));
     }
+    if ("api" in endpoint && endpoint.api === "AGENT") {
+      return async (context) => {
+        const answer = await entrance.serve(context, realm, route).then(
+          (served) => {
+            logIfUnavailable(context, served);
+            return served;
+          },
+          (error) => failed(error, context),
+        );
+        return respond(context, withDelivery(context, answer));
+      };
+    }
     // The master authorizes what reaches it, and the edge what it answers alone.
     const guarded: Route =
       "isAtEdge" in endpoint
@@ -174,6 +187,7 @@ function handlersOf({ hookNetwork = NO_NETWORK, assets, probeObjects }: AppOptio
     ...issuerRoutes,
     ...listRoutes,
     ...metricsRoutes,
+    ...portForwardRoutes,
     ...secretRoutes,
     ...sessionRoutes,
     ...usageRoutes,

@@ -39,6 +39,8 @@ export interface EdgeEnv {
     reservation: Reservation | undefined;
     /** Set by a read of the master, for the headers of the answer. */
     readAt: EventCursor | undefined;
+    /** Set once a call has left for an agent. */
+    mayHaveReachedAgent: boolean | undefined;
     /** Keeps the last output of tasks. */
     bucket: Bucket | undefined;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */

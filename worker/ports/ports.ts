@@ -151,9 +151,10 @@ export interface MasterPort extends KeeperPort, MeterPort {
     agentId: AgentId,
     principal: Principal,
     type: RelayedCallType,
+    audit?: CallAudit,
   ): Promise<RelayId | RestrictedRelay | RefusedRead | undefined>;
   /** Records in the audit log that an agent has refused the caller. */
-  agentRefused(principal: Principal, type: RelayedCallType): Promise<void>;
+  agentRefused(principal: Principal, type: RelayedCallType, audit?: CallAudit): Promise<void>;
   /** For what the edge answers itself. `call` names it in the audit log. Undefined: allowed. */
   authorize(
     principal: Principal,
@@ -230,6 +231,14 @@ export interface RelayedCall extends Pick<link.CommandCall, "request_id" | "trac
   /** Likewise under a cover. */
   readonly upgrade?: link.UpgradeCall;
   readonly volume?: link.VolumeCall;
+  readonly port_forward?: link.PortForwardCall;
+}
+
+/** How the audit log names a call that borrows another's permission. Older masters ignore it. */
+export interface CallAudit {
+  readonly call: string;
+  /** What the call reaches on the agent. Without it, only a denial is recorded. */
+  readonly target: string | undefined;
 }
 
 export type CallInputAnswer =

@@ -419,7 +419,13 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.link.Command.ShutdownExecutor": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false], ["executor_id",2,"message:mesos.v1.ExecutorID","required","",false]],
   "rimrock.link.Command.FrameworkMessage": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false], ["executor_id",2,"message:mesos.v1.ExecutorID","required","",false], ["data",3,"bytes","required","",false]],
   "rimrock.link.Command.ResumeUpdates": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false]],
-  "rimrock.link.Command.Call": [["call_id",1,"string","required","",false], ["call",2,"message:mesos.v1.agent.Call","required","",false], ["accept",3,"string","optional","",false], ["message_accept",4,"string","optional","",false], ["records",5,"string","optional","",false], ["principal",6,"string","optional","",false], ["restricted",30,"message:rimrock.link.RestrictedCall","optional","",false], ["traceparent",100,"string","optional","",false], ["request_id",101,"string","optional","",false], ["upgrade",102,"message:rimrock.link.UpgradeCall","optional","",false], ["volume",103,"message:rimrock.link.VolumeCall","optional","",false]],
+  "rimrock.link.Command.Call": [["call_id",1,"string","required","",false], ["call",2,"message:mesos.v1.agent.Call","required","",false], ["accept",3,"string","optional","",false], ["message_accept",4,"string","optional","",false], ["records",5,"string","optional","",false], ["principal",6,"string","optional","",false], ["restricted",30,"message:rimrock.link.RestrictedCall","optional","",false], ["traceparent",100,"string","optional","",false], ["request_id",101,"string","optional","",false], ["upgrade",102,"message:rimrock.link.UpgradeCall","optional","",false], ["volume",103,"message:rimrock.link.VolumeCall","optional","",false], ["port_forward",104,"message:rimrock.link.PortForwardCall","optional","",false]],
+  "rimrock.link.PortForwardCall": [["start",1,"message:rimrock.link.PortForwardStart","optional","",false], ["receive",2,"message:rimrock.link.PortForwardPosition","optional","",false], ["send",3,"message:rimrock.link.PortForwardPosition","optional","",false]],
+  "rimrock.link.PortForwardStart": [["framework_id",1,"string","required","",false], ["task_id",2,"string","required","",false], ["ports",3,"string","repeated","",false]],
+  "rimrock.link.PortForwardPosition": [["id",1,"string","required","",false], ["received",2,"double","required","",false]],
+  "rimrock.link.PortForward": [["id",1,"string","required","",false], ["ports",2,"message:rimrock.link.ForwardedPort","repeated","",false]],
+  "rimrock.link.ForwardedPort": [["number",1,"uint32","required","",false], ["name",2,"string","optional","",false], ["selector",3,"string","required","",false], ["is_host_port",4,"bool","optional","",false]],
+  "rimrock.link.TunnelFrame": [["type",1,"enum:rimrock.link.TunnelFrame.Type","optional","",false], ["sequence",2,"double","optional","",false], ["connection",3,"uint32","optional","",false], ["port",4,"uint32","optional","",false], ["credit",5,"uint32","optional","",false], ["data",6,"bytes","optional","",false], ["message",7,"string","optional","",false]],
   "rimrock.link.VolumeCall": [["role",1,"string","required","",false], ["persistence_id",2,"string","required","",false], ["is_live",3,"bool","optional","",false], ["upload",4,"message:rimrock.link.VolumeUpload","optional","",false]],
   "rimrock.link.VolumeUpload": [["key",1,"string","required","",false], ["offset",2,"double","required","",false], ["more",3,"bool","optional","",false], ["size_mb",4,"double","required","",false], ["keeps_set_id",5,"bool","optional","",false]],
   "rimrock.link.UpgradeCall": [["start",1,"message:rimrock.link.Upgrade","optional","",false]],
@@ -608,6 +614,7 @@ export const enumRows: Readonly<Record<string, Readonly<Record<string, number>>>
   "mesos.v1.executor.Event.Type": { "UNKNOWN": 0, "SUBSCRIBED": 1, "LAUNCH": 2, "KILL": 3, "ACKNOWLEDGED": 4, "MESSAGE": 5, "ERROR": 6, "SHUTDOWN": 7, "LAUNCH_GROUP": 8, "HEARTBEAT": 9 },
   "mesos.v1.executor.Call.Type": { "UNKNOWN": 0, "SUBSCRIBE": 1, "UPDATE": 2, "MESSAGE": 3, "HEARTBEAT": 4 },
   "rimrock.link.Command.Type": { "UNKNOWN": 0, "RUN_TASK": 1, "KILL_TASK": 2, "ACKNOWLEDGE": 3, "RECONCILE_TASKS": 4, "SHUTDOWN_FRAMEWORK": 5, "SHUTDOWN_EXECUTOR": 6, "FRAMEWORK_MESSAGE": 7, "RESUME_UPDATES": 8, "CALL": 9, "SHUTDOWN": 10, "RUN_TASK_GROUP": 11, "APPLY_OPERATION": 12, "DRAIN": 13, "UPDATE_FRAMEWORK": 14 },
+  "rimrock.link.TunnelFrame.Type": { "UNKNOWN": 0, "OPEN": 1, "OPENED": 2, "DATA": 3, "END": 4, "CREDIT": 5, "RESET": 6, "CLOSE": 7, "HEARTBEAT": 8 },
   "rimrock.operator.Call.Type": { "UNKNOWN": 0, "WHY": 1, "WHAT_IF": 2, "GET_POLICY": 10, "SET_POLICY": 11, "GET_PRIORITIES": 12, "SET_PRIORITIES": 13, "GET_AUDIT": 14, "KILL_TASK": 15, "GET_UNAVAILABLE_AGENTS": 16, "GET_TASK_COMMAND": 17, "SAFE_DRAIN": 18, "WHOAMI": 20, "GET_TOKENS": 21, "CREATE_TOKEN": 22, "REVOKE_TOKEN": 23, "SET_PASSWORDS": 24, "GET_ACLS": 30, "SET_ACLS": 31, "CHECK_ACCESS": 32, "GET_ISOLATION": 35, "SET_ISOLATION": 36, "GET_PREEMPTIBLE": 40, "SET_PREEMPTIBLE": 41, "GET_SECRETS": 50, "SET_SECRET": 51, "REMOVE_SECRET": 52, "GET_SEALED_SECRETS": 53, "RESEAL_SECRETS": 54, "EXPORT": 60, "EXPORT_SECRETS": 61, "ADD_HOOK": 70, "REMOVE_HOOK": 71, "ENABLE_HOOK": 72, "DISABLE_HOOK": 73 },
   "rimrock.operator.WhyReason": { "UNKNOWN": 0, "OFFERED": 1, "AVAILABLE": 2, "FRAMEWORK_AWAY": 3, "NOT_SUBSCRIBED_TO_ROLE": 4, "SUPPRESSED": 5, "AT_OFFER_CAP": 6, "AGENT_UNREACHABLE": 7, "AGENT_DEACTIVATED": 8, "AGENT_DRAINING": 9, "AGENT_DRAINED": 10, "AGENT_OVERCOMMITTED": 11, "AGENT_NOT_MULTI_ROLE": 12, "AGENT_NOT_HIERARCHICAL": 13, "FRAMEWORK_NOT_GPU_AWARE": 14, "FRAMEWORK_NOT_REGION_AWARE": 15, "CONSTRAINED": 16, "TOO_SMALL": 17, "RESERVED": 18, "NOT_UNDERSTOOD": 19, "IN_USE": 20, "LOWER_SHARE": 21, "HIGHER_PRIORITY": 22, "EQUAL_SHARE": 23, "DRAWN": 24, "CAME_LATER": 25, "OFFERED_TO_OTHER": 26, "QUOTA_LIMIT": 27, "QUOTA_HEADROOM": 28, "REFUSED": 29, "BRAKED": 30, "AGENT_OBSTRUCTED": 31, "AGENT_LEFT": 32, "AGENT_NOT_STRICT": 45, "HELD_FOR_CLAIM": 46 },
   "rimrock.operator.AgentAbsence": { "UNKNOWN": 0, "UNREACHABLE": 1, "LEFT": 2, "OBSTRUCTED": 3 },
@@ -992,6 +999,12 @@ export interface Messages {
   "rimrock.link.Command.FrameworkMessage": messages.CommandFrameworkMessage;
   "rimrock.link.Command.ResumeUpdates": messages.CommandResumeUpdates;
   "rimrock.link.Command.Call": messages.CommandCall;
+  "rimrock.link.PortForwardCall": messages.PortForwardCall;
+  "rimrock.link.PortForwardStart": messages.PortForwardStart;
+  "rimrock.link.PortForwardPosition": messages.PortForwardPosition;
+  "rimrock.link.PortForward": messages.PortForward;
+  "rimrock.link.ForwardedPort": messages.ForwardedPort;
+  "rimrock.link.TunnelFrame": messages.TunnelFrame;
   "rimrock.link.VolumeCall": messages.VolumeCall;
   "rimrock.link.VolumeUpload": messages.VolumeUpload;
   "rimrock.link.UpgradeCall": messages.UpgradeCall;

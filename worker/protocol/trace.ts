@@ -33,3 +33,6 @@ export function traceFields({ requestId, traceparent }: Traced): LogFields {
 export function traceEnvironment({ traceparent }: Traced): Readonly<Record<string, string>> {
   return traceparent === undefined ? {} : { TRACEPARENT: traceparent };
 }
+
+/** On a 503 for a call to an agent: the agent has not received the call. */
+export const UNDELIVERED_HEADER = "Rimrock-Undelivered";

@@ -66,6 +66,8 @@ export class SchedulerError extends Error {
   readonly url: string | undefined;
   /** The text of that error response, without the status and URL that `message` adds. */
   readonly serverMessage: string | undefined;
+  /** True if the server reported that the call had no effect, so that repeating it is safe. */
+  readonly hadNoEffect: boolean;
 
   constructor(
     code: SchedulerErrorCode,
@@ -76,6 +78,7 @@ export class SchedulerError extends Error {
       readonly requestId?: string;
       readonly url?: string;
       readonly serverMessage?: string;
+      readonly hadNoEffect?: boolean;
       readonly cause?: unknown;
     } = {},
   ) {
@@ -86,6 +89,7 @@ export class SchedulerError extends Error {
     this.requestId = options.requestId;
     this.url = options.url;
     this.serverMessage = options.serverMessage;
+    this.hadNoEffect = options.hadNoEffect ?? false;
   }
 
   /** True if the same call may succeed later. False if something must be changed first. */
@@ -111,7 +115,11 @@ export class InterceptedError extends SchedulerError {
 /** The error for an HTTP error response. Its message begins with the server's own text. */
 export function responseError(
   response: { readonly url: string; readonly status: number; readonly body: string },
-  details: { readonly retryAfterMs?: number; readonly requestId?: string } = {},
+  details: {
+    readonly retryAfterMs?: number;
+    readonly requestId?: string;
+    readonly hadNoEffect?: boolean;
+  } = {},
 ): SchedulerError {
   const { url, status, body } = response;
   const serverMessage = body.slice(0, 1_000);

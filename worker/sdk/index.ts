@@ -19,6 +19,7 @@ export type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 export type { ShortJob, ShortRun, ShortService } from "../protocol/short-form.ts";
 export { AGENT_LOG_PATH } from "../protocol/task-output.ts";
 export { isTerminal } from "../protocol/task-state.ts";
+export type { ForwardedConnection } from "../protocol/tunnel.ts";
 export type * as agent from "../protocol/v1/agent.ts";
 export type * as master from "../protocol/v1/master.ts";
 export type * as mesos from "../protocol/v1/mesos.ts";
@@ -60,6 +61,7 @@ export { type FunnelStep, type RejectionReason, Rejections } from "./placement/r
 export { type Site, siteOf } from "./placement/site.ts";
 export { Spread } from "./placement/spread.ts";
 export { chooseVictims } from "./placement/victims.ts";
+export type { PortForward } from "./port-forward.ts";
 export {
   cpusOf,
   memOf,

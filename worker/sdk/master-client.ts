@@ -6,7 +6,7 @@
 import { explainBlock, MITIGATED_HEADER } from "../protocol/cloudflare-blocks.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
-import { REQUEST_ID_HEADER } from "../protocol/trace.ts";
+import { REQUEST_ID_HEADER, UNDELIVERED_HEADER } from "../protocol/trace.ts";
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
 import { pause, retryAfterMsOf } from "./back-off.ts";
@@ -210,6 +210,7 @@ export class MasterClient {
       {
         retryAfterMs: retryAfterMsOf(response),
         requestId: response.headers.get(REQUEST_ID_HEADER) ?? undefined,
+        hadNoEffect: response.status === 429 || response.headers.has(UNDELIVERED_HEADER),
       },
     );
   }

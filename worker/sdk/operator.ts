@@ -10,12 +10,14 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { Acls, Isolation, Issuers, Secrets, Sessions, Tokens } from "./access.ts";
+import { repeating } from "./bursts.ts";
 import { Allocation, Backups, Clusters } from "./cluster.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
 import { Hooks } from "./hooks.ts";
 import { Jobs } from "./jobs.ts";
 import { type CallOptions, failure, MasterClient } from "./master-client.ts";
+import { PortForward } from "./port-forward.ts";
 import { inputBursts } from "./process-input.ts";
 import { processOutput } from "./process-stream.ts";
 import { Records } from "./records.ts";
@@ -219,7 +221,8 @@ export class Operator extends UntypedCalls {
   /**
    * Sends input to a container's stdin. The first part names the container. Each burst of parts is
    * one request, sent after the previous one, so input also passes proxies that buffer requests.
-   * Resolves when the agent has received all of it.
+   * A request that did not reach the agent is repeated for up to a minute. Resolves when the agent
+   * has received all of the input.
    */
   async sendAgentInput(
     agentId: string,
@@ -232,10 +235,32 @@ export class Operator extends UntypedCalls {
     };
     for await (const body of inputBursts(input, signal)) {
       const init = { method: "POST", headers, body };
-      const response = await this.#client.follow(agentPath(agentId), init, signal);
+      const send = () => this.#client.follow(agentPath(agentId), init, signal);
+      const response = await repeating(send, ({ hadNoEffect }) => hadNoEffect, signal);
       await response.body?.cancel();
     }
     if (signal.aborted) throw failure(signal.reason, this.#client.url, signal);
+  }
+
+  /**
+   * Starts forwarding a running task's TCP ports, given by number or name. Without `ports`, it
+   * forwards the task's only port. Call `close` on the result when you are done.
+   */
+  async forwardPorts(
+    agentId: string,
+    task: link.PortForwardStart,
+    { signal }: CallOptions = {},
+  ): Promise<PortForward> {
+    const started = await this.#routes
+      .call("POST /agent/:agent/port-forward", { agent: agentId, signal }, task)
+      .catch((error: unknown) => {
+        if (!SchedulerError.is(error) || !error.serverMessage?.startsWith("There is nothing at "))
+          throw error;
+        const serverMessage = "The control plane is too old to forward ports. Upgrade it.";
+        const { status, url } = error;
+        throw new SchedulerError("UNSUPPORTED", serverMessage, { status, url, serverMessage });
+      });
+    return new PortForward(this.#routes, agentId, started);
   }
 
   /**

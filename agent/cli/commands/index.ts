@@ -28,6 +28,7 @@ import { jobCommands } from "./job/index.ts";
 import { loginCommands } from "./login.ts";
 import { logs } from "./logs.ts";
 import { maintenanceCommands } from "./maintenance.ts";
+import { portForward } from "./port-forward.ts";
 import { roleCommands } from "./role.ts";
 import { run } from "./run/run.ts";
 import { runsCommands } from "./runs.ts";
@@ -63,6 +64,7 @@ export const commands: readonly Command[] = [
   ...taskCommands,
   logs,
   exec,
+  portForward,
   ...filesCommands,
   ...secretCommands,
   ...frameworkCommands,

@@ -75,7 +75,7 @@ const WHOLE: Readonly<Record<string, string>> = {
 };
 
 /** These commands accept the name of a service or a run as well as that of a task. */
-const WITHOUT_NOUN = ["service exec", "runs exec"];
+const WITHOUT_NOUN = ["service exec", "runs exec", "service port-forward", "task port-forward"];
 
 /** The nouns of objects that have names. */
 const NAMED = ["service", "job", "runs", "task", "agent", "framework", "volume"];

@@ -18,7 +18,7 @@ export const FIRST_COMMANDS: readonly (readonly [usage: string, purpose: string]
 /** Title → nouns. Every noun is in exactly one group. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Deploy and run": ["init", "apply", "service", "job", "run", "runs", "secret", "volume"],
-  Troubleshoot: ["describe", "why", "logs", "exec", "task", "files"],
+  Troubleshoot: ["describe", "why", "logs", "exec", "port-forward", "task", "files"],
   Monitor: ["status", "top", "ui", "events", "history", "usage", "cost", "hook"],
   "Manage machines": ["agent", "maintenance"],
   "Share resources": ["framework", "role", "quota", "weight", "policy", "claim", "what-if"],

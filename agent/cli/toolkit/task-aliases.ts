@@ -38,6 +38,20 @@ export function workloadNamesOf({ task_id }: Pick<mesos.Task, "task_id">): reado
   return service === undefined ? [] : [service, service.slice(1), dnsNameOf(service)];
 }
 
+/** The task's service, if `word` names it as a whole or names one container of its pod. */
+export function serviceNamed(
+  task: mesos.Task,
+  word: string,
+): { readonly id: string; readonly container: string | undefined } | undefined {
+  const parts = partsOf(task.task_id.value);
+  if (parts === undefined) return undefined;
+  const { service: id, container } = parts;
+  const names = workloadNamesOf(task);
+  if (names.includes(word) || (container === APP_TASK && task.name === word))
+    return { id, container: undefined };
+  return names.some((name) => `${name}/${container}` === word) ? { id, container } : undefined;
+}
+
 export function aliasesOf(task: mesos.Task): readonly string[] {
   const parts = partsOf(task.task_id.value);
   if (parts === undefined) return workloadNamesOf(task);

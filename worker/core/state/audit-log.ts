@@ -79,8 +79,12 @@ export function auditRefusal(turn: Turn, callName: string, error: CallError): vo
 }
 
 /** A script that runs commands in a loop gets one entry per agent in each window. */
-export function auditAgentCall(turn: Turn, call: string, agentId: string): void {
-  const subject = `agent ${agentId}`;
+export function auditAgentCall(
+  turn: Turn,
+  called: { callName: string; agentId: string; target?: string | undefined },
+): void {
+  const { callName: call, agentId, target } = called;
+  const subject = target ? auditText(`${target} on agent ${agentId}`) : `agent ${agentId}`;
   const isRepeated = recentEntries(turn).some(
     (row) => isSameCall(turn, row, call) && row.changes[0]?.subject === subject,
   );

@@ -91,7 +91,12 @@ export type Report =
       readonly issuer?: { readonly id: string; readonly version: number };
     }
   /** An authenticated caller's change, such as an exec, goes to an agent; for the audit log. */
-  | { readonly type: "AGENT_CALLED"; readonly callName: string; readonly agentId: AgentId }
+  | {
+      readonly type: "AGENT_CALLED";
+      readonly callName: string;
+      readonly agentId: AgentId;
+      readonly target?: string | undefined;
+    }
   /** The full log has dropped events that history still needed: their totals, for the audit. */
   | { readonly type: "HISTORY_DROPPED"; readonly before: number; readonly after: number }
   /** Somebody looks at what the agent's tasks take. */

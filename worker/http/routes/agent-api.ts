@@ -11,10 +11,11 @@ import { relayErrors } from "../../api/edge-errors.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { fieldMissing, invalidCall } from "../../api/request-errors.ts";
-import type { RelayedCall } from "../../ports/ports.ts";
+import type { CallAudit, RelayedCall } from "../../ports/ports.ts";
 import { upgradeProblem } from "../../protocol/agent-upgrade.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
+import { UNDELIVERED_HEADER } from "../../protocol/trace.ts";
 import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
 import { type Handlers, withBody } from "../handler.ts";
 import { notServed } from "./master-api.ts";
@@ -34,6 +35,13 @@ export async function agentApiRoute(context: EdgeContext): Promise<EdgeAnswer> {
   if (agentCalls[call.type].kind === "NOT_SERVED") return notServed(call.type);
   const missing = checkNeeds(call, agentCalls[call.type]);
   return missing ? invalidCall("agent", missing) : await relayed(context, { call });
+}
+
+/** Marks a 503 for a call that no agent has received, so that the client can safely repeat it. */
+export function withDelivery(context: EdgeContext, answer: EdgeAnswer): EdgeAnswer {
+  if (answer instanceof Response || answer.status !== 503) return answer;
+  if (context.get("mayHaveReachedAgent")) return answer;
+  return { ...answer, headers: { ...answer.headers, [UNDELIVERED_HEADER]: "true" } };
 }
 
 /** Both answer with the agent's status. */
@@ -57,12 +65,23 @@ async function relayedUpgrade(
   return upgradeErrors.UPGRADE_UNKNOWN();
 }
 
-function typeOf({ call, upgrade }: RelayedCall): RelayedCallType {
+function typeOf({ call, upgrade, port_forward }: RelayedCall): RelayedCallType {
+  // It needs the same right as `rimrock exec`, which masters of every release can check.
+  if (port_forward !== undefined) return "LAUNCH_NESTED_CONTAINER_SESSION";
   if (upgrade === undefined) return call.type ?? "UNKNOWN";
   return upgrade.start === undefined ? "GET_UPGRADE" : "UPGRADE_AGENT";
 }
 
-async function relayed(
+/** Only the start of a port forward is audited, not its connections. */
+function auditOf({ port_forward }: RelayedCall): [] | [CallAudit] {
+  if (port_forward === undefined) return [];
+  const { start } = port_forward;
+  const ports = start?.ports?.filter((port) => port !== "").join(", ");
+  const target = start && `task ${start.task_id}${ports ? ` port ${ports}` : ""}`;
+  return [{ call: "PORT_FORWARD", target }];
+}
+
+export async function relayed(
   context: EdgeContext,
   call: RelayedCall,
   body?: ReadableStream<Uint8Array>,
@@ -71,7 +90,8 @@ async function relayed(
   const agentId = (context.req.param("agent") ?? "") as AgentId;
   const { cluster, principal } = context.var;
   const type = typeOf(call);
-  const found = await cluster.master.relayOf(agentId, principal, type);
+  const audit = auditOf(call);
+  const found = await cluster.master.relayOf(agentId, principal, type, ...audit);
   if (found === undefined) return relayErrors.AGENT_NOT_FOUND(agentId);
   if (typeof found !== "string" && "refused" in found) return refusedCall(found.refused);
   const { relayId, rights } = typeof found === "string" ? { relayId: found } : found;
@@ -86,10 +106,13 @@ async function relayed(
     ...(principal.value !== undefined && { principal: principal.value }),
   };
   const sent = rights === undefined ? complete : covered(complete, rights);
+  context.set("mayHaveReachedAgent", true);
   const answer = await cluster.relay(relayId).call(relayId, agentId, sent, body);
+  if (answer === "AGENT_NOT_CONNECTED" || answer === "TOO_MANY_CALLS")
+    context.set("mayHaveReachedAgent", false);
   if (!(answer instanceof Response)) return relayErrors[answer](agentId);
   if (rights === undefined) return answer;
-  if (answer.status === 403) await cluster.master.agentRefused(principal, type);
+  if (answer.status === 403) await cluster.master.agentRefused(principal, type, ...audit);
   if (answer.status !== 501) return answer;
   await answer.body?.cancel();
   return relayErrors.AGENT_TOO_OLD(agentId);

@@ -20,6 +20,13 @@ export interface OutputParameters extends OfTask {
   readonly stream?: OutputStream | undefined;
 }
 
+export interface OfForward {
+  /** The ID of the port forward. */
+  readonly id: string;
+  /** The number of the last frame that the client has received. Default: 0. */
+  readonly received?: number | undefined;
+}
+
 export interface ClusterRoutes {
   /** Get this API's OpenAPI document */
   "GET /openapi.json": { response: Readonly<Record<string, unknown>> };
@@ -59,6 +66,12 @@ export interface ClusterRoutes {
   "GET /agent/:agent/upgrade": { response: link.UpgradeStatus };
   /** Start an agent's upgrade */
   "POST /agent/:agent/upgrade": { body: link.Upgrade; response: link.UpgradeStatus };
+  /** Start forwarding a task's ports, given by number or name */
+  "POST /agent/:agent/port-forward": { body: link.PortForwardStart; response: link.PortForward };
+  /** Stream the frames of a port forward from the agent */
+  "POST /agent/:agent/port-forward/receive": { query: OfForward; file: "application/recordio" };
+  /** Send frames of a port forward to the agent */
+  "POST /agent/:agent/port-forward/send": { query: OfForward; upload: "application/octet-stream" };
   /** Download a volume as a gzipped tar archive; `live` allows this while it is in use */
   "GET /volumes/archive": {
     query: OfVolume & { readonly live?: boolean | undefined };

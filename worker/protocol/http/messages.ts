@@ -19,6 +19,7 @@ export const routeMessages = {
   "GET /unavailable-agents": {"response":"rimrock.operator.UnavailableAgents"},
   "GET /agent/:agent/upgrade": {"response":"rimrock.link.UpgradeStatus"},
   "POST /agent/:agent/upgrade": {"body":"rimrock.link.Upgrade","response":"rimrock.link.UpgradeStatus"},
+  "POST /agent/:agent/port-forward": {"body":"rimrock.link.PortForwardStart","response":"rimrock.link.PortForward"},
   "POST /hooks": {"body":"rimrock.operator.NewHook"},
   "GET /clusters": {"response":"rimrock.operator.Clusters"},
   "POST /clusters": {"body":"rimrock.operator.Cluster"},

@@ -227,7 +227,65 @@ export interface CommandCall {
   readonly request_id?: string;
   readonly upgrade?: UpgradeCall;
   readonly volume?: VolumeCall;
+  readonly port_forward?: PortForwardCall;
 }
+
+/** `rimrock.link.PortForwardCall` */
+export interface PortForwardCall {
+  readonly start?: PortForwardStart;
+  readonly receive?: PortForwardPosition;
+  readonly send?: PortForwardPosition;
+}
+
+/** `rimrock.link.PortForwardStart` */
+export interface PortForwardStart {
+  readonly framework_id: string;
+  readonly task_id: string;
+  readonly ports?: readonly string[];
+}
+
+/** `rimrock.link.PortForwardPosition` */
+export interface PortForwardPosition {
+  readonly id: string;
+  readonly received: number;
+}
+
+/** `rimrock.link.PortForward` */
+export interface PortForward {
+  readonly id: string;
+  readonly ports?: readonly ForwardedPort[];
+}
+
+/** `rimrock.link.ForwardedPort` */
+export interface ForwardedPort {
+  readonly number: number;
+  readonly name?: string;
+  readonly selector: string;
+  readonly is_host_port?: boolean;
+}
+
+/** `rimrock.link.TunnelFrame` */
+export interface TunnelFrame {
+  readonly type?: TunnelFrameType;
+  readonly sequence?: number;
+  readonly connection?: number;
+  readonly port?: number;
+  readonly credit?: number;
+  readonly data?: Uint8Array;
+  readonly message?: string;
+}
+
+/** `rimrock.link.TunnelFrame.Type` */
+export type TunnelFrameType =
+  | "UNKNOWN"
+  | "OPEN"
+  | "OPENED"
+  | "DATA"
+  | "END"
+  | "CREDIT"
+  | "RESET"
+  | "CLOSE"
+  | "HEARTBEAT";
 
 /** `rimrock.link.VolumeCall` */
 export interface VolumeCall {

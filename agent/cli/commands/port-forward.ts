@@ -1,0 +1,185 @@
+import { once } from "node:events";
+import { createServer, type Server, type Socket } from "node:net";
+import type * as link from "../../../worker/protocol/link/messages.ts";
+import { reset, splice } from "../../forward/splice.ts";
+import { type CommandContext, defineCommand, fail, failUsage } from "../toolkit/command.ts";
+import { errorText } from "../toolkit/error-line.ts";
+import { ForwardTarget } from "../toolkit/forward-target.ts";
+import { printable, warn } from "../toolkit/print.ts";
+import { TASK_HELP } from "../toolkit/task-aliases.ts";
+
+export const portForward = defineCommand({
+  name: "port-forward",
+  summary: "Forward local ports to a running task or service",
+  description: `Listens on 127.0.0.1 and ::1 until you press Ctrl-C, and forwards each TCP connection to
+the task through the control plane. The task's machine needs no open port. You need the
+same permission as for "rimrock exec".
+
+PORT is a number or a port's name, and is optional if the task has only one port. LOCAL
+defaults to the port's number. Use :PORT to get any free local port. For a task on the
+host's network, only its allocated ports can be forwarded.
+
+For a service, all connections go to one ready instance. When that instance stops, new
+connections go to another.
+
+${TASK_HELP}`,
+  operands: { kind: "words", placeholder: "TASK [[LOCAL:]PORT...]" },
+  examples: [
+    "rimrock port-forward /shop/web",
+    "rimrock port-forward /shop/db 5432",
+    "rimrock port-forward /shop/web 8080:http :metrics",
+  ],
+  run: async (_flags, context) => {
+    const [word, ...rest] = context.operands.words;
+    if (word === undefined) failUsage("missing an argument: specify a task or service");
+    const wishes = (rest.length > 0 ? rest : [""]).map(parsePort);
+    const target = await ForwardTarget.open(
+      context,
+      word,
+      wishes.map(({ port }) => port),
+    );
+    const listeners = new Listeners(context, target);
+    const offInterrupt = context.onInterrupt(() => {
+      listeners.resetAll();
+      target.close();
+    });
+    try {
+      const locals: number[] = [];
+      for (const [index, wish] of wishes.entries()) locals.push(await listeners.add(index, wish));
+      await target.follow((task, ports) => announce(context, { task, ports, locals }));
+      return 0;
+    } finally {
+      listeners.close();
+      target.close();
+      await Promise.all([listeners.drained(), target.closed()]);
+      offInterrupt();
+    }
+  },
+});
+
+interface Wish {
+  /** 0: any free port. Undefined: not given. */
+  readonly local: number | undefined;
+  /** A number or a name. Empty for the task's only port. */
+  readonly port: string;
+}
+
+function parsePort(text: string): Wish {
+  if (/\/udp$/i.test(text)) failUsage(`cannot forward ${text}: only TCP ports can be forwarded`);
+  const match = /^(?:(\d*):)?([^:/\s]*)(?:\/tcp)?$/i.exec(text);
+  if (match === null) {
+    failUsage(
+      `invalid port "${text}": use PORT, LOCAL:PORT or :PORT, where LOCAL is a number and PORT is a number or a name`,
+    );
+  }
+  const [, local, port = ""] = match;
+  const isOutOfRange = /^\d+$/.test(port) && !(Number(port) >= 1 && Number(port) <= 65_535);
+  if (isOutOfRange || Number(local) > 65_535)
+    failUsage(`invalid port "${text}": a port number must be between 1 and 65535`);
+  return { local: local === undefined ? undefined : Number(local), port };
+}
+
+function announce(
+  { terminal, json }: CommandContext,
+  forward: { task: string; ports: readonly link.ForwardedPort[]; locals: readonly number[] },
+): void {
+  const { task, ports, locals } = forward;
+  for (const [index, { number: port, name }] of ports.entries()) {
+    const local_port = locals[index];
+    const remote = printable(`${task} port ${port}${name ? ` (${name})` : ""}`);
+    const line = json
+      ? JSON.stringify({ event: "FORWARDING", local_port, task, port, name })
+      : `Forwarding from 127.0.0.1:${local_port} -> ${remote}`;
+    terminal.out(`${line}\n`);
+  }
+}
+
+/** A client that retries in a loop gets one warning in this time. */
+const REPEAT_MS = 5_000;
+
+class Listeners {
+  readonly #context: CommandContext;
+  readonly #target: ForwardTarget;
+  readonly #servers: Server[] = [];
+  readonly #sockets = new Map<Socket, Promise<void>>();
+  #lastWarning = { text: "", atMs: 0 };
+
+  constructor(context: CommandContext, target: ForwardTarget) {
+    this.#context = context;
+    this.#target = target;
+  }
+
+  /** Listens for the port at `index`, and returns the local port. */
+  async add(index: number, { local, port }: Wish): Promise<number> {
+    const { number = 0, is_host_port: isHostPort } = this.#target.ports[index] ?? {};
+    const asked = local ?? (/^\d+$/.test(port) ? Number(port) : undefined);
+    // On a local cluster, the task needs that very port of this machine.
+    const isLocal = /^(127\.|localhost$|\[::1\]$)/.test(new URL(this.#context.master.url).hostname);
+    const first = asked ?? (isHostPort && isLocal ? 0 : number);
+    let bound = await this.#bind(index, first);
+    // A port that is free on IPv4 may be taken on IPv6.
+    for (let tries = 0; typeof bound === "string" && !asked && tries < 5; tries++)
+      bound = await this.#bind(index, 0);
+    if (typeof bound === "number") return bound;
+    const why = { EADDRINUSE: "it is in use", EACCES: "permission denied" }[bound] ?? bound;
+    return fail(
+      `cannot listen on local port ${first}: ${why}; choose another with LOCAL:${port || number}, or any free one with :${port || number}`,
+    );
+  }
+
+  close(): void {
+    for (const server of this.#servers.splice(0)) server.close();
+  }
+
+  resetAll(): void {
+    for (const socket of this.#sockets.keys()) reset(socket);
+  }
+
+  async drained(): Promise<void> {
+    await Promise.all(this.#sockets.values());
+  }
+
+  /** Returns the port, or the error code. */
+  async #bind(index: number, port: number): Promise<number | string> {
+    const v4 = await this.#listen(index, "127.0.0.1", port);
+    if (typeof v4 === "string") return v4;
+    const address = v4.address();
+    const bound = typeof address === "object" && address !== null ? address.port : port;
+    const v6 = await this.#listen(index, "::1", bound);
+    // Clients of `localhost` would reach that other program. Any other error means no IPv6.
+    if (v6 === "EADDRINUSE") {
+      v4.close();
+      return v6;
+    }
+    this.#servers.push(v4, ...(typeof v6 === "string" ? [] : [v6]));
+    return bound;
+  }
+
+  async #listen(index: number, host: string, port: number): Promise<Server | string> {
+    const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
+      socket.on("error", () => {});
+      const served = this.#serve(socket, index).finally(() => this.#sockets.delete(socket));
+      this.#sockets.set(socket, served);
+    });
+    return await once(server.listen({ host, port }), "listening").then(
+      () => server.on("error", (cause) => this.#warn(cause.message)),
+      (cause: NodeJS.ErrnoException) => cause.code ?? cause.message,
+    );
+  }
+
+  async #serve(socket: Socket, index: number): Promise<void> {
+    try {
+      await splice(socket, await this.#target.connect(index));
+    } catch (error) {
+      if (!socket.destroyed) this.#warn(errorText(error));
+      reset(socket);
+    }
+  }
+
+  #warn(text: string): void {
+    const { text: last, atMs } = this.#lastWarning;
+    if (text === last && Date.now() - atMs < REPEAT_MS) return;
+    this.#lastWarning = { text, atMs: Date.now() };
+    warn(this.#context, text);
+  }
+}
