@@ -59,7 +59,7 @@ beforeAll(async () => {
         })),
       };
       writeFileSync(join(folder, "service.json"), JSON.stringify(service));
-      await succeed(cli("service", "deploy", join(folder, "service.json"), "--wait"));
+      await succeed(cli("service", "deploy", join(folder, "service.json"), "--wait", "--anyway"));
     }),
   );
 }, 180_000);

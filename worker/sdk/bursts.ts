@@ -80,14 +80,14 @@ export function bodyOf(records: readonly Uint8Array[]): Uint8Array<ArrayBuffer> 
 
 /** Repeats a request for up to a minute, while it fails in a way that `mayRepeat` accepts. */
 export async function repeating<T>(
-  request: () => Promise<T>,
+  request: (attempt: number) => Promise<T>,
   mayRepeat: (error: SchedulerError) => boolean,
   signal: AbortSignal,
 ): Promise<T> {
   let deadlineMs: number | undefined;
   for (let attempt = 0; ; attempt++) {
     try {
-      return await request();
+      return await request(attempt);
     } catch (error) {
       if (!SchedulerError.is(error) || !mayRepeat(error) || signal.aborted) throw error;
       const waitMs = error.retryAfterMs ?? backOffMs(BACK_OFF, attempt, Math.random());

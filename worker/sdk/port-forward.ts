@@ -27,6 +27,8 @@ const SILENCE_MS = 3 * TUNNEL_HEARTBEAT_MS;
 const CLOSE_MS = 3_000;
 /** Keeps a proxy that cuts every stream at once from causing a busy loop. */
 const RESUME_MS = 100;
+/** A request gets more time for its body, as if the uplink had this speed. */
+const SLOW_BYTES_PER_MS = 100;
 
 /** Opens TCP connections to the ports of one task. Create it with `operator.forwardPorts`. */
 export class PortForward {
@@ -134,17 +136,21 @@ export class PortForward {
   }
 
   async #send(): Promise<void> {
-    const { signal } = this.#stopped;
+    const stopped = this.#stopped.signal;
     for (;;) {
       const records = await this.#bursts.take();
-      if (records.length === 0 || signal.aborted) return;
+      if (records.length === 0 || stopped.aborted) return;
       const body = bodyOf(records);
-      const request = (): Promise<unknown> => {
+      const request = async (attempt: number): Promise<void> => {
         this.#unconfirmedBytes = 0;
-        const parameters = { ...this.#address, received: this.#tunnel.received, signal };
-        return this.#routes.bytes("POST /agent/:agent/port-forward/send", parameters, body);
+        const limit = new TimeLimit(stopped, responseMs(attempt) + body.length / SLOW_BYTES_PER_MS);
+        const parameters = this.#parameters(limit);
+        await this.#routes
+          .open("POST /agent/:agent/port-forward/send", parameters, body)
+          .then((response) => response.text().catch(() => ""))
+          .finally(() => limit.release());
       };
-      await repeating(request, ({ retryable }) => retryable, signal);
+      await repeating(request, ({ retryable }) => retryable, stopped);
     }
   }
 
@@ -152,7 +158,7 @@ export class PortForward {
     const { signal } = this.#stopped;
     while (!signal.aborted) {
       await repeating(
-        () => this.#readStream(),
+        (attempt) => this.#readStream(attempt),
         ({ code }) => code === "UNAVAILABLE",
         signal,
       );
@@ -161,35 +167,30 @@ export class PortForward {
   }
 
   /** Resolves when a stream that has delivered something ends, in whatever way. */
-  async #readStream(): Promise<void> {
-    const cut = new AbortController();
-    const abort = (): void =>
-      cut.abort(new SchedulerError("UNAVAILABLE", "the agent's response stream was interrupted"));
-    const { signal } = cut;
-    this.#stopped.signal.throwIfAborted();
-    this.#stopped.signal.addEventListener("abort", abort, { once: true });
-    let silence = setTimeout(abort, SILENCE_MS);
+  async #readStream(attempt: number): Promise<void> {
+    const limit = new TimeLimit(this.#stopped.signal, responseMs(attempt));
     let hasDelivered = false;
     try {
-      const parameters = { ...this.#address, received: this.#tunnel.received, signal };
+      const parameters = this.#parameters(limit);
       const response = await this.#routes.open(
         "POST /agent/:agent/port-forward/receive",
         parameters,
       );
-      for await (const frame of decodeFrames(chunksOf(response, signal))) {
-        clearTimeout(silence);
-        silence = setTimeout(abort, SILENCE_MS);
+      for await (const frame of decodeFrames(chunksOf(response, limit.signal))) {
+        limit.restart(SILENCE_MS);
         hasDelivered = true;
         const problem = frame.ok ? this.#take(frame.value) : frame.error;
         if (problem !== undefined)
           throw new SchedulerError("PROTOCOL", `invalid data from the agent: ${problem}`);
       }
     } finally {
-      clearTimeout(silence);
-      this.#stopped.signal.removeEventListener("abort", abort);
-      abort();
+      limit.expire();
     }
-    if (!hasDelivered) throw signal.reason;
+    if (!hasDelivered) throw limit.signal.reason;
+  }
+
+  #parameters({ signal }: TimeLimit) {
+    return { ...this.#address, received: this.#tunnel.received, signal };
   }
 
   #take(frame: Frame): string | undefined {
@@ -197,6 +198,47 @@ export class PortForward {
     this.#unconfirmedBytes += (frame.data?.length ?? 0) + FRAME_OVERHEAD_BYTES;
     if (this.#unconfirmedBytes >= UNCONFIRMED_BYTES / 2) this.#confirm();
     return problem;
+  }
+}
+
+/**
+ * A call is lost if the agent's link breaks at that moment, which the relay reports only after 30
+ * seconds. Repeating a request is harmless, so the client does that sooner.
+ */
+function responseMs(attempt: number): number {
+  return Math.min(3_000 * 2 ** attempt, SILENCE_MS);
+}
+
+/** Aborts its signal when the time is up, or when the forward stops. */
+class TimeLimit {
+  readonly #controller = new AbortController();
+  readonly #stopped: AbortSignal;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(stopped: AbortSignal, ms: number) {
+    this.#stopped = stopped;
+    stopped.addEventListener("abort", this.expire);
+    this.restart(stopped.aborted ? 0 : ms);
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  readonly expire = (): void => {
+    this.release();
+    const message = "the agent or the control plane has stopped responding";
+    this.#controller.abort(new SchedulerError("UNAVAILABLE", message));
+  };
+
+  restart(ms: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(this.expire, ms);
+  }
+
+  release(): void {
+    clearTimeout(this.#timer);
+    this.#stopped.removeEventListener("abort", this.expire);
   }
 }
 
