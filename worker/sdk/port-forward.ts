@@ -232,12 +232,12 @@ class TimeLimit {
   };
 
   restart(ms: number): void {
-    clearTimeout(this.#timer);
+    if (this.#timer !== undefined) clearTimeout(this.#timer);
     this.#timer = setTimeout(this.expire, ms);
   }
 
   release(): void {
-    clearTimeout(this.#timer);
+    if (this.#timer !== undefined) clearTimeout(this.#timer);
     this.#stopped.removeEventListener("abort", this.expire);
   }
 }

@@ -35,20 +35,26 @@ const tenant = (principal: string, acls = "{}"): Caller => ({
 
 /** An agent whose task `t` belongs to alice, and has one port that `serve` listens on. */
 async function lab(serve: (socket: Socket) => void = (socket) => socket.pipe(socket)) {
-  const server = createServer({ allowHalfOpen: true }, (socket) => serve(socket.on("error", () => {})));
+  const server = createServer({ allowHalfOpen: true }, (socket) =>
+    serve(socket.on("error", () => {})),
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
   const view: AgentView = { ...paperView("/nonexistent"), forwards: new PortForwards() };
   const added = addRun(view, "t", { principal: "alice" });
-  const resources = [{ name: "ports", type: "RANGES", ranges: { range: [{ begin: port, end: port }] } }];
+  const resources = [
+    { name: "ports", type: "RANGES", ranges: { range: [{ begin: port, end: port }] } },
+  ];
   const info = JSON.stringify({ ...JSON.parse(added.info), resources });
   const run = view.state.run.put({ ...added, info });
   const faults = { losesEvery: 0, cutsAfter: Number.POSITIVE_INFINITY, requests: 0 };
   const ask = (port_forward: link.PortForwardCall, caller: Caller, bytes: Uint8Array[] = []) => {
     const { principal, rights } = caller;
     const real = { call_id: "", call: { type: "UNKNOWN" }, principal, port_forward } as const;
-    const call = rights ? { call_id: "", call: real.call, restricted: { call: real, rights } } : real;
+    const call = rights
+      ? { call_id: "", call: real.call, restricted: { call: real, rights } }
+      : real;
     const { signal } = new AbortController();
     return answerLinkedCall(view, { call, body: Readable.from(bytes), signal }, () => {});
   };
@@ -57,7 +63,9 @@ async function lab(serve: (socket: Socket) => void = (socket) => socket.pipe(soc
     const body = Buffer.from(await request.arrayBuffer());
     const at = { id: query.get("id") ?? "", received: Number(query.get("received")) };
     const verb = pathname.split("/")[4];
-    const answer = await ask(verb ? { [verb]: at } : { start: JSON.parse(`${body}`) }, caller, [body]);
+    const answer = await ask(verb ? { [verb]: at } : { start: JSON.parse(`${body}`) }, caller, [
+      body,
+    ]);
     if (verb === "send" && ++faults.requests % faults.losesEvery === 0)
       return new Response("Lost.", { status: 429, headers: { "Retry-After": "0" } });
     if ("body" in answer) return new Response(answer.body || null, answer);
@@ -183,7 +191,12 @@ test("a forward needs the right to exec at each request, and serves only its own
   expect((await ask({ start: { ...TASK, task_id: "none" } }, tenant("bob"))).status).toBe(403);
   const started = await ask({ start: TASK }, tenant("alice"));
   const send = { id: JSON.parse("body" in started ? `${started.body}` : "").id, received: 0 };
-  const callers = [{ principal: "admin" }, tenant("alice"), tenant("alice", denying), tenant("alice")];
+  const callers = [
+    { principal: "admin" },
+    tenant("alice"),
+    tenant("alice", denying),
+    tenant("alice"),
+  ];
   const statuses: number[] = [];
   for (const caller of callers) statuses.push((await ask({ send }, caller)).status);
   expect(statuses).toEqual([404, 200, 403, 404]);
