@@ -1,0 +1,271 @@
+/**
+ * Attaches network namespaces to CNI networks, and undoes that after any crash. Each namespace has
+ * a folder with its `AttachmentRecord`, and the files of its plugins and containers.
+ *
+ * 1. A plugin's call is on disk before its ADD, and until its DEL has succeeded.
+ * 2. DEL gets what ADD got, even if the network's file has changed or is gone.
+ * 3. A DEL is not repeated once the next one has begun: the address that it refers to may belong
+ *    to another container by then.
+ * 4. The caller runs one operation at a time for each namespace.
+ */
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { open, rename } from "node:fs/promises";
+import { isIPv6 } from "node:net";
+import { join } from "node:path";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { type ContainerId, containerId } from "../containerizer.ts";
+import { type Json, parseJson } from "../docker/json.ts";
+import { errnoOf, makeDirectory, readIfExists, withFile } from "../host/files.ts";
+import { Semaphore } from "../host/waiting.ts";
+import type { ProcessIdentity } from "../supervisor/records.ts";
+import { admitMappedPorts, removeRules } from "./firewall-rules.ts";
+import { endHolder, namespacePath, startHolder } from "./namespace-holder.ts";
+import { mapsPorts, type PluginConfig, type PluginList } from "./network-file.ts";
+import { findNetwork, findPlugin } from "./networks.ts";
+import type { NetworkOptions } from "./options.ts";
+import { addressesIn, pluginInputs, requestedAddresses } from "./plugin-messages.ts";
+import { type RunProgram, withPrograms } from "./plugin-runner.ts";
+import type { NamedNetwork, NetworkError } from "./spec.ts";
+
+/** The content of record.json. */
+export interface AttachmentRecord {
+  /** CNI_CONTAINERID. */
+  readonly id: ContainerId;
+  readonly holder: ProcessIdentity;
+  readonly pluginDirectories: readonly string[];
+  /** The containers that may be in the namespace. */
+  members: readonly ContainerId[];
+  /** The network at index N has the interface ethN. */
+  readonly networks: Attachment[];
+}
+
+interface Attachment {
+  readonly name: string;
+  /** The inputs of the plugins whose ADD has begun, and whose DEL has not succeeded. */
+  readonly calls: PluginConfig[];
+  /** The latest result of an ADD. */
+  result?: Json;
+  /** Set if the last call's ADD failed: how many more times to try its DEL. */
+  triesLeft?: number;
+}
+
+export interface AttachmentOptions extends NetworkOptions {
+  readonly directory: string;
+  readonly pluginTimeoutMs: number;
+  readonly log: (line: string) => void;
+}
+
+/**
+ * A misconfigured plugin fails its DEL as it failed its ADD. Trying forever would keep the address
+ * that an earlier plugin has assigned.
+ */
+const TRIES_AFTER_FAILED_ADD = 3;
+/** For each network. With more, a burst of launches would run plugins into their time limit. */
+const PLUGINS_AT_ONCE = 8;
+
+export class Attachments {
+  readonly #options: AttachmentOptions;
+  readonly #slots = new Map<string, Semaphore>();
+  /** Plugins create their shared rules without a lock, so a network's first ADD runs alone. */
+  readonly #firstAdds = new Map<string, Promise<unknown>>();
+
+  constructor(options: AttachmentOptions) {
+    this.#options = options;
+  }
+
+  folderOf(id: ContainerId): string {
+    return join(this.#options.directory, id);
+  }
+
+  list(): readonly ContainerId[] {
+    const { directory } = this.#options;
+    const names = existsSync(directory) ? readdirSync(directory) : [];
+    return names.map(containerId).flatMap((id) => (id.ok ? id.value : []));
+  }
+
+  /** Undefined if no plugin was called. Throws if the record is unreadable. */
+  read(id: ContainerId): AttachmentRecord | undefined {
+    const content = readIfExists(this.#recordOf(id));
+    // Written whole by `save`.
+    return content === undefined ? undefined : JSON.parse(content);
+  }
+
+  /** Syncs, because a plugin's own files may survive a power failure. */
+  async save(record: AttachmentRecord): Promise<void> {
+    const path = this.#recordOf(record.id);
+    await withFile(open(`${path}.new`, "w", 0o600), async (file) => {
+      await file.writeFile(JSON.stringify(record));
+      await file.sync();
+    });
+    await rename(`${path}.new`, path);
+    await withFile(open(this.folderOf(record.id), "r"), (folder) => folder.sync());
+  }
+
+  /** Creates the namespace. After an error, `release` cleans up. Throws file system errors. */
+  async attach(
+    { id, members }: Pick<AttachmentRecord, "id" | "members">,
+    infos: readonly NamedNetwork[],
+  ): Promise<Result<AttachmentRecord, NetworkError>> {
+    const wanted: (readonly [PluginList, NamedNetwork])[] = [];
+    for (const info of infos) {
+      const list = this.#find(info);
+      if (!list.ok) return failed(info, list.error);
+      wanted.push([list.value, info]);
+    }
+    makeDirectory(this.folderOf(id), 0o700);
+    const holder = await startHolder(this.#recordOf(id));
+    if (!holder.ok) return failed(infos[0], holder.error);
+    const { pluginDirectories } = this.#options;
+    const record = { id, holder: holder.value.identity, pluginDirectories, members, networks: [] };
+    try {
+      await this.save(record);
+    } catch (cause) {
+      endHolder(record.holder);
+      throw cause;
+    }
+    holder.value.keep();
+    for (const [list, info] of wanted) {
+      const add = () => this.#withPrograms(id, list.name, (run) => this.#add(run, record, list, info));
+      const first = this.#firstAdds.get(list.name);
+      const adding = first === undefined ? add() : first.then(add, add);
+      if (first === undefined) this.#firstAdds.set(list.name, adding);
+      const added = await adding;
+      if (!added.ok) return failed(info, added.error);
+    }
+    return ok(record);
+  }
+
+  /** One attempt to undo `attach`. Idempotent. The error is a clause. */
+  async release(id: ContainerId): Promise<Result<void, string>> {
+    try {
+      const record = this.read(id);
+      const released = record && (await this.#detach(record));
+      if (released?.ok === false) return released;
+      if (record !== undefined) endHolder(record.holder);
+      rmSync(this.folderOf(id), { recursive: true, force: true });
+      return ok(undefined);
+    } catch (cause) {
+      return err(`cannot use the files in ${this.folderOf(id)}: ${errnoOf(cause)}`);
+    }
+  }
+
+  #find(info: NamedNetwork): Result<PluginList, string> {
+    const list = findNetwork(this.#options, info.name);
+    if (!list.ok || !info.port_mappings?.length || mapsPorts(list.value)) return list;
+    return err("it cannot map host ports; add the portmap plugin to it, or remove the mappings");
+  }
+
+  async #add(
+    run: RunProgram,
+    record: AttachmentRecord,
+    list: PluginList,
+    info: NamedNetwork,
+  ): Promise<Result<unknown, string>> {
+    const attachment: Attachment = { name: list.name, calls: [] };
+    record.networks.push(attachment);
+    for (const input of pluginInputs(list, info)) {
+      attachment.calls.push(input);
+      await this.save(record);
+      const added = await this.#call(run, "ADD", { record, attachment, input });
+      const result = added.ok ? parseJson(added.value) : undefined;
+      if (result === undefined) {
+        attachment.triesLeft = TRIES_AFTER_FAILED_ADD;
+        await this.save(record);
+        return added.ok ? err(`${input.type} did not print a result in JSON`) : added;
+      }
+      attachment.result = result;
+    }
+    await this.save(record);
+    const addresses = addressesIn(attachment.result);
+    const ignored = requestedAddresses(info).find((address) => !addresses.includes(address));
+    if (ignored !== undefined) {
+      const assigned = addresses.join(", ") || "no address";
+      return err(`its plugins assigned ${assigned} instead of the requested ${ignored}`);
+    }
+    const isFiltered = list.plugins.some(({ type }) => type === "firewall");
+    for (const address of isFiltered && info.port_mappings?.length ? addresses : []) {
+      const admitted = await admitMappedPorts(run, { id: record.id, address });
+      if (!admitted.ok) return admitted;
+    }
+    return ok(undefined);
+  }
+
+  /** A network that fails does not hold up the others. */
+  async #detach(record: AttachmentRecord): Promise<Result<unknown, string>> {
+    const { id, networks } = record;
+    const errors: string[] = [];
+    for (const attachment of networks.toReversed()) {
+      const { name } = attachment;
+      const deleted = await this.#withPrograms(id, name, (run) =>
+        this.#delete(run, record, attachment),
+      );
+      if (!deleted.ok) errors.push(`in the network '${name}', ${deleted.error}`);
+    }
+    if (errors.length > 0) return err(errors.join("; "));
+    const hasIpv6 = networks.some(({ result }) => !result || addressesIn(result).some(isIPv6));
+    return await this.#withPrograms(id, "", (run) => removeRules(run, { id, hasIpv6 }));
+  }
+
+  async #delete(
+    run: RunProgram,
+    record: AttachmentRecord,
+    attachment: Attachment,
+  ): Promise<Result<unknown, string>> {
+    for (const input of attachment.calls.toReversed()) {
+      const deleted = await this.#call(run, "DEL", { record, attachment, input });
+      if (!deleted.ok) {
+        if (attachment.triesLeft === undefined) return deleted;
+        if (--attachment.triesLeft > 0) {
+          await this.save(record);
+          return deleted;
+        }
+        const what = `a plugin of the network '${attachment.name}' for container ${record.id}`;
+        this.#options.log(`gave up on ${what}, as ADD and DEL both failed: ${deleted.error}`);
+      }
+      attachment.calls.pop();
+      attachment.triesLeft = undefined;
+      await this.save(record);
+    }
+    return ok(undefined);
+  }
+
+  async #call(
+    run: RunProgram,
+    command: "ADD" | "DEL",
+    call: { record: AttachmentRecord; attachment: Attachment; input: PluginConfig },
+  ): Promise<Result<string, string>> {
+    const { record, attachment, input } = call;
+    // The operator may have moved the plugins since the ADD.
+    const directories = [
+      ...new Set([...record.pluginDirectories, ...this.#options.pluginDirectories]),
+    ];
+    const path = directories.join(":");
+    const program = findPlugin(directories, input.type);
+    if (program === undefined) return err(`the CNI plugin ${input.type} is not in ${path}`);
+    const environment = {
+      CNI_COMMAND: command,
+      CNI_CONTAINERID: record.id,
+      CNI_NETNS: namespacePath(record.holder) ?? "",
+      CNI_IFNAME: `eth${record.networks.indexOf(attachment)}`,
+      CNI_PATH: path,
+    };
+    const text = JSON.stringify({ ...input, prevResult: attachment.result });
+    const called = await run([program], { input: text, environment });
+    return called.ok ? called : err(`the CNI plugin ${called.error}`);
+  }
+
+  #withPrograms<T>(id: ContainerId, network: string, use: (run: RunProgram) => Promise<T>) {
+    const slots = this.#slots.get(network) ?? new Semaphore(PLUGINS_AT_ONCE);
+    this.#slots.set(network, slots);
+    const place = { folder: this.folderOf(id), timeoutMs: this.#options.pluginTimeoutMs };
+    return slots.run(() => withPrograms(place, use));
+  }
+
+  #recordOf(id: ContainerId): string {
+    return join(this.folderOf(id), "record.json");
+  }
+}
+
+export function failed(info: NamedNetwork | undefined, why: string): Result<never, NetworkError> {
+  return err({ code: "NETWORK_FAILED", network: info?.name ?? "", why });
+}

@@ -1,0 +1,61 @@
+/** The name resolution files of a container on CNI networks. Source: Mesos' `network/cni`. */
+import { chmodSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import type { Result } from "../../../worker/std/result.ts";
+import type { ContainerSpec, FileError } from "../containerizer.ts";
+import { objectOf, strings, text } from "../docker/json.ts";
+import { readIfReadable, tryFile } from "../host/files.ts";
+import type { AttachmentRecord } from "./attachments.ts";
+import { addressesIn } from "./plugin-messages.ts";
+import type { PreparedNetwork } from "./spec.ts";
+
+/** The second has the upstream servers of systemd-resolved. */
+const HOST_RESOLVERS = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
+const LOOPBACK_SERVER = /^[ \t]*nameserver[ \t]+(?:127\.|::1\b).*\n?/gm;
+
+/** Each container has its own, because the tasks of a group may have different hostnames. */
+export function writeNameFiles(
+  folder: string,
+  { containerId, hostname }: ContainerSpec,
+  record: AttachmentRecord,
+): Result<PreparedNetwork["files"], FileError> {
+  const name = hostname ?? record.id;
+  const [address = "127.0.1.1"] = record.networks.flatMap(({ result }) => addressesIn(result));
+  const contents = {
+    "/etc/hosts": `127.0.0.1 localhost\n::1 localhost ip6-localhost\n${address} ${name}\n`,
+    "/etc/hostname": `${name}\n`,
+    "/etc/resolv.conf": resolverOf(record) ?? hostResolver(),
+  };
+  return tryFile("write to", folder, () =>
+    Object.entries(contents).map(([target, content]) => {
+      const source = join(folder, `${containerId}.${basename(target)}`);
+      writeFileSync(source, content);
+      // Override the agent's umask.
+      chmodSync(source, 0o644);
+      return [target, source] as const;
+    }),
+  );
+}
+
+/** Merges the results that name servers. The last `domain` wins. */
+function resolverOf({ networks }: AttachmentRecord): string | undefined {
+  const all = networks
+    .map(({ result }) => objectOf(result?.dns))
+    .filter(({ nameservers }) => strings(nameservers).length > 0);
+  if (all.length === 0) return undefined;
+  const merged = (field: string): readonly string[] => all.flatMap((dns) => strings(dns[field]));
+  const lines = [
+    ["domain", ...all.flatMap(({ domain }) => text(domain) || []).slice(-1)],
+    ["search", ...merged("search")],
+    ["options", ...merged("options")],
+    ...merged("nameservers").map((server) => ["nameserver", server]),
+  ];
+  return lines.map((words) => (words.length > 1 ? `${words.join(" ")}\n` : "")).join("");
+}
+
+/** A container cannot reach a server on the host's loopback interface. */
+function hostResolver(): string {
+  const texts = HOST_RESOLVERS.map((path) => readIfReadable(path) ?? "");
+  const usable = texts.map((content) => content.replace(LOOPBACK_SERVER, ""));
+  return usable.find((content) => /^\s*nameserver/m.test(content)) ?? usable[0] ?? "";
+}

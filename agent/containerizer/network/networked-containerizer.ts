@@ -1,0 +1,294 @@
+/**
+ * Adds CNI networks to another containerizer: attaches a network namespace, and passes on a spec
+ * that joins it. Other containers pass straight through.
+ *
+ * 1. A namespace is attached before its first member starts, and released after its last has ended.
+ * 2. The last member's `wait` includes the first attempt to release it. So its host ports are free
+ *    when its end is reported, and an agent that shuts down leaves nothing behind.
+ * 3. A release is tried until it succeeds, by this agent process and by later ones.
+ */
+import { readlinkSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import type {
+  ContainerId,
+  Containerizer,
+  ContainerizerOptions,
+  ContainerRecord,
+  ContainerSpec,
+  ContainerTermination,
+  LaunchError,
+  Launched,
+  Recovery,
+} from "../containerizer.ts";
+import { ForwardingContainerizer } from "../forwarding.ts";
+import { errnoOf, fileError, ignoreErrors } from "../host/files.ts";
+import { KeyedQueue } from "../host/waiting.ts";
+import { type AttachmentRecord, Attachments, failed } from "./attachments.ts";
+import { writeNameFiles } from "./name-files.ts";
+import type { NetworkOptions } from "./options.ts";
+import { addressesIn } from "./plugin-messages.ts";
+import type { NetworkAddresses, NetworkSpec } from "./spec.ts";
+
+const PLUGIN_TIMEOUT_MS = 60_000;
+/** How long a failed launch, or the agent's start, waits for a release. It goes on afterwards. */
+const RELEASE_WAIT_MS = 5_000;
+const RETRY_FIRST_MS = 500;
+const RETRY_MAX_MS = 60_000;
+
+interface Namespace {
+  readonly id: ContainerId;
+  readonly members: Set<ContainerId>;
+  readonly attached: Promise<Result<AttachmentRecord, LaunchError>>;
+}
+
+interface Launching {
+  readonly abort: AbortController;
+  readonly done: Promise<Result<Launched, LaunchError>>;
+}
+
+export interface NetworkedOptions extends Pick<ContainerizerOptions, "runtimeDirectory" | "log"> {
+  readonly networks: NetworkOptions;
+  readonly pluginTimeoutMs?: number;
+}
+
+export class NetworkedContainerizer extends ForwardingContainerizer implements Containerizer {
+  readonly #inner: Containerizer;
+  readonly #attachments: Attachments;
+  readonly #log: (line: string) => void;
+  readonly #pluginTimeoutMs: number;
+  /** Those that have members. */
+  readonly #namespaces = new Map<ContainerId, Namespace>();
+  /** By member. */
+  readonly #memberships = new Map<ContainerId, Namespace>();
+  readonly #turns = new KeyedQueue<ContainerId>();
+  readonly #launching = new Map<ContainerId, Launching>();
+  readonly #ends = new Map<ContainerId, Promise<ContainerTermination>>();
+  readonly #retries = new Map<ContainerId, NodeJS.Timeout>();
+
+  constructor(inner: Containerizer, options: NetworkedOptions) {
+    super();
+    const { log = () => {}, pluginTimeoutMs = PLUGIN_TIMEOUT_MS } = options;
+    const directory = join(options.runtimeDirectory, "networks");
+    this.#inner = inner;
+    this.#attachments = new Attachments({ ...options.networks, directory, pluginTimeoutMs, log });
+    this.#log = log;
+    this.#pluginTimeoutMs = pluginTimeoutMs;
+  }
+
+  async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
+    const recovery = await this.#inner.recover(known);
+    const running = new Set(
+      recovery.containers.flatMap((it) => (it.state === "RUNNING" ? it.containerId : [])),
+    );
+    const addresses = new Map<ContainerId, Addresses>();
+    const releases: Promise<void>[] = [];
+    for (const id of this.#attachments.list()) {
+      // The release reports an unreadable record, and keeps it.
+      const record = ignoreErrors(() => this.#attachments.read(id));
+      const members = new Set(record?.members.filter((member) => running.has(member)));
+      if (record === undefined || members.size === 0) {
+        releases.push(this.#release(id));
+        continue;
+      }
+      const namespace = { id, members, attached: Promise.resolve(ok(record)) };
+      this.#namespaces.set(id, namespace);
+      for (const member of members) {
+        this.#memberships.set(member, namespace);
+        this.#follow(member);
+        addresses.set(member, addressesOf(record));
+      }
+    }
+    if (releases.length > 0) await atMost(RELEASE_WAIT_MS, Promise.all(releases));
+    const containers = recovery.containers.map((container) => ({
+      ...container,
+      ...addresses.get(container.containerId),
+    }));
+    return { ...recovery, containers };
+  }
+
+  async launch(spec: ContainerSpec): Promise<Result<Launched, LaunchError>> {
+    const { containerId: id, network, inside } = spec;
+    const outer = inside === undefined ? undefined : this.#memberships.get(inside);
+    if (outer !== undefined) {
+      const record = await outer.attached;
+      return record.ok ? await this.#inner.launch(withAddress(spec, record.value)) : record;
+    }
+    if (network === undefined) return await this.#inner.launch(spec);
+    if (this.#launching.has(id) || this.#ends.has(id))
+      return err({ code: "CONTAINER_EXISTS", containerId: id });
+    const abort = new AbortController();
+    const done = this.#launchIn(this.#join(id, network), { spec, network }, abort.signal);
+    this.#launching.set(id, { abort, done });
+    const launched = await done;
+    this.#launching.delete(id);
+    if (!launched.ok) await atMost(RELEASE_WAIT_MS, this.#leave(id));
+    return launched;
+  }
+
+  protected delegate(): Containerizer {
+    return this.#inner;
+  }
+
+  override async wait(id: ContainerId): Promise<ContainerTermination> {
+    await this.#launching.get(id)?.done;
+    return await (this.#ends.get(id) ?? this.#inner.wait(id));
+  }
+
+  override async hasEnded(id: ContainerId): Promise<boolean> {
+    return !this.#launching.has(id) && (await this.#inner.hasEnded(id));
+  }
+
+  /** Plugins that are running finish first, but the command does not start. */
+  override async destroy(id: ContainerId): Promise<void> {
+    const launching = this.#launching.get(id);
+    if (launching !== undefined) {
+      launching.abort.abort();
+      await Promise.all([launching.done, this.#inner.destroy(id)]);
+    }
+    await this.#inner.destroy(id);
+  }
+
+  async remove(id: ContainerId): Promise<void> {
+    if (this.#launching.has(id)) await this.destroy(id);
+    await this.#inner.remove(id);
+    await (this.#ends.get(id) ?? this.#leave(id));
+    this.#ends.delete(id);
+  }
+
+  close(): void {
+    for (const timer of this.#retries.values()) clearTimeout(timer);
+    this.#inner.close?.();
+  }
+
+  #join(member: ContainerId, network: NetworkSpec): Namespace {
+    const { id, peers = [] } = network;
+    const namespace = this.#namespaces.get(id) ?? {
+      id,
+      members: new Set(),
+      attached: this.#turns.run(id, () => this.#attach(member, network)),
+    };
+    this.#namespaces.set(id, namespace);
+    // A peer may have ended without the caller knowing yet.
+    for (const each of [member, ...peers.filter((peer) => !this.#ends.has(peer))]) {
+      namespace.members.add(each);
+      this.#memberships.set(each, namespace);
+    }
+    return namespace;
+  }
+
+  async #attach(
+    member: ContainerId,
+    { id, networks }: NetworkSpec,
+  ): Promise<Result<AttachmentRecord, LaunchError>> {
+    // An interrupted launch is repeated under the same id.
+    const cleared = await this.#attachments.release(id);
+    if (!cleared.ok) return failed(networks[0], `an earlier attempt is not undone: ${cleared.error}`);
+    try {
+      return await this.#attachments.attach({ id, members: [member] }, networks);
+    } catch (cause) {
+      const folder = this.#attachments.folderOf(id);
+      return failed(networks[0], `cannot use the files in ${folder}: ${errnoOf(cause)}`);
+    }
+  }
+
+  async #launchIn(
+    namespace: Namespace,
+    { spec, network }: { readonly spec: ContainerSpec; readonly network: NetworkSpec },
+    signal: AbortSignal,
+  ): Promise<Result<Launched, LaunchError>> {
+    const attached = await namespace.attached;
+    if (!attached.ok) return attached;
+    const record = attached.value;
+    const id = spec.containerId;
+    const folder = this.#attachments.folderOf(record.id);
+    try {
+      if (!record.members.includes(id)) await this.#recordMembers(namespace, record, id);
+    } catch (cause) {
+      return err(fileError("write to", folder, cause));
+    }
+    const files = writeNameFiles(folder, spec, record);
+    if (!files.ok) return files;
+    if (signal.aborted) return err({ code: "LAUNCH_CANCELLED" });
+    const prepared = { holder: record.holder, files: files.value };
+    const joining = { ...withAddress(spec, record), network: { ...network, prepared } };
+    const launched = await this.#inner.launch(joining);
+    if (!launched.ok) return launched;
+    this.#follow(id);
+    await this.#entered(id, launched.value.pid);
+    return ok({ ...launched.value, ...addressesOf(record) });
+  }
+
+  #recordMembers({ members }: Namespace, record: AttachmentRecord, id: ContainerId): Promise<void> {
+    return this.#turns.run(record.id, () => {
+      record.members = [...record.members.filter((each) => members.has(each)), id];
+      return this.#attachments.save(record);
+    });
+  }
+
+  /** Checks find the network through this process. Too early, they would find the host's. */
+  async #entered(id: ContainerId, pid: number): Promise<void> {
+    const own = readlinkSync("/proc/self/ns/net");
+    while (ignoreErrors(() => readlinkSync(`/proc/${pid}/ns/net`)) === own) {
+      if (await this.#inner.hasEnded(id)) return;
+      await sleep(2);
+    }
+  }
+
+  #follow(id: ContainerId): void {
+    const ended = this.#inner.wait(id).then(async (termination) => {
+      await atMost(this.#pluginTimeoutMs, this.#leave(id));
+      return termination;
+    });
+    this.#ends.set(id, ended);
+  }
+
+  async #leave(member: ContainerId): Promise<void> {
+    const namespace = this.#memberships.get(member);
+    if (namespace === undefined) return;
+    this.#memberships.delete(member);
+    namespace.members.delete(member);
+    if (namespace.members.size > 0) return;
+    this.#namespaces.delete(namespace.id);
+    await this.#release(namespace.id);
+  }
+
+  /** Resolves after one attempt. */
+  async #release(id: ContainerId, retryMs = RETRY_FIRST_MS): Promise<void> {
+    clearTimeout(this.#retries.get(id));
+    this.#retries.delete(id);
+    // A new launch under this id does the release itself.
+    const released = await this.#turns.run(id, async () =>
+      this.#namespaces.has(id) ? ok(undefined) : await this.#attachments.release(id),
+    );
+    if (released.ok) return;
+    const when = `trying again in ${retryMs / 1_000} s`;
+    this.#log(`cannot release the networks of container ${id}, ${when}: ${released.error}`);
+    const retry = () => void this.#release(id, Math.min(2 * retryMs, RETRY_MAX_MS));
+    this.#retries.set(id, setTimeout(retry, retryMs).unref());
+  }
+}
+
+interface Addresses {
+  readonly networks: readonly NetworkAddresses[];
+  readonly ipAddresses: readonly string[];
+}
+
+function addressesOf(record: AttachmentRecord): Addresses {
+  const networks = record.networks.map(({ name, result }) => ({
+    name,
+    addresses: addressesIn(result),
+  }));
+  return { networks, ipAddresses: networks.flatMap(({ addresses }) => addresses) };
+}
+
+function withAddress(spec: ContainerSpec, record: AttachmentRecord): ContainerSpec {
+  const [address] = addressesOf(record).ipAddresses;
+  if (address === undefined) return spec;
+  return { ...spec, environment: { MESOS_CONTAINER_IP: address, ...spec.environment } };
+}
+
+async function atMost(limitMs: number, work: Promise<unknown>): Promise<void> {
+  await Promise.race([work, sleep(limitMs, undefined, { ref: false })]);
+}

@@ -1,0 +1,39 @@
+/** The containerizer contract's part about networks. No Node types: the core imports it. */
+import type { NetworkInfo } from "../../../worker/protocol/v1/mesos.ts";
+import type { ContainerId } from "../containerizer.ts";
+
+export type NamedNetwork = NetworkInfo & { readonly name: string };
+
+/** Asks for a network namespace with one interface in each of `networks`. */
+export interface NetworkSpec {
+  /** The container's own id, or its group's. Containers with the same id share the namespace. */
+  readonly id: ContainerId;
+  readonly networks: readonly NamedNetwork[];
+  /**
+   * The group's other containers, launched or not. The namespace stays until each has ended or is
+   * removed, so that a task that starts late gets the address of one that has finished.
+   */
+  readonly peers?: readonly ContainerId[];
+  /** Only `networked-containerizer.ts` sets it. */
+  readonly prepared?: PreparedNetwork;
+}
+
+export interface PreparedNetwork {
+  /** A process in the namespace. */
+  readonly holder: { readonly bootId: string; readonly pid: number; readonly startTicks: number };
+  /** Files like /etc/hosts, as pairs of the container's path and the host's. */
+  readonly files: readonly (readonly [string, string])[];
+}
+
+/** A container's addresses in one network, without prefix lengths. */
+export interface NetworkAddresses {
+  readonly name: string;
+  readonly addresses: readonly string[];
+}
+
+/** `why` is a clause. */
+export interface NetworkError {
+  readonly code: "NETWORK_FAILED";
+  readonly network: string;
+  readonly why: string;
+}

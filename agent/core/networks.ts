@@ -1,0 +1,34 @@
+/** The CNI networks of a container of type MESOS. Source: Mesos' docs/cni.md. */
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import type { Launched } from "../containerizer/containerizer.ts";
+import type { NamedNetwork } from "../containerizer/network/spec.ts";
+
+/** An entry without a name means the host's network. */
+export function namedNetworks(container: mesos.ContainerInfo | undefined): readonly NamedNetwork[] {
+  if (container?.type !== "MESOS") return [];
+  return (container.network_infos ?? []).flatMap(({ name, ...rest }) =>
+    name === undefined ? [] : { name, ...rest },
+  );
+}
+
+/** A task in a group also has its executor's networks, which this does not see. */
+export function hasOwnNetwork(container: mesos.ContainerInfo | undefined): boolean {
+  if (container?.type !== "DOCKER") return namedNetworks(container).length > 0;
+  return (container.docker?.network ?? "HOST") !== "HOST";
+}
+
+/** The networks as a task asked for them, with the addresses that it got. */
+export function joinedNetworks(
+  asked: readonly NamedNetwork[],
+  joined: NonNullable<Launched["networks"]>,
+): readonly mesos.NetworkInfo[] {
+  return joined.map(({ name, addresses }) => ({
+    name,
+    ...asked.find((info) => info.name === name),
+    ip_addresses: addresses.map(ipAddressOf),
+  }));
+}
+
+export function ipAddressOf(address: string): mesos.NetworkInfoIPAddress {
+  return { protocol: address.includes(":") ? "IPv6" : "IPv4", ip_address: address };
+}
