@@ -4,8 +4,10 @@ import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { frameworkOf } from "../core/container-launch.ts";
-import { customExecutor, mayHaveContainer } from "../core/facts.ts";
+import { containerOf, customExecutor, mayHaveContainer } from "../core/facts.ts";
+import { hasOwnNetwork } from "../core/networks.ts";
 import type { ExecutorRow } from "../core/rows.ts";
+import { cniNetworks } from "../core/status.ts";
 import { decodeStored } from "../core/stored.ts";
 import { messageOf } from "../shell/containers/client-container.ts";
 import { withAllocation } from "./allocation.ts";
@@ -105,7 +107,13 @@ async function executorContainer(
   const [first] = executor.tasks;
   const isCommand = first !== undefined && first.run.parentId === undefined;
   const used = await Promise.all(executor.tasks.map(({ run }) => usage(view, run)));
-  const status = isCommand ? statusOf(first.run) : { container_id: id };
+  const [network_infos] = executor.tasks.flatMap(({ run }) =>
+    run.networks && !hasOwnNetwork(containerOf(view.state, run))
+      ? [cniNetworks(view.state, run)]
+      : [],
+  );
+  const shared = { container_id: id, ...(network_infos && { network_infos }) };
+  const status = isCommand ? statusOf(first.run) : shared;
   return { executor, id, status, statistics: sum(used.flatMap((each) => each ?? [])) };
 }
 
@@ -113,11 +121,14 @@ async function executorContainer(
 async function customContainer(
   { state, containerizer }: AgentView,
   executor: ShownExecutor,
-  { containerId, pid }: ExecutorRow,
+  row: ExecutorRow,
 ): Promise<ShownContainer> {
+  const { containerId, pid } = row;
   const id = { value: containerId };
   const used = pid === undefined ? undefined : await containerizer.usage(containerId);
-  const network_infos = [{ ip_addresses: [{ ip_address: state.facts.ip }] }];
+  const network_infos = cniNetworks(state, row) ?? [
+    { ip_addresses: [{ ip_address: state.facts.ip }] },
+  ];
   const status = {
     container_id: id,
     ...(pid !== undefined && { network_infos, executor_pid: pid }),

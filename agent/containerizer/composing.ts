@@ -25,6 +25,7 @@ import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
 import type { ImageOptions, ImageRequest } from "./images/options.ts";
 import type { Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
+import { NetworkedContainerizer } from "./network/networked-containerizer.ts";
 
 /** Thousandths of a CPU. */
 const CPUS_LIMIT_MIN = 10;
@@ -70,6 +71,9 @@ export async function composeContainerizers(
       : withImages(mesos, { ...images, pulled: (tookMs) => given.imagePulled?.("MESOS", tookMs) });
   if (imaged?.ok === false) return imaged;
   if (imaged !== undefined) made.mesos = imaged.value;
+  const { networks } = options;
+  if (made.mesos !== undefined && networks !== undefined && choice.containerizer === "cgroups")
+    made.mesos = new NetworkedContainerizer(made.mesos, { ...options, networks });
   const records = new DockerRecords(options.runtimeDirectory);
   const { capsCpus = false } = choice;
   const isDocker = (id: ContainerId): boolean => records.has(id);

@@ -19,9 +19,10 @@ import { assert, unreachable } from "../../worker/std/assert.ts";
 import type { Brand } from "../../worker/std/brand.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
-import type { DockerSpec } from "./docker/spec.ts";
+import type { DockerOptions, DockerSpec } from "./docker/spec.ts";
 import type { Isolator } from "./isolators.ts";
 import type { NetworkOptions } from "./network/options.ts";
+import type { NetworkAddresses, NetworkError, NetworkSpec } from "./network/spec.ts";
 import type { ResolverFiles, Resolvers } from "./resolvers.ts";
 
 /** Names one run of a container, its files and its cgroup. `containerId` validates it. */
@@ -194,6 +195,8 @@ export interface ContainerSpec {
   readonly confinement?: Confinement | undefined;
   /** Default: the host's. */
   readonly hostname?: string;
+  /** Default: the host's network. */
+  readonly network?: NetworkSpec;
   /** Only `Resolvers` sets it. Default: the host's files. */
   readonly resolver?: ResolverFiles | undefined;
   readonly volumes?: readonly VolumeMount[];
@@ -238,6 +241,8 @@ export interface Launched {
   readonly pid: number;
   /** Absent or empty if it uses the host's network. */
   readonly ipAddresses?: readonly string[];
+  /** The same addresses by CNI network. */
+  readonly networks?: readonly NetworkAddresses[];
   /** Sent to the framework as `data`. For Docker, the output of `docker inspect`. */
   readonly data?: Uint8Array;
 }
@@ -298,6 +303,7 @@ export interface FileError {
 export type LaunchError =
   | FileError
   | DockerError
+  | NetworkError
   | ContainerNotRunning
   | { readonly code: "IMAGE_FAILED"; readonly image: string; readonly why: string }
   | { readonly code: "VOLUME_REFUSED"; readonly containerPath: string; readonly why: string }
@@ -355,18 +361,6 @@ export interface Containerizer {
   remove(id: ContainerId): Promise<void>;
   /** Ends the spare supervisors, if any. Containers keep running. */
   close?(): void;
-}
-
-export interface DockerOptions {
-  readonly socketPath: string;
-  /** Registry credentials, as a path or as JSON. Default: Docker's own files. */
-  readonly config?: string;
-  /** Whether tasks may weaken their container's isolation. */
-  readonly allowPrivileged: boolean;
-  /** Whether to accept versions with known container escapes. */
-  readonly allowVulnerable: boolean;
-  /** A pull fails after this long without progress. */
-  readonly pullStallMs: number;
 }
 
 export interface GpuDevice {
@@ -467,6 +461,8 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
       return `The command cannot be run: ${error.why}`;
     case "IMAGE_FAILED":
       return `The image '${error.image}' cannot be used: ${error.why}`;
+    case "NETWORK_FAILED":
+      return `Cannot join the network '${error.network}': ${error.why}`;
     case "VOLUME_REFUSED":
       return `The volume at '${error.containerPath}' cannot be mounted: ${error.why}`;
     case "NOT_SUPPORTED":

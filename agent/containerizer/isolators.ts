@@ -34,6 +34,7 @@ const SYNONYMS: { readonly [name: string]: readonly Isolator[] } = {
   "filesystem/posix": [],
   environment_secret: [],
   "volume/secret": [],
+  "network/cni": ["filesystem/linux"],
   // These keep a container with an image away from the host.
   "docker/runtime": ["filesystem/linux", "namespaces/pid", "linux/capabilities"],
 };

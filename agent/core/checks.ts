@@ -32,6 +32,7 @@ import { taskInfo } from "./facts.ts";
 import { gaugeKind, gaugesIn, nextReading } from "./gauges.ts";
 import type { Input } from "./input.ts";
 import { CHECK_PAUSE_MIN_MS } from "./limits.ts";
+import { hasOwnNetwork } from "./networks.ts";
 import type { RunRow } from "./rows.ts";
 import type { AgentState, CheckProgress, StepContext } from "./state.ts";
 import { aliveStatus, type StatusReason } from "./status.ts";
@@ -152,7 +153,7 @@ function targetOf(
   { container }: mesos.TaskInfo,
   check: PlannedCheck,
 ): { readonly addresses: readonly string[]; readonly isPassing: boolean } {
-  const isOnHost = (container?.docker?.network ?? "HOST") === "HOST";
+  const isOnHost = run.networks === undefined && !hasOwnNetwork(container);
   const result =
     check.purpose === "HEALTH" ? run.checkResults?.health_checks?.[check.index] : undefined;
   return {

@@ -29,6 +29,7 @@ import {
   isExecutor,
   liveRunsOf,
   milliseconds,
+  networksOf,
   stageOf,
   taskGraceMs,
   taskInfo,
@@ -105,11 +106,11 @@ export function containerStarted(
   const { state: stage } = stageOf(owner);
   if (stage === "LAUNCH_CANCELLED") context.effects.push({ type: "DESTROY", containerId });
   if (isExecutor(owner)) {
-    executorStarted(state, context, owner, launched.pid);
+    executorStarted(state, context, owner, launched);
   } else if (stage === "LAUNCHING") {
-    const { pid, ipAddresses = [], data } = launched;
+    const { pid, ipAddresses = [], networks, data } = launched;
     const known = { ...(pid > 0 && { pid }), ...(ipAddresses.length > 0 && { ipAddresses }) };
-    reportStarted(state, context, { ...owner, ...known }, data);
+    reportStarted(state, context, { ...owner, ...known, ...(networks && { networks }) }, data);
   }
 }
 
@@ -118,14 +119,15 @@ function executorStarted(
   state: AgentState,
   context: StepContext,
   row: CustomExecutorRow,
-  pid: number,
+  { pid, networks }: Launched,
 ): void {
+  const known = { pid, ...(networks && { networks }) };
   if (row.process.state !== "LAUNCHING") {
-    if (row.pid === undefined) state.executor.put({ ...row, pid });
+    if (row.pid === undefined) state.executor.put({ ...row, ...known });
     return;
   }
   const registerByMs = context.nowMs + state.facts.executorTimes.registrationMs;
-  state.executor.put({ ...row, pid, process: { state: "REGISTERING", registerByMs } });
+  state.executor.put({ ...row, ...known, process: { state: "REGISTERING", registerByMs } });
   state.executorsToCheck.add(row.containerId);
 }
 
@@ -310,8 +312,8 @@ export function shutDownExecutor(
 }
 
 /**
- * Waits for a container that is starting, but interrupts an image pull. During a fetch there is no
- * container yet. `stage`: the stage before the cancellation.
+ * Waits for a container that is starting, but interrupts an image pull or the wait for a network.
+ * During a fetch there is no container yet. `stage`: the stage before the cancellation.
  */
 function cancelLaunch(
   state: AgentState,
@@ -327,7 +329,7 @@ function cancelLaunch(
   );
   if (pending !== -1) context.effects.splice(pending, 1);
   else if (stage === "LAUNCHING") {
-    if (hasImage(containerOf(state, cancelled)))
+    if (hasImage(containerOf(state, cancelled)) || networksOf(state, cancelled).length > 0)
       context.effects.push({ type: "DESTROY", containerId });
     return;
   }

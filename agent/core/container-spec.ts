@@ -34,6 +34,7 @@ export interface SpecFacts {
   readonly user: string | undefined;
   /** What the task shares with the rest of its group. */
   readonly group?: ContainerGroup;
+  readonly network?: ContainerSpec["network"];
   /** The folders of its persistent volumes, each visible at its host path. */
   readonly agentFolders?: ContainerSpec["agentFolders"];
   /** Persistent volumes that appear elsewhere. */
@@ -100,12 +101,13 @@ function mesosParts(
   environment: ContainerSpec["environment"],
   facts: SpecFacts,
 ): Partial<ContainerSpec> {
-  const { group, agentFolders = [] } = facts;
+  const { group, network, agentFolders = [] } = facts;
   const parts = mesosContainerParts(task.container);
   const volumes = [...(facts.volumes ?? []), ...(parts.volumes ?? [])];
   const gpus = Math.ceil(amountOf(task.resources, "gpus"));
   const terminal = task.container?.tty_info && terminalSize(task.container.tty_info);
   return {
+    ...(network !== undefined && { network, hostname: network.id }),
     ...(facts.executor?.container?.hostname !== undefined && {
       // A group shares one hostname, unless a task sets its own.
       hostname: facts.executor.container.hostname,
@@ -152,8 +154,10 @@ function taskEnvironment(
     environment.MESOS_RECOVERY_TIMEOUT = "15mins";
     environment.MESOS_SUBSCRIPTION_BACKOFF_MAX = "2secs";
   }
-  // Mesos' default executor passes this address to its tasks.
-  if (facts.executor !== undefined) environment.MESOS_CONTAINER_IP = facts.ip;
+  // Programs built on Mesos' library would bind to the machine's address.
+  if (facts.network !== undefined) environment.LIBPROCESS_IP = "0.0.0.0";
+  // Mesos' default executor passes this address to its tasks. With a network, it is known later.
+  else if (facts.executor !== undefined) environment.MESOS_CONTAINER_IP = facts.ip;
   return { ...environment, ...commandEnvironment(task.command) };
 }
 

@@ -175,7 +175,15 @@ function portMappingsOf(
   if (network.mode === "host" || network.mode === "none") {
     return err("`port_mappings` need the network BRIDGE or USER (a user-defined Docker network)");
   }
-  const ranges = (task.resources ?? []).flatMap((resource) =>
+  return checkedMappings(mappings, task.resources);
+}
+
+/** For Docker and for CNI networks. */
+export function checkedMappings(
+  mappings: readonly mesos.NetworkInfoPortMapping[],
+  resources: readonly mesos.Resource[] = [],
+): Result<readonly DockerPortMapping[], string> {
+  const ranges = resources.flatMap((resource) =>
     resource.name === "ports" ? (resource.ranges?.range ?? []) : [],
   );
   const read: DockerPortMapping[] = [];

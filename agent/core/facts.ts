@@ -2,8 +2,10 @@
 import type { FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
+import type { NamedNetwork } from "../containerizer/network/spec.ts";
 import { stopTimeoutMs } from "./docker-spec.ts";
 import { KILL_GRACE_MS } from "./limits.ts";
+import { namedNetworks } from "./networks.ts";
 import {
   type ExecutorProcess,
   type ExecutorRow,
@@ -123,6 +125,14 @@ export function containerOf(
   return isExecutor(owner)
     ? decodeStored("mesos.v1.ExecutorInfo", owner.info).container
     : taskInfo(state, owner).container;
+}
+
+/** The CNI networks of its container: its own, or else its executor's. */
+export function networksOf(state: AgentState, owner: ContainerOwner): readonly NamedNetwork[] {
+  const own = namedNetworks(containerOf(state, owner));
+  const parentId = isExecutor(owner) || own.length > 0 ? undefined : owner.parentId;
+  const executor = parentId === undefined ? undefined : state.executor.get(parentId);
+  return executor === undefined ? own : networksOf(state, executor);
 }
 
 /** The time from SIGTERM to SIGKILL that a task was launched with (semantics.md#commands). */

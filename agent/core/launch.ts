@@ -15,9 +15,10 @@ import { beginLaunch, finish } from "./container-life.ts";
 import { secretText } from "./container-spec.ts";
 import { type DockerSource, dockerPart } from "./docker-spec.ts";
 import { executorFor } from "./executors.ts";
-import { isEnding, liveRunOf } from "./facts.ts";
+import { isEnding, liveRunOf, liveRunsOf } from "./facts.ts";
 import { type ContainerPlace, mesosContainerObstacle, terminalSize } from "./mesos-container.ts";
 import { hasImage, imageObstacle, withoutDocker } from "./mesos-image.ts";
+import { hasOwnNetwork, networksObstacle } from "./networks.ts";
 import { missingVolume } from "./operations.ts";
 import { type ExecutorRow, isLive, type RunRow } from "./rows.ts";
 import { isSecretVolume, plainVolumes, secretVolumeObstacle } from "./secret-volumes.ts";
@@ -70,6 +71,9 @@ function launch(
   // Even if the group will not run: the master has accounted for the executor and needs its exit.
   const executor = info && executorFor(state, context, { frameworkId, info, traceparent });
   const entrustedBy = order.executor === undefined ? "LAUNCH" : "LAUNCH_GROUP";
+  const badNetworks = (task: mesos.TaskInfo): string | undefined =>
+    networksObstacle(task.container, task.resources) ??
+    (info && executor && executorNetworksObstacle(state, executor, { info, tasks }));
   const launches = tasks.map((sent, at) => {
     const task = executor === undefined ? withoutDocker(sent, state.facts.limits) : sent;
     const text = task === sent ? command.launch?.tasks?.[at] : undefined;
@@ -88,7 +92,7 @@ function launch(
       stage: { state: "LAUNCHING" },
       ...(traceparent && { traceparent }),
     };
-    return { task, run, obstacle: obstacleOf(framework, task, executor) };
+    return { task, run, obstacle: obstacleOf(framework, task, executor) ?? badNetworks(task) };
   });
   const [dropped] = launches.flatMap(
     ({ task, run }) => whyDropped(state, run, task, executor) ?? [],
@@ -112,6 +116,17 @@ function launch(
     state.launchedTasks.set(run.containerId, task);
     beginLaunch(state, context, run);
   }
+}
+
+/** An executor may map its own ports, and those of the tasks that start it. */
+function executorNetworksObstacle(
+  state: AgentState,
+  { containerId }: ExecutorRow,
+  { info, tasks }: { readonly info: mesos.ExecutorInfo; readonly tasks: LaunchOrder["tasks"] },
+): string | undefined {
+  if (!hasOwnNetwork(info.container) || liveRunsOf(state, containerId).length > 0) return undefined;
+  const resources = [info, ...tasks].flatMap((holder) => holder.resources ?? []);
+  return networksObstacle(info.container, resources);
 }
 
 /** A task with a check reports a check status from its first update on. */
@@ -264,9 +279,6 @@ function containerObstacle(source: DockerSource, place: ContainerPlace): string 
   }
   const image = container.mesos?.image && imageObstacle(container.mesos.image);
   if (image !== undefined) return image;
-  if ((container.network_infos ?? []).some((network) => network.name !== undefined)) {
-    return "named networks are not supported for containers of type MESOS; remove the network's `name` from `network_infos`";
-  }
   const terminal = container.tty_info && terminalSize(container.tty_info);
   if (terminal !== undefined && !terminal.ok) return terminal.error;
   return mesosContainerObstacle({ ...container, volumes: plainVolumes(container) }, place);

@@ -2,6 +2,7 @@
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Launched } from "../containerizer/containerizer.ts";
 import type { NamedNetwork } from "../containerizer/network/spec.ts";
+import { checkedMappings } from "./docker-spec.ts";
 
 /** An entry without a name means the host's network. */
 export function namedNetworks(container: mesos.ContainerInfo | undefined): readonly NamedNetwork[] {
@@ -9,6 +10,21 @@ export function namedNetworks(container: mesos.ContainerInfo | undefined): reado
   return (container.network_infos ?? []).flatMap(({ name, ...rest }) =>
     name === undefined ? [] : { name, ...rest },
   );
+}
+
+/** What the task has to change, if anything. `resources` must include the mapped host ports. */
+export function networksObstacle(
+  container: mesos.ContainerInfo | undefined,
+  resources: readonly mesos.Resource[] | undefined,
+): string | undefined {
+  const networks = namedNetworks(container);
+  const names = networks.map(({ name }) => name);
+  const repeated = names.find((name, at) => names.indexOf(name) !== at);
+  if (repeated !== undefined)
+    return `\`network_infos\` has the network '${repeated}' twice; remove one of them`;
+  const mappings = networks.flatMap(({ port_mappings = [] }) => port_mappings);
+  const checked = checkedMappings(mappings, resources);
+  return checked.ok ? undefined : checked.error;
 }
 
 /** A task in a group also has its executor's networks, which this does not see. */

@@ -12,6 +12,7 @@ import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
+import type { NetworkAddresses } from "../containerizer/network/spec.ts";
 
 /** The agent itself: one row. */
 interface AgentRow extends Row {
@@ -121,6 +122,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly pid?: number;
   /** Absent: the container uses the machine's address. */
   readonly ipAddresses?: readonly string[];
+  /** The same addresses by CNI network. Absent for Docker. */
+  readonly networks?: readonly NetworkAddresses[];
   /** The newest TaskStatus made, as wire JSON; absent before the first. */
   readonly status?: string;
   /** The statuses before that one, oldest first; absent: there are none. */
@@ -191,6 +194,8 @@ export interface ExecutorRow extends Row, SandboxIds, Launchable {
   readonly process?: ExecutorProcess;
   /** Leader of its process tree; absent before it has started. */
   readonly pid?: number;
+  /** A custom executor's addresses. Absent: it is in no CNI network. */
+  readonly networks?: readonly NetworkAddresses[];
   /** wait(2)'s raw number; absent: 0. */
   readonly exitStatus?: number;
   /** Its framework is gone. Its container still has to end, and the exit is not reported. */

@@ -13,7 +13,8 @@ import {
   type LimitReason,
 } from "../containerizer/containerizer.ts";
 import { amountWithoutVolumes } from "./amount.ts";
-import { taskInfo } from "./facts.ts";
+import { networksOf, taskInfo } from "./facts.ts";
+import { ipAddressOf, joinedNetworks } from "./networks.ts";
 import type { ExecutorRow, KillCause, RunRow } from "./rows.ts";
 import type { AgentState } from "./state.ts";
 import { decodeStored } from "./stored.ts";
@@ -100,7 +101,7 @@ export function runningStatus(
   data: Uint8Array | undefined,
 ): StatusFacts {
   const status = aliveStatus(state, run, "TASK_RUNNING");
-  const [value] = run.ipAddresses ?? [];
+  const [value] = (run.networks === undefined && run.ipAddresses) || [];
   return {
     ...status,
     ...(data !== undefined && { data }),
@@ -293,22 +294,29 @@ function containerStatus(state: AgentState, run: RunRow): mesos.ContainerStatus 
   const pid = pidOf(state, run);
   return {
     container_id: containerId(run),
-    network_infos: [networkInfo(state, run)],
+    network_infos: cniNetworks(state, run) ?? [networkInfo(state, run)],
     ...(pid === undefined ? {} : { executor_pid: pid }),
   };
 }
 
-/** A container with addresses of its own is on the network that its task named, if it named one. */
+/** Undefined if the container is in none. A custom executor's tasks are in the executor's. */
+export function cniNetworks(
+  state: AgentState,
+  owner: RunRow | ExecutorRow,
+): readonly mesos.NetworkInfo[] | undefined {
+  const executorId = "entrustedBy" in owner && owner.entrustedBy && owner.parentId;
+  const holder = executorId ? state.executor.get(executorId) : owner;
+  return holder?.networks && joinedNetworks(networksOf(state, holder), holder.networks);
+}
+
+/** A Docker container with addresses of its own is on the network that its task named, if it named one. */
 function networkInfo(state: AgentState, run: RunRow): mesos.NetworkInfo {
   const { ipAddresses } = run;
   if (ipAddresses === undefined) {
     return { ip_addresses: [{ protocol: "IPv4", ip_address: state.facts.ip }] };
   }
   const [named] = taskInfo(state, run).container?.network_infos ?? [];
-  const addresses = ipAddresses.map((address): mesos.NetworkInfoIPAddress => {
-    return { protocol: address.includes(":") ? "IPv6" : "IPv4", ip_address: address };
-  });
-  return { ...named, ip_addresses: addresses };
+  return { ...named, ip_addresses: ipAddresses.map(ipAddressOf) };
 }
 
 function pidOf(state: AgentState, { pid, parentId, entrustedBy }: RunRow): number | undefined {

@@ -1,8 +1,8 @@
 /** Adds Docker to an agent whose operator has not named its containerizers. */
 
 import { existsSync } from "node:fs";
-import type { DockerOptions } from "../containerizer/containerizer.ts";
 import { checkDocker } from "../containerizer/docker/docker.ts";
+import type { DockerOptions } from "../containerizer/docker/spec.ts";
 
 /** Whether a usable daemon answers. Without one, recovery fails if tasks may be in Docker. */
 export async function findDocker(

@@ -10,8 +10,8 @@ import { describeTextError, parseResourcesText } from "../../worker/resources/te
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { installedFolderOf } from "../containerizer/cgroups/space/host-facts.ts";
 import { realPath } from "../containerizer/cgroups/space/volumes.ts";
-import type { DockerOptions } from "../containerizer/containerizer.ts";
 import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
+import type { DockerOptions } from "../containerizer/docker/spec.ts";
 import { outwardAddress } from "../discovery/machine.ts";
 import { type ExtraHeaders, readHeaders } from "../outward/headers.ts";
 import {

@@ -17,16 +17,20 @@ export interface HostPort {
  * The ports among the task's resources on which it says that it will listen. A framework may claim
  * others just to keep them from other tasks.
  */
-export function hostPortsOf(task: mesos.TaskInfo): readonly HostPort[] {
+export function hostPortsOf(
+  task: mesos.TaskInfo,
+  networks: readonly mesos.NetworkInfo[],
+): readonly HostPort[] {
   const ranges = (task.resources ?? []).flatMap(({ name, ranges }) =>
     name === "ports" ? (ranges?.range ?? []) : [],
   );
   if (ranges.length === 0) return [];
   const { network = "HOST", port_mappings = [] } = task.container?.docker ?? {};
-  const checked = network === "HOST" ? healthChecksOf(task) : [];
+  const mappings = [...port_mappings, ...networks.flatMap((info) => info.port_mappings ?? [])];
+  const checked = network === "HOST" && networks.length === 0 ? healthChecksOf(task) : [];
   const named = [
     ...(task.discovery?.ports?.ports ?? []).map(({ number, protocol }) => ({ number, protocol })),
-    ...port_mappings.map(({ host_port, protocol }) => ({ number: host_port, protocol })),
+    ...mappings.map(({ host_port, protocol }) => ({ number: host_port, protocol })),
     ...checked.map(({ http, tcp }) => ({ number: (http ?? tcp)?.port, protocol: "tcp" })),
   ];
   return named.flatMap(({ number: port = 0, protocol = "tcp" }) =>

@@ -15,6 +15,7 @@ import {
   type ContainerSpec,
   containerId as checkedContainerId,
 } from "../containerizer/containerizer.ts";
+import type { NamedNetwork } from "../containerizer/network/spec.ts";
 import { launchOf } from "../core/container-launch.ts";
 import {
   commandEnvironment,
@@ -23,8 +24,9 @@ import {
   type SpecFacts,
 } from "../core/container-spec.ts";
 import type { Launch } from "../core/effect.ts";
-import type { ContainerOwner } from "../core/facts.ts";
+import { type ContainerOwner, containerOf, liveRunsOf } from "../core/facts.ts";
 import { hasImage } from "../core/mesos-image.ts";
+import { namedNetworks } from "../core/networks.ts";
 import type { AgentState } from "../core/state.ts";
 import { volumesOf } from "../core/volumes.ts";
 import { type SandboxPlace, sandboxPath, taskSandboxPath } from "./sandbox.ts";
@@ -95,8 +97,21 @@ export class ContainerSpecs {
       user: userOf(launch, taskDefaults),
       traceparent: launch.traceparent,
       confinement: confinementFor(launch),
+      network: this.#networkOf(launch),
       ...this.#shared(launch),
     });
+  }
+
+  /** A task in a group shares its executor's networks, unless it names its own. */
+  #networkOf({ containerId, task, executor }: Launch): ContainerSpec["network"] {
+    const networks = namedNetworks(task.container);
+    if (networks.length > 0) return { id: containerId, networks };
+    return executor && groupNetwork(this.#options.state, executor.containerId, executor.info);
+  }
+
+  /** The CNI networks that the launch joins. */
+  networksOf(launch: Launch): readonly NamedNetwork[] {
+    return this.#networkOf(launch)?.networks ?? [];
   }
 
   /** What a container has besides its sandbox: volumes, and in a group the executor's sandbox. */
@@ -116,6 +131,20 @@ export class ContainerSpecs {
     const outer = sandboxPath(this.#options.workDirectory, placeOf(launch));
     return launch.executor === undefined ? outer : taskSandboxPath(outer, launch.containerId);
   }
+}
+
+/** Undefined if the group is in no CNI network. */
+export function groupNetwork(
+  state: AgentState,
+  id: ContainerId,
+  { container }: mesos.ExecutorInfo,
+): ContainerSpec["network"] {
+  const networks = namedNetworks(container);
+  if (networks.length === 0) return undefined;
+  const peers = liveRunsOf(state, id).flatMap((run) =>
+    namedNetworks(containerOf(state, run)).length === 0 ? run.containerId : [],
+  );
+  return { id, networks, peers };
 }
 
 /** The outermost sandbox: in a group that of its executor. */

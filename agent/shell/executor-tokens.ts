@@ -6,11 +6,11 @@
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { Launch } from "../core/effect.ts";
+import { hasOwnNetwork } from "../core/networks.ts";
 import { writeWholeFile } from "./whole-file.ts";
 
 /** Identifies the token's executor. */
@@ -116,9 +116,4 @@ export function executorEnvironment(
       MESOS_SUBSCRIPTION_BACKOFF_MAX: formatDuration(custom.reregistrationMs / 2),
     }),
   });
-}
-
-function hasOwnNetwork(container: mesos.ContainerInfo | undefined): boolean {
-  if (container?.type !== "DOCKER") return false;
-  return (container.docker?.network ?? "HOST") !== "HOST";
 }

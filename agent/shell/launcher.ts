@@ -16,6 +16,7 @@ import {
 } from "../containerizer/containerizer.ts";
 import { handOver } from "../containerizer/hand-over.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
 import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
 import { findUser, isUnprivileged, ownerOf } from "../containerizer/supervisor/users.ts";
@@ -51,7 +52,6 @@ import {
   secretFilesOf,
   withSecretMounts,
 } from "./secrets/secret-files.ts";
-import { Semaphore } from "./semaphore.ts";
 
 /** Further fetches wait in line. */
 const FETCHES_AT_ONCE = 16;
@@ -114,7 +114,7 @@ export class Launcher {
     if (finding !== undefined) await finding;
     const fetched = this.#fetched.get(launch.containerId);
     this.#fetched.delete(launch.containerId);
-    const ports = hostPortsOf(launch.task);
+    const ports = hostPortsOf(launch.task, this.#options.specs.networksOf(launch));
     const busy = ports.length === 0 ? [] : await busyPorts(ports, this.#options.state.facts.ip);
     const sandbox = fetched === undefined ? this.#makeSandbox(launch) : ok(fetched);
     if (!sandbox.ok) return sandbox;

@@ -17,9 +17,10 @@ import {
 } from "../containerizer/containerizer.ts";
 import type { CheckKind, CheckResult } from "../core/check-plan.ts";
 import type { Effect } from "../core/effect.ts";
+import { hasOwnNetwork } from "../core/networks.ts";
 import { type Check, checkOf, checkOfGauge, type Target } from "./definition.ts";
 import { measureCommand, measureCpus } from "./gauges.ts";
-import { checkNetwork, type NetworkCheck } from "./network.ts";
+import { checkNetwork, hasOtherNetwork, type NetworkCheck } from "./network.ts";
 
 export interface CheckerOptions {
   readonly containerizer: Containerizer;
@@ -123,13 +124,16 @@ export class Checker {
 
 /** Undefined for a check on loopback, and if the task has no address of the check's family. */
 function targetOf(
-  { task, addresses = [], isPassing }: CheckRequest,
+  { task, addresses = [], isPassing, pid }: CheckRequest,
   { host }: NetworkCheck,
 ): Target | undefined {
   const address = addresses.find((each) => isIP(each) === isIP(host));
   if (address === undefined || address === host) return undefined;
   // Behind NAT, a machine often cannot connect to the address that it advertises.
-  const isOwn = (task.container?.docker?.network ?? "HOST") !== "HOST" || isLocal(address);
+  const isOwn =
+    (pid !== undefined && hasOtherNetwork(pid)) ||
+    hasOwnNetwork(task.container) ||
+    isLocal(address);
   const allowsLoopback = task.rimrock?.allows_loopback === true || !isOwn;
   return { address, allowsLoopback, isProbed: isOwn && !isPassing };
 }

@@ -83,7 +83,7 @@ async function checkHost(check: NetworkCheck, signal: AbortSignal): Promise<Chec
 }
 
 /** False if the process is gone; the check then finds nothing listening. */
-function hasOtherNetwork(pid: number): boolean {
+export function hasOtherNetwork(pid: number): boolean {
   try {
     return readlinkSync(`/proc/${pid}/ns/net`) !== readlinkSync("/proc/self/ns/net");
   } catch {

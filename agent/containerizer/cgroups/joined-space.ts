@@ -5,6 +5,7 @@
 import { closeSync, openSync, readlinkSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LaunchError } from "../containerizer.ts";
+import { ignoreErrors } from "../host/files.ts";
 import { isAlive } from "../supervisor/ends.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import type { Confined, JoinedNamespaces } from "../supervisor/isolation.ts";
@@ -18,6 +19,7 @@ const OPTIONS = {
   pid: "--pid",
   ipc: "--ipc",
   uts: "--uts",
+  net: "--net",
 } as const;
 type NamespaceFile = keyof typeof OPTIONS;
 const ALL: readonly NamespaceFile[] = ["mnt", "pid_for_children", "ipc", "uts"];
@@ -32,11 +34,21 @@ export function joinedNamespaces(
   const { options, descriptors } = opened;
   if (descriptors.length === 0) return ok(undefined);
   const nsenter = findProgram("nsenter");
-  if (nsenter !== undefined)
-    return ok({ kind: "JOINED", enter: [nsenter, ...options], descriptors });
+  const enter = [...options, ...networkOption(outer.started?.supervisor)];
+  if (nsenter !== undefined) return ok({ kind: "JOINED", enter: [nsenter, ...enter], descriptors });
   for (const descriptor of descriptors) closeSync(descriptor);
   const why = "the program nsenter is missing; install util-linux";
   return err({ code: "NOT_SUPPORTED", what: "access to another container's namespaces", why });
+}
+
+/**
+ * By path, because a shell has no fifth descriptor free. Should the PID be reused meanwhile, the
+ * container has ended, and its PID namespace admits no new process.
+ */
+function networkOption(process: ProcessIdentity | undefined): readonly string[] {
+  const path = `/proc/${process?.pid}/ns/net`;
+  const isHosts = ignoreErrors(() => readlinkSync(path)) === readlinkSync("/proc/self/ns/net");
+  return isHosts ? [] : [`${OPTIONS.net}=${path}`];
 }
 
 export interface OpenNamespaces {

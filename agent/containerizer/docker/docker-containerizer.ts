@@ -20,7 +20,6 @@ import {
   type ContainerSpec,
   type ContainerTermination,
   containerId,
-  type DockerOptions,
   describeLaunchError,
   type KillError,
   type LaunchError,
@@ -54,6 +53,7 @@ import { type Inspected, memoryLimitation, statisticsOf, terminationOf } from ".
 import { LogPump } from "./log-pump.ts";
 import { ranOutOfMemory } from "./out-of-memory.ts";
 import { DockerRecords } from "./records.ts";
+import type { DockerOptions } from "./spec.ts";
 import { startDockerWatchdog } from "./watchdog.ts";
 
 const KILL_RETRY_MIN_MS = 20;

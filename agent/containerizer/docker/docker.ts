@@ -3,11 +3,11 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerizerModule,
   type ContainerizerOptions,
-  type DockerOptions,
   describeLaunchError,
 } from "../containerizer.ts";
 import { DockerContainerizer } from "./docker-containerizer.ts";
 import { Engine, type EngineVersion, isBefore } from "./engine.ts";
+import type { DockerOptions } from "./spec.ts";
 
 export const DOCKER_DEFAULTS: DockerOptions = {
   socketPath: "/var/run/docker.sock",

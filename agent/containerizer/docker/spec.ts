@@ -56,3 +56,15 @@ export const DOCKER_SANDBOX = "/mnt/mesos/sandbox";
 
 /** Holds the names of the secret variables as a JSON list, so that recovery knows them too. */
 export const SECRETS_LABEL = "org.rimrock.secrets";
+
+export interface DockerOptions {
+  readonly socketPath: string;
+  /** Registry credentials, as a path or as JSON. Default: Docker's own files. */
+  readonly config?: string;
+  /** Whether tasks may weaken their container's isolation. */
+  readonly allowPrivileged: boolean;
+  /** Whether to accept versions with known container escapes. */
+  readonly allowVulnerable: boolean;
+  /** A pull fails after this long without progress. */
+  readonly pullStallMs: number;
+}

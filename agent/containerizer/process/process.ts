@@ -96,6 +96,8 @@ function isolationAskedBy(spec: ContainerSpec): string | undefined {
   const volume = spec.volumes?.find((each) => !isLinkable(each));
   if (volume !== undefined) return `the volume at '${volume.containerPath}'`;
   if (spec.image !== undefined) return `the image '${spec.image.name}'`;
+  const [network] = spec.network?.networks ?? [];
+  if (network !== undefined) return `the network '${network.name}'`;
   if (spec.hostname !== undefined) return "a custom hostname";
   if (spec.capabilities !== undefined) return "capabilities";
   if (spec.seccomp?.kind === "PROFILE") return `the seccomp profile '${spec.seccomp.name}'`;

@@ -156,7 +156,7 @@ function obstacle({ request, around }: LaunchFacts): string | undefined {
 
 function commonSpec({ id, request, around }: LaunchFacts) {
   const user = request.user ?? around.user;
-  const { inside, group, confinement, agentFolders = [] } = around;
+  const { inside, group, network, confinement, agentFolders = [] } = around;
   const { resources, limits, parts } = request;
   const volumes = [...(around.volumes ?? []), ...(parts.volumes ?? [])];
   const gpus = Math.ceil(amountOf(resources, "gpus"));
@@ -164,6 +164,7 @@ function commonSpec({ id, request, around }: LaunchFacts) {
     containerId: id,
     command: request.command,
     limits: request.ownsLimits ? limitsOf({ resources, limits }) : around.limits,
+    ...(network !== undefined && { network, hostname: network.id }),
     ...parts,
     ...(volumes.length > 0 && { volumes }),
     ...(agentFolders.length > 0 && { agentFolders }),

@@ -85,7 +85,7 @@ function containerObstacle(
   const image = own?.image && imageObstacle(own.image);
   if (image !== undefined) return image;
   if (network_infos.length > 0) {
-    return "containers launched through the agent API use the host network; remove 'container.network_infos'";
+    return "containers launched through the agent API use their parent's network or the host's; remove 'container.network_infos'";
   }
   return mesosContainerObstacle(container, place);
 }

@@ -15,7 +15,12 @@ import type { ExecutorRow, RunRow } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
 import { decodeStored } from "../../core/stored.ts";
 import { volumesOf } from "../../core/volumes.ts";
-import { type ContainerSpecs, type TaskDefaults, userOf } from "../container-specs.ts";
+import {
+  type ContainerSpecs,
+  groupNetwork,
+  type TaskDefaults,
+  userOf,
+} from "../container-specs.ts";
 import { sandboxPath } from "../sandbox.ts";
 import { volumeMounts } from "../volumes.ts";
 import type { ContainerChain } from "./client-container.ts";
@@ -33,6 +38,7 @@ export interface ParentContext {
   readonly confinement?: Confinement | undefined;
   /** The group to join if the parent has no process. */
   readonly group?: ContainerGroup;
+  readonly network?: ContainerSpec["network"];
   /** The persistent volumes of that group. */
   readonly agentFolders?: ContainerSpec["agentFolders"];
   readonly volumes?: ContainerSpec["volumes"];
@@ -104,6 +110,7 @@ export function parentContextOf(container: TaskContainer, options: ParentOptions
     sandboxDirectory,
     confinement: confinementOf(info),
     group: { id: row.containerId, sandboxDirectory },
+    network: groupNetwork(options.state, row.containerId, info),
     ...volumeMounts(workDirectory, volumesOf(info.resources)),
     limits: limitsOf({ resources: info.resources }),
   };

@@ -4,10 +4,10 @@ import type * as link from "../../../worker/protocol/link/messages.ts";
 import { OUTPUT_FILES_MAX, outputStreams } from "../../../worker/protocol/task-output.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
+import { Semaphore } from "../../containerizer/host/waiting.ts";
 import type { AgentState } from "../../core/state.ts";
 import { REQUEST_TIMEOUT_MS } from "../link/session.ts";
 import type { LinkAnswer, Transport } from "../ports.ts";
-import { Semaphore } from "../semaphore.ts";
 import type { EndedRun } from "./ended-runs.ts";
 import { readTail } from "./tail.ts";
 

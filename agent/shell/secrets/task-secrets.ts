@@ -12,10 +12,10 @@ import {
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId } from "../../containerizer/containerizer.ts";
+import { Semaphore } from "../../containerizer/host/waiting.ts";
 import type { Launch } from "../../core/effect.ts";
 import { linkRetryMs, REQUEST_TIMEOUT_MS, type Session } from "../link/session.ts";
 import type { LinkAnswer } from "../ports.ts";
-import { Semaphore } from "../semaphore.ts";
 import { SecretValues } from "./secret-values.ts";
 
 const REQUESTS_AT_ONCE = 8;

@@ -55,6 +55,8 @@ export interface MountPlan {
   readonly isOrdinary: boolean;
   /** It has a PID namespace, and so needs its own /proc. */
   readonly ownProcesses: boolean;
+  /** It has a network namespace, whose interfaces /sys must show. */
+  readonly ownNetwork?: boolean;
   /** The existing paths under /proc through which root could change the host. */
   readonly guarded: readonly string[];
 }
@@ -79,6 +81,7 @@ function systemLines(plan: MountPlan): string {
   const { systemMounts, devices, sharedMemory } = plan;
   const lines = [
     ...systemMounts.map((mount) => systemReadOnly(mount, systemMounts)),
+    plan.ownNetwork && systemMounts.length > 0 ? interfaceLines() : "",
     ...plan.fixedFolders.map((path) => bind({ source: path, target: path, readOnly: false })),
     ...plan.readOnlyFiles.map(readOnly),
     ...plan.ownFiles.map(cover),
@@ -90,6 +93,15 @@ function systemLines(plan: MountPlan): string {
     line("rimrock", "/dev", "none", "remount,bind,ro,nosuid,noexec"),
   ];
   return lines.join("");
+}
+
+/** sysfs shows the interfaces of the namespace that mounted it. The last line covers the first. */
+function interfaceLines(): string {
+  const stage = "/sys/devices/virtual/net";
+  const shown = (target: string): string =>
+    bind({ source: stage + target.slice("/sys".length), target, readOnly: true });
+  const mounted = line("rimrock-sys", stage, "sysfs", "ro,nosuid,nodev,noexec");
+  return mounted + shown("/sys/class/net") + shown(stage);
 }
 
 function ownLines(plan: MountPlan): string {

@@ -2,7 +2,7 @@
  * Plans a new container's namespaces, mounts and privileges. A request that cannot be met is
  * refused, never ignored.
  */
-import { existsSync } from "node:fs";
+import { closeSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
@@ -70,11 +70,12 @@ export function newNamespaces(
   if (!group.ok) return group;
   const joined = group.value;
   const hasInit = isolators.has("namespaces/pid") && spec.sharesProcesses !== true;
+  const ownsHostname = isolators.has("namespaces/uts") || spec.network !== undefined;
   const options = [
     ...(isolators.has("filesystem/linux") ? [NAMESPACE_OPTIONS["filesystem/linux"]] : []),
     ...(hasInit ? [NAMESPACE_OPTIONS["namespaces/pid"]] : []),
     ...(ownsIpc && !joined.hasIpc ? [NAMESPACE_OPTIONS["namespaces/ipc"]] : []),
-    ...(isolators.has("namespaces/uts") ? [NAMESPACE_OPTIONS["namespaces/uts"]] : []),
+    ...(ownsHostname ? [NAMESPACE_OPTIONS["namespaces/uts"]] : []),
   ];
   if (options.length === 0 && joined.enter.length === 0) return ok(undefined);
   // A slave receives the host's later mounts and unmounts, and sends none back. They would arrive
@@ -103,9 +104,9 @@ interface GroupNamespaces {
   readonly hasIpc: boolean;
 }
 
-/** Opens the namespaces shared with the group. `peer` provides the IPC namespace. */
+/** Opens the network's namespace, and those shared with the group. `peer` provides the IPC namespace. */
 function joinGroup(
-  { groupProcess }: NewContainer,
+  { groupProcess, spec }: NewContainer,
   peer: Confined | undefined,
 ): Result<GroupNamespaces, LaunchError> {
   const processes =
@@ -116,14 +117,23 @@ function joinGroup(
     const why = "the namespace's init process has just exited; launch the task again";
     return err({ code: "NOT_SUPPORTED", what: "the task group's shared PID namespace", why });
   }
-  const next = FIRST_DESCRIPTOR + processes.descriptors.length;
-  const memory = openNamespaces(peer?.started?.supervisor, ["ipc"], next);
-  const options = [...processes.options, ...(memory?.options ?? [])];
-  const descriptors = [...processes.descriptors, ...(memory?.descriptors ?? [])];
+  const [options, descriptors] = [[...processes.options], [...processes.descriptors]];
+  const add = (process: ProcessIdentity | undefined, file: "ipc" | "net"): boolean => {
+    const opened = openNamespaces(process, [file], FIRST_DESCRIPTOR + descriptors.length);
+    options.push(...(opened?.options ?? []));
+    descriptors.push(...(opened?.descriptors ?? []));
+    return opened !== undefined;
+  };
+  const hasIpc = add(peer?.started?.supervisor, "ipc");
+  if (spec.network !== undefined && !add(spec.network.prepared?.holder, "net")) {
+    for (const descriptor of descriptors) closeSync(descriptor);
+    const why = "the process that held the network namespace is gone; launch the task again";
+    return err({ code: "NOT_SUPPORTED", what: "its network", why });
+  }
   const nsenter = findProgram("nsenter") ?? "nsenter";
   // --no-fork keeps the supervisor outside the PID namespace; its children enter it.
   const enter = options.length === 0 ? [] : [nsenter, "--no-fork", ...options];
-  return ok({ enter, descriptors, hasIpc: memory !== undefined });
+  return ok({ enter, descriptors, hasIpc });
 }
 
 /** Whether it uses the host's IPC namespace. */
@@ -144,7 +154,8 @@ function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] 
   for (const { source, containerPath } of spec.volumes ?? []) {
     needs.push([VOLUME_ISOLATOR[source.kind], `the volume at '${containerPath}'`]);
   }
-  if (spec.hostname !== undefined) {
+  if (spec.network !== undefined) needs.push(["filesystem/linux", "its own network"]);
+  else if (spec.hostname !== undefined) {
     // The host name is set as part of the mount setup.
     for (const isolator of ["namespaces/uts", "filesystem/linux"] as const) {
       needs.push([isolator, "a custom hostname"]);
@@ -228,7 +239,7 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
   const mounts = mountTables({
     ...systemPlan(context, container, { devices: devices.value, ownFiles }),
     readOnlyHost: host.value,
-    volumes: binds.filter((bind) => !isLate(bind)),
+    volumes: [...nameFiles(spec).map(fromBase), ...binds.filter((bind) => !isLate(bind))],
     temporaryFolder: binds.some(({ target }) => target === "/tmp")
       ? undefined
       : relativeTo(base, temporary.value),
@@ -247,6 +258,12 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
     ...(users && { users: { ...users, file: USERS_PATH, unshareProgram: facts.unshare } }),
     expected: volumes.value.map(({ bind, identity }) => ({ path: bind.target, identity })),
   });
+}
+
+/** A file that the host lacks has no mount point. */
+function nameFiles({ network }: ContainerSpec): readonly Bind[] {
+  const files = (network?.prepared?.files ?? []).filter(([target]) => existsSync(target));
+  return files.map(([target, source]) => ({ source, target: realPath(target), readOnly: true }));
 }
 
 /** The part of the plan that does not depend on the container's volumes and sandbox. */
@@ -273,10 +290,12 @@ function systemPlan(
       container.devices.length === 0 &&
       foreignShm.length === 0 &&
       spec.sharedMemory === undefined &&
+      spec.network === undefined &&
       spec.sharesProcesses !== true,
     ownProcesses:
       container.groupProcess !== undefined ||
       (facts.isolators.has("namespaces/pid") && spec.sharesProcesses !== true),
+    ownNetwork: spec.network !== undefined,
     guarded: facts.guarded,
   };
 }

@@ -104,6 +104,7 @@ function outerTable({ facts, hidden, ownFiles, devices, sharedMemory, spec }: Ro
     ownProcesses:
       facts.isolators.has("namespaces/pid") &&
       (spec.sharesProcesses !== true || spec.group !== undefined),
+    ownNetwork: spec.network !== undefined,
     guarded: facts.guarded,
   }).own;
 }
@@ -174,11 +175,12 @@ function refused(containerPath: string, why: string): LaunchError {
   return { code: "VOLUME_REFUSED", containerPath, why };
 }
 
-/** The name resolution files for the host's network, as pairs of target and source. */
+/** The name resolution files, as pairs of target and source. */
 function hostFiles(
-  { hostname }: ContainerSpec,
+  { hostname, network }: ContainerSpec,
   folder: string,
 ): Result<readonly (readonly [string, string])[], LaunchError> {
+  if (network?.prepared !== undefined) return ok(network.prepared.files);
   const found = ["/etc/resolv.conf", "/etc/hosts", "/etc/hostname"].flatMap((path) =>
     existsSync(path) ? [[path, realpathSync(path)] as const] : [],
   );
