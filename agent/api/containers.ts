@@ -4,9 +4,13 @@ import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { frameworkOf } from "../core/container-launch.ts";
-import { containerOf, customExecutor, mayHaveContainer } from "../core/facts.ts";
+import {
+  type CustomExecutorRow,
+  containerOf,
+  customExecutor,
+  mayHaveContainer,
+} from "../core/facts.ts";
 import { hasOwnNetwork } from "../core/networks.ts";
-import type { ExecutorRow } from "../core/rows.ts";
 import { cniNetworks } from "../core/status.ts";
 import { decodeStored } from "../core/stored.ts";
 import { messageOf } from "../shell/containers/client-container.ts";
@@ -121,7 +125,7 @@ async function executorContainer(
 async function customContainer(
   { state, containerizer }: AgentView,
   executor: ShownExecutor,
-  row: ExecutorRow,
+  row: CustomExecutorRow,
 ): Promise<ShownContainer> {
   const { containerId, pid } = row;
   const id = { value: containerId };

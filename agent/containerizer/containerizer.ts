@@ -462,7 +462,7 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
     case "IMAGE_FAILED":
       return `The image '${error.image}' cannot be used: ${error.why}`;
     case "NETWORK_FAILED":
-      return `Cannot join the network '${error.network}': ${error.why}`;
+      return error.message;
     case "VOLUME_REFUSED":
       return `The volume at '${error.containerPath}' cannot be mounted: ${error.why}`;
     case "NOT_SUPPORTED":

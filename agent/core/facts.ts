@@ -132,7 +132,8 @@ export function networksOf(state: AgentState, owner: ContainerOwner): readonly N
   const own = namedNetworks(containerOf(state, owner));
   const parentId = isExecutor(owner) || own.length > 0 ? undefined : owner.parentId;
   const executor = parentId === undefined ? undefined : state.executor.get(parentId);
-  return executor === undefined ? own : networksOf(state, executor);
+  if (executor === undefined) return own;
+  return namedNetworks(decodeStored("mesos.v1.ExecutorInfo", executor.info).container);
 }
 
 /** The time from SIGTERM to SIGKILL that a task was launched with (semantics.md#commands). */

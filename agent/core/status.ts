@@ -13,7 +13,7 @@ import {
   type LimitReason,
 } from "../containerizer/containerizer.ts";
 import { amountWithoutVolumes } from "./amount.ts";
-import { networksOf, taskInfo } from "./facts.ts";
+import { type ContainerOwner, customExecutor, isExecutor, networksOf, taskInfo } from "./facts.ts";
 import { ipAddressOf, joinedNetworks } from "./networks.ts";
 import type { ExecutorRow, KillCause, RunRow } from "./rows.ts";
 import type { AgentState } from "./state.ts";
@@ -302,10 +302,10 @@ function containerStatus(state: AgentState, run: RunRow): mesos.ContainerStatus 
 /** Undefined if the container is in none. A custom executor's tasks are in the executor's. */
 export function cniNetworks(
   state: AgentState,
-  owner: RunRow | ExecutorRow,
+  owner: ContainerOwner,
 ): readonly mesos.NetworkInfo[] | undefined {
-  const executorId = "entrustedBy" in owner && owner.entrustedBy && owner.parentId;
-  const holder = executorId ? state.executor.get(executorId) : owner;
+  const executorId = !isExecutor(owner) && owner.entrustedBy && owner.parentId;
+  const holder = executorId ? customExecutor(state, executorId) : owner;
   return holder?.networks && joinedNetworks(networksOf(state, holder), holder.networks);
 }
 

@@ -25,6 +25,7 @@ export type RequirementName =
   | "perl"
   | "network-namespaces"
   | "test-bed"
+  | "cni"
   | "proxies"
   | "server-tools"
   | "mpi"
@@ -103,6 +104,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     onPath("dnsmasq")
       ? (probes["network-namespaces"]() ?? probes.cgroups())
       : "dnsmasq missing; apt-get install dnsmasq-base",
+  cni: () =>
+    existsSync("/usr/lib/cni/bridge") && ["iptables", "busybox", "pgrep"].every(onPath)
+      ? (probes["network-namespaces"]() ?? probes.cgroups())
+      : "CNI's plugins or their tools missing; apt-get install containernetworking-plugins iptables busybox-static procps",
   proxies: () => {
     const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
     return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;

@@ -51,10 +51,10 @@ interface Attachment {
 
 export interface AttachmentOptions extends NetworkOptions {
   readonly directory: string;
-  readonly pluginTimeoutMs: number;
   readonly log: (line: string) => void;
 }
 
+export const PLUGIN_TIMEOUT_MS = 60_000;
 /**
  * A misconfigured plugin fails its DEL as it failed its ADD. Trying forever would keep the address
  * that an earlier plugin has assigned.
@@ -109,7 +109,7 @@ export class Attachments {
     const wanted: (readonly [PluginList, NamedNetwork])[] = [];
     for (const info of infos) {
       const list = this.#find(info);
-      if (!list.ok) return failed(info, list.error);
+      if (!list.ok) return list;
       wanted.push([list.value, info]);
     }
     makeDirectory(this.folderOf(id), 0o700);
@@ -125,7 +125,8 @@ export class Attachments {
     }
     holder.value.keep();
     for (const [list, info] of wanted) {
-      const add = () => this.#withPrograms(id, list.name, (run) => this.#add(run, record, list, info));
+      const add = () =>
+        this.#withPrograms(id, list.name, (run) => this.#add(run, record, list, info));
       const first = this.#firstAdds.get(list.name);
       const adding = first === undefined ? add() : first.then(add, add);
       if (first === undefined) this.#firstAdds.set(list.name, adding);
@@ -149,10 +150,11 @@ export class Attachments {
     }
   }
 
-  #find(info: NamedNetwork): Result<PluginList, string> {
+  #find(info: NamedNetwork): Result<PluginList, NetworkError> {
     const list = findNetwork(this.#options, info.name);
-    if (!list.ok || !info.port_mappings?.length || mapsPorts(list.value)) return list;
-    return err("it cannot map host ports; add the portmap plugin to it, or remove the mappings");
+    if (!list.ok) return err({ code: "NETWORK_FAILED", message: list.error });
+    if (!info.port_mappings?.length || mapsPorts(list.value)) return list;
+    return failed(info, "it cannot map host ports; add the portmap plugin, or remove the mappings");
   }
 
   async #add(
@@ -257,7 +259,7 @@ export class Attachments {
   #withPrograms<T>(id: ContainerId, network: string, use: (run: RunProgram) => Promise<T>) {
     const slots = this.#slots.get(network) ?? new Semaphore(PLUGINS_AT_ONCE);
     this.#slots.set(network, slots);
-    const place = { folder: this.folderOf(id), timeoutMs: this.#options.pluginTimeoutMs };
+    const place = { folder: this.folderOf(id), timeoutMs: PLUGIN_TIMEOUT_MS };
     return slots.run(() => withPrograms(place, use));
   }
 
@@ -267,5 +269,8 @@ export class Attachments {
 }
 
 export function failed(info: NamedNetwork | undefined, why: string): Result<never, NetworkError> {
-  return err({ code: "NETWORK_FAILED", network: info?.name ?? "", why });
+  return err({
+    code: "NETWORK_FAILED",
+    message: `Cannot join the network '${info?.name}': ${why}`,
+  });
 }

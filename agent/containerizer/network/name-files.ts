@@ -1,22 +1,43 @@
 /** The name resolution files of a container on CNI networks. Source: Mesos' `network/cni`. */
 import { chmodSync, writeFileSync } from "node:fs";
+import { isIPv4 } from "node:net";
+import { networkInterfaces } from "node:os";
 import { basename, join } from "node:path";
-import type { Result } from "../../../worker/std/result.ts";
+import { ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerSpec, FileError } from "../containerizer.ts";
 import { objectOf, strings, text } from "../docker/json.ts";
 import { readIfReadable, tryFile } from "../host/files.ts";
+import type { Resolvers } from "../resolvers.ts";
 import type { AttachmentRecord } from "./attachments.ts";
-import { addressesIn } from "./plugin-messages.ts";
+import { addressesIn, defaultGatewayIn } from "./plugin-messages.ts";
 import type { PreparedNetwork } from "./spec.ts";
 
 /** The second has the upstream servers of systemd-resolved. */
 const HOST_RESOLVERS = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
 const LOOPBACK_SERVER = /^[ \t]*nameserver[ \t]+(?:127\.|::1\b).*\n?/gm;
 
+/**
+ * Gives the container the agent's DNS server, unless a plugin has named servers, or the container's
+ * default route does not lead through this machine.
+ */
+export async function withResolver(
+  spec: ContainerSpec,
+  record: AttachmentRecord,
+  resolvers: Resolvers | undefined,
+): Promise<Result<ContainerSpec, FileError>> {
+  const plain = { ...spec, resolver: undefined };
+  if (resolvers === undefined || resolverOf(record) !== undefined) return ok(plain);
+  const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
+  const routed = record.networks.find(({ result }) => own.includes(defaultGatewayIn(result) ?? ""));
+  if (routed === undefined) return ok(plain);
+  const subnets = addressesIn(routed.result).flatMap((it) => (isIPv4(it) ? `${it}/32` : []));
+  return await resolvers.inNetwork(plain, { name: routed.name, subnets });
+}
+
 /** Each container has its own, because the tasks of a group may have different hostnames. */
 export function writeNameFiles(
   folder: string,
-  { containerId, hostname }: ContainerSpec,
+  { containerId, hostname, resolver }: ContainerSpec,
   record: AttachmentRecord,
 ): Result<PreparedNetwork["files"], FileError> {
   const name = hostname ?? record.id;
@@ -24,7 +45,7 @@ export function writeNameFiles(
   const contents = {
     "/etc/hosts": `127.0.0.1 localhost\n::1 localhost ip6-localhost\n${address} ${name}\n`,
     "/etc/hostname": `${name}\n`,
-    "/etc/resolv.conf": resolverOf(record) ?? hostResolver(),
+    ...(resolver === undefined && { "/etc/resolv.conf": resolverOf(record) ?? hostResolver() }),
   };
   return tryFile("write to", folder, () =>
     Object.entries(contents).map(([target, content]) => {

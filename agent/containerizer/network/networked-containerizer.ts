@@ -25,13 +25,12 @@ import type {
 import { ForwardingContainerizer } from "../forwarding.ts";
 import { errnoOf, fileError, ignoreErrors } from "../host/files.ts";
 import { KeyedQueue } from "../host/waiting.ts";
-import { type AttachmentRecord, Attachments, failed } from "./attachments.ts";
-import { writeNameFiles } from "./name-files.ts";
+import { type AttachmentRecord, Attachments, failed, PLUGIN_TIMEOUT_MS } from "./attachments.ts";
+import { withResolver, writeNameFiles } from "./name-files.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn } from "./plugin-messages.ts";
 import type { NetworkAddresses, NetworkSpec } from "./spec.ts";
 
-const PLUGIN_TIMEOUT_MS = 60_000;
 /** How long a failed launch, or the agent's start, waits for a release. It goes on afterwards. */
 const RELEASE_WAIT_MS = 5_000;
 const RETRY_FIRST_MS = 500;
@@ -48,16 +47,16 @@ interface Launching {
   readonly done: Promise<Result<Launched, LaunchError>>;
 }
 
-export interface NetworkedOptions extends Pick<ContainerizerOptions, "runtimeDirectory" | "log"> {
+export interface NetworkedOptions
+  extends Pick<ContainerizerOptions, "runtimeDirectory" | "resolvers" | "log"> {
   readonly networks: NetworkOptions;
-  readonly pluginTimeoutMs?: number;
 }
 
 export class NetworkedContainerizer extends ForwardingContainerizer implements Containerizer {
   readonly #inner: Containerizer;
   readonly #attachments: Attachments;
   readonly #log: (line: string) => void;
-  readonly #pluginTimeoutMs: number;
+  readonly #resolvers: ContainerizerOptions["resolvers"];
   /** Those that have members. */
   readonly #namespaces = new Map<ContainerId, Namespace>();
   /** By member. */
@@ -69,12 +68,12 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
 
   constructor(inner: Containerizer, options: NetworkedOptions) {
     super();
-    const { log = () => {}, pluginTimeoutMs = PLUGIN_TIMEOUT_MS } = options;
+    const { log = () => {} } = options;
     const directory = join(options.runtimeDirectory, "networks");
     this.#inner = inner;
-    this.#attachments = new Attachments({ ...options.networks, directory, pluginTimeoutMs, log });
+    this.#attachments = new Attachments({ ...options.networks, directory, log });
     this.#log = log;
-    this.#pluginTimeoutMs = pluginTimeoutMs;
+    this.#resolvers = options.resolvers;
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
@@ -184,7 +183,8 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
   ): Promise<Result<AttachmentRecord, LaunchError>> {
     // An interrupted launch is repeated under the same id.
     const cleared = await this.#attachments.release(id);
-    if (!cleared.ok) return failed(networks[0], `an earlier attempt is not undone: ${cleared.error}`);
+    if (!cleared.ok)
+      return failed(networks[0], `an earlier attempt is not undone: ${cleared.error}`);
     try {
       return await this.#attachments.attach({ id, members: [member] }, networks);
     } catch (cause) {
@@ -208,11 +208,13 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     } catch (cause) {
       return err(fileError("write to", folder, cause));
     }
-    const files = writeNameFiles(folder, spec, record);
+    const resolving = await withResolver(spec, record, this.#resolvers);
+    if (!resolving.ok) return resolving;
+    const files = writeNameFiles(folder, resolving.value, record);
     if (!files.ok) return files;
     if (signal.aborted) return err({ code: "LAUNCH_CANCELLED" });
     const prepared = { holder: record.holder, files: files.value };
-    const joining = { ...withAddress(spec, record), network: { ...network, prepared } };
+    const joining = { ...withAddress(resolving.value, record), network: { ...network, prepared } };
     const launched = await this.#inner.launch(joining);
     if (!launched.ok) return launched;
     this.#follow(id);
@@ -238,7 +240,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
 
   #follow(id: ContainerId): void {
     const ended = this.#inner.wait(id).then(async (termination) => {
-      await atMost(this.#pluginTimeoutMs, this.#leave(id));
+      await atMost(PLUGIN_TIMEOUT_MS, this.#leave(id));
       return termination;
     });
     this.#ends.set(id, ended);

@@ -49,11 +49,26 @@ export function addressesIn(result: Json = {}): readonly string[] {
       const owner = interfaces[number(ip.interface) ?? -1];
       return owner === undefined || Boolean(owner.sandbox);
     });
-  const all = [objectOf(result.ip4).ip, objectOf(result.ip6).ip, ...current.map((ip) => ip.address)];
+  const all = [
+    objectOf(result.ip4).ip,
+    objectOf(result.ip6).ip,
+    ...current.map((ip) => ip.address),
+  ];
   return all
     .map((cidr) => canonical(text(cidr)?.split("/")[0] ?? ""))
     .filter((address) => isIP(address) !== 0)
     .sort((one, other) => isIP(one) - isIP(other));
+}
+
+/** The next hop of the IPv4 default route in a result of any version. */
+export function defaultGatewayIn(result: Json = {}): string | undefined {
+  const old = objectOf(result.ip4);
+  const routes = listOf(result.routes ?? old.routes).map(objectOf);
+  const route = routes.find(({ dst }) => dst === "0.0.0.0/0");
+  const gateways = [route, old, ...listOf(result.ips).map(objectOf)].map((it) =>
+    text(it?.gw ?? it?.gateway),
+  );
+  return route && gateways.find((gateway) => isIP(gateway ?? "") === 4);
 }
 
 /** An IPv6 address has many spellings. */

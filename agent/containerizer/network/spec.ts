@@ -31,9 +31,8 @@ export interface NetworkAddresses {
   readonly addresses: readonly string[];
 }
 
-/** `why` is a clause. */
 export interface NetworkError {
   readonly code: "NETWORK_FAILED";
-  readonly network: string;
-  readonly why: string;
+  /** A sentence. */
+  readonly message: string;
 }
