@@ -137,9 +137,8 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const isolators = workingIsolators(setup);
   const state = newState(agentFacts(setup, { port, isolators }, clock), rows);
   checkIdentity(setup, state);
-  log(
-    `agent ${rows.agent[0]?.id ?? "(new)"} starting in ${work.path}, ${describeAgent(config, port)}`,
-  );
+  const id = rows.agent[0]?.id ?? "(new)";
+  log(`agent ${id} starting in ${work.path}, ${describeAgent(config, port)}`);
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
   const { transport, endpoints } = await connect(setup, state);
@@ -185,7 +184,8 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   handleSignals(runner.host, config, log);
   const submit = runner.host.submit.bind(runner.host);
   const { isTokenOptional } = config.executors;
-  listener.serve(view, { access, log, executors: { state, tokens, streams, isTokenOptional, submit } });
+  const executors = { state, tokens, streams, isTokenOptional, submit };
+  listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));

@@ -167,6 +167,6 @@ function canEnterNetwork(pid: number): boolean {
 }
 
 /** An operator may have included these in the agent's `ports` resource. */
-function agentPortsOf({ port, config }: AgentView): readonly number[] {
-  return [port, config.dns?.port].filter((each) => each !== undefined);
+function agentPortsOf({ port, router, config }: AgentView): readonly number[] {
+  return [port, router?.port, config.dns?.port].filter((each) => each !== undefined);
 }
