@@ -105,7 +105,7 @@ function strictConfig({ CapDrop }: Json): Json {
 function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, covers: readonly Json[]): Json {
   const overrides: Json = docker.overrides.hostConfig;
   const binds = docker.volumes.map((volume) => bindOf(volume, spec.sandboxDirectory));
-  const named = docker.volumes.flatMap((volume) => mountOf(volume));
+  const mounts = docker.volumes.flatMap((volume) => mountOf(volume, spec.sandboxDirectory));
   const log = objectOf(overrides.LogConfig);
   return {
     ...boundsOf(spec.limits),
@@ -115,7 +115,7 @@ function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, covers: readonly 
     Binds: [...binds.flatMap((bind) => bind ?? []), ...textsOf(overrides.Binds)],
     Mounts: [
       { Type: "bind", Source: spec.sandboxDirectory, Target: DOCKER_SANDBOX },
-      ...named,
+      ...mounts,
       ...ownMounts(spec),
       ...covers,
     ],
@@ -194,12 +194,22 @@ function gpuRequest(gpus: readonly GpuDevice[]): Json {
 /** Like `docker run --volume`, this creates a missing host path. */
 function bindOf(volume: DockerVolume, sandbox: string): string | undefined {
   const { source, containerPath, readOnly } = volume;
-  if (source.type === "NAMED") return undefined;
+  if (source.type === "NAMED" || hasColon(volume, sandbox)) return undefined;
   const path = source.type === "HOST" ? source.path : join(sandbox, source.path);
   return `${path}:${containerPath}:${readOnly ? "ro" : "rw"}`;
 }
 
-function mountOf({ source, containerPath, readOnly }: DockerVolume): readonly Json[] {
+/** A bind's text cannot hold such a path. The sandbox of a job has the run's time in its name. */
+function hasColon({ source }: DockerVolume, sandbox: string): boolean {
+  return source.type === "SANDBOX" && sandbox.includes(":");
+}
+
+function mountOf(volume: DockerVolume, sandbox: string): readonly Json[] {
+  const { source, containerPath, readOnly } = volume;
+  if (source.type === "SANDBOX" && hasColon(volume, sandbox)) {
+    const Source = join(sandbox, source.path);
+    return [{ Type: "bind", Source, Target: containerPath, ReadOnly: readOnly }];
+  }
   if (source.type !== "NAMED") return [];
   const { name, driver, options } = source;
   const config = {
