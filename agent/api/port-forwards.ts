@@ -168,5 +168,5 @@ function canEnterNetwork(pid: number): boolean {
 
 /** An operator may have included these in the agent's `ports` resource. */
 function agentPortsOf({ port, router, config }: AgentView): readonly number[] {
-  return [port, router?.port, config.dns?.port].filter((each) => each !== undefined);
+  return [port, router?.info.port, config.dns?.port].filter((each) => each !== undefined);
 }

@@ -33,11 +33,11 @@ export interface AgentView {
   readonly isolators: readonly Isolator[];
   /** The port that the API listens on and the agent advertises. */
   readonly port: number;
-  /** The agent's HTTP router, if it runs one. */
-  readonly router?: { readonly port: number } | undefined;
   readonly version: VersionFacts;
   readonly counters: Counters;
-  readonly router?: { metrics(): Record<string, number> } | undefined;
+  readonly router?:
+    | { readonly info: { readonly port: number }; metrics(): Record<string, number> }
+    | undefined;
   /** Removes old sandboxes. */
   readonly collector: SandboxCollector;
   readonly fetchCache: FetchCache;
