@@ -17,6 +17,7 @@ import { type ComposingContainerizer, composeContainerizers } from "./containeri
 import type { ContainerizerOptions, GpuDevice } from "./containerizer/containerizer.ts";
 import { ignoreErrors } from "./containerizer/host/files.ts";
 import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
+import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { agentCapabilities } from "./core/registration.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
@@ -207,7 +208,7 @@ export function agentFacts(
     ip: config.ip,
     version: MESOS_VERSION,
     capabilities: agentCapabilities,
-    limits: limitsOf(config),
+    limits: limitsOf(setup),
     enforcesStrictIsolation: unable === undefined,
     sessionId: randomUUID(),
     executorTimes: config.executors.times,
@@ -216,12 +217,14 @@ export function agentFacts(
 }
 
 /** Frameworks place tasks by these. */
-function limitsOf(config: Config): AgentLimits {
+function limitsOf({ config, log }: Setup): AgentLimits {
   const [mesos, docker] = [
     config.containerizers.includes("mesos"),
     config.containerizers.includes("docker"),
   ];
   const cgroups = mesos && config.containerizer === "cgroups";
+  const networks = cgroups ? readNetworks(config.networks) : undefined;
+  for (const sentence of networks?.skipped ?? []) log(sentence);
   return {
     lacks_mesos: !mesos,
     lacks_cgroups: !cgroups,
@@ -230,6 +233,7 @@ function limitsOf(config: Config): AgentLimits {
     lacks_docker: !docker,
     lacks_privileged: !docker || !config.docker.allowPrivileged,
     lacks_relative_uris: config.tasks.frameworksHome === undefined,
+    ...(networks && { networks: reportedNetworks(networks) }),
   };
 }
 

@@ -20,6 +20,7 @@ import {
   programsCheck,
   workDirectoryCheck,
 } from "./machine.ts";
+import { networksCheck } from "./networks.ts";
 
 /** To add a check, add a line here. */
 export const checks: readonly Check[] = [
@@ -35,6 +36,7 @@ export const checks: readonly Check[] = [
   ...containerizerChecks,
   isolationCheck,
   imagesCheck,
+  networksCheck,
   credentialsCheck,
   linkCheck,
 ];

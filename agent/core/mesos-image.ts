@@ -4,8 +4,9 @@
  * docs/container-image.md.
  */
 
-import { needsDocker } from "../../worker/protocol/abilities.ts";
+import { containerAbilities, lackOf, needsDocker } from "../../worker/protocol/abilities.ts";
 import { imageName } from "../../worker/protocol/docker/image-name.ts";
+import { BRIDGE_NETWORK } from "../../worker/protocol/networks.ts";
 import type { AgentLimits } from "../../worker/protocol/rimrock/checks.ts";
 import { referencesOf, type SecretHolder } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -43,6 +44,7 @@ export function withoutDocker(task: mesos.TaskInfo, limits: AgentLimits = {}): m
   const { container } = task;
   if (container?.type !== "DOCKER" || !limits.lacks_docker || limits.lacks_images) return task;
   if (container.docker === undefined || needsDocker(container) || !dockerPart(task).ok) return task;
+  if (lackOf(limits, containerAbilities(container)) !== undefined) return task;
   const { docker, mesos: login, ...rest } = container;
   const image: mesos.Image = {
     type: "DOCKER",
@@ -51,7 +53,13 @@ export function withoutDocker(task: mesos.TaskInfo, limits: AgentLimits = {}): m
   };
   // Docker starts an image without a working directory in its root. The stored task must say so.
   const kept = { image: docker.image, parameters: [{ key: DEFAULT_DIRECTORY, value: "/" }] };
-  return { ...task, container: { ...rest, type: "MESOS", mesos: { image }, docker: kept } };
+  const bridged = docker.network === "BRIDGE" && {
+    network_infos: [{ name: BRIDGE_NETWORK, port_mappings: docker.port_mappings }],
+  };
+  return {
+    ...task,
+    container: { ...rest, ...bridged, type: "MESOS", mesos: { image }, docker: kept },
+  };
 }
 
 /** The parts of a spec that an image overrides. The task has passed `launchObstacle`. */

@@ -105,6 +105,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "reserved",
       "free",
       "lacks",
+      "networks",
       "measured",
       ...held,
     ],

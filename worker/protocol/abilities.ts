@@ -1,10 +1,18 @@
 /**
  * What a task needs of an agent besides resources. Agents report what they lack, so an agent of an
  * earlier release, which reports nothing, is assumed to run every kind of container.
+ * Networks are the exception: an agent lists those that it has.
  */
 
 import { readParameters } from "./docker/parameters.ts";
-import type { AgentLimits } from "./rimrock/checks.ts";
+import {
+  BRIDGE_NETWORK,
+  isNetworkAbility,
+  type NetworkAbility,
+  networkAbilities,
+  networkLack,
+} from "./networks.ts";
+import type { AgentLimits, AgentNetwork } from "./rimrock/checks.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 /** Each is a field `lacks_…` of `AgentLimits`. */
@@ -37,11 +45,14 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   launcher: "gangs with a launcher",
 };
 
-/** `any_image` is met by `docker` as well as by `images`. */
-export type Ability = AgentFeature | "any_image";
+/**
+ * `any_image` is met by `docker` as well as by `images`. So is `bridged_image`, if an agent without
+ * Docker has the bridge network.
+ */
+export type Ability = AgentFeature | "any_image" | "bridged_image" | NetworkAbility;
 
 /** Each completes "3 agents are …" as well as "Agent node1 is …". */
-const PHRASES: { readonly [A in Ability]: string } = {
+const PHRASES: { readonly [A in AgentFeature | "any_image"]: string } = {
   secrets: "too old to support secrets (see rimrock agent upgrade)",
   several_checks: "too old to support these health checks (see rimrock agent upgrade)",
   mesos:
@@ -65,45 +76,64 @@ export function lackOf(
   limits: AgentLimits | undefined,
   abilities: readonly Ability[] = [],
 ): string | undefined {
-  const lacking = abilities.find((ability) =>
-    ability === "any_image"
-      ? limits?.lacks_docker && limits.lacks_images
-      : limits?.[`lacks_${ability}`],
-  );
-  return lacking && PHRASES[lacking];
+  for (const ability of abilities) {
+    const lack = lackOfOne(limits, ability);
+    if (lack !== undefined) return lack;
+  }
+  return undefined;
+}
+
+function lackOfOne(limits: AgentLimits | undefined, ability: Ability): string | undefined {
+  if (isNetworkAbility(ability)) return networkLack(limits, ability);
+  if (ability !== "any_image" && ability !== "bridged_image") {
+    return limits?.[`lacks_${ability}`] ? PHRASES[ability] : undefined;
+  }
+  if (!limits?.lacks_docker) return undefined;
+  if (limits.lacks_images) return PHRASES.any_image;
+  if (ability === "any_image") return undefined;
+  return limits.networks?.length
+    ? networkLack(limits, `mapped_ports:${BRIDGE_NETWORK}`)
+    : PHRASES.docker;
 }
 
 export function lackedFeatures(limits: AgentLimits | undefined): readonly AgentFeature[] {
   return AGENT_FEATURES.filter((feature) => limits?.[`lacks_${feature}`]);
 }
 
-export function limitsLacking(features: readonly AgentFeature[]): AgentLimits {
-  return Object.fromEntries(features.map((feature) => [`lacks_${feature}`, true]));
+export function limitsLacking(
+  features: readonly AgentFeature[],
+  networks?: readonly AgentNetwork[],
+): AgentLimits {
+  const limits = Object.fromEntries(features.map((feature) => [`lacks_${feature}`, true]));
+  return networks === undefined ? limits : { ...limits, networks };
 }
 
 export function uriAbilities(uris: readonly { readonly uri: string }[]): readonly Ability[] {
   return uris.every(({ uri }) => ABSOLUTE_URI.test(uri)) ? [] : ["relative_uris"];
 }
 
-/** Always has `mesos`, `docker` or `any_image`. An executor of type DOCKER needs Docker. */
+/** Always has `mesos`, `docker` or a kind of image. An executor of type DOCKER needs Docker. */
 export function containerAbilities(
   container: mesos.ContainerInfo | undefined,
   { isExecutor } = { isExecutor: false },
 ): readonly Ability[] {
   if (container?.type === "DOCKER") {
-    if (!isExecutor && !needsDocker(container)) return ["any_image"];
+    if (!isExecutor && !needsDocker(container)) {
+      return container.docker?.network === "BRIDGE" ? ["bridged_image"] : ["any_image"];
+    }
     const read = readParameters(container.docker?.parameters ?? []);
     const isPrivileged =
       container.docker?.privileged === true || (read.ok && read.value.privileges.length > 0);
     return isPrivileged ? ["docker", "privileged"] : ["docker"];
   }
-  if (container?.mesos?.image !== undefined) return ["mesos", "images"];
+  const networks = networkAbilities(container);
+  if (container?.mesos?.image !== undefined) return ["mesos", "images", ...networks];
   const { seccomp, ipc_mode } = container?.linux_info ?? {};
   const isIsolated =
     seccomp?.profile_name !== undefined ||
     ipc_mode === "PRIVATE" ||
     container?.volumes?.some(needsMount);
-  return isIsolated ? ["mesos", "cgroups"] : ["mesos"];
+  return isIsolated ? ["mesos", "cgroups", ...networks] : ["mesos", ...networks];
 }
 
 /** Whether a container of type DOCKER uses anything that one of type MESOS would not get. */
@@ -116,8 +146,7 @@ export function needsDocker({
   if (docker === undefined) return true;
   const { network = "HOST", port_mappings = [], parameters = [] } = docker;
   return (
-    network !== "HOST" ||
-    port_mappings.length > 0 ||
+    (network !== "BRIDGE" && (network !== "HOST" || port_mappings.length > 0)) ||
     network_infos.some(({ name }) => name !== undefined) ||
     hostname !== undefined ||
     docker.privileged === true ||

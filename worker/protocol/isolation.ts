@@ -5,6 +5,7 @@
  */
 
 import { readParameters } from "./docker/parameters.ts";
+import { BRIDGE_NETWORK } from "./networks.ts";
 import { checkCommandsOf } from "./task-checks.ts";
 import type * as mesos from "./v1/mesos.ts";
 
@@ -109,12 +110,22 @@ export function strictRefusal(
   const problem =
     (isRoot && !hasImage ? ROOT_PROBLEM : undefined) ??
     linuxProblem(container, { hasImage, isInGroup }) ??
-    (container?.type === "DOCKER" ? dockerProblem(confinement, container) : undefined) ??
+    (container?.type === "DOCKER"
+      ? dockerProblem(confinement, container)
+      : networkProblem(container)) ??
     container?.volumes
       ?.map((volume) => volumeProblem(confinement, volume, container))
       .find((found) => found !== undefined) ??
     (container?.type === "MESOS" ? targetsProblem(confinement, container) : undefined);
   return problem && `${forbidden(problem)}.`;
+}
+
+/** A named network may lead into a segment that the agent's own network does not reach. */
+export function networkProblem(container: mesos.ContainerInfo | undefined): string | undefined {
+  const named = container?.network_infos?.find(
+    ({ name = BRIDGE_NETWORK }) => name !== BRIDGE_NETWORK,
+  );
+  return named && `the network '${named.name}'; use bridge mode or the host's network`;
 }
 
 /** `problem`: what is forbidden, then advice. */

@@ -1,4 +1,66 @@
 /** Container networks, as agents, frameworks and clients all see them. */
 
+import { cutText } from "../std/cut-text.ts";
+import type { AgentLimits, AgentNetwork } from "./rimrock/checks.ts";
+import type * as mesos from "./v1/mesos.ts";
+
 /** The CNI network of bridge mode. It has Marathon's default name. */
 export const BRIDGE_NETWORK = "mesos-bridge";
+
+/** An agent reports at most this many networks, and every offer of it may list them. */
+export const AGENT_NETWORKS_MAX = 64;
+export const TASK_NETWORKS_MAX = 16;
+const TEXT_MAX = 400;
+
+/** A requirement on an agent: that it has the network, or also forwards host ports into it. */
+export type NetworkAbility = `network:${string}` | `mapped_ports:${string}`;
+
+export function isNetworkAbility(name: string): name is NetworkAbility {
+  return /^(?:network|mapped_ports):[\w.-]{1,255}$/.test(name);
+}
+
+/** For a container of type MESOS. A network without a name is the host's. */
+export function networkAbilities(container: mesos.ContainerInfo | undefined): NetworkAbility[] {
+  return (container?.network_infos ?? []).flatMap(
+    ({ name, port_mappings = [] }): NetworkAbility[] => {
+      if (name === undefined) return [];
+      return [port_mappings.length > 0 ? `mapped_ports:${name}` : `network:${name}`];
+    },
+  );
+}
+
+/** Completes "3 agents are …". An agent with cgroups that reports no network is an older one. */
+export function networkLack(
+  { networks = [], lacks_cgroups }: AgentLimits = {},
+  ability: NetworkAbility,
+): string | undefined {
+  const [kind, name] = ability.split(":");
+  const which = name === BRIDGE_NETWORK ? "bridge mode" : `the network '${name}'`;
+  if (lacks_cgroups) return `unable to use ${which} (needs --containerizer cgroups)`;
+  if (networks.length === 0) return `too old to use ${which} (see rimrock agent upgrade)`;
+  const found = networks.find((network) => network.name === name);
+  if (found === undefined) {
+    return `without ${which} (define it in --network-cni-config-dir, and restart the agent)`;
+  }
+  if (found.problem) return `unable to use ${which} (${found.problem}; then restart the agent)`;
+  if (kind === "network" || found.maps_ports) return undefined;
+  return `unable to map host ports in ${which} (add the portmap plugin to it, or remove hostPort)`;
+}
+
+/** What the master keeps of an agent's report. */
+export function boundedNetworks(
+  reported: readonly AgentNetwork[] = [],
+): readonly AgentNetwork[] | undefined {
+  if (reported.length === 0) return undefined;
+  return reported.slice(0, AGENT_NETWORKS_MAX).map(({ name, problem, maps_ports }) => ({
+    name: cutText(name, TEXT_MAX),
+    ...(problem && { problem: cutText(problem, TEXT_MAX) }),
+    ...(maps_ports && { maps_ports }),
+  }));
+}
+
+export function describeNetworks(networks: readonly AgentNetwork[] = []): string {
+  return networks
+    .map(({ name, problem }) => (problem ? `${name} (unusable: ${problem})` : name))
+    .join(", ");
+}

@@ -1,6 +1,6 @@
 /** The plain JSON of `<cluster>/runs`: commands that run once, with nobody attached. */
 
-import type { HostPort } from "./services/task-fields.ts";
+import type { HostPort, Network } from "./services/task-fields.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as const;
@@ -38,12 +38,17 @@ export interface RunTask {
   readonly image?: string;
   /** The stored secret that holds the registry login for `image`. */
   readonly imageSecret?: string;
-  readonly ports?: readonly HostPort[];
+  readonly ports?: readonly RunPort[];
   readonly volumes?: readonly RunVolume[];
   /** Files to create in the sandbox. Their content is deleted when the run succeeds. */
   readonly files?: readonly RunFile[];
   /** The working directory. Default: the sandbox, or the image's own. */
   readonly workdir?: string;
+}
+
+export interface RunPort extends HostPort {
+  /** With `networks`: the agent's port that leads to `port`. 0 means any free port. */
+  readonly hostPort?: number | undefined;
 }
 
 export interface RunVolume {
@@ -105,6 +110,11 @@ export interface RunSettings {
    * fails instead. Default: true.
    */
   readonly requeue?: boolean;
+  /**
+   * The networks of each instance, which the tasks of a group share. Default: the agent's own, or
+   * the bridge if `ports` has `HOST:CONTAINER`.
+   */
+  readonly networks?: readonly Network[];
   /** Starts all instances together or none, up to 590. If one fails, all are stopped. */
   readonly gang?: Gang;
   /**

@@ -18,7 +18,7 @@ export interface ShortPort {
   readonly name?: string;
   /** The port that the program listens on. Default: any free port. */
   readonly port?: number;
-  /** The agent's port that leads to `port` in a Docker container. Default: any free port. */
+  /** The agent's port that leads to `port`. Default: any free port in bridge mode. */
   readonly hostPort?: number;
   /** Default: `tcp`. */
   readonly protocol?: "tcp" | "udp" | "udp,tcp";
@@ -44,7 +44,7 @@ export interface ShortSecretVolume {
 export interface ShortTask {
   /**
    * A container image, such as `nginx:1.27`. It runs in Docker or in the agent's own `cgroups`
-   * runtime. In a service or job, a port number or a `command` list needs Docker, unless you add
+   * runtime. In a service or job, a `command` list needs Docker, unless you add
    * `container: {type: MESOS}`. A run always uses `cgroups`.
    */
   readonly image?: string;
@@ -63,9 +63,10 @@ export interface ShortTask {
   readonly disk?: Size;
   /**
    * The ports that the program listens on: a name (`http`: any free port, in `$PORT_HTTP`), a
-   * number (`80`, `53/udp`), or `HOST:CONTAINER`. Docker publishes a number on a free port of the
-   * agent; without Docker, the agent must offer that very port. In a service without `image` and
-   * `command`, a list of numbers is Marathon's field of service ports.
+   * number (`80`, `53/udp`), or `HOST:CONTAINER`. In bridge mode, the default for an image in a
+   * service or job, a number is published on a free port of the agent. On the host's network, the
+   * agent must offer that very port. In a service without `image` and `command`, a list of numbers
+   * is Marathon's field of service ports.
    */
   readonly ports?: readonly (number | string | ShortPort)[];
   /** Host paths (`/srv/site:/site:ro`), persistent volumes, and secrets as files. */

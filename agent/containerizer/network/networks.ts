@@ -6,11 +6,18 @@
 import { constants, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { BRIDGE_NETWORK } from "../../../worker/protocol/networks.ts";
+import type { AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { canAccess, ignoreErrors, tryFile } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
 import { defaultBridge, subnetConflict } from "./default-bridge.ts";
-import { addressPluginOf, networkNameIn, type PluginList, readPluginList } from "./network-file.ts";
+import {
+  addressPluginOf,
+  mapsPorts,
+  networkNameIn,
+  type PluginList,
+  readPluginList,
+} from "./network-file.ts";
 import type { NetworkOptions } from "./options.ts";
 
 export interface Networks {
@@ -57,6 +64,15 @@ export function findNetwork(options: NetworkOptions, name: string): Result<Plugi
   const known = `this agent has ${[...byName.keys()].join(", ")}`;
   const unknown = `The network '${name}' is not defined in ${options.configDirectory}; ${known}`;
   return err([unknown, ...skipped].join(". "));
+}
+
+/** What the agent reports to the master. The bridge comes first, as the master cuts a long list. */
+export function reportedNetworks({ byName }: Networks): readonly AgentNetwork[] {
+  return [...byName]
+    .sort(([a], [b]) => Number(b === BRIDGE_NETWORK) - Number(a === BRIDGE_NETWORK))
+    .map(([name, list]) =>
+      list.ok ? { name, maps_ports: mapsPorts(list.value) } : { name, problem: list.error },
+    );
 }
 
 /** The path of a plugin's program. */

@@ -64,7 +64,8 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
   });
 
   test("stands in for a DOCKER container that needs nothing of Docker", async () => {
-    const { master, workDirectory } = await joined("--containerizer", "cgroups");
+    const noPlugins = ["--network-cni-plugins-dir", "/nonexistent"];
+    const { master, workDirectory } = await joined("--containerizer", "cgroups", ...noPlugins);
     expect(master.registrations[0]?.limits).toMatchObject({
       lacks_docker: true,
       lacks_images: false,

@@ -14,13 +14,14 @@ const DOCKER = {
 
 const image = (docker = {}) => ({ container: { docker: { image: "nginx", ...docker } } });
 const BRIDGED = { ...image(), networks: [{ mode: "container/bridge" }] };
+const NEEDS_DOCKER = image({ parameters: [{ key: "workdir", value: "/" }] });
 const MOUNT = { containerPath: "/etc/app", hostPath: "/srv/app", mode: "RO" };
 
 test.for([
   [{}, "cgroups process"],
   [image(), "cgroups docker"],
   [image({ parameters: [{ key: "rm", value: "true" }] }), "cgroups docker"],
-  [image({ parameters: [{ key: "workdir", value: "/" }] }), "docker"],
+  [NEEDS_DOCKER, "docker"],
   [BRIDGED, "docker"],
   [{ container: { type: "MESOS", docker: { image: "nginx" } } }, "cgroups"],
   [{ container: { type: "MESOS", volumes: [MOUNT] } }, "cgroups"],
@@ -59,8 +60,9 @@ test("pods and runs with an image go to the agent that supports images", async (
 
 test.for([
   [image(), "Agent process is unable to run container images"],
+  [BRIDGED, "Agent process is unable to run container images"],
   [
-    BRIDGED,
+    NEEDS_DOCKER,
     "Agent process is unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker).",
   ],
   [
@@ -111,7 +113,7 @@ test("an agent of an earlier release gets every kind of container", async () => 
 
 test("a pending service starts once its agent returns with Docker", async () => {
   const { cluster, deploy, operator } = await openShell({ agents: [PROCESS] });
-  await deploy(app("web", BRIDGED), "--anyway");
+  await deploy(app("web", NEEDS_DOCKER), "--anyway");
   expect((await operator.services.list()).services[0]?.why).toContain(
     "unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker)",
   );

@@ -219,7 +219,11 @@ test.for<[string, object, string]>([
   [ALL, { ports: "80" }, "ports: must be a list"],
   [ALL, { ports: ["127.0.0.1:80:80"] }, "ports[0]: must be a name (http), a number"],
   [ALL, { ports: [70_000] }, "ports[0].port: got 70000, expected between 0 and 65535"],
-  [ALL, { ports: ["8080:80"] }, "ports[0]: only a Docker container can map one port to another"],
+  [
+    ALL,
+    { ports: ["8080:80"], networks: [{ mode: "host" }] },
+    "ports[0]: the host's network cannot map one port to another",
+  ],
   [ALL, { ports: ["http", "http"] }, "ports: must not repeat a name"],
   [ALL, { ports: ["53/tcp", "53/udp"] }, "ports: must not repeat a number"],
   ["service", { ports: ["http", 80] }, "ports must all have numbers, or all be names"],

@@ -4,6 +4,12 @@ import { refusalText } from "../../../worker/frameworks/task/refusal.ts";
 import { marathon, read, refusalOf, rimrock, treeOf } from "./definitions.ts";
 import { BOX, BRIDGE, DATA, DATABASE, WEB } from "./samples.ts";
 
+const named = (length: number) => Array.from({ length }, (_, at) => ({ name: `n${at}` }));
+const bridged = (...endpoints: object[]) => ({
+  networks: BRIDGE,
+  containers: [{ ...BOX, endpoints }],
+});
+
 const docker = (more: object) => ({ container: { docker: { image: "a", ...more } } });
 const volume = (more: object) => ({
   container: { type: "MESOS", volumes: [{ ...DATA, ...more }] },
@@ -55,7 +61,11 @@ test.each<[string, object]>([
   ["422 / must not specify both", { ...docker({ network: "HOST" }), networks: BRIDGE }],
   ["422 /networks Network name must", { networks: [{}] }],
   ["422 /networks May specify a single", { networks: [{ mode: "host" }, ...BRIDGE] }],
-  ["422 /networks CNI networks", { networks: BRIDGE }],
+  ["422 /networks must not have more than 16", { networks: named(17) }],
+  [
+    "422 /container/portMappings(0)/networkNames must be a single item",
+    { networks: named(2), container: { type: "MESOS", portMappings: [{ hostPort: 0 }] } },
+  ],
   ["422 /container/docker not defined; specify an image", { container: {} }],
   ["422 /container/appc AppC", { container: { appc: {} } }],
   ["422 /container/docker/network unsupported", docker({ network: "NONE" })],
@@ -93,7 +103,15 @@ const box = (more: object) => ({ containers: [{ ...BOX, ...more }] });
 test.each<[string, object]>([
   ["422 /containers must not be empty", { containers: [] }],
   ["422 /containers container names", { containers: [BOX, BOX] }],
-  ["422 /networks CNI networks", { networks: BRIDGE }],
+  ["422 /containers(0)/endpoints(0)/containerPort is required", bridged({ name: "a" })],
+  [
+    "422 /containers(0)/endpoints(0)/networkNames must name",
+    bridged({ name: "a", containerPort: 80, networkNames: ["x"] }),
+  ],
+  [
+    "422 / container ports must be unique",
+    bridged({ name: "a", containerPort: 80 }, { name: "b", containerPort: 80 }),
+  ],
   ["422 /linuxInfo/ipcInfo/shmSize", { linuxInfo: { ipcInfo: { mode: "PRIVATE", shmSize: 1 } } }],
   ["422 /environment/1A must contain only", { environment: { "1A": "" } }],
   ["422 /volumes(0) volume must be referenced", { volumes: [{ name: "a" }] }],

@@ -8,6 +8,7 @@ import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { realms } from "../../../worker/api/realms.ts";
 import type { MasterSettings } from "../../../worker/core/state/settings.ts";
 import { type AgentFeature, limitsLacking } from "../../../worker/protocol/abilities.ts";
+import type { AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
 import type { CreateToken } from "../../../worker/protocol/rimrock/operator.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { renderResources } from "../../../worker/resources/render.ts";
@@ -25,6 +26,8 @@ export interface AgentSpec {
   readonly attributes?: string;
   readonly domain?: mesos.DomainInfo;
   readonly lacks?: readonly AgentFeature[];
+  /** Reported only together with `lacks`. */
+  readonly networks?: readonly AgentNetwork[];
 }
 
 export interface ClusterOptions
@@ -159,7 +162,7 @@ export class TestCluster {
       resources: renderResources(resources.value, { refinedReservations: true }),
       attributes: attributes.value,
       domain: spec.domain,
-      limits: spec.lacks && limitsLacking(spec.lacks),
+      limits: spec.lacks && limitsLacking(spec.lacks, spec.networks),
     });
     this.agents.push(agent);
     await this.settle();

@@ -105,7 +105,7 @@ export class TestTask {
       source: "SOURCE_EXECUTOR",
       executor_id: this.launch.executor?.executor_id ?? task_id,
       container_status: {
-        network_infos: [{ ip_addresses: [{ protocol: "IPv4", ip_address: this.agent.ip }] }],
+        network_infos: this.#networks(),
       },
       timestamp: this.agent.seconds(),
       uuid: new Uint8Array(randomBytes(16)),
@@ -113,5 +113,16 @@ export class TestTask {
       ...status,
     });
     this.agent.changed(this);
+  }
+
+  /** On the Nth CNI network, the task has the address 172.16.N.2. */
+  #networks(): readonly mesos.NetworkInfo[] {
+    const { type, network_infos = [] } =
+      this.launch.executor?.container ?? this.info.container ?? {};
+    const at = (ip_address: string) => ({
+      ip_addresses: [{ protocol: "IPv4" as const, ip_address }],
+    });
+    if (type !== "MESOS" || network_infos.length === 0) return [at(this.agent.ip)];
+    return network_infos.map(({ name }, index) => ({ name, ...at(`172.16.${index}.2`) }));
   }
 }

@@ -6,6 +6,7 @@ import { lackedFeatures } from "../../protocol/abilities.ts";
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type { AgentId, SessionId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
+import { boundedNetworks } from "../../protocol/networks.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { add, common, contains, equals, subtract } from "../../resources/algebra.ts";
 import {
@@ -209,6 +210,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     runsLauncher: request.runs_launcher,
     enforcesStrictIsolation: request.enforces_strict_isolation,
     lacks: request.limits && lackedFeatures({ ...request.limits, lacks_strict_isolation: false }),
+    networks: boundedNetworks(request.limits?.networks),
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],
     total,
     sessionId: request.session_id as SessionId,
@@ -221,7 +223,8 @@ function sameOffer(before: AgentRow, after: AgentFacts): boolean {
   return (
     facts.every((fact) => before[fact] === after[fact]) &&
     equals(before.total, after.total) &&
-    lacksOf(before).join() === lacksOf(after).join()
+    lacksOf(before).join() === lacksOf(after).join() &&
+    JSON.stringify(before.networks) === JSON.stringify(after.networks)
   );
 }
 

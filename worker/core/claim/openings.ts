@@ -139,7 +139,8 @@ export class Fitter {
     if (avoidedAgents && lists(avoidedAgents, agent.id)) return false;
     const master = { domain: settings.domain, isStrict: strictIsolation(tables) !== undefined };
     if (mismatchOf(master, this.#framework, role, agent) !== undefined) return false;
-    if (abilities && lackOf(limitsLacking(lacksIn(tables, agent)), abilities)) return false;
+    if (abilities && lackOf(limitsLacking(lacksIn(tables, agent), agent.networks), abilities))
+      return false;
     const general = constraintsOf(this.#framework);
     if (general && !admits(general, role, agent)) return false;
     return constraints === undefined || admits(storedConstraints(constraints), role, agent);

@@ -97,10 +97,14 @@ function withLimits(
 ): mesos.Offer {
   if (!formOf(framework).showsLimits) return offer;
   const lacks = lacksIn(tables, agent);
-  if (lacks.length === 0) return offer;
+  if (lacks.length === 0 && agent.networks === undefined) return offer;
   return {
     ...offer,
-    rimrock: { lacks_several_checks: false, lacks_secrets: false, ...limitsLacking(lacks) },
+    rimrock: {
+      lacks_several_checks: false,
+      lacks_secrets: false,
+      ...limitsLacking(lacks, agent.networks),
+    },
   };
 }
 

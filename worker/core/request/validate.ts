@@ -9,6 +9,7 @@ import {
   CLAIM_LIMIT_SECONDS_MAX,
   CLAIM_NAME_LENGTH_MAX,
 } from "../../protocol/claim-limits.ts";
+import { isNetworkAbility, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import type { Quantities } from "../../resources/resource.ts";
@@ -31,7 +32,7 @@ export const CLAIM_AGENTS_MAX = 1_000;
 export const NAME_LENGTH_MAX = CLAIM_NAME_LENGTH_MAX;
 const LISTED_AGENTS_MAX = 10_000;
 const CONSTRAINTS_LENGTH_MAX = 16_000;
-const ABILITIES: readonly Ability[] = [...AGENT_FEATURES, "any_image"];
+const ABILITIES: readonly Ability[] = [...AGENT_FEATURES, "any_image", "bridged_image"];
 
 export function validateRequests(
   state: MasterState,
@@ -101,9 +102,8 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
   const { agents = [], avoided_agents = [], abilities = [] } = claim;
   const problem = checkNumbers(claim) ?? checkAgents(claim);
   if (problem !== undefined) return err(problem);
-  const unknown = abilities.find((name) => !ABILITIES.some((each) => each === name));
-  if (unknown !== undefined)
-    return err(`has the unknown ability '${unknown.slice(0, 64)}'; use ${ABILITIES.join(", ")}`);
+  const known = readAbilities(abilities);
+  if (!known.ok) return known;
   const resources = readResources(claim.resources ?? {});
   if (!resources.ok) return resources;
   const constraints = readConstraints(claim);
@@ -120,7 +120,7 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
     ...(constraints.value !== undefined && { constraints: constraints.value }),
     ...(agents.length > 0 && { agents }),
     ...(avoided_agents.length > 0 && { avoidedAgents: avoided_agents }),
-    ...(abilities.length > 0 && { abilities: ABILITIES.filter((it) => abilities.includes(it)) }),
+    ...(abilities.length > 0 && { abilities: known.value }),
     ...(limit_seconds !== undefined && { limitMs: Math.ceil(limit_seconds * 1_000) }),
   });
 }
@@ -170,4 +170,18 @@ function readConstraints({ role, constraints }: sharing.Claim): Result<string | 
     return err(`has constraints of more than ${formatNumber(CONSTRAINTS_LENGTH_MAX)} characters`);
   const fault = checkConstraints(message, text);
   return fault ? err(`has invalid constraints. ${describeConstraintsError(fault)}`) : ok(text);
+}
+
+function readAbilities(names: readonly string[]): Result<readonly Ability[], string> {
+  const unknown = names.find(
+    (it) => !isNetworkAbility(it) && !ABILITIES.some((each) => each === it),
+  );
+  if (unknown !== undefined) {
+    const known = `${ABILITIES.join(", ")}, network:NAME or mapped_ports:NAME`;
+    return err(`has the unknown ability '${unknown.slice(0, 64)}'; use ${known}`);
+  }
+  const networks = [...new Set(names.filter(isNetworkAbility))].sort();
+  if (networks.length > TASK_NETWORKS_MAX)
+    return err(`names more than ${TASK_NETWORKS_MAX} networks`);
+  return ok([...ABILITIES.filter((it) => names.includes(it)), ...networks]);
 }

@@ -41,6 +41,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     runsLauncher: row.runsLauncher,
     enforcesStrictIsolation: row.enforcesStrictIsolation,
     lacks: row.lacks && shared.json(row.lacks),
+    networks: row.networks && shared.json(row.networks),
     total: sharedResources(row.total, before?.total, shared),
     relayId: shared.text(row.relayId),
     sessionId: row.sessionId,

@@ -20,6 +20,7 @@ import type {
   TaskId,
 } from "../../protocol/ids.ts";
 import type { TaskUse } from "../../protocol/records/records.ts";
+import type { AgentNetwork } from "../../protocol/rimrock/checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
@@ -151,6 +152,8 @@ export interface AgentRow extends Row {
   readonly enforcesStrictIsolation?: boolean | undefined;
   /** What else it cannot run; agents of older releases do not say. */
   readonly lacks?: readonly AgentFeature[] | undefined;
+  /** Its CNI networks. Agents of older releases have none. */
+  readonly networks?: readonly AgentNetwork[] | undefined;
   /** The registered resources, as converted by offer operations since. */
   readonly total: Resources;
   readonly relayId: RelayId;

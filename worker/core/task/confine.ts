@@ -1,6 +1,12 @@
 /** Applies strict isolation to a tenant's launch: refuses it, or labels it for the agent. */
 
-import { type Confinement, strictRefusal, withConfinement } from "../../protocol/isolation.ts";
+import {
+  type Confinement,
+  forbidden,
+  networkProblem,
+  strictRefusal,
+  withConfinement,
+} from "../../protocol/isolation.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { AgentRow } from "../state/rows.ts";
 
@@ -21,6 +27,9 @@ export function confinementRefusal(
   // A custom executor is the only container: its tasks and their checks run inside it.
   if (executor !== undefined && (group === undefined || executor.type !== "DEFAULT"))
     return strictRefusal(confinement, executor, { isInGroup: false });
+  // A group's tasks share their executor's networks.
+  const problem = networkProblem(group?.container);
+  if (problem !== undefined) return `${forbidden(problem)}.`;
   const command = { ...task.command, user: task.command?.user || executor?.command?.user };
   return strictRefusal(confinement, { ...task, command }, { isInGroup: group !== undefined });
 }

@@ -22,6 +22,7 @@ const FIELDS = [
   "reserved",
   "allocated",
   "lacks",
+  "networks",
 ] as const;
 /** Only GET_AGENTS has ports and kinds of disks, and it cannot be paged. */
 const DETAILED_MAX = 1_000;
@@ -108,7 +109,7 @@ function agentInfo(machine: Machine, resources: readonly mesos.Resource[]): Know
   return {
     id: { value: id },
     hostname,
-    limits: limitsLacking(machine.lacks ?? []),
+    limits: limitsLacking(machine.lacks ?? [], machine.networks),
     resources: [...resources, ...details],
     attributes: Object.entries(machine.attributes).map(([name, text]) => ({
       name,

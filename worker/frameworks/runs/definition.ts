@@ -9,6 +9,7 @@ import {
   RUN_PARAMETERS_BYTES,
   RUN_RETRIES_MAX,
   type RunDefinition,
+  type RunSettings,
   type RunTask,
 } from "../../protocol/runs.ts";
 import { bytesOfFiles } from "../../protocol/task-files.ts";
@@ -52,6 +53,8 @@ import {
   whole,
 } from "../task/schema.ts";
 import * as short from "../task/short-fields.ts";
+import { isOnHost, networkProblems } from "../task/task-rules.ts";
+import { network } from "../task/task-schema.ts";
 import { gangProblems } from "./gang.ts";
 import { idPart, withoutContents } from "./launch.ts";
 
@@ -101,6 +104,7 @@ const settings = {
   retries: v.optional(whole(0, RUN_RETRIES_MAX)),
   timeLimitSeconds: v.optional(duration(amount(0.001))),
   requeue: queue.requeue,
+  networks: v.optional(listOf(network)),
   gang: v.optional(
     fields({ perAgent: v.optional(whole(1, GANG_PER_AGENT_MAX)), launcher: v.optional(flag) }),
   ),
@@ -139,19 +143,35 @@ export function parseRun(written: unknown): Result<RunDefinition, Refusal> {
 function parseSingle(document: unknown): Result<RunDefinition, Refusal> {
   const parsed = parse(single, document, "RIMROCK");
   if (!parsed.ok) return parsed;
-  return checked(stored(parsed.value), writtenProblems(parsed.value));
+  const networks = networksOf(parsed.value, [parsed.value]);
+  const definition = { ...stored(parsed.value, networks), ...(networks && { networks }) };
+  return checked(definition, writtenProblems(parsed.value, networks));
 }
 
 function parseGroup(document: unknown): Result<RunDefinition, Refusal> {
   const parsed = parse(group, document, "RIMROCK");
   if (!parsed.ok) return parsed;
   const { tasks } = parsed.value;
-  const definition = { ...parsed.value, tasks: tasks.map(stored) };
-  return checked(definition, eachBelow("/tasks", tasks, writtenProblems));
+  const networks = networksOf(parsed.value, tasks);
+  const kept = tasks.map((each) => stored(each, networks));
+  return checked(
+    { ...parsed.value, ...(networks && { networks }), tasks: kept },
+    eachBelow("/tasks", tasks, (each) => writtenProblems(each, networks)),
+  );
+}
+
+type Networks = RunSettings["networks"];
+
+function networksOf(
+  { networks }: Pick<RunSettings, "networks">,
+  tasks: readonly WrittenTask[],
+): Networks {
+  const isMapped = tasks.some(({ ports = [] }) => ports.some(short.isMapped));
+  return networks ?? (isMapped ? [{ mode: "container/bridge" }] : undefined);
 }
 
 /** Moves the secrets in `env` and `volumes` to their own fields. The others keep their order. */
-function stored<Written extends WrittenTask>(written: Written) {
+function stored<Written extends WrittenTask>(written: Written, networks: Networks = []) {
   const { env, ports, volumes, secrets, secretFiles } = written;
   const variables = Object.entries(env ?? {});
   const plain = variables.flatMap(([name, value]) =>
@@ -169,14 +189,20 @@ function stored<Written extends WrittenTask>(written: Written) {
     secrets: secret.length > 0 ? { ...secrets, ...Object.fromEntries(secret) } : secrets,
     secretFiles:
       mounted.length > 0 ? { ...secretFiles, ...Object.fromEntries(mounted) } : secretFiles,
-    ports: ports && short.hostPortsOf(ports),
+    ports: ports && (isOnHost(networks) ? short.hostPortsOf(ports) : ports.map(withoutUndefined)),
     volumes: volumes?.filter((mount) => "hostPath" in mount),
   });
 }
 
-function* writtenProblems(written: WrittenTask): Problems {
+function* writtenProblems(written: WrittenTask, networks: Networks = []): Problems {
   const { env = {}, volumes = [], secrets = {}, secretFiles = {} } = written;
-  yield* below("/ports", short.hostPortProblems(written.ports ?? []));
+  const { ports = [] } = written;
+  yield* below(
+    "/ports",
+    isOnHost(networks) ? short.hostPortProblems(ports) : short.repeatedPortProblems(ports),
+  );
+  if (networks.length > 1 && ports.some(({ hostPort }) => hostPort !== undefined))
+    yield ["/ports", "can map a host port only if the run has a single network"];
   yield* short.persistentProblems(volumes);
   yield* sentMountProblems(written.files ?? [], volumes);
   for (const [name, value] of Object.entries(env)) {
@@ -209,7 +235,10 @@ function* runProblems(definition: RunDefinition): Problems {
     yield ["", `A run's files must not exceed ${formatBytes(RUN_FILES_BYTES)} in all`];
   }
   if (hasDuplicates(tasks.flatMap(({ ports = [] }) => ports.map(({ port }) => port))))
-    yield ["/tasks", "share the agent's network, so they must not use the same port number"];
+    yield ["/tasks", "share one network, so they must not use the same port number"];
+  if (hasDuplicates(tasks.flatMap(({ ports = [] }) => ports.map(({ hostPort }) => hostPort))))
+    yield ["/ports", "must not repeat a host port"];
+  yield* networkProblems(definition.networks ?? [], "MESOS");
   yield* arrayProblems(definition);
   yield* gangProblems(definition);
   if (tasks.length === 0) yield ["/tasks", "must not be empty"];

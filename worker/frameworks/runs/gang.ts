@@ -8,6 +8,7 @@ import type { Placement } from "../../sdk/placement/placer.ts";
 import { assert, defined } from "../../std/assert.ts";
 import { formatBytes, formatNumber } from "../../std/readable.ts";
 import type { Problems } from "../task/refusal.ts";
+import { isOnHost } from "../task/task-rules.ts";
 import { LAUNCHER_ABILITIES, withLauncher } from "./launcher.ts";
 
 /** All members are launched in one step, each with its own copy of the definition. */
@@ -19,6 +20,8 @@ export function* gangProblems(definition: RunDefinition): Problems {
   const { gang, each, instances = 1 } = definition;
   if (gang === undefined) return;
   if (each) yield ["/each", "conflicts with 'gang'; tell members apart by RIMROCK_MEMBER_INDEX"];
+  if (!isOnHost(definition.networks ?? []))
+    yield ["/networks", "conflicts with 'gang': members reach each other on the agents' network"];
   if ("tasks" in definition) yield ["/tasks", "conflicts with 'gang': each member is one task"];
   else if (gang.launcher && definition.command.length === 0)
     yield ["/command", "is required with 'gang.launcher'"];

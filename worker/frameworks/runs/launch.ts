@@ -1,6 +1,7 @@
 /** From a run's definition to its needs and its launches. Pure. */
 
 import { containerAbilities } from "../../protocol/abilities.ts";
+import { networkAbilities } from "../../protocol/networks.ts";
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
@@ -18,8 +19,9 @@ import {
   runVariables,
   tasksOf,
 } from "../../sdk/run-task.ts";
-import { bindPorts, portOnHost, portVariables } from "../task/ports.ts";
+import { bindAnyPorts, bindPorts, portVariables } from "../task/ports.ts";
 import { memberNeeds } from "./gang.ts";
+import { portsOf, withNetworks } from "./networks.ts";
 
 /** The least that the master accepts for a group's executor. */
 const EXECUTOR_NEEDS = { scalars: { cpus: 0.01, mem: 32, disk: 1 } };
@@ -65,9 +67,10 @@ export function needsOf(definition: RunDefinition): Needs {
   const defaultMem = definition.gang?.launcher ? LAUNCHER_DEFAULT_MEM : RUN_DEFAULTS.mem;
   const parts = tasksOf(definition).map((task) => {
     const { cpus = RUN_DEFAULTS.cpus, mem = defaultMem, disk = 0, gpus = 0 } = task;
-    const ports = task.ports?.map(({ port }) => port);
+    const ports = task.ports && portsOf(task, definition).flatMap(({ hostPort }) => hostPort ?? []);
     return { scalars: { cpus, mem, disk, gpus }, ...(ports && { ports }) };
   });
+  const allPorts = tasksOf(definition).flatMap((task) => portsOf(task, definition));
   const needs: Needs = {
     role,
     parts: "tasks" in definition ? [...parts, EXECUTOR_NEEDS] : parts,
@@ -78,6 +81,7 @@ export function needsOf(definition: RunDefinition): Needs {
     })),
     abilities: [
       ...new Set(tasksOf(definition).flatMap((task) => containerAbilities(containerInfo(task)))),
+      ...networkAbilities(withNetworks(undefined, definition, bindAnyPorts(allPorts))),
       ...(secretsOf(definition).length > 0 ? (["secrets"] as const) : []),
     ],
     ...(definition.placement && { placement: definition.placement }),
@@ -110,9 +114,16 @@ export function launchOf(
     (leftMs ?? Infinity) + LIMIT_MARGIN_MS,
     (definition.timeLimitSeconds ?? Infinity) * 1_000,
   );
+  // The tasks of a group share a network, so their ports are numbered together.
+  const bound = bindPorts(
+    tasksOf(definition).flatMap((task, index) =>
+      portsOf(task, definition).map((port) => ({ ...port, container: String(index) })),
+    ),
+    parts.flatMap(({ ports }) => ports),
+  );
   const tasks = tasksOf(definition).map((task, index): mesos.TaskInfo => {
     const name = nameOf(task);
-    const ports = bindPorts(task.ports?.map(portOnHost) ?? [], parts[index]?.ports ?? []);
+    const ports = bound.filter(({ container }) => container === String(index));
     const env = { ...portVariables(ports), ...runVariables(task, { runId, number, parameter }) };
     return {
       name: isAlone ? name : `${name}-${number}`,
@@ -120,7 +131,9 @@ export function launchOf(
       agent_id: { value: site.agentId },
       resources: parts[index]?.resources,
       command: commandInfo({ ...task, env }, definition.user),
-      container: containerInfo(task),
+      container: isGroup
+        ? containerInfo(task)
+        : withNetworks(containerInfo(task), definition, ports),
       labels: { labels: [{ key: "run", value: runId }] },
       ...(limitMs < Infinity && {
         max_completion_time: { nanoseconds: BigInt(Math.ceil(limitMs)) * 1_000_000n },
@@ -134,6 +147,7 @@ export function launchOf(
     executor_id: { value: id },
     framework_id: { value: frameworkId },
     resources: parts.at(-1)?.resources,
+    container: withNetworks(undefined, definition, bound),
   };
   return {
     taskIds,

@@ -2,6 +2,7 @@
 
 import { type Ability, containerAbilities, uriAbilities } from "../../protocol/abilities.ts";
 import type { Confinable } from "../../protocol/isolation.ts";
+import type { Port } from "../../protocol/services/run-spec.ts";
 import type {
   Docker,
   LinuxInfo,
@@ -14,7 +15,8 @@ import { assert } from "../../std/assert.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { DRIVER_OPTION } from "./container-rules.ts";
 import { dockerNetwork, passedParameters } from "./docker-parameters.ts";
-import type { BoundPort } from "./ports.ts";
+import { mappingsOf, networkInfos } from "./networks.ts";
+import { type BoundPort, bindAnyPorts } from "./ports.ts";
 import { isOnHost } from "./task-rules.ts";
 
 export function containerInfo(
@@ -23,7 +25,7 @@ export function containerInfo(
   ports: readonly BoundPort[],
 ): mesos.ContainerInfo | undefined {
   const { container, secrets, tty } = task;
-  if (container === undefined && !tty) return undefined;
+  if (container === undefined && !tty && isOnHost(task.networks)) return undefined;
   const docker = container?.docker;
   const volumes = container?.volumes.flatMap((volume) => volumeOf(volume, secrets) ?? []);
   if (container?.type !== "DOCKER" || docker === undefined) {
@@ -32,6 +34,7 @@ export function containerInfo(
       volumes,
       mesos: docker && { image: imageOf(docker, secrets) },
       linux_info: container?.linuxInfo && linuxInfoOf(container.linuxInfo),
+      network_infos: networkInfos(task.networks, ports),
       tty_info: tty ? {} : undefined,
     });
   }
@@ -59,9 +62,11 @@ export function containerInfo(
 /** What an agent must be able to do for the task's container and its downloads. */
 export function taskAbilities(
   task: TaskFields,
+  ports: readonly Port[],
   how: { readonly isExecutor: boolean },
 ): readonly Ability[] {
-  return [...containerAbilities(containerInfo(task, "", []), how), ...uriAbilities(task.fetch)];
+  const container = containerInfo(task, "", bindAnyPorts(ports));
+  return [...containerAbilities(container, how), ...uriAbilities(task.fetch)];
 }
 
 /** What strict isolation checks of the task. */
@@ -73,15 +78,6 @@ export function secretOf(declared: string, secrets: Secrets): mesos.Secret {
   const [name, ...key] = secrets[declared]?.source.split(":") ?? [];
   assert(name !== undefined, "an accepted definition declares the secrets that it uses");
   return { type: "REFERENCE", reference: { name, ...(key.length > 0 && { key: key.join(":") }) } };
-}
-
-function mappingsOf({ hostPort, listening, protocols }: BoundPort) {
-  if (hostPort === undefined) return [];
-  return protocols.map((protocol) => ({
-    host_port: hostPort,
-    container_port: listening,
-    protocol,
-  }));
 }
 
 function imageOf({ image, pullConfig, forcePullImage }: Docker, secrets: Secrets): mesos.Image {

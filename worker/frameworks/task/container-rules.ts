@@ -15,6 +15,7 @@ import type {
 } from "../../protocol/services/task-fields.ts";
 import { constraintProblems } from "./constraints.ts";
 import { dockerNetwork, passedParameters, unsupportedParameter } from "./docker-parameters.ts";
+import { networkNamesProblem } from "./networks.ts";
 import { below, eachBelow, hasDuplicates, isExactlyOne, type Problems } from "./refusal.ts";
 
 export function* containerProblems(container: Container, task: TaskFields): Problems {
@@ -76,10 +77,9 @@ function* mappingProblems(mappings: readonly PortMapping[], { networks }: TaskFi
   if (hasDuplicates(mappings.map(({ hostPort }) => hostPort))) {
     yield ["", "Host ports must be unique; for both protocols on one port, write 'udp,tcp'."];
   }
-  for (const [index, { networkNames = [] }] of mappings.entries()) {
-    if (networkNames.some((name) => name !== networks[0]?.name)) {
-      yield [`(${index})/networkNames`, "must name one of the app's networks"];
-    }
+  for (const [index, mapping] of mappings.entries()) {
+    const problem = networkNamesProblem(mapping, networks);
+    if (problem !== undefined) yield [`(${index})/networkNames`, problem];
   }
 }
 

@@ -181,8 +181,7 @@ function withPorts(document: Document, { ports }: Short, kind: Kind): Document {
   if (!ports) return document;
   const chosen = ["networks", "ipAddress", "container.docker.network"];
   const isBridged =
-    ports.some(({ port, hostPort }) => port || hostPort) &&
-    isDocker(document) &&
+    ports.some(isDocker(document) ? ({ port, hostPort }) => port || hostPort : short.isMapped) &&
     chosen.every((path) => at(document, path) === undefined);
   const placed = isBridged ? { ...document, networks: [{ mode: "container/bridge" }] } : document;
   if (!isOnHost(placed)) {

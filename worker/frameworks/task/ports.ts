@@ -27,6 +27,14 @@ export function bindPorts(ports: readonly Port[], hostPorts: readonly number[]):
   });
 }
 
+/** For questions that come before placement, where the numbers do not matter. */
+export function bindAnyPorts(ports: readonly Port[]): BoundPort[] {
+  return bindPorts(
+    ports,
+    ports.map(() => 1),
+  );
+}
+
 export function portVariables(ports: readonly BoundPort[]): Record<string, string> {
   const variables: Record<string, string> = {};
   for (const [

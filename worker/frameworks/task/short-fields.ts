@@ -63,13 +63,22 @@ export const ports: v.GenericSchema<unknown, readonly Port[]> = listOf(
   v.lazy((given) => (isObject(given) ? portObject : portText)),
 );
 
+/** Whether a port needs a network of its own, because its number on the agent differs. */
+export function isMapped({ port, hostPort = port }: Port): boolean {
+  return hostPort !== port;
+}
+
 /** For a task that shares its agent's network. */
 export function* hostPortProblems(given: readonly Port[]): Problems {
-  for (const [index, { port, hostPort = port }] of given.entries()) {
-    if (hostPort === port) continue;
+  for (const [index, port] of given.entries()) {
+    if (!isMapped(port)) continue;
     const advice = "give one number, or a name for any free port";
-    yield [`(${index})`, `only a Docker container can map one port to another; ${advice}`];
+    yield [`(${index})`, `the host's network cannot map one port to another; ${advice}`];
   }
+  yield* repeatedPortProblems(given);
+}
+
+export function* repeatedPortProblems(given: readonly Port[]): Problems {
   if (hasDuplicates(given.map(({ name }) => name))) yield ["", "must not repeat a name"];
   if (hasDuplicates(given.map(({ port }) => port)))
     yield ["", "must not repeat a number; for both protocols, write {port, protocol: 'udp,tcp'}"];

@@ -1,5 +1,6 @@
 /** Rules for the fields of one task that a schema cannot express. The sentences are Marathon's. */
 
+import { TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type {
   Artifact,
   Constraint,
@@ -93,10 +94,9 @@ export function* networkProblems(
   const mistake = networkMistake(networks);
   if (mistake !== undefined) {
     yield ["/networks", mistake];
-  } else if (engine === "MESOS" && !isOnHost(networks)) {
-    const advice = "use the host network, or an app with a container of type DOCKER";
-    yield ["/networks", `CNI networks of MESOS containers are not supported; ${advice}`];
-  } else if (networks.length > 1) {
+  } else if (networks.length > TASK_NETWORKS_MAX) {
+    yield ["/networks", `must not have more than ${TASK_NETWORKS_MAX} networks`];
+  } else if (engine === "DOCKER" && networks.length > 1) {
     yield [
       "",
       "may only specify a single container network when using the Docker container engine",

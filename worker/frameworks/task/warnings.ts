@@ -12,13 +12,15 @@ const HEADER_LENGTH = 2_000;
 const WARNING_LENGTH = 1_000;
 
 export function taskWarnings(task: TaskFields): string[] {
-  const { cmd, args, env, networks } = task;
+  const { cmd, args, env, networks, container } = task;
   const hasLabels = networks.some(({ labels = {} }) => Object.keys(labels).length > 0);
   return [
     ...parameterWarnings(task),
     ...hostNameWarnings([cmd, ...args, ...Object.values(env)]),
-    ...(hasLabels
-      ? ["The labels in 'networks' are ignored: Rimrock does not support network labels."]
+    ...(hasLabels && container?.type === "DOCKER"
+      ? [
+          "The labels in 'networks' are ignored: only the CNI plugins of a MESOS container receive them.",
+        ]
       : []),
   ];
 }

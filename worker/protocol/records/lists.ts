@@ -1,6 +1,7 @@
 /** The parameters and answers of `/tasks/search`, `/agents/search` and `/frameworks/search`. */
 
 import type { AgentFeature } from "../abilities.ts";
+import type { AgentNetwork } from "../rimrock/checks.ts";
 import type * as mesos from "../v1/mesos.ts";
 import type { AgentRecord, Amounts, FrameworkRecord, TaskRecord, Time } from "./records.ts";
 import type { Measured } from "./series.ts";
@@ -35,6 +36,8 @@ export interface ListedAgent
   readonly free: Amounts;
   /** What it cannot run. Absent if it is gone. */
   readonly lacks?: readonly AgentFeature[] | undefined;
+  /** The CNI networks for containers that run without Docker. */
+  readonly networks?: readonly AgentNetwork[] | undefined;
   /** Absent unless its tasks have recent samples. */
   readonly measured?: Measured | undefined;
 }

@@ -98,4 +98,12 @@ export interface AgentLimits {
   readonly lacks_relative_uris?: boolean;
   readonly lacks_strict_isolation?: boolean;
   readonly lacks_launcher?: boolean;
+  readonly networks?: readonly AgentNetwork[];
+}
+
+/** `rimrock.checks.AgentNetwork` */
+export interface AgentNetwork {
+  readonly name: string;
+  readonly problem?: string;
+  readonly maps_ports?: boolean;
 }

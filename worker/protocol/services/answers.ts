@@ -143,6 +143,8 @@ export interface ServiceInstance {
   readonly old_secrets?: readonly string[] | undefined;
   readonly agent_id?: string | undefined;
   readonly hostname?: string | undefined;
+  /** Its own address, in bridge mode or on a named network. */
+  readonly ip?: string | undefined;
   readonly ports: readonly number[];
   /** The ids of its persistent volumes. */
   readonly volumes: readonly string[];

@@ -49,13 +49,13 @@ export type Constraint = readonly string[];
 
 export interface Network {
   /**
-   * `host`: the agent's network. `container/bridge`: Docker's default bridge. `container`, the
-   * default within an entry: the Docker network `name`.
+   * `host`: the agent's network. `container/bridge`: a private address on the agent's bridge.
+   * `container`, the default within an entry: the network `name`.
    */
   readonly mode: "host" | "container/bridge" | "container";
-  /** The name of a Docker network. */
+  /** The name of a CNI network, or of a Docker network for a container of type `DOCKER`. */
   readonly name?: string | undefined;
-  /** Accepted, and ignored. */
+  /** Passed to the CNI plugins. Docker ignores them. */
   readonly labels?: Labels | undefined;
 }
 
@@ -98,7 +98,7 @@ export interface PortMapping {
   readonly name?: string | undefined;
   /** Labels for load balancers. */
   readonly labels: Labels;
-  /** If given, it must name the container's network. */
+  /** The network that `hostPort` leads into. Required with `hostPort` and several networks. */
   readonly networkNames?: readonly string[] | undefined;
 }
 
@@ -178,7 +178,7 @@ export interface Container {
   readonly type: "DOCKER" | "MESOS";
   /** The image and its settings. */
   readonly docker?: Docker | undefined;
-  /** The long form of `ports` on a bridge or Docker network. Absent on the agent's network. */
+  /** The long form of `ports` on a bridge or named network. Absent on the agent's network. */
   readonly portMappings?: readonly PortMapping[] | undefined;
   /** The long form of `volumes`. */
   readonly volumes: readonly Volume[];
@@ -213,7 +213,8 @@ export interface TaskFields extends Sizes {
   /** Container settings beyond `image`, `ports` and `volumes`. */
   readonly container?: Container | undefined;
   /**
-   * The task's network. Default: the agent's own, or Docker's bridge for port numbers in `ports`.
+   * The task's networks. Default: the agent's own, or the bridge if `ports` has `HOST:CONTAINER` or
+   * an image's port number.
    */
   readonly networks: readonly Network[];
   /**

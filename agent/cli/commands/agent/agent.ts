@@ -1,5 +1,7 @@
-import { type AgentFeature, FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
+import { FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
+import { describeNetworks } from "../../../../worker/protocol/networks.ts";
+import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { changeEach, yesFlag } from "../../toolkit/change.ts";
@@ -106,16 +108,16 @@ const agentShow = defineCommand({
     );
     // Mesos and older releases cannot say.
     const listed = await operator.records
-      .search("agents", { agent: agent.id, fields: ["lacks"] })
+      .search("agents", { agent: agent.id })
       .catch(() => undefined);
-    return printPage(pageOf(agent, tasks, listed?.agents[0]?.lacks), context);
+    return printPage(pageOf(agent, tasks, listed?.agents[0]), context);
   },
 });
 
 function pageOf(
   agent: KnownAgent,
   tasks: readonly mesos.Task[],
-  lacks: readonly AgentFeature[] | undefined,
+  { lacks, networks }: Pick<ListedAgent, "lacks" | "networks"> = {},
 ): Page {
   const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
   const ago = since && ` for ${span((Date.now() - Date.parse(since)) / 1_000)}`;
@@ -132,6 +134,7 @@ function pageOf(
       offered: resourcesText(offered),
       attributes: attributesText(agent),
       "missing features": lacks?.map((feature) => FEATURE_NAMES[feature]).join(", ") || undefined,
+      networks: describeNetworks(networks) || undefined,
       version,
       registered: agent.registered_at ?? undefined,
     },
@@ -151,6 +154,7 @@ function pageOf(
     json: {
       ...agent,
       lacks,
+      networks,
       tasks: tasks.map(({ task_id, framework_id, name, state: taskState }) => {
         return { id: task_id.value, framework_id: framework_id.value, name, state: taskState };
       }),

@@ -9,6 +9,7 @@ import {
   RUN_RETRIES_MAX,
   type RunSettings,
 } from "../../../../worker/protocol/runs.ts";
+import type { Network } from "../../../../worker/protocol/services/task-fields.ts";
 import { formatBytes, formatNumber } from "../../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { decodeText, readTextFile } from "../../../options/text-files.ts";
@@ -64,6 +65,11 @@ export const queueFlags = {
     kind: "switch",
     help: "let a preempted instance fail instead of queuing it again",
   },
+  network: {
+    kind: "texts",
+    placeholder: "NAME",
+    help: "join a container network: bridge, or the name of a CNI network (default: host)",
+  },
 } as const satisfies Flags;
 
 /** A field is undefined unless its flag was given. */
@@ -88,7 +94,13 @@ export async function queueSettings(
     retries,
     timeLimitSeconds: limit && limit / 1_000,
     requeue: values["no-requeue"] ? false : undefined,
+    networks: values.network.length === 0 ? undefined : values.network.map(networkOf),
   };
+}
+
+function networkOf(name: string): Network {
+  if (name === "host") return { mode: "host" };
+  return name === "bridge" ? { mode: "container/bridge" } : { mode: "container", name };
 }
 
 function arrayLength(text: string): number {

@@ -93,17 +93,24 @@ export function surplusText({ ready, wanted, outdated }: InstanceCounts): string
     : "The ready count includes extra instances that will be stopped.";
 }
 
-export const instanceColumns: Columns<ServiceInstance> = {
+const allInstanceColumns = {
   NAME: instanceName,
   STATE: ({ state, outdated, old_secrets }) => {
     if (outdated) return `${state} (outdated)`;
     return old_secrets ? `${state} (old secret)` : state;
   },
   HOST: ({ hostname = "-" }) => hostname,
+  IP: ({ ip = "-" }) => ip,
   PORTS: ({ ports }) => ports.join(",") || "-",
   SINCE: ({ since }) => since,
   REASON: ({ why = "" }) => why,
-};
+} satisfies Columns<ServiceInstance>;
+
+/** Only containers in bridge mode or on a named network have an address of their own. */
+export function instanceColumns(shown: readonly ServiceInstance[]): Columns<ServiceInstance> {
+  const { IP: _, ...others } = allInstanceColumns;
+  return shown.some(({ ip }) => ip !== undefined) ? allInstanceColumns : others;
+}
 
 export const instances = defineList({
   name: "service instances",
@@ -111,13 +118,15 @@ export const instances = defineList({
   summary: "List all instances of a service",
   operands: serviceOperand,
   examples: ["rimrock service instances web -o wide"],
-  run: async (_values, context) =>
-    printListing(context, {
-      items: await allInstances(context, serviceIn(context)),
-      columns: instanceColumns,
+  run: async (_values, context) => {
+    const items = await allInstances(context, serviceIn(context));
+    return printListing(context, {
+      items,
+      columns: instanceColumns(items),
       wide: { VERSION: ({ version }) => version, ID: ({ id }) => id },
       empty: "the service has no instances",
-    }),
+    });
+  },
 });
 
 export const strays = defineList({

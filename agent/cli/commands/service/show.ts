@@ -60,7 +60,7 @@ export const show = defineCommand({
       it.why === service.why ? { ...it, why: undefined } : it,
     );
     const tables = Object.entries({
-      instances: tableOf(instanceColumns, instances, firstRows),
+      instances: tableOf(instanceColumns(instances), instances, firstRows),
       volumes: tableOf(volumeColumns, service.volumes ?? [], firstRows),
       "placement failures": tableOf(obstacleColumns, service.obstacles),
       deployments: tableOf(deploymentColumns(service.id, versions), deployments),

@@ -68,6 +68,7 @@ export function* searchAgents(
         {
           free: freeOf(entry, sees),
           lacks: entry.row && lacksIn(state.tables, entry.row),
+          networks: entry.row?.networks,
           measured: measuredOf(entry),
         },
       ),

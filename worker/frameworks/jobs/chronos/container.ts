@@ -4,6 +4,8 @@ import type { Job } from "../../../protocol/jobs/job.ts";
 import type { Labels } from "../../../protocol/services/task-fields.ts";
 import { DRIVER_OPTION } from "../../task/container-rules.ts";
 import { DOCKER_NETWORKS } from "../../task/docker-parameters.ts";
+import { networkInfos as infosOf } from "../../task/networks.ts";
+import { isOnHost } from "../../task/task-rules.ts";
 import type { ChronosContainer } from "./schema.ts";
 
 type Pairs = ChronosContainer["parameters"];
@@ -12,9 +14,15 @@ type Pairs = ChronosContainer["parameters"];
 export function containerFields(given: ChronosContainer | undefined) {
   if (given === undefined) return { container: undefined, networks: undefined };
   const { type, image, forcePullImage, parameters, networkInfos } = given;
-  const portMappings = networkInfos
-    .flatMap((network) => network.portMappings)
-    .map((each) => ({ ...each, hostPort: +each.hostPort, containerPort: +each.containerPort }));
+  const networks = networksOf(given);
+  const portMappings = networkInfos.flatMap(({ name, portMappings: own }) =>
+    own.map((each) => ({
+      ...each,
+      hostPort: +each.hostPort,
+      containerPort: +each.containerPort,
+      ...(networks && networks.length > 1 && { networkNames: [name] }),
+    })),
+  );
   const volumes = given.volumes.map(
     ({ containerPath, hostPath, mode = "RW", external }, index) => ({
       containerPath,
@@ -31,7 +39,7 @@ export function containerFields(given: ChronosContainer | undefined) {
   const docker = { image, forcePullImage, parameters };
   return {
     container: { type, docker, volumes, ...(portMappings.length > 0 && { portMappings }) },
-    networks: networksOf(given),
+    networks,
   };
 }
 
@@ -39,12 +47,17 @@ export function shownContainer({ container, networks }: Job): ChronosContainer |
   if (container?.docker === undefined) return undefined;
   const { image, forcePullImage, parameters } = container.docker;
   const volumes = container.volumes.filter(({ secret }) => secret === undefined);
+  const isDocker = container.type === "DOCKER";
   return {
     type: container.type,
     image,
-    network: DOCKER_NETWORKS[networks[0]?.mode ?? "host"],
-    networkName: networks[0]?.name,
-    networkInfos: [],
+    network: isDocker ? DOCKER_NETWORKS[networks[0]?.mode ?? "host"] : "HOST",
+    networkName: isDocker ? networks[0]?.name : undefined,
+    networkInfos: (isDocker ? [] : (infosOf(networks, []) ?? [])).map(({ name = "", labels }) => ({
+      name,
+      labels: (labels?.labels ?? []).map(({ key, value = "" }) => ({ key, value })),
+      portMappings: [],
+    })),
     volumes: volumes.map(({ hostPath, containerPath, mode, external }) => ({
       hostPath,
       containerPath,
@@ -61,8 +74,9 @@ export function shownContainer({ container, networks }: Job): ChronosContainer |
 }
 
 /** Whether Chronos' clients see only a part of the job's container. */
-export function hasHiddenParts({ container, chronos }: Job): boolean {
-  if (container === undefined || chronos?.sent?.container) return false;
+export function hasHiddenParts({ container, chronos, networks }: Job): boolean {
+  if (chronos?.sent?.container) return false;
+  if (container === undefined) return !isOnHost(networks);
   const { docker, linuxInfo, portMappings, volumes } = container;
   const parts = [!docker, docker?.privileged, docker?.pullConfig, linuxInfo, portMappings?.length];
   return parts.some(Boolean) || volumes.some(({ secret }) => secret);

@@ -48,7 +48,7 @@ export function needsOf(job: Job): Needs {
       ? constraints.map((each) => ({ ...each, byMember: true }))
       : constraints,
     abilities: [
-      ...taskAbilities(job, { isExecutor: job.chronos?.executor !== undefined }),
+      ...taskAbilities(job, portsOf(job), { isExecutor: job.chronos?.executor !== undefined }),
       ...(secretsOf(job).length > 0 ? (["secrets"] as const) : []),
     ],
     ...(job.placement && { placement: job.placement }),

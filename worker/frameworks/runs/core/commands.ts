@@ -12,6 +12,7 @@ import type { Caller } from "../../core/contract.ts";
 import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts";
 import { isolationRefusal, needsFor } from "../../core/tenants.ts";
 import { hasFiles, idPart, needsOf, runName, secretsOf } from "../launch.ts";
+import { withNetworks } from "../networks.ts";
 import { announce, stopRun } from "./endings.ts";
 import { createInstances, repeatUnsuccessful } from "./instances.ts";
 import type { CreateRun, RunsKinds, RunsTurn } from "./kinds.ts";
@@ -120,7 +121,10 @@ function deadlineOf({ timeoutSeconds }: RunDefinition, nowMs: number): number | 
 export function runRefusal(caller: Identity, definition: RunDefinition): string | undefined {
   const { role = RUN_DEFAULTS.role, user } = definition;
   const tasks = () =>
-    tasksOf(definition).map((task) => ({ command: { user }, container: containerInfo(task) }));
+    tasksOf(definition).map((task) => ({
+      command: { user },
+      container: withNetworks(containerInfo(task), definition),
+    }));
   return (
     saveRefusal(caller, { role, users: [user], secrets: secretsOf(definition) }) ??
     isolationRefusal(caller, tasks, { isInGroup: "tasks" in definition })

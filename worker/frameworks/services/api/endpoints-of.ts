@@ -10,6 +10,7 @@ import {
 } from "../../../protocol/services/endpoints.ts";
 import { routeText } from "../../../protocol/services/hosts.ts";
 import { type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { bindPorts } from "../../task/ports.ts";
 import { isServing } from "../core/instance-facts.ts";
 import type { InstanceRow, ServiceRow } from "../core/rows.ts";
 import { definitionOf, hostOf, instancesOfService } from "../core/selectors.ts";
@@ -59,10 +60,9 @@ function addressesOf(
   ports: readonly Port[],
   host: InstanceHost,
 ): (Address | null)[] {
-  let taken = 0;
-  return ports.map(({ hostPort, containerPort }) => {
-    const [ip, port] =
-      hostPort === undefined ? [host.ip, containerPort] : [host.agentIp, site?.hostPorts[taken++]];
+  return bindPorts(ports, site?.hostPorts ?? []).map(({ hostPort, listening }, index) => {
+    const isDirect = ports[index]?.hostPort === undefined;
+    const [ip, port] = isDirect ? [host.ip, listening] : [host.agentIp, hostPort];
     return port ? { ip, port } : null;
   });
 }

@@ -22,7 +22,7 @@ import {
 } from "../core/instance-facts.ts";
 import { wantedCount } from "../core/queue.ts";
 import type * as rows from "../core/rows.ts";
-import { instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
+import { containerIpOf, instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { poolStatus } from "./pool.ts";
 
@@ -97,6 +97,7 @@ export function shownInstance(state: State, instance: rows.InstanceRow): Service
     outdated: launch !== undefined && isOutdated(state, instance),
     agent_id: site?.agentId,
     hostname: site?.hostname,
+    ip: containerIpOf(state, instance),
     ports: site?.hostPorts ?? [],
     volumes: reservation?.volumeIds ?? [],
     tasks: (launch?.tasks ?? []).map((task) => ({

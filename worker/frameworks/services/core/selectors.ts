@@ -109,10 +109,19 @@ export function agentOf(state: State, { site }: rows.InstanceRow): rows.AgentRow
 export function hostOf(state: State, instance: rows.InstanceRow): InstanceHost | undefined {
   const agent = agentOf(state, instance);
   if (agent?.ip === undefined) return undefined;
-  const { id, member, launch } = instance;
+  const { id, member } = instance;
   const { spec } = definitionOf(state, instance);
-  const own = spec.networks[0]?.mode === "container" ? launch?.tasks[0]?.ipAddresses[0] : undefined;
+  // Other machines cannot reach an address on a bridge.
+  const own = spec.networks[0]?.mode === "container" ? containerIpOf(state, instance) : undefined;
   return { id, member, hostname: agent.hostname, agentIp: agent.ip, ip: own ?? agent.ip };
+}
+
+/** The instance's own address, in bridge mode or on a named network. */
+export function containerIpOf(state: State, instance: rows.InstanceRow): string | undefined {
+  const addresses = instance.launch?.tasks[0]?.ipAddresses ?? [];
+  if (addresses.length === 0) return undefined;
+  if (definitionOf(state, instance).spec.networks[0]?.mode === "host") return undefined;
+  return addresses.find((address) => !address.includes(":")) ?? addresses[0];
 }
 
 export function listDeployments(state: State, caller: Identity): readonly rows.DeploymentRow[] {

@@ -9,6 +9,7 @@ import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { shellLine } from "../../../std/shell-words.ts";
 import { confinableOf, containerInfo, linuxInfoOf, volumeOf } from "../../task/container-info.ts";
+import { networkInfos } from "../../task/networks.ts";
 import { type BoundPort, bindPorts } from "../../task/ports.ts";
 import { labelsOf, taskBody } from "../../task/task-info.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
@@ -79,18 +80,28 @@ function withCustomExecutor(
   return { ...task, executor };
 }
 
-function podExecutor(
-  pod: Pod,
-  { instanceId, incarnation, frameworkId, placement }: Launch,
-): mesos.ExecutorInfo {
+function podExecutor(pod: Pod, launch: Launch): mesos.ExecutorInfo {
+  const { instanceId, incarnation, frameworkId, placement } = launch;
+  const container = sharedContainerInfo(pod, bindPorts(portsOf(pod), hostPortsOf(launch)));
   return {
     type: "DEFAULT",
     // The executor of the launch before may still be ending on the same agent.
     executor_id: { value: `${instanceId}.${incarnation}` },
     framework_id: { value: frameworkId },
     resources: [...(placement.parts.at(-1)?.resources ?? []), ...placement.volumes],
-    ...(pod.linuxInfo && { container: { type: "MESOS", linux_info: linuxInfoOf(pod.linuxInfo) } }),
+    ...(container && { container }),
   };
+}
+
+/** The container of a pod's executor, whose namespaces the pod's containers share. */
+export function sharedContainerInfo(
+  { linuxInfo, networks }: Pod,
+  ports: readonly BoundPort[],
+): mesos.ContainerInfo | undefined {
+  const network_infos = networkInfos(networks, ports);
+  if (linuxInfo === undefined && network_infos === undefined) return undefined;
+  const linux_info = linuxInfo && linuxInfoOf(linuxInfo);
+  return withoutUndefined<mesos.ContainerInfo>({ type: "MESOS", linux_info, network_infos });
 }
 
 function podTask(
@@ -124,9 +135,10 @@ function podTask(
 /** What strict isolation checks of its tasks. */
 export function confinablesOf(spec: App | Pod): readonly Confinable[] {
   if (!isPod(spec)) return [confinableOf(spec)];
+  const network_infos = networkInfos(spec.networks, []);
   return spec.containers.map((container) => ({
     command: { user: container.user ?? spec.user },
-    container: podContainerInfo(spec, container),
+    container: { ...podContainerInfo(spec, container), network_infos },
   }));
 }
 

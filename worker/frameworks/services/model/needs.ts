@@ -1,6 +1,7 @@
 /** What one instance of a service asks of an agent. */
 
 import { type Ability, containerAbilities, uriAbilities } from "../../../protocol/abilities.ts";
+import { networkAbilities } from "../../../protocol/networks.ts";
 import {
   acceptedRolesOf,
   constraintsOf,
@@ -14,7 +15,8 @@ import {
 import type { Needs, PartNeeds } from "../../../sdk/placement/needs.ts";
 import { placementConstraints } from "../../task/constraints.ts";
 import { taskAbilities } from "../../task/container-info.ts";
-import { podContainerInfo } from "./launch.ts";
+import { bindAnyPorts } from "../../task/ports.ts";
+import { podContainerInfo, sharedContainerInfo } from "./launch.ts";
 
 /**
  * Has a part for each task, and then one for the executor, if there is one. `keptPorts` are the
@@ -58,11 +60,14 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
 }
 
 function runtimeAbilities(spec: RunSpec): readonly Ability[] {
-  if (!isPod(spec)) return taskAbilities(spec, { isExecutor: executorSizesOf(spec) !== undefined });
-  return spec.containers.flatMap((container) => [
+  if (!isPod(spec)) {
+    return taskAbilities(spec, portsOf(spec), { isExecutor: executorSizesOf(spec) !== undefined });
+  }
+  const own = spec.containers.flatMap((container) => [
     ...containerAbilities(podContainerInfo(spec, container)),
     ...uriAbilities(container.artifacts),
   ]);
+  return [...own, ...networkAbilities(sharedContainerInfo(spec, bindAnyPorts(portsOf(spec))))];
 }
 
 /** A custom executor runs its task's checks itself. */

@@ -3,6 +3,7 @@
  * answer back with one of them changed: the form that differs from the stored app wins.
  */
 
+import { BRIDGE_NETWORK } from "../../../protocol/networks.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import type {
   Artifact,
@@ -65,7 +66,7 @@ export function withoutOldFields(
     gist: ({ uri }) => uri,
     conflict: ["/uris", "may not be set in conjunction with fetch"],
   });
-  const container = containerOf(problems, sent, stored);
+  const container = withDiscoveredPorts(containerOf(problems, sent, stored), sent);
   return checked(
     withoutUndefined({ ...rest, networks, portDefinitions, fetch, container }),
     problems,
@@ -105,7 +106,7 @@ function* oldFieldProblems({ ports = [], ipAddress, container }: SentApp): Probl
 function oldNetworks({ ipAddress, container }: SentApp): readonly Network[] | undefined {
   const { networkName: name, labels } = ipAddress ?? {};
   const kind =
-    container?.docker?.network ?? (ipAddress && (name === "mesos-bridge" ? "BRIDGE" : "USER"));
+    container?.docker?.network ?? (ipAddress && (name === BRIDGE_NETWORK ? "BRIDGE" : "USER"));
   if (kind === "BRIDGE") return [{ mode: "container/bridge", labels }];
   if (kind === "USER") return [{ mode: "container", name, labels }];
   return kind && [{ mode: "host" }];
@@ -131,4 +132,19 @@ function containerOf(
     conflict: ["/container", "cannot specify both portMappings and docker.portMappings"],
   });
   return { ...container, docker, portMappings };
+}
+
+/** The ports in `ipAddress.discovery` are mappings without a host port. */
+function withDiscoveredPorts(
+  container: Container | undefined,
+  { ipAddress }: SentApp,
+): Container | undefined {
+  const ports = ipAddress?.discovery?.ports ?? [];
+  if (ports.length === 0 || container?.portMappings?.length) return container;
+  const portMappings = ports.map(({ number, ...rest }) => ({
+    containerPort: number,
+    servicePort: 0,
+    ...rest,
+  }));
+  return { type: "MESOS", volumes: [], ...container, portMappings };
 }

@@ -10,6 +10,7 @@ import {
   pullConfigProblems,
   secretVolumeProblems,
 } from "../../task/container-rules.ts";
+import { networkNamesProblem } from "../../task/networks.ts";
 import { below, eachBelow, hasDuplicates, type Problems } from "../../task/refusal.ts";
 import {
   artifactProblems,
@@ -44,6 +45,8 @@ export function* podProblems(pod: Pod): Problems {
     yield ["", "endpoint names must be unique across all containers"];
   if (hasDuplicates(endpoints.map(({ hostPort }) => hostPort)))
     yield ["", "host ports must be unique across all containers"];
+  if (!isOnHost(pod.networks) && hasDuplicates(endpoints.map(({ containerPort }) => containerPort)))
+    yield ["", "container ports must be unique across all containers"];
 }
 
 function* environmentProblems(variables: Variables, { secrets }: Pod): Problems {
@@ -64,7 +67,7 @@ function* containerProblems(container: PodContainer, pod: Pod): Problems {
   }
   if (exec === undefined && image === undefined) yield ["", "must have an exec or an image"];
   if (image !== undefined) yield* below("/image", pullConfigProblems(image, pod.secrets));
-  if (isOnHost(pod.networks)) yield* eachBelow("/endpoints", endpoints, endpointProblems);
+  yield* eachBelow("/endpoints", endpoints, (endpoint) => endpointProblems(endpoint, pod));
   yield* environmentProblems(container.environment, pod);
   yield* below("/healthCheck", probeProblems(container.healthCheck, endpoints));
   yield* below("/check", checkProblems(container.check, endpoints));
@@ -78,10 +81,18 @@ function* containerProblems(container: PodContainer, pod: Pod): Problems {
   }
 }
 
-function* endpointProblems({ containerPort, networkNames = [], protocol }: PodEndpoint): Problems {
-  const notOnHost = "is not allowed when using host-mode networking";
-  if (containerPort !== undefined) yield ["/containerPort", notOnHost];
-  if (networkNames.length > 0) yield ["/networkNames", notOnHost];
+function* endpointProblems(endpoint: PodEndpoint, { networks }: Pod): Problems {
+  const { containerPort, networkNames = [], protocol } = endpoint;
+  if (isOnHost(networks)) {
+    const notOnHost = "is not allowed when using host-mode networking";
+    if (containerPort !== undefined) yield ["/containerPort", notOnHost];
+    if (networkNames.length > 0) yield ["/networkNames", notOnHost];
+  } else {
+    if (containerPort === undefined)
+      yield ["/containerPort", "is required when using container-mode networking"];
+    const problem = networkNamesProblem(endpoint, networks);
+    if (problem !== undefined) yield ["/networkNames", problem];
+  }
   if (protocol.length === 0) yield ["/protocol", "must not be empty"];
   if (hasDuplicates(protocol))
     yield ["/protocol", "Duplicate protocols within the same endpoint are not allowed"];

@@ -23,8 +23,7 @@ const CONTAINERS_MAX = 64;
 const endpoint = fields({
   name: task.name,
   containerPort: v.optional(task.port),
-  // Pods are on the host's network, where every endpoint takes a port of the agent.
-  hostPort: v.optional(task.port, 0),
+  hostPort: v.optional(task.port),
   protocol: v.optional(listOf(task.name, 16), ["tcp"]),
   labels: v.optional(task.labels, {}),
   networkNames: v.optional(listOf(text)),

@@ -2,7 +2,7 @@
 
 import type { App } from "../../../protocol/services/app.ts";
 import type { HealthCheck } from "../../../protocol/services/checks.ts";
-import type { Pod } from "../../../protocol/services/pod.ts";
+import type { Pod, PodEndpoint } from "../../../protocol/services/pod.ts";
 import { isPod } from "../../../protocol/services/run-spec.ts";
 import type {
   Container,
@@ -14,6 +14,7 @@ import { withoutUndefined } from "../../../std/plain-json.ts";
 import { ok, type Result } from "../../../std/result.ts";
 import { fileProblems, fileSizeProblems } from "../../task/files.ts";
 import { longForm } from "../../task/long-form.ts";
+import { withBridgeMode } from "../../task/networks.ts";
 import { checked, eachBelow, type Refusal, refuse } from "../../task/refusal.ts";
 import { type Dialect, parse } from "../../task/schema.ts";
 import { isOnHost } from "../../task/task-rules.ts";
@@ -123,7 +124,8 @@ function networkingOf(
     requirePorts = false,
     ...app
   } = { ...base, ...update };
-  const networks = normalNetworks(app.networks ?? []);
+  const named = normalNetworks(app.networks ?? []);
+  const networks = container?.type === "DOCKER" ? named : withBridgeMode(named);
   if (isOnHost(networks)) {
     if (dialect === "RIMROCK" && update.container?.portMappings?.length) {
       const advice = 'add "networks": [{"mode": "container/bridge"}]';
@@ -180,15 +182,19 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
   const instances = pod.scaling.instances ?? defaultInstances(traits, reading);
   const defaults = defaultPolicies({ ...traits, instances, upgrade: scheduling.upgrade }, reading);
   reading.dropped?.set(id, unknownFieldWarnings(document, sent.value, READ_ONLY));
+  const networks = withBridgeMode(normalNetworks(pod.networks));
+  // Only a named network lets clients reach an endpoint without a port of the agent.
+  const hasOwnAddress = networks[0]?.mode === "container";
   const read: Pod = {
     ...pod,
     id,
     scaling: { ...pod.scaling, instances },
     role: pod.role ?? defaults.role,
-    networks: normalNetworks(pod.networks),
+    networks,
     containers: pod.containers.map(({ healthCheck, check, files = [], ...container }) => ({
       ...container,
       artifacts: [...container.artifacts, ...files.map(artifactOf)],
+      endpoints: container.endpoints.map((it) => (hasOwnAddress ? it : withHostPort(it))),
       ...(healthCheck && { healthCheck: withDelay(healthCheck, dialect) }),
       ...(check && { check: withDelay(check, dialect) }),
     })),
@@ -215,4 +221,8 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
       "service",
     ),
   ]);
+}
+
+function withHostPort({ name, containerPort, hostPort = 0, ...rest }: PodEndpoint): PodEndpoint {
+  return withoutUndefined({ name, containerPort, hostPort, ...rest });
 }

@@ -37,9 +37,11 @@ export function containerVariables(
   ports: readonly BoundPort[],
 ): Variables {
   const variables = sizeVariables("MARATHON_CONTAINER_RESOURCE", container.resources);
-  for (const { name = "", listening } of ports) {
-    variables[`ENDPOINT_${variableName(name)}`] = String(listening);
-    variables[`EP_HOST_${variableName(name)}`] = String(listening);
+  for (const { name = "", listening, hostPort, containerPort } of ports) {
+    const suffix = variableName(name);
+    variables[`ENDPOINT_${suffix}`] = String(listening);
+    if (hostPort !== undefined) variables[`EP_HOST_${suffix}`] = String(hostPort);
+    if (containerPort !== undefined) variables[`EP_CONTAINER_${suffix}`] = String(listening);
   }
   return { ...variables, MARATHON_CONTAINER_ID: container.name };
 }

@@ -1,5 +1,7 @@
 /** The first view of an agent. */
+
 import { FEATURE_NAMES } from "../../../protocol/abilities.ts";
+import { describeNetworks } from "../../../protocol/networks.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { pageLink } from "../../client/links.ts";
 import { Facts, Section } from "../../parts/page.tsx";
@@ -50,6 +52,7 @@ function Machine({
   zone,
   attributes,
   lacks = [],
+  networks,
   version,
   registered,
   state,
@@ -75,6 +78,7 @@ function Machine({
               </span>
             ),
           "Unsupported features": lacks.map((feature) => FEATURE_NAMES[feature]).join(", "),
+          Networks: describeNetworks(networks),
           Version: version,
           Joined: <Time at={registered} exact />,
         }}

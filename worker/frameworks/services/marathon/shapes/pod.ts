@@ -7,6 +7,7 @@ import {
   schedulingOf,
   sizesOf,
 } from "../../../../protocol/services/run-spec.ts";
+import { cniNameOf } from "../../../task/networks.ts";
 import {
   healthOf,
   isServing,
@@ -67,6 +68,7 @@ function instanceStatusJson(snapshot: InstanceSnapshot, nowMs: number) {
   const { instance, spec, agent } = snapshot;
   const tasks = instance.launch?.tasks ?? [];
   const addresses = [...new Set(tasks.flatMap(({ ipAddresses }) => ipAddresses))];
+  const isOneEach = addresses.length === spec.networks.length;
   return {
     id: instance.id,
     ...statusJson(instanceStatus(instance), { sinceMs: changedMsOf(instance), nowMs }),
@@ -76,7 +78,11 @@ function instanceStatusJson(snapshot: InstanceSnapshot, nowMs: number) {
     agentRegion: agent?.region,
     agentZone: agent?.zone,
     resources: sizesOf(spec),
-    networks: spec.networks.map(({ name }) => ({ name, addresses })),
+    networks: spec.networks.map((network, index) => ({
+      name: cniNameOf(network),
+      // Agents report the addresses in the order of the networks.
+      addresses: isOneEach ? addresses.slice(index, index + 1) : addresses,
+    })),
     containers: tasks.map((task) => containerJson(snapshot, task, nowMs)),
     specReference: `/v2/pods${spec.id}::versions/${instance.version}`,
     localVolumes: localVolumesJson(snapshot),
