@@ -42,6 +42,7 @@ import { putSigned } from "./shell/output/put.ts";
 import { OutputUploader, type UploaderOptions } from "./shell/output/uploader.ts";
 import { SecretFiles } from "./shell/secrets/secret-files.ts";
 import type { SteadyClock } from "./shell/steady-clock.ts";
+import { withNodeInPath } from "./shell/task-path.ts";
 import { ImageCollector, SandboxCollector } from "./shell/upkeep/sandbox-collector.ts";
 import { Upkeep } from "./shell/upkeep/upkeep.ts";
 import type { WorkDirectory } from "./shell/work-directory.ts";
@@ -244,7 +245,8 @@ export function launchParts(
 ) {
   const { path: workDirectory, metaDirectory } = work;
   const users = config.containerizer === "cgroups" ? config.isolation.users : undefined;
-  const common = { ...agent, workDirectory, users, outward, taskDefaults: config.tasks };
+  const taskDefaults = withNodeInPath(config.tasks, process.execPath);
+  const common = { ...agent, workDirectory, users, outward, taskDefaults };
   const parts = {
     ...common,
     specs: new ContainerSpecs(common),

@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { readCommandLine } from "../../../agent/options/config.ts";
+import { withNodeInPath } from "../../../agent/shell/task-path.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 import { endMasters, joined } from "./agent-lab.ts";
@@ -55,6 +56,15 @@ describe("settings shared by all tasks", () => {
       expect(tasksOf(forbidden).switchUser, forbidden).toBe(false);
     }
     expect(tasksOf("--switch_user").switchUser).toBe(process.geteuid?.() === 0);
+  });
+
+  test("only tasks of the agent's own user find a Node outside the system's directories", () => {
+    const [own, node] = [tasksOf("--no-switch-user"), "/home/ann/.nvm/bin/node"];
+    expect(withNodeInPath(own, node).environment.PATH).toMatch(/:\/bin:\/home\/ann\/.nvm\/bin$/);
+    expect(withNodeInPath(own, "/usr/bin/node").environment).toEqual({});
+    expect(withNodeInPath({ ...own, switchUser: true }, node).environment).toEqual({});
+    const environment = { PATH: "/opt/bin" };
+    expect(withNodeInPath({ ...own, environment }, node).environment).toEqual(environment);
   });
 
   test("folders are absolute", () => {
