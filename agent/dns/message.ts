@@ -25,7 +25,8 @@ const SOA: dns.Answer = {
     refresh: 60,
     retry: 60,
     expire: 86_400,
-    minimum: TTL_SECONDS,
+    // Resolvers must not cache a missing name, which may work a moment later (RFC 2308).
+    minimum: 0,
   },
 };
 

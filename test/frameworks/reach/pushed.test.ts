@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import type { LinkMode } from "../../../agent/shell/link/socket-transport.ts";
+import { REPORTS_AT_ONCE } from "../../../worker/frameworks/host/endpoint-feed.ts";
 import { STEP_LENGTH } from "../../../worker/protocol/link/endpoint-log.ts";
 import { dnsLabelOf } from "../../../worker/protocol/services/endpoints.ts";
 import { ok } from "../../../worker/std/result.ts";
@@ -37,27 +38,53 @@ async function expectCopies(c: DnsCluster, ...ids: string[]): Promise<void> {
 const scale = (c: DnsCluster, instances: number) =>
   c.change(`/services/scale?id=/web&instances=${instances}&force=true`);
 
+/** Makes so many changes that the next one but one has to wait for its report. */
+async function useUpBurst(c: DnsCluster): Promise<void> {
+  for (let n = 1; n < REPORTS_AT_ONCE; n++) await c.change("/services", app(`/burst${n}`, 0));
+}
+
 /** Records what the relay sends to the node from now on. */
 function watch(node: AgentNode) {
   const take = vi.spyOn(node.endpoints ?? expect.fail("no DNS"), "take");
   return () => take.mock.calls.map(([taken]) => taken).filter(({ changes }) => changes?.length);
 }
 
-test.each(["socket", "poll"] as const)("a change takes under a second: %s", async (link) => {
+test.each(["socket", "poll"] as const)("changes travel at once: %s", async (link) => {
   const { c, node } = await setUp(link);
   expect(await targets(c, node)).toBe(2);
   const taken = watch(node);
   for (const instances of [1, 0]) {
     await scale(c, instances);
-    await c.advance(instances === 1 ? 100 : 900);
+    await c.advance(100);
     expect(await targets(c, node)).toBe(instances);
   }
   await c.change("/services/delete?id=/web&force=true");
-  await c.advance(1_000);
+  await c.advance(100);
   expect(await targets(c, node)).toBeUndefined();
   // Although the framework has slept, only the differences travel.
   expect(taken().map(({ base }) => base)).not.toContain("");
   expect(c.reads).toBe(0);
+});
+
+test("each instance of a small rolling update is in the copies within 100 ms", async () => {
+  const { c, node } = await setUp();
+  const upgradeStrategy = { minimumHealthCapacity: 1, maximumOverCapacity: 0 };
+  const rimrock = { proofSeconds: 0, drainSeconds: 0 };
+  await c.change("/services", app("/api", 4, { upgradeStrategy, rimrock }));
+  await c.pass(30_000);
+  await c.change("/services/restart?id=/api");
+  const seen = new Set<string>();
+  const copied = new Set([textOf(node.endpoints?.find("api"))]);
+  node.endpoints?.onChange(() => copied.add(textOf(node.endpoints?.find("api"))));
+  for (let round = 0; round < 20; round++) {
+    const { json } = await c.request("GET", "/services/endpoints?name=api");
+    await c.advance(100);
+    for (const { id } of json.services[0].instances) {
+      seen.add(id);
+      expect([...copied].join()).toContain(id);
+    }
+  }
+  expect(seen.size).toBeGreaterThan(5);
 });
 
 test("an idle cluster makes no requests for known or unknown names, and sleeps", async () => {
@@ -93,6 +120,7 @@ const faults: Record<string, (c: DnsCluster) => unknown> = {
 
 test.each(Object.keys(faults))("a change that is still unreported survives %s", async (name) => {
   const { c, node } = await setUp();
+  await useUpBurst(c);
   await scale(c, 1);
   await c.advance(100);
   await scale(c, 0);
@@ -104,6 +132,7 @@ test.each(Object.keys(faults))("a change that is still unreported survives %s", 
 
 test("a change that was reported and undone just before a crash does not stay", async () => {
   const { c, node } = await setUp();
+  await useUpBurst(c);
   await c.change("/services", app("/db", 0));
   await c.advance(100);
   expect(await targets(c, node, "db")).toBe(0);
@@ -157,7 +186,7 @@ test("a large table arrives in bounded messages, and is used only when it is who
   expect(Math.max(...lengths)).toBeLessThanOrEqual(STEP_LENGTH);
 });
 
-test("many changes share few messages, which carry only what has changed", async () => {
+test("after a burst, changes share few messages, which carry only what has changed", async () => {
   const { c, node } = await setUp();
   const taken = watch(node);
   for (let n = 0; n < 30; n++) {
@@ -165,7 +194,7 @@ test("many changes share few messages, which carry only what has changed", async
     await c.advance(50);
   }
   await c.advance(1_000);
-  expect(taken().length).toBeLessThanOrEqual(4);
+  expect(taken().length).toBeLessThanOrEqual(REPORTS_AT_ONCE + 3);
   expect(
     taken().flatMap(({ changes = [] }) => changes.flatMap((it) => JSON.parse(it))),
   ).toHaveLength(30);

@@ -5,6 +5,8 @@
  * 2. The stored note has a version only while every relay has confirmed the latest report. After a
  *    restart, any other version in the state means that the relays are owed one.
  * 3. The feed is due until that version is stored, so the alarm covers a crash.
+ * 4. Updates are rate limited by a token bucket, whose unit is time: a few changes travel at once,
+ *    and a long series travels in batches.
  */
 
 import type { EndpointNews, EndpointRead } from "../../ports/built-in.ts";
@@ -17,8 +19,13 @@ import type { ColdTable } from "../core/contract.ts";
 import { EndpointTable } from "./endpoint-table.ts";
 import type { Store } from "./store.ts";
 
-/** The least time between two reports. With the calls that follow, a change takes under 1 s. */
+/** What an update with changes costs, and so the time between reports when the bucket is empty. */
 export const REPORT_DISTANCE_MS = 750;
+/** The bucket's size. A rolling update of five instances makes about this many changes. */
+export const REPORTS_AT_ONCE = 12;
+const BURST_MS = (REPORTS_AT_ONCE - 1) * REPORT_DISTANCE_MS;
+/** An update also pays for the characters that it hashes, even if it finds no change. */
+const LENGTH_PER_MS = 2_000;
 const REPORT_TIMEOUT_MS = 10_000;
 const RETRY = { initialMs: REPORT_DISTANCE_MS, maxMs: 5_000 };
 
@@ -58,7 +65,10 @@ export class EndpointFeed<State> {
   #note: Note | undefined;
   /** Only while relays follow, so that a cluster without followers pays nothing. */
   #open: { salt: string; table: EndpointTable<State>; log: EndpointLog } | undefined;
-  #nextMs = 0;
+  /** When the bucket is full again. */
+  #fullMs = 0;
+  /** When to retry reports, and to store their confirmation. */
+  #settleMs = 0;
 
   constructor(source: EndpointSource<State>, life: Watched<State>, store: Store, ports: FeedPorts) {
     this.#source = source;
@@ -75,8 +85,10 @@ export class EndpointFeed<State> {
 
   /** When to call `proceed`, at the latest. */
   get dueMs(): number | undefined {
-    const isDue = this.#note && (this.#note.version === undefined || this.#life.touched.size > 0);
-    return isDue ? this.#nextMs : undefined;
+    if (this.#note === undefined) return undefined;
+    const settleMs = this.#note.version === undefined ? this.#settleMs : undefined;
+    if (this.#life.touched.size === 0) return settleMs;
+    return Math.min(this.#fullMs - BURST_MS, settleMs ?? Number.POSITIVE_INFINITY);
   }
 
   /** From now on the relay gets reports. */
@@ -97,10 +109,15 @@ export class EndpointFeed<State> {
     if (this.#note === undefined) this.#life.touched.clear();
     const nowMs = this.#ports.runtime.nowMs();
     // The clock may have been set back.
-    this.#nextMs = Math.min(this.#nextMs, nowMs + REPORT_DISTANCE_MS);
+    const latestMs = nowMs + REPORT_DISTANCE_MS;
+    this.#fullMs = Math.min(this.#fullMs, latestMs + BURST_MS);
+    this.#settleMs = Math.min(this.#settleMs, latestMs);
     if (this.dueMs === undefined || nowMs < this.dueMs) return;
-    this.#nextMs = nowMs + REPORT_DISTANCE_MS;
-    this.#update();
+    const { isChanged = false, costMs = 0 } =
+      nowMs >= this.#fullMs - BURST_MS ? this.#update() : {};
+    this.#fullMs = Math.min(Math.max(this.#fullMs, nowMs) + costMs, latestMs + BURST_MS);
+    if (!isChanged && nowMs < this.#settleMs) return;
+    this.#settleMs = latestMs;
     this.#save();
     for (const [relayId, relay] of this.#relays)
       if (relay.isOwed && !relay.isCalled && relay.retryMs <= nowMs)
@@ -117,12 +134,17 @@ export class EndpointFeed<State> {
     return this.#open;
   }
 
-  #update(): void {
+  #update(): { isChanged: boolean; costMs: number } {
     const { table, log } = this.#opened();
+    let length = 0;
+    for (const id of this.#life.touched) length += table.lengthOf(id);
     const steps = table.update(this.#life.touched);
     this.#life.touched.clear();
     log.extend(steps, table.version);
-    if (steps.length > 0) for (const relay of this.#relays.values()) relay.isOwed = true;
+    const isChanged = steps.length > 0;
+    if (isChanged) for (const relay of this.#relays.values()) relay.isOwed = true;
+    const costMs = Math.floor(length / LENGTH_PER_MS);
+    return { isChanged, costMs: isChanged ? Math.max(costMs, REPORT_DISTANCE_MS) : costMs };
   }
 
   #save(): void {
@@ -148,6 +170,8 @@ export class EndpointFeed<State> {
     // A relay that has read since has a new record, and follows again.
     if (this.#relays.get(relayId) !== relay) return;
     if (answer === false) this.#relays.delete(relayId);
+    // The relay may have read before a change that came during the call.
+    if (answer === true && relay.isOwed) return this.#report(relayId, relay);
     if (typeof answer === "boolean") return;
     if (relay.failures === 0)
       runtime.log(

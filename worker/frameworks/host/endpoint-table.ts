@@ -45,6 +45,11 @@ export class EndpointTable<State> {
     return versionOf(this.#sum);
   }
 
+  /** Roughly, in characters. */
+  lengthOf(id: string): number {
+    return this.#services.get(id)?.length ?? 0;
+  }
+
   /** Reads these services again. Returns no step if nothing has changed. */
   update(ids: Iterable<string>): Step[] {
     const writer = new StepWriter(this.version);
