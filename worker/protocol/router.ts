@@ -15,6 +15,9 @@ export const DEFAULT_ROUTER_PORT = 5080;
 /** Starts the names of the web UI's cookies, which the router never passes to or from a service. */
 export const UI_COOKIE_PREFIX = "__Host-rimrock";
 
+/** The service that `rimrock ingress enable` deploys in front of the routers. */
+export const INGRESS_SERVICE = "/rimrock-ingress";
+
 export interface RouterInfo extends Address {
   /** It serves every service with a TCP port at `localHostOf(id)`, as on a local cluster. */
   readonly hasLocalNames: boolean;

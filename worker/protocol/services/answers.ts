@@ -72,6 +72,8 @@ export interface ListedService {
   /** Of one instance. */
   readonly resources: Sizes;
   readonly labels: Labels;
+  /** Where routers and proxies serve it, if anywhere: its `.localhost` name, then its hosts. */
+  readonly urls?: readonly string[] | undefined;
   /** The id of the deployment under way. */
   readonly deployment?: string | undefined;
   /** One sentence, unless it is running or suspended. */
@@ -231,6 +233,8 @@ export interface PlannedService {
   readonly destroys_data: boolean;
   /** Sentences about fields and labels that have no effect, and about the running instances. */
   readonly warnings?: readonly string[] | undefined;
+  /** Where routers and proxies serve it, if anywhere: its `.localhost` name, then its hosts. */
+  readonly urls?: readonly string[] | undefined;
   readonly misfit?: Misfit | undefined;
 }
 

@@ -4,22 +4,34 @@ import {
   addressText,
   type ServiceEndpoints,
 } from "../../../../worker/protocol/services/endpoints.ts";
+import { routeText } from "../../../../worker/protocol/services/hosts.ts";
 import { type CommandContext, defineCommand, fail } from "../../toolkit/command.ts";
 import { untilInterrupted } from "../../toolkit/following.ts";
-import { printable, printJson, tableLines, warn } from "../../toolkit/print.ts";
+import { outputFlag, withOutput } from "../../toolkit/list/list-command.ts";
+import { printListing } from "../../toolkit/list/listing.ts";
+import { printable, printJson, warn } from "../../toolkit/print.ts";
 
 export const servicesOperand = { kind: "words", placeholder: "[SERVICE|GROUP ...]" } as const;
 
 export const serviceEndpoints = defineCommand({
   name: "service endpoints",
   summary: "Print the addresses of ready service instances",
-  description: "An instance is listed while it is running, healthy, ready and not draining.",
+  description: `An instance is listed while it is running, healthy, ready and not draining.
+
+-o name prints only the addresses. A template can use the fields service, instance, address, ip,
+port, port_name, service_port, hostname and hosts.`,
   flags: {
     watch: { kind: "switch", short: "w", help: "print again at each change, until Ctrl-C" },
+    ...outputFlag,
   },
   operands: servicesOperand,
-  examples: ["rimrock service endpoints web", "rimrock service endpoints --watch --json"],
-  run: async ({ watch }, context) => {
+  examples: [
+    "rimrock service endpoints web",
+    "rimrock service endpoints web -o name",
+    "rimrock service endpoints --watch --json",
+  ],
+  run: async ({ watch, output }, given) => {
+    const context = withOutput(given, output);
     const { json, terminal } = context;
     if (watch) {
       await watchNamedEndpoints(context, (services) => {
@@ -61,24 +73,38 @@ export function watchNamedEndpoints(
   });
 }
 
+/** One row for each port of each instance. JSON has the services whole. */
 function printTable(context: CommandContext, services: readonly ServiceEndpoints[]): void {
-  const rows = services.flatMap(({ id, ports, instances }) =>
-    ports.flatMap(({ name, protocols, servicePort }, index) =>
-      instances.flatMap(({ hostname, addresses }) => {
+  const items = services.flatMap(({ id, ports, instances, routes = [] }) =>
+    ports.flatMap(({ name, protocols, servicePort = null }, index) => {
+      const hosts = routes.filter(({ port }) => port === index).map(routeText);
+      const port_name = `${name ?? index}/${protocols.join()}`;
+      const common = { service: id, port_name, service_port: servicePort, hosts };
+      return instances.flatMap(({ id: instance, hostname, addresses }) => {
         const address = addresses[index];
         if (!address) return [];
-        const port = `${name ?? index}/${protocols.join()}`;
-        return [
-          [id, port, String(servicePort ?? "-"), addressText(address), hostname].map(printable),
-        ];
-      }),
-    ),
+        const text = addressText(address);
+        return { ...common, ...address, name: text, address: text, hostname, instance };
+      });
+    }),
   );
-  const heads = ["SERVICE", "PORT", "SERVICE PORT", "ADDRESS", "AGENT"];
-  if (rows.length === 0)
+  if (items.length === 0) {
     warn(
       context,
       "there are no endpoints: no service instance is both ready and has a port; see: rimrock service list",
     );
-  else context.terminal.out(`${tableLines(context.terminal, heads, rows).join("\n")}\n`);
+    return;
+  }
+  printListing(context, {
+    items,
+    columns: {
+      SERVICE: ({ service }) => service,
+      PORT: ({ port_name }) => port_name,
+      "SERVICE PORT": ({ service_port }) => String(service_port ?? "-"),
+      ADDRESS: ({ address }) => address,
+      AGENT: ({ hostname }) => hostname,
+    },
+    wide: { INSTANCE: ({ instance }) => instance, HOSTS: ({ hosts }) => hosts.join() || "-" },
+    empty: "",
+  });
 }

@@ -76,6 +76,7 @@ export const list = defineList({
         KIND: ({ kind }) => kind,
         ROLE: (service) => service.role,
         DEPLOYMENT: ({ deployment = "-" }) => deployment,
+        URLS: ({ urls }) => urls?.join(",") ?? "-",
       },
       empty:
         given.length > 0

@@ -20,7 +20,7 @@ export function printPlan(terminal: Terminal, { services, replaces = [], uncheck
 }
 
 function serviceLines(terminal: Terminal, service: PlannedService): readonly string[] {
-  const { id, action, summary, fields, misfit, warnings = [] } = service;
+  const { id, action, summary, fields, misfit, warnings = [], urls = [] } = service;
   const lines = fields.flatMap((field) => fieldLines(terminal, field));
   if (misfit !== undefined) {
     const verdict = misfit.impossible
@@ -30,6 +30,7 @@ function serviceLines(terminal: Terminal, service: PlannedService): readonly str
   }
   for (const warning of warnings)
     lines.push(`${paint(terminal, "yellow", "warning:")} ${printable(warning)}`);
+  for (const url of urls) lines.push(`URL: ${printable(url)}`);
   // The summaries of older masters do not name the service.
   const title = summary.includes(id) ? summary : `${id}  ${summary}`;
   const head = `${paint(terminal, ...MARKS[action])} ${title}`;

@@ -84,6 +84,7 @@ function factsOf(service: Service): Page["facts"] {
       ?.toString()
       .concat(service.author ? `, saved by ${service.author}` : ""),
     ready: `${counts.ready} of ${counts.wanted}`,
+    URL: service.urls?.join(" "),
     ...poolFacts(service.pool),
     command: scriptLines(programOf(service.definition)),
     files: isPod(service.definition)

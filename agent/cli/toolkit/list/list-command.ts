@@ -2,6 +2,7 @@
 import type { Subject } from "../../../../worker/protocol/records/events.ts";
 import {
   type Command,
+  type CommandContext,
   type CommandDefinition,
   defineCommand,
   type Flags,
@@ -12,14 +13,22 @@ import { parseOutput } from "./output.ts";
 import { withWholeIds } from "./search.ts";
 import { watchFlag, watchOutput } from "./watch.ts";
 
-const outputFlag: Flags = {
+export const outputFlag = {
   output: {
     kind: "text",
     short: "o",
     placeholder: "FORMAT",
     help: "output format: wide, json, name, or a template like '{{.name}}'",
   },
-};
+} as const satisfies Flags;
+
+/** Applies the value of `-o`. */
+export function withOutput(given: CommandContext, text: string | undefined): CommandContext {
+  if (text === undefined) return given;
+  const output = orFail(parseOutput(text), failUsage);
+  if (given.json) failUsage("use either -o or --json, not both");
+  return { ...given, output, json: output.form === "json" };
+}
 
 interface ListDefinition<F extends Flags> extends CommandDefinition<F> {
   /** The events that change the list. Without any, `--watch` polls. */
@@ -36,13 +45,8 @@ export function defineList<const F extends Flags>({
     flags: { ...command.flags, ...outputFlag, ...watchFlag },
     run: async (typed, given) => {
       const values = await withWholeIds(given.operator, typed);
-      const output =
-        values.output === undefined
-          ? undefined
-          : orFail(parseOutput(String(values.output)), failUsage);
-      if (output && (given.json || values.csv))
-        failUsage(`use either -o or --${given.json ? "json" : "csv"}, not both`);
-      const context = { ...given, output, json: given.json || output?.form === "json" };
+      const context = withOutput({ ...given, output: undefined }, values.output?.toString());
+      if (context.output && values.csv) failUsage("use either -o or --csv, not both");
       return values.watch
         ? watchOutput(context, changedBy, (watched) => command.run(values, watched))
         : command.run(values, context);

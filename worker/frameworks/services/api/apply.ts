@@ -14,10 +14,12 @@ import type { Reading } from "../model/tree.ts";
 import { accepted, type ServicesVisit } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
 import { shownPlan, wishesOf } from "./plan.ts";
+import { type Routers, readRouters, ServiceUrls } from "./urls.ts";
 
 export const CHANGE_PARAMETERS = { plan: truth, force: truth, anyway: truth };
 
 type Asked = Omit<ChangeRequest, "force">;
+type Surveyed = Fit & { readonly routers: Routers };
 
 export function readingOf(visit: ServicesVisit): Reading {
   return {
@@ -40,20 +42,31 @@ export async function apply(
   return commit(visit, how, treeVersion() === version ? asked : build(), fit);
 }
 
-export function fitOf(visit: ServicesVisit, asked: Asked): Promise<Fit> {
-  return checkFit(visit, wishesOf(planned(visit, asked)), asked.change.specs);
+export async function fitOf(visit: ServicesVisit, asked: Asked): Promise<Surveyed> {
+  const { specs } = asked.change;
+  const [fit, routers] = await Promise.all([
+    checkFit(visit, wishesOf(planned(visit, asked)), specs),
+    readRouters(visit, specs),
+  ]);
+  return { ...fit, routers };
 }
 
 export function commit(
   visit: ServicesVisit,
   how: ChangeParameters,
   asked: Asked,
-  fit: Fit,
+  fit: Surveyed,
 ): Changed {
   const state = visit.state();
   const { specs } = asked.change;
   const steps = planned(visit, asked);
-  const plan = shownPlan(visit, steps, asked, fit);
+  const plan = shownPlan(
+    visit,
+    steps,
+    asked,
+    fit,
+    new ServiceUrls(visit, fit.routers, asked.change),
+  );
   if (how.plan) return { plan };
   const [first, ...others] = how.anyway ? [] : plan.services.filter((it) => it.misfit?.impossible);
   if (first !== undefined) {

@@ -22,6 +22,7 @@ import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
+import type { ServiceUrls } from "./urls.ts";
 import { serviceWarnings } from "./warnings.ts";
 
 const ACTIONS = {
@@ -48,6 +49,7 @@ export function shownPlan(
   plan: ChangePlan,
   { change: { specs }, isRollBack }: Pick<ChangeRequest, "change" | "isRollBack">,
   { misfits, unchecked, secrets }: Fit,
+  urls: ServiceUrls,
 ): Plan {
   const state = visit.state();
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
@@ -71,12 +73,23 @@ export function shownPlan(
         warnings: secrets && serviceWarnings(visit, secrets, spec, unprotected),
       }),
     );
+  const specsById = new Map(specs.map((spec) => [spec.id, spec]));
   return {
-    services: [...changed, ...unchanged],
+    services: [...changed, ...unchanged].map((it) => withUrls(it, specsById.get(it.id), urls)),
     locked_by: plan.lockedBy,
     replaces: plan.replaces,
     unchecked,
   };
+}
+
+function withUrls(
+  service: PlannedService,
+  spec: RunSpec | undefined,
+  urls: ServiceUrls,
+): PlannedService {
+  if (spec === undefined || service.action === "scale") return service;
+  const warnings = [...(service.warnings ?? []), ...urls.planWarnings(spec)];
+  return { ...service, urls: urls.of(spec), ...(warnings.length > 0 && { warnings }) };
 }
 
 type Described = ServiceChange & Pick<ChangeRequest, "isRollBack">;

@@ -38,6 +38,7 @@ import { listedDeployment, recentDeployments } from "./deployments.ts";
 import { explain } from "./explain.ts";
 import { seenStrays } from "./kill.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
+import { readRouters, ServiceUrls } from "./urls.ts";
 import { seenVolumes } from "./volumes.ts";
 import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
@@ -75,21 +76,32 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
   const unprotected = ids.length > 0 ? { count: ids.length, ids: ids.slice(0, 3) } : undefined;
   const explainer = new Explainer(visit);
   const page = rest.slice(0, limit);
-  const secrets = readSecrets(
-    visit,
-    page.map(({ spec }) => spec),
-  );
+  const specs = page.map(({ spec }) => spec);
+  const context = readContext(visit, specs);
   const services = await Promise.all(
     page.map(async (service) => {
       const listed = listedService(state, service, visit.nowMs());
       const explained = isSettled(listed.state) ? undefined : explain(explainer, service.id);
-      const [explanation, known] = await Promise.all([explained, secrets]);
-      const warnings = serviceWarnings(visit, known, service.spec, dropped);
-      return { ...listed, why: explanation?.why, warnings };
+      const [explanation, { secrets, urls }] = await Promise.all([explained, context]);
+      const warnings = serviceWarnings(visit, secrets, service.spec, dropped);
+      return { ...listed, why: explanation?.why, ...withUrls(urls, service.spec, warnings) };
     }),
   );
   const next = rest.length > limit ? services.at(-1)?.id : undefined;
   return { services, count: matches.length, states, strays, unprotected, next };
+}
+
+async function readContext(visit: ServicesVisit, specs: readonly RunSpec[]) {
+  const [secrets, routers] = await Promise.all([
+    readSecrets(visit, specs),
+    readRouters(visit, specs),
+  ]);
+  return { secrets, urls: new ServiceUrls(visit, routers) };
+}
+
+function withUrls(urls: ServiceUrls, spec: RunSpec, others: readonly string[] = []) {
+  const warnings = [...others, ...urls.warnings(spec)];
+  return { urls: urls.of(spec), warnings: warnings.length > 0 ? warnings : undefined };
 }
 
 function isSettled(state: ServiceState): boolean {
@@ -114,7 +126,7 @@ function matcher({ group = "/", text = "", role, label = [], secret }: ServiceFi
 export async function oneService(asking: Asking<"GET /services/service">): Promise<Service> {
   const { env: visit } = asking;
   const { id } = parametersOf(asking, { id: anyText });
-  const secrets = await readSecrets(visit, [serviceNamed(visit, id).spec]);
+  const { secrets, urls } = await readContext(visit, [serviceNamed(visit, id).spec]);
   const service = serviceNamed(visit, id);
   const state = visit.state();
   const failure = state.targets.get(service.id)?.lastFailure;
@@ -124,7 +136,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
     .map(({ volume }) => volume);
   const known = {
     ...listedService(state, service, visit.nowMs()),
-    warnings: serviceWarnings(visit, secrets, service.spec),
+    ...withUrls(urls, service.spec, serviceWarnings(visit, secrets, service.spec)),
     definition: service.spec,
     version_number: numberOf(state, service),
     author: savedBy(service),

@@ -56,6 +56,7 @@ export function Summary({ service }: { readonly service: Service }) {
           <p class="warning">{warning}</p>
         ))}
       </div>
+      <div>{service.urls && <Urls urls={service.urls} />}</div>
       <div>{isFailing && failure}</div>
       <div>{last && !last.ended && <Progress service={service} deployment={last} />}</div>
       <div>
@@ -76,6 +77,19 @@ export function Summary({ service }: { readonly service: Service }) {
       <div>{!isFailing && failure}</div>
     </div>
   );
+}
+
+function Urls({ urls }: { readonly urls: readonly string[] }) {
+  const links = urls.map((url) =>
+    url.includes("*") ? (
+      <span>{url}</span>
+    ) : (
+      <a href={url} target="_blank" rel="noreferrer">
+        {url}
+      </a>
+    ),
+  );
+  return <Facts facts={{ URL: <span class="words">{links}</span> }} />;
 }
 
 function Pool({ pool }: { readonly pool: PoolStatus }) {

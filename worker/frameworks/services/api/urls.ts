@@ -1,0 +1,186 @@
+/** The URLs of services, and warnings about hosts that will get no requests. */
+
+import { sightOf } from "../../../api/authorizer.ts";
+import {
+  INGRESS_SERVICE,
+  LOCAL_DOMAIN,
+  localHostOf,
+  ROUTER_ATTRIBUTE,
+  type RouterInfo,
+  routerOf,
+} from "../../../protocol/router.ts";
+import type { HostRoute } from "../../../protocol/services/endpoints.ts";
+import {
+  type Claimant,
+  type Conflict,
+  conflictText,
+  defaultPortOf,
+  HostTable,
+  routeText,
+} from "../../../protocol/services/hosts.ts";
+import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { SchedulerError } from "../../../sdk/error.ts";
+import { maySee } from "../../core/rights.ts";
+import { ownedOf } from "../core/selectors.ts";
+import { routesOf } from "../model/hosts.ts";
+import { shownPortsOf } from "../model/ports.ts";
+import { NO_CHANGE, type TreeChange } from "../model/tree.ts";
+import type { ServicesVisit } from "./asking.ts";
+
+const ROUTERS_READ = 20;
+const CONFLICTS_NAMED = 5;
+const NO_ROUTER =
+  "No agent has a router, so only 'rimrock service proxy' serves rimrock.hosts. " +
+  "To add a router, start an agent with --router 127.0.0.1:8080.";
+
+/** Undefined: they were not read. */
+export type Routers = readonly RouterInfo[] | undefined;
+
+/** Asks the master only if a router could serve one of the definitions. */
+export async function readRouters(
+  visit: ServicesVisit,
+  specs: readonly RunSpec[],
+): Promise<Routers> {
+  const matter =
+    specs.some((spec) => routesOf(spec).length > 0) || (specs.some(listens) && mayBeLocal(visit));
+  if (!matter || sightOf(visit.caller)?.({ type: "VIEW_AGENT" }) === false) return undefined;
+  try {
+    const { agents } = await visit.operator.records.search("agents", {
+      state: ["live", "away"],
+      attribute: [ROUTER_ATTRIBUTE],
+      fields: ["attributes"],
+      limit: ROUTERS_READ,
+    });
+    return agents.flatMap(({ attributes }) => routerOf(attributes) ?? []);
+  } catch (error) {
+    if (!SchedulerError.is(error)) throw error;
+    return undefined;
+  }
+}
+
+/** Before its first offer, the framework knows no agent. */
+function mayBeLocal({ clusterUrl, state }: ServicesVisit): boolean {
+  if (/^(?:127\.[\d.]+|localhost|\[::1\])$/.test(new URL(clusterUrl).hostname)) return true;
+  return state()
+    .agents.rows()
+    .some(
+      ({ attributes }) => ROUTER_ATTRIBUTE in attributes && routerOf(attributes)?.hasLocalNames,
+    );
+}
+
+/** An app without ports gets one named `default`, which a background worker does not use. */
+function listens(spec: RunSpec): boolean {
+  const ports = shownPortsOf(spec);
+  const port = ports[defaultPortOf(ports) ?? -1];
+  if (port?.name !== "default" || port.isHttp || isPod(spec)) return port !== undefined;
+  return spec.healthChecks.length > 0 || [spec.cmd, ...spec.args].join().includes("PORT");
+}
+
+interface Lost extends Conflict<Claimant> {
+  readonly id: string;
+  readonly route: HostRoute;
+}
+
+export class ServiceUrls {
+  readonly #visit: ServicesVisit;
+  readonly #routers: Routers;
+  readonly #change: TreeChange;
+  readonly #changed: ReadonlySet<string>;
+  #conflicts: Map<string, Lost[]> | undefined;
+
+  /** Describes the services as they are after `change`. */
+  constructor(visit: ServicesVisit, routers: Routers, change: TreeChange = NO_CHANGE) {
+    this.#visit = visit;
+    this.#routers = routers;
+    this.#change = change;
+    this.#changed = new Set(change.specs.map(({ id }) => id));
+  }
+
+  /** Undefined if there are none. */
+  of(spec: RunSpec): readonly string[] | undefined {
+    const lost = new Set(this.#lostBy(spec).map(({ route }) => route));
+    const own = routesOf(spec).flatMap((route) => (lost.has(route) ? [] : this.#urlOf(route)));
+    const local = this.#routers?.find(({ hasLocalNames }) => hasLocalNames);
+    const urls = local && listens(spec) ? [httpUrl(localHostOf(spec.id), local), ...own] : own;
+    return urls.length > 0 ? [...new Set(urls)] : undefined;
+  }
+
+  /** About the routes that older services keep from this one. */
+  warnings(spec: RunSpec): readonly string[] {
+    return this.#lostBy(spec)
+      .slice(0, CONFLICTS_NAMED)
+      .map(
+        ({ route, code, owner }) =>
+          `Requests for ${routeText(route)} do not reach this service, because ${conflictText(code, this.#nameOf(owner.id))}.`,
+      );
+  }
+
+  /** Also about the routes that the change takes from younger services, and a missing router. */
+  planWarnings(spec: RunSpec): readonly string[] {
+    if (routesOf(spec).length === 0) return [];
+    const stored = this.#visit.state().services.get(spec.id)?.spec;
+    const had = new Set((stored ? routesOf(stored) : []).map(routeText));
+    const taken = this.#conflictsOf(spec)
+      .filter(({ id, owner }) => stored && owner.id === spec.id && !this.#changed.has(id))
+      .filter(({ route }) => !had.has(routeText(route)))
+      .slice(0, CONFLICTS_NAMED)
+      .map(
+        ({ id, route }) =>
+          `${routeText(route)} no longer reaches ${this.#nameOf(id)}, because the older service wins a hostname.`,
+      );
+    const isUnserved = this.#routers?.length === 0 && spec.rimrock.hosts?.length;
+    return [...this.warnings(spec), ...taken, ...(isUnserved ? [NO_ROUTER] : [])];
+  }
+
+  #urlOf({ host, path }: HostRoute): string {
+    const routers = this.#routers ?? [];
+    const local = routers.find(({ hasLocalNames }) => hasLocalNames);
+    const direct = routers.find(({ ip }) => !ip.startsWith("127.")) ?? local;
+    const suffix = path === "/" ? "" : path;
+    if (host.endsWith(`.${LOCAL_DOMAIN}`)) return httpUrl(host, local ?? routers[0]) + suffix;
+    const hasTunnel = this.#visit.state().services.get(INGRESS_SERVICE) !== undefined;
+    // Only a tunnel or a TLS proxy on its machine can reach a router on loopback.
+    const isSecure = hasTunnel || (routers.length > 0 && direct === undefined);
+    return (isSecure ? `https://${host}` : httpUrl(host, direct)) + suffix;
+  }
+
+  #lostBy(spec: RunSpec): readonly Lost[] {
+    return this.#conflictsOf(spec).filter(({ id }) => id === spec.id);
+  }
+
+  #conflictsOf(spec: RunSpec): readonly Lost[] {
+    if (routesOf(spec).length === 0) return [];
+    this.#conflicts ??= this.#findConflicts();
+    return this.#conflicts.get(spec.id) ?? [];
+  }
+
+  /** Each is listed under both services. */
+  #findConflicts(): Map<string, Lost[]> {
+    const stored = this.#visit.state().services.rows();
+    // A stored service keeps its place, and new ones follow.
+    const specs = new Map(stored.map(({ id, spec }) => [id, spec]));
+    for (const spec of this.#change.specs) specs.set(spec.id, spec);
+    for (const id of this.#change.removedSpecs) specs.delete(id);
+    const table = new HostTable<Claimant>();
+    const conflicts = new Map([...specs.keys()].map((id): [string, Lost[]] => [id, []]));
+    for (const spec of specs.values()) {
+      for (const route of routesOf(spec)) {
+        const conflict = table.claim(spec, route);
+        if (conflict === undefined) continue;
+        const lost = { ...conflict, id: spec.id, route };
+        for (const id of [spec.id, conflict.owner.id]) conflicts.get(id)?.push(lost);
+      }
+    }
+    return conflicts;
+  }
+
+  #nameOf(id: string): string {
+    const row = this.#visit.state().services.get(id);
+    return row && !maySee(this.#visit.caller, ownedOf(row)) ? "another service" : id;
+  }
+}
+
+/** Without a router, the port is the default of `rimrock service proxy`. */
+function httpUrl(host: string, { port }: Pick<RouterInfo, "port"> = { port: 80 }): string {
+  return port === 80 ? `http://${host}` : `http://${host}:${port}`;
+}
