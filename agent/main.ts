@@ -15,6 +15,7 @@ import type { AgentView } from "./api/view.ts";
 import { VolumeTransfers } from "./api/volume-transfers.ts";
 import { buildFacts } from "./build.ts";
 import { runChecks } from "./check/run-checks.ts";
+import { untilNetworksReleased } from "./containerizer/network/networked-containerizer.ts";
 import { volumeState } from "./core/operations.ts";
 import { type AgentState, newState } from "./core/state.ts";
 import { EndpointCopy } from "./endpoints/copy.ts";
@@ -181,7 +182,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     exit: (reason) => void leave(setup, uploader, reason),
   });
   const upgrader = serveUpgrades(setup, upgrade, state, runner.host);
-  handleSignals(runner.host, config, log);
+  handleSignals(runner.host, { ...config, runtimeDirectory: setup.work.runtimeDirectory }, log);
   const submit = runner.host.submit.bind(runner.host);
   const { isTokenOptional } = config.executors;
   const executors = { state, tokens, streams, isTokenOptional, submit };
@@ -201,6 +202,8 @@ function checkIdentity({ config, work }: Setup, { facts }: AgentState): void {
 
 async function leave(setup: Setup, uploader: OutputUploader, reason: LeaveReason): Promise<void> {
   await Promise.all([setup.router?.close(), uploader.leave(reason, () => {})]);
+  if (["ASKED", "PARENT_ENDED", "MASTER_SHUTDOWN"].includes(reason.type))
+    await untilNetworksReleased(setup.work.runtimeDirectory);
   exit(reason, setup.log);
 }
 

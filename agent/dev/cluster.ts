@@ -58,7 +58,7 @@ export interface ClusterOptions {
 
 export interface Cluster {
   readonly url: string;
-  /** Ends everything, tasks included, within 2 s. */
+  /** Ends everything, tasks included, within 2 s. Releasing container networks may take longer. */
   stop(): Promise<void>;
 }
 

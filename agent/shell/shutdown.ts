@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import { untilNetworksReleased } from "../containerizer/network/networked-containerizer.ts";
 import { TICKS_PER_SECOND } from "../containerizer/supervisor/process-table.ts";
 import { REMOVED_BY_MASTER, RESTART_WANTED } from "./exit-codes.ts";
 import type { AgentHost, LeaveReason } from "./host.ts";
@@ -28,7 +29,7 @@ const REPORTED_DEADLINE_MS = 120_000;
  */
 export function handleSignals(
   host: AgentHost,
-  { dieWithParent }: { readonly dieWithParent: boolean },
+  { dieWithParent, runtimeDirectory }: { dieWithParent: boolean; runtimeDirectory: string },
   log: Log,
 ): void {
   let ending = false;
@@ -36,7 +37,10 @@ export function handleSignals(
     if (ending) return;
     ending = true;
     host.submit({ type: "SHUTDOWN", reason: "PARENT_ENDED" });
-    setTimeout(() => exit({ type: "PARENT_ENDED" }, log), PARENT_ENDED_DEADLINE_MS);
+    setTimeout(async () => {
+      await untilNetworksReleased(runtimeDirectory);
+      exit({ type: "PARENT_ENDED" }, log);
+    }, PARENT_ENDED_DEADLINE_MS);
   };
   const leave = (): void => host.submit({ type: "SHUTDOWN", reason: "SIGNAL" });
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) {

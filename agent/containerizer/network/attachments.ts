@@ -18,7 +18,7 @@ import { type Json, parseJson } from "../docker/json.ts";
 import { errnoOf, makeDirectory, readIfExists, withFile } from "../host/files.ts";
 import { Semaphore } from "../host/waiting.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
-import { admitMappedPorts, removeRules } from "./firewall-rules.ts";
+import { admitMappedPorts, mayLeaveRules, removeRules } from "./firewall-rules.ts";
 import { endHolder, namespacePath, startHolder } from "./namespace-holder.ts";
 import { mapsPorts, type PluginConfig, type PluginList } from "./network-file.ts";
 import { findNetwork, findPlugin } from "./networks.ts";
@@ -37,6 +37,8 @@ export interface AttachmentRecord {
   members: readonly ContainerId[];
   /** The network at index N has the interface ethN. */
   readonly networks: Attachment[];
+  /** Its plugins may leave rules behind: see `firewall-rules.ts`. */
+  readonly hasRules: boolean;
 }
 
 interface Attachment {
@@ -116,7 +118,9 @@ export class Attachments {
     const holder = await startHolder(this.#recordOf(id));
     if (!holder.ok) return failed(infos[0], holder.error);
     const { pluginDirectories } = this.#options;
-    const record = { id, holder: holder.value.identity, pluginDirectories, members, networks: [] };
+    const hasRules = wanted.some(([list]) => mayLeaveRules(list));
+    const { identity } = holder.value;
+    const record = { id, holder: identity, pluginDirectories, members, networks: [], hasRules };
     try {
       await this.save(record);
     } catch (cause) {
@@ -204,7 +208,8 @@ export class Attachments {
       if (!deleted.ok) errors.push(`in the network '${name}', ${deleted.error}`);
     }
     if (errors.length > 0) return err(errors.join("; "));
-    const hasIpv6 = networks.some(({ result }) => !result || addressesIn(result).some(isIPv6));
+    if (!record.hasRules) return ok(undefined);
+    const hasIpv6 = networks.some(({ result }) => addressesIn(result).some(isIPv6));
     return await this.#withPrograms(id, "", (run) => removeRules(run, { id, hasIpv6 }));
   }
 

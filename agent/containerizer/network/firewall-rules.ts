@@ -12,12 +12,18 @@ import { isIPv6 } from "node:net";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
+import type { PluginList } from "./network-file.ts";
 import type { RunProgram } from "./plugin-runner.ts";
 
 /** Created by `firewall`. Its first rule leads to the operator's overrides, which thus apply. */
 const FORWARD_CHAIN = "CNI-FORWARD";
 /** The chains that plugins create for one container. */
 const OWN_CHAIN = / -j (CNI-(?:DN-)?[0-9a-f]{21,24})$/;
+
+/** Searches the text, because a plugin like flannel nests the settings of `bridge` in its own. */
+export function mayLeaveRules({ plugins }: PluginList): boolean {
+  return /"ipMasq":true|"type":"firewall"/.test(JSON.stringify(plugins));
+}
 
 /** Admits connections that a port mapping has redirected to `address`. The error is a clause. */
 export async function admitMappedPorts(

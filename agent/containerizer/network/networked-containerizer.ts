@@ -7,7 +7,7 @@
  *    when its end is reported, and an agent that shuts down leaves nothing behind.
  * 3. A release is tried until it succeeds, by this agent process and by later ones.
  */
-import { readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -31,8 +31,12 @@ import type { NetworkOptions } from "./options.ts";
 import { addressesIn } from "./plugin-messages.ts";
 import type { NetworkAddresses, NetworkSpec } from "./spec.ts";
 
+/** In the runtime directory. */
+const FOLDER = "networks";
 /** How long a failed launch, or the agent's start, waits for a release. It goes on afterwards. */
 const RELEASE_WAIT_MS = 5_000;
+/** How long an agent whose containers have ended delays its exit for releases. */
+const EXIT_WAIT_MS = 20_000;
 const RETRY_FIRST_MS = 500;
 const RETRY_MAX_MS = 60_000;
 
@@ -69,7 +73,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
   constructor(inner: Containerizer, options: NetworkedOptions) {
     super();
     const { log = () => {} } = options;
-    const directory = join(options.runtimeDirectory, "networks");
+    const directory = join(options.runtimeDirectory, FOLDER);
     this.#inner = inner;
     this.#attachments = new Attachments({ ...options.networks, directory, log });
     this.#log = log;
@@ -157,7 +161,6 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
   }
 
   close(): void {
-    for (const timer of this.#retries.values()) clearTimeout(timer);
     this.#inner.close?.();
   }
 
@@ -270,6 +273,13 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     const retry = () => void this.#release(id, Math.min(2 * retryMs, RETRY_MAX_MS));
     this.#retries.set(id, setTimeout(retry, retryMs).unref());
   }
+}
+
+/** For an agent that ends its containers and exits: no later one may come to release them. */
+export async function untilNetworksReleased(runtimeDirectory: string): Promise<void> {
+  const deadlineMs = performance.now() + EXIT_WAIT_MS;
+  const hasAny = () => ignoreErrors(() => readdirSync(join(runtimeDirectory, FOLDER)).length);
+  while (hasAny() && performance.now() < deadlineMs) await sleep(20);
 }
 
 interface Addresses {

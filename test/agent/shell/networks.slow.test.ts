@@ -1,6 +1,7 @@
 /** Containers in CNI networks, on a real agent with the standard plugins. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { withConfinement } from "../../../worker/protocol/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -186,6 +187,8 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
     await lab.status("late", "TASK_FINISHED");
     const { container_id: id } = web.container_status ?? {};
     expect(await lab.sh(get("127.0.0.1:31000"))).toBe(`10.237.0.2 ${id?.parent?.value}`);
+    lab.master.run("rival", WEB, inNetworks(MAPPED));
+    expect((await lab.status("rival", "TASK_FAILED")).message).toContain("the host port 31000;");
     expect(await succeedsIn(lab, id, "busybox wget -qO- localhost")).toBe(true);
     expect(await succeedsIn(lab, id?.parent, get("localhost"))).toBe(true);
     kill(lab, "web");
@@ -211,6 +214,26 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
     lab.master.send({ type: "RUN_TASK", run_task });
     await lab.status("t", "TASK_RUNNING", ({ healthy }) => healthy === true);
     expect(await lab.sh(get("127.0.0.1:31000"))).toBe("hello");
+  });
+
+  test("gives a custom executor's tasks its address, and is released when the agent's parent ends", async () => {
+    const lab = await openNetworkLab();
+    const spied = spiedNetwork(lab);
+    const agent = await lab.start("--listen", "0.0.0.0", "--die-with-parent");
+    const program = join(import.meta.dirname, "../../support/executor.mjs");
+    const value = `data:;base64,${readFileSync(program, "base64")}`;
+    const uris = [{ value, output_file: "executor.mjs" }];
+    const command = { value: `exec ${process.execPath} executor.mjs`, uris };
+    const executor = { executor_id: { value: "e" }, command, ...spied.task };
+    lab.master.run("t", "", { command: undefined, executor });
+    expect(addressesOf(await lab.status("t", "TASK_RUNNING"))).toEqual(["10.79.0.2"]);
+    spied.set("hold-DEL");
+    agent.child.stdin?.end();
+    // Longer than the agent waits for its tasks.
+    await Promise.race([agent.ended, sleep(1_500)]);
+    spied.unset("hold-DEL");
+    await agent.ended;
+    expect(await lab.leftovers()).toEqual([]);
   });
 
   test("fails with the reason, and leaves nothing", async () => {
