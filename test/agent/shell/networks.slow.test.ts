@@ -60,7 +60,8 @@ async function succeedsIn({ master }: NetworkLab, parent: unknown, value: string
 
 /** Defines the network `spied`, whose last plugin is the lab's spy. */
 function spiedNetwork({ configs, plugins }: NetworkLab) {
-  const ipam = { type: "host-local", subnet: "10.79.0.0/24", dataDir: "/run/pool" };
+  const routes = [{ dst: "0.0.0.0/0" }];
+  const ipam = { type: "host-local", subnet: "10.79.0.0/24", routes, dataDir: "/run/pool" };
   const bridge = { type: "bridge", bridge: "spied0", isGateway: true, ipMasq: true, ipam };
   const portmap = { type: "portmap", capabilities: { portMappings: true } };
   const list = [bridge, portmap, { type: "firewall" }, { type: "spy" }];
