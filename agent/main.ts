@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
+import { parentPort, workerData } from "node:worker_threads";
 import { version } from "../package.json";
 import { versionFacts } from "../worker/protocol/build-facts.ts";
 import { unreachable } from "../worker/std/assert.ts";
@@ -27,6 +28,7 @@ import { HEADERS_VARIABLE } from "./outward/headers.ts";
 import { Outward } from "./outward/outward.ts";
 import { waitForFarHosts } from "./outward/proxy.ts";
 import { openRouter } from "./router/router.ts";
+import { runRouterThread } from "./router/thread.ts";
 import {
   agentFacts,
   describeAgent,
@@ -77,6 +79,7 @@ waitForFarHosts();
 await main();
 
 async function main(): Promise<void> {
+  if (parentPort !== null) return await runRouterThread(parentPort, workerData);
   // The agent runs itself with this argument to perform one check from a task's network.
   if (process.argv[2] === CHECK_ARGUMENT) return await makeOneCheck();
   if (process.argv[2] === DIAL_ARGUMENT) return serveDials();

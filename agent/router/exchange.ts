@@ -11,6 +11,7 @@ import { type ClientRequest, type IncomingMessage, request, type ServerResponse 
 import type { Socket } from "node:net";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import type { Counts } from "./counts.ts";
 import { hasBody, requestHeaders, responseHeaders, upgradeHeaders } from "./headers.ts";
 import type { Limits } from "./limits.ts";
 import { type Page, sendPage } from "./pages.ts";
@@ -26,7 +27,7 @@ export interface Parts {
   readonly table: RouteTable;
   readonly upstreams: Upstreams;
   readonly limits: Limits;
-  readonly counts: { retries: number };
+  readonly counts: Counts;
 }
 
 /** For a request to switch protocols: takes over the connection to the instance that agrees. */
@@ -76,7 +77,7 @@ export class Exchange {
     const address = upstreams.choose(target, this.#tried);
     if (address === undefined)
       return void this.#waitOr(target.addresses.length > 0 ? "UNREACHABLE" : "NO_INSTANCE");
-    if (this.#hasFailed) this.#parts.counts.retries++;
+    if (this.#hasFailed) this.#parts.counts.add("retries");
     this.#send(address);
   }
 
@@ -86,7 +87,7 @@ export class Exchange {
     if (waitedMs >= (this.#hasFailed ? refusedWaitMs : emptyWaitMs))
       return void sendPage(this.#response, page);
     this.#tried.clear();
-    // Growing pauses, so that many waiting requests do not keep the agent busy.
+    // Growing pauses, so that many waiting requests do not keep the router busy.
     this.#pause = setTimeout(() => this.#attempt(), Math.max(retryEveryMs, waitedMs / 4));
   }
 

@@ -1,4 +1,4 @@
-/** The router shares the agent's process, so whatever a visitor can make it hold has a bound. */
+/** Whatever a visitor can make the router hold has a bound. */
 
 import { readFileSync } from "node:fs";
 

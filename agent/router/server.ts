@@ -1,35 +1,19 @@
 /** The router's listener: admits visitors' connections, and hands their requests to `Exchange`. */
 
 import { once } from "node:events";
-import { createServer, IncomingMessage, type Server, ServerResponse } from "node:http";
+import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import type { Counts } from "./counts.ts";
 import { Exchange, type Parts, type Switch } from "./exchange.ts";
-import { hasBody, responseHeaders, upgradeHeaders } from "./headers.ts";
+import { responseHeaders, upgradeHeaders } from "./headers.ts";
 import type { Limits } from "./limits.ts";
 import { rawPage, sendPage } from "./pages.ts";
 import type { RouteTable } from "./table.ts";
 import { Upstreams } from "./upstreams.ts";
-
-/**
- * Node treats every request with `Upgrade` as the end of HTTP on its connection, and does not parse
- * its body. Java and curl offer `h2c` with ordinary requests, and HTTP/2 would also get past the
- * routes. Node 20 has no option to choose, but asks this property.
- */
-class VisitorRequest extends IncomingMessage {
-  declare offersUpgrade: boolean;
-
-  get upgrade(): boolean {
-    if (!this.offersUpgrade) return false;
-    return this.method === "CONNECT" || !(hasBody(this) || /h2/i.test(this.headers.upgrade ?? ""));
-  }
-
-  set upgrade(isOffered: boolean) {
-    this.offersUpgrade = isOffered;
-  }
-}
+import { VisitorRequest } from "./visitor-request.ts";
 
 export class RouterServer {
   readonly #server: Server;
@@ -40,13 +24,13 @@ export class RouterServer {
   readonly #idle = new Set<Socket>();
   /** Without WebSockets. */
   readonly #open = new Map<Socket, ServerResponse>();
-  readonly #counts = { retries: 0, dropped: 0, responses: [0, 0, 0, 0, 0] };
   #pipelined = 0;
   /** Set while the router closes. */
   #onLastResponse: (() => void) | undefined;
 
-  constructor(table: RouteTable, limits: Limits) {
-    this.#parts = { table, limits, upstreams: new Upstreams(limits), counts: this.#counts };
+  constructor(table: RouteTable, limits: Limits, counts: Counts) {
+    this.#parts = { table, limits, upstreams: new Upstreams(limits), counts };
+    counts.set("connections_max", limits.connections);
     const server = createServer({
       IncomingMessage: VisitorRequest,
       maxHeaderSize: limits.headerBytes,
@@ -64,7 +48,7 @@ export class RouterServer {
     server.on("request", (_, response) => this.#queue(response));
     server.on("checkContinue", (_, response) => this.#queue(response));
     server.on("upgrade", (request, _, head) => this.#upgrade(request, head));
-    // A failed accept, as for lack of descriptors, must not end the agent.
+    // A failed accept, as for lack of descriptors, must not end the router.
     server.on("error", () => {});
     this.#server = server;
   }
@@ -94,17 +78,6 @@ export class RouterServer {
     this.#parts.upstreams.destroy();
   }
 
-  metrics(): Record<string, number> {
-    const { retries, dropped, responses } = this.#counts;
-    return {
-      "rimrock/router/connections": this.#connections.size,
-      "rimrock/router/connections_max": this.#parts.limits.connections,
-      "rimrock/router/connections_dropped": dropped,
-      "rimrock/router/retries": retries,
-      ...Object.fromEntries(responses.map((n, at) => [`rimrock/router/responses_${at + 1}xx`, n])),
-    };
-  }
-
   /** At the limit, an idle connection makes room, so that opening many locks nobody out. */
   #admit(socket: Socket): void {
     if (this.#connections.size >= this.#parts.limits.connections) {
@@ -115,11 +88,12 @@ export class RouterServer {
     }
     this.#connections.set(socket, 0);
     this.#idle.add(socket);
+    this.#parts.counts.set("connections", this.#connections.size);
     socket.once("close", () => this.#forget(socket));
   }
 
   #drop(socket: Socket): void {
-    this.#counts.dropped++;
+    this.#parts.counts.add("connections_dropped");
     this.#forget(socket);
     socket.destroy();
   }
@@ -128,6 +102,7 @@ export class RouterServer {
     this.#pipelined -= this.#connections.get(socket) ?? 0;
     this.#connections.delete(socket);
     this.#idle.delete(socket);
+    this.#parts.counts.set("connections", this.#connections.size);
   }
 
   /** Node reports pipelined requests at once, and each would take a connection to an instance. */
@@ -157,7 +132,7 @@ export class RouterServer {
     this.#open.set(socket, response);
     if (this.#onLastResponse) response.shouldKeepAlive = false;
     response.once("close", () => {
-      if (response.headersSent) this.#count(response.statusCode);
+      if (response.headersSent) this.#parts.counts.addResponse(response.statusCode);
       if (this.#open.get(socket) !== response) return;
       if (this.#connections.has(socket)) this.#idle.add(socket);
       this.#finish(socket);
@@ -166,12 +141,6 @@ export class RouterServer {
     else if (headersDistinct.host?.length !== 1 || !url.startsWith("/"))
       sendPage(response, "MALFORMED");
     else new Exchange(this.#parts, response, onSwitch).start();
-  }
-
-  #count(status: number): void {
-    const { responses } = this.#counts;
-    const index = Math.min(Math.floor(status / 100), responses.length) - 1;
-    responses[index] = (responses[index] ?? 0) + 1;
   }
 
   #finish(socket: Socket): void {
@@ -199,7 +168,7 @@ export class RouterServer {
     socket.once("end", giveUp);
     this.#serve(response, (answer, upstream) => {
       socket.off("end", giveUp);
-      this.#count(101);
+      this.#parts.counts.addResponse(101);
       this.#finish(socket);
       socket.write(switchingHead(answer), "latin1");
       join(socket, upstream);

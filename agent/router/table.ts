@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { localHostOf } from "../../worker/protocol/router.ts";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { type Claim, defaultPortOf, HostTable } from "../../worker/protocol/services/hosts.ts";
-import { type EndpointCopy, type Listed, UNKNOWN } from "../endpoints/copy.ts";
+import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 import { isLocalVisitor } from "./headers.ts";
 
 export interface Target {
@@ -13,7 +13,22 @@ export interface Target {
   turn: number;
 }
 
-export type Endpoints = Pick<EndpointCopy, "list" | "onChange">;
+/** By ID. Undefined: the agent has no copy. */
+export type Services = ReadonlyMap<string, Listed> | undefined;
+
+/** Undefined: the agent has no copy. */
+export type TableChange =
+  | { readonly changed: readonly Listed[]; readonly removed: readonly string[] }
+  | undefined;
+
+/** The copy keeps a service's object until the service changes. */
+export function changeBetween(before: Services, now: Services): TableChange {
+  if (now === undefined) return undefined;
+  return {
+    changed: [...now.values()].filter((service) => before?.get(service.id) !== service),
+    removed: [...(before?.keys() ?? [])].filter((id) => !now.has(id)),
+  };
+}
 
 /** In every spelling that some server resolves, so that `/public/../admin` stays private. */
 const DOT_SEGMENT = /^[^?]*?(?:[/\\]|%2f|%5c)(?:\.|%2e){2}(?:[/\\;?#]|%2f|%5c|%3b|$)/i;
@@ -26,20 +41,21 @@ interface Tables {
 
 export class RouteTable {
   readonly #hasLocalNames: boolean;
-  #endpoints: Endpoints | undefined;
+  #services: Map<string, Listed> | undefined;
   #tables: Tables | undefined;
-  #isStale = true;
 
   constructor({ hasLocalNames }: { readonly hasLocalNames: boolean }) {
     this.#hasLocalNames = hasLocalNames;
   }
 
-  follow(endpoints: Endpoints): void {
-    this.#endpoints = endpoints;
-    this.#isStale = true;
-    endpoints.onChange(() => {
-      this.#isStale = true;
-    });
+  apply(change: TableChange): void {
+    this.#tables = undefined;
+    if (change === undefined) this.#services = undefined;
+    else {
+      this.#services ??= new Map();
+      for (const id of change.removed) this.#services.delete(id);
+      for (const service of change.changed) this.#services.set(service.id, service);
+    }
   }
 
   find(request: IncomingMessage): Target | "NO_TABLE" | "NO_ROUTE" | "DOT_SEGMENT" {
@@ -65,10 +81,9 @@ export class RouteTable {
 
   /** Built at the first request after a change. */
   #current(): Tables | undefined {
-    if (!this.#isStale) return this.#tables;
-    this.#isStale = false;
-    const services = this.#endpoints?.list();
-    this.#tables = services && {
+    if (this.#tables !== undefined || this.#services === undefined) return this.#tables;
+    const services = [...this.#services.values()].sort((a, b) => a.number - b.number);
+    this.#tables = {
       named: HostTable.of(services),
       local: localClaims(this.#hasLocalNames ? services : []),
       targets: new Map(),

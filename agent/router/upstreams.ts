@@ -7,6 +7,9 @@ import { type Address, addressText } from "../../worker/protocol/services/endpoi
 import type { Limits } from "./limits.ts";
 import type { Target } from "./table.ts";
 
+/** Few, because a body of tiny chunks queues several objects for each byte. */
+const QUEUED_BYTES = 1_024;
+
 export class Upstreams extends Agent {
   readonly #limits: Limits;
   /** Until when an instance is the last choice, by address. */
@@ -47,9 +50,10 @@ export class Upstreams extends Agent {
 
   override createConnection(options: object): Socket {
     // Node passes the request's host and port.
-    const socket = connect(options as NetConnectOpts);
+    const all = { ...(options as NetConnectOpts), writableHighWaterMark: QUEUED_BYTES };
+    const socket = connect(all);
     const timeOut = () => socket.destroy(Object.assign(new Error(), { code: "ETIMEDOUT" }));
-    // If the agent was busy, the connection may be there and only not reported yet.
+    // If the router was busy, the connection may be there and only not reported yet.
     const check = () => setImmediate(() => socket.connecting && timeOut());
     const timer = setTimeout(check, this.#limits.connectMs);
     this.#open++;

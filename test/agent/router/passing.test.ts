@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { buffer, json, text } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { requestHeaders } from "../../../agent/router/headers.ts";
@@ -130,6 +131,34 @@ describe("bodies", () => {
     expect(String(await once(response, "data"))).toBe("one");
     request.end("two");
     expect(await text(response)).toBe("two");
+  });
+
+  test("a body of tiny chunks arrives in order, and waits in few pieces", async () => {
+    let pieces = 0;
+    const { connect } = await routeTo([
+      (it, response) => it.on("data", () => pieces++).pipe(response),
+    ]);
+    const body = randomBytes(2_500).toString("hex");
+    const visitor = await connect();
+    const head = `POST / HTTP/1.1\r\nHost: ${HOST}\r\nTransfer-Encoding: chunked\r\n\r\n`;
+    visitor.send(`${head}${body.replace(/./g, "1\r\n$&\r\n")}0\r\n\r\n`);
+    await visitor.readHead();
+    let echoed = "";
+    while (echoed.length < body.length) echoed += await visitor.readChunk();
+    expect([echoed, pieces < 100]).toEqual([body, true]);
+  });
+
+  test("an upload to an instance that pauses arrives whole", async () => {
+    const { send } = await routeTo([
+      async (request, response) => {
+        const hash = createHash("sha1");
+        for await (const piece of request) await setImmediate(hash.update(piece));
+        response.end(hash.digest("hex"));
+      },
+    ]);
+    const body = randomBytes(16 << 20);
+    const response = await send({ method: "PUT" }, body);
+    expect(await text(response)).toBe(createHash("sha1").update(body).digest("hex"));
   });
 
   test("a visitor that does not read holds the instance back, and then gets all", async () => {

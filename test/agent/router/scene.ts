@@ -11,9 +11,10 @@ import type { AddressInfo, Server, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
 import { EndpointCopy } from "../../../agent/endpoints/copy.ts";
+import { Counts } from "../../../agent/router/counts.ts";
 import { LIMITS, type Limits } from "../../../agent/router/limits.ts";
 import { RouterServer } from "../../../agent/router/server.ts";
-import { RouteTable } from "../../../agent/router/table.ts";
+import { changeBetween, RouteTable, type Services } from "../../../agent/router/table.ts";
 import type { EntryChange } from "../../../worker/protocol/link/endpoint-log.ts";
 import { RawConnection } from "../../e2e/raw-connection.ts";
 
@@ -29,8 +30,14 @@ export interface TestService {
 export async function startRouter(limits: Partial<Limits> = {}, { hasLocalNames = false } = {}) {
   const copy = new EndpointCopy(() => {});
   const table = new RouteTable({ hasLocalNames });
-  table.follow(copy);
-  const server = new RouterServer(table, { ...LIMITS, ...limits });
+  let services: Services;
+  copy.onChange(() => {
+    const before = services;
+    services = new Map(copy.list()?.map((service) => [service.id, service]));
+    table.apply(changeBetween(before, services));
+  });
+  const counts = new Counts();
+  const server = new RouterServer(table, { ...LIMITS, ...limits }, counts);
   const listening = await server.listen({ ip: "127.0.0.1", port: 0 });
   if (!listening.ok) throw new Error(listening.error);
   const port = listening.value;
@@ -59,7 +66,7 @@ export async function startRouter(limits: Partial<Limits> = {}, { hasLocalNames 
       onTestFinished(() => connection.close());
       return connection;
     },
-    metric: (name: string) => server.metrics()[`rimrock/router/${name}`],
+    metric: (name: string) => counts.metrics()[`rimrock/router/${name}`],
     /** Replaces all services. */
     publish: (...services: TestService[]): void => {
       const changes = [JSON.stringify(services.flatMap(entriesOf))];
