@@ -5,6 +5,9 @@ import { readFileSync } from "node:fs";
 export const LIMITS = {
   /** From visitors. `limitsOfProcess` lowers it if file descriptors are scarce. */
   connections: 4_096,
+  /** Connections beyond that limit, which stay open only to read the 503 page. */
+  turnedAway: 32,
+  turnAwayMs: 1_000,
   /** Requests that wait behind another one on their connection, over all connections. */
   pipelined: 256,
   headerBytes: 32 * 1_024,

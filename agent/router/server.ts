@@ -25,6 +25,7 @@ export class RouterServer {
   /** Without WebSockets. */
   readonly #open = new Map<Socket, ServerResponse>();
   #pipelined = 0;
+  #turnedAway = 0;
   /** Set while the router closes. */
   #onLastResponse: (() => void) | undefined;
 
@@ -82,14 +83,26 @@ export class RouterServer {
   #admit(socket: Socket): void {
     if (this.#connections.size >= this.#parts.limits.connections) {
       const [oldest] = this.#idle;
-      if (oldest === undefined) socket.write(rawPage("FULL"));
-      this.#drop(oldest ?? socket);
-      if (oldest === undefined) return;
+      if (oldest === undefined) return void this.#turnAway(socket);
+      this.#drop(oldest);
     }
     this.#connections.set(socket, 0);
     this.#idle.add(socket);
     this.#parts.counts.set("connections", this.#connections.size);
     socket.once("close", () => this.#forget(socket));
+  }
+
+  /** Closing before the request is read would reset the connection, and the page would be lost. */
+  #turnAway(socket: Socket): void {
+    const { limits, counts } = this.#parts;
+    if (this.#turnedAway >= limits.turnedAway) return void this.#drop(socket);
+    counts.add("connections_dropped");
+    this.#turnedAway++;
+    const timer = setTimeout(() => socket.destroy(), limits.turnAwayMs);
+    socket.end(rawPage("FULL")).once("close", () => {
+      clearTimeout(timer);
+      this.#turnedAway--;
+    });
   }
 
   #drop(socket: Socket): void {
@@ -152,6 +165,7 @@ export class RouterServer {
   #upgrade(request: IncomingMessage, head: Buffer): void {
     const { socket } = request;
     socket.on("error", () => {});
+    if (!this.#connections.has(socket)) return;
     const response = new ServerResponse(request);
     try {
       response.assignSocket(socket);

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
@@ -44,6 +44,13 @@ function web(version: string, more: Partial<AppFile> = {}): AppFile {
   const env = { VERSION: version, WS: join(ROOT, "node_modules/ws") };
   const args = [process.execPath, "-e", SERVER];
   return { id: "/shop/web", args, env, cpus: 0.1, mem: 64, portDefinitions: [{}], ...more };
+}
+
+function crashesThreadAt(file: string): string {
+  return `if (!require("worker_threads").isMainThread) setInterval(() => {
+    try { require("fs").unlinkSync(${JSON.stringify(file)}); } catch { return; }
+    throw new Error("planted");
+  }, 50).unref();`;
 }
 
 function routerPortOf(cluster: TestProcess): number {
@@ -92,7 +99,7 @@ test("a local URL loses no POST in an update and an outage, and survives a resta
   expect(routerPortOf(again)).toBe(port);
 });
 
-test("an agent gains and loses a router under one ID, and serves only named hosts", async () => {
+test("an agent gains, restarts and loses a router that serves only named hosts", async () => {
   const cluster = await startCluster({ agents: 0 });
   const operator = new Operator({ master: cluster.url });
   const [folder, port, apiPort] = [newFolder(), await unusedPort(), await unusedPort()];
@@ -107,11 +114,16 @@ test("an agent gains and loses a router under one ID, and serves only named host
       routerOf(it.attributes),
     ]);
     const stop = () => process.kill(agent.pid, "SIGTERM") && agent.ended;
-    return { listed, stop };
+    return { agent, listed, stop };
   };
   const plain = await start();
   await plain.stop();
-  const routing = await start({ RIMROCK_AGENT_ROUTER: `127.0.0.1:${port}` });
+  const [preload, trigger] = [join(newFolder(), "crash.cjs"), join(newFolder(), "crash")];
+  writeFileSync(preload, crashesThreadAt(trigger));
+  const routing = await start({
+    RIMROCK_AGENT_ROUTER: `127.0.0.1:${port}`,
+    NODE_OPTIONS: `--require=${preload}`,
+  });
   const id = plain.listed?.[0]?.[0];
   expect(routing.listed).toEqual([[id, { ip: "127.0.0.1", port, hasLocalNames: false }]]);
 
@@ -124,6 +136,10 @@ test("an agent gains and loses a router under one ID, and serves only named host
   expect(await ask(apiPort, { path: "/metrics" })).toMatch(
     /rimrock_agent_router_responses_total\{.*code="2xx".*\} 1\n/,
   );
+
+  writeFileSync(trigger, "");
+  await expect.poll(() => textOf(routing.agent)).toContain("the router failed (Error: planted)");
+  await expect.poll(() => get("/")).toBe("200 hi");
 
   const held = get("/hold");
   await expect.poll(() => get("/held")).toBe("200 true");

@@ -2,8 +2,10 @@ import { once } from "node:events";
 import { createServer, type RequestListener, type ServerResponse } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { text } from "node:stream/consumers";
-import { describe, expect, test } from "vitest";
+import { Worker } from "node:worker_threads";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { limitsOfProcess } from "../../../agent/router/limits.ts";
+import { RawConnection } from "../../e2e/raw-connection.ts";
 import { unusedPort } from "../../support/unused-port.ts";
 import { echoes, HOST, listen, routeTo, says, startRouter } from "./scene.ts";
 
@@ -34,6 +36,25 @@ describe("retries", () => {
     publish({ ports: [await unusedPort(), await listen(createServer(echoes))] });
     const body = "x".repeat(200_000);
     for (let n = 0; n < 6; n++) expect(await ask({ method: "POST" }, body)).toBe(`200 ${body}`);
+    expect(metric("retries")).toBe(1);
+  });
+
+  test("a POST moves on from a machine that does not answer", async () => {
+    // The kernel ignores new connections to a frozen server once its backlog is full.
+    const frozen = new Worker(
+      `const server = require("net").createServer();
+      server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
+        require("worker_threads").parentPort.postMessage(server.address().port);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+      });`,
+      { eval: true },
+    );
+    onTestFinished(async () => void (await frozen.terminate()));
+    const [port] = await once(frozen, "message");
+    await Promise.all([RawConnection.open(port), RawConnection.open(port)]);
+    const { ask, publish, metric } = await startRouter({ connectMs: 50, avoidSilentMs: 600_000 });
+    publish({ ports: [port, await listen(createServer(echoes))] });
+    for (let n = 0; n < 4; n++) expect(await ask({ method: "POST" }, "hi")).toBe("200 hi");
     expect(metric("retries")).toBe(1);
   });
 
@@ -145,12 +166,15 @@ describe("limits", () => {
 
   test("idle connections make room, and busy ones do not", async () => {
     const { held, listener } = holding();
-    const { ask, connect, metric } = await routeTo([listener], { connections: 2 });
+    const { ask, connect, metric } = await routeTo([listener], {
+      connections: 2,
+      turnAwayMs: 600_000,
+    });
     const idle = [await connect(), await connect()];
     const answers = [ask(), ask()];
     await Promise.all(idle.map((connection) => connection.readToEnd()));
     await expect.poll(() => held.length).toBe(2);
-    expect(String(await (await connect()).readToEnd())).toMatch(/^HTTP\/1.1 503 .*too many/s);
+    expect(await ask({ method: "POST" }, "body")).toMatch(/^503 .*too many/s);
     for (const response of held) response.end("done");
     expect(await Promise.all(answers)).toEqual(["200 done", "200 done"]);
     expect(metric("connections_dropped")).toBe(3);
