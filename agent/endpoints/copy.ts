@@ -20,7 +20,8 @@ export type Service = Omit<ServiceEndpoints, "labels" | "ignoredLabels">;
 /** The copy cannot say: it is not there yet, or had no room for the service. */
 export const UNKNOWN = "UNKNOWN";
 
-const READS = "DNS reads them instead, which costs up to one request a second for each name";
+const READS =
+  "DNS reads them instead, which costs up to one request a second for each name, and a router responds with 503";
 
 export interface Listed extends Pick<Service, "id" | "number" | "role" | "routes"> {
   readonly service: Service | typeof UNKNOWN;

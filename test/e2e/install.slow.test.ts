@@ -33,7 +33,7 @@ test("a machine is installed from the control plane, and its agent joins under i
   const { url } = await startCluster({ agents: 0 });
   const root = newFolder();
   const work = newFolder();
-  const options = `--root ${root} --name rack1-07 --attributes 'rack:r1;note:it'\\''s "A"' --work-dir ${work} ${given}`;
+  const options = `--root ${root} --name rack1-07 --router 127.0.0.1:0 --attributes 'rack:r1;note:it'\\''s "A"' --work-dir ${work} ${given}`;
   const dry = install(url, `${options} --dry-run`);
   expect(await dry.ended, textOf(dry)).toBe(0);
   expect(textOf(dry)).toMatch(/would install the agent as .*\/opt\/rimrock\/rimrock-agent.mjs/);
@@ -45,6 +45,7 @@ test("a machine is installed from the control plane, and its agent joins under i
   expect(JSON.parse(readFileSync(join(root, "etc/rimrock/agent.json"), "utf8"))).toEqual({
     master: url,
     hostname: "rack1-07",
+    router: "127.0.0.1:0",
     attributes: `rack:r1;note:it's "A"`,
     "work-dir": work,
     containerizer,
