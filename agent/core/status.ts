@@ -309,7 +309,7 @@ export function cniNetworks(
   return holder?.networks && joinedNetworks(networksOf(state, holder), holder.networks);
 }
 
-/** A Docker container with addresses of its own is on the network that its task named, if it named one. */
+/** A Docker container with its own addresses is on the network that its task named, if any. */
 function networkInfo(state: AgentState, run: RunRow): mesos.NetworkInfo {
   const { ipAddresses } = run;
   if (ipAddresses === undefined) {

@@ -122,6 +122,9 @@ function missingProgram({ plugins }: PluginList, options: NetworkOptions): strin
   );
   const lacksIptables = usesIptables && !findPlugin(programPath.split(":"), "iptables");
   if (missing.length === 0) {
+    // The agent needs it for the loopback interface.
+    if (!findPlugin(SYSTEM_PATH.split(":"), "ip"))
+      return "the program ip is missing; install iproute2";
     return lacksIptables ? "the program iptables is missing; install iptables" : undefined;
   }
   const subject =

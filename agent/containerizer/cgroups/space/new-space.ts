@@ -104,7 +104,7 @@ interface GroupNamespaces {
   readonly hasIpc: boolean;
 }
 
-/** Opens the network's namespace, and those shared with the group. `peer` provides the IPC namespace. */
+/** Opens the namespaces of its network and its group. `peer` provides the IPC namespace. */
 function joinGroup(
   { groupProcess, spec }: NewContainer,
   peer: Confined | undefined,
