@@ -88,5 +88,13 @@ describe("the agents of one machine", () => {
     const text = resourcesText({ ...options, number: 2, cpus: 0.5, mem: 64 });
     expect(text).toMatch(/^cpus:0.5;mem:64;disk:\d+;ports:/);
     expect(localAgentArguments({ ...options, number: 2 })).toContain("--die-with-parent");
+    const routerOf = (number: number, router?: number | "DEFAULT") =>
+      /--router \S+/.exec(localAgentArguments({ ...options, number, router }).join(" "))?.[0];
+    expect([routerOf(1, "DEFAULT"), routerOf(1, 0), routerOf(2, 0), routerOf(1)]).toEqual([
+      "--router 127.0.0.1",
+      "--router 127.0.0.1:0",
+      undefined,
+      undefined,
+    ]);
   });
 });

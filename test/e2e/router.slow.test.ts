@@ -65,7 +65,7 @@ async function addAgent(master: string): Promise<void> {
   await expect.poll(() => textOf(agent)).toContain("registered as");
 }
 
-test("a local URL loses no POST in an update and an outage, and survives a restart", async () => {
+test("a local URL loses no POST in an update, a drain and an outage, and keeps its port", async () => {
   const cluster = await startCluster({ args: ROUTER_ONLY });
   await addAgent(cluster.url);
   const { services } = new Operator({ master: cluster.url });
@@ -84,6 +84,9 @@ test("a local URL loses no POST in an update and an outage, and survives a resta
   });
   await finished(services, await services.deploy(web("new")));
   await expect.poll(() => answers.has("200 new")).toBe(true);
+  await addAgent(cluster.url);
+  await succeed(rimrock(["agent", "drain", "S1", "--wait", "--master", cluster.url]));
+  await Promise.all(Array.from({ length: 10 }, async () => answers.add(await post())));
   isUpdating = false;
   await Promise.all(clients);
   expect([...answers]).toEqual(["200 old", "200 new"]);
