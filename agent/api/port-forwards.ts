@@ -9,13 +9,13 @@ import { agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors, forwardErrors } from "../../worker/api/agent-errors.ts";
 import { DONE, type ErrorAnswer, messageAnswer } from "../../worker/api/answer.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
-import { decodeFrames, FORWARDS_PER_AGENT } from "../../worker/protocol/tunnel.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { hasOwnNetwork } from "../core/networks.ts";
 import type { CompletedRunRow, ExecutorRow, RunRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
 import { localDialer, NamespaceDialer } from "../forward/dialer.ts";
-import { Forward } from "../forward/forward.ts";
-import { asksForNetwork, choosePorts, type PortSource } from "../forward/task-ports.ts";
+import { FORWARDS_PER_AGENT, Forward } from "../forward/forward.ts";
+import { choosePorts, type PortSource } from "../forward/task-ports.ts";
 import { authorize } from "./access.ts";
 import type { AgentAnswer, AgentRequest } from "./exchange.ts";
 import type { AgentView } from "./view.ts";
@@ -23,7 +23,7 @@ import type { AgentView } from "./view.ts";
 interface Started {
   readonly forward: Forward;
   readonly principal: string | undefined;
-  readonly container: mesos.ContainerID | undefined;
+  readonly run: RunRow;
 }
 
 export class PortForwards {
@@ -36,17 +36,27 @@ export class PortForwards {
     request: AgentRequest,
   ): Promise<AgentAnswer> {
     if (view.counters.recoverySeconds === undefined) return agentErrors.RECOVERING();
-    if (start !== undefined) return await this.#start(view, start, request);
-    const position = receive ?? send;
-    if (position === undefined) return agentErrors.NOT_SERVED("this port forward request");
-    const started = this.#started.get(position.id);
-    if (started === undefined || started.principal !== request.caller.value)
-      return forwardErrors.FORWARD_UNKNOWN();
-    const { forward, container } = started;
+    const named = start ?? receive ?? send;
+    if (named === undefined) return agentErrors.NOT_SERVED("this port forward request");
+    const isNamed = ({ frameworkId, taskId }: RunRow | CompletedRunRow): boolean =>
+      frameworkId === named.framework_id && taskId === named.task_id;
+    const run = [...view.state.run.values()].findLast(isNamed);
+    const known = run ?? [...view.state.completedRun.values()].findLast(isNamed);
+    const denied = await denial(view, request, known && containerOf(view, known));
+    if (!("id" in named)) {
+      if (denied !== undefined) return denied;
+      if (run === undefined || !isRunning(run))
+        return forwardErrors.TASK_NOT_RUNNING(named.task_id);
+      return await this.#start(view, { run, words: named.ports ?? [] }, request);
+    }
+    const started = this.#started.get(named.id);
+    if (!started || started.principal !== request.caller.value || !isNamed(started.run))
+      return denied ?? forwardErrors.FORWARD_UNKNOWN();
+    const { forward } = started;
     const refused =
-      (await denial(view, request, container)) ??
-      invalid(forward.confirm(position.received)) ??
-      (send && invalid(await feed(forward, request)));
+      denied ??
+      invalid(forward.confirm(named.received)) ??
+      (send && invalid(await forward.feed(request.body)));
     if (refused !== undefined) {
       forward.close();
       return refused;
@@ -58,21 +68,14 @@ export class PortForwards {
 
   async #start(
     view: AgentView,
-    { framework_id, task_id, ports: words = [] }: link.PortForwardStart,
+    { run, words }: { readonly run: RunRow; readonly words: readonly string[] },
     request: AgentRequest,
   ): Promise<AgentAnswer> {
     const { state } = view;
-    const isNamed = (row: RunRow | CompletedRunRow): boolean =>
-      row.frameworkId === framework_id && row.taskId === task_id;
-    const run = [...state.run.values()].findLast(isNamed);
-    const known = run ?? [...state.completedRun.values()].findLast(isNamed);
-    const container = known && containerOf(view, known);
-    const denied = await denial(view, request, container);
-    if (denied !== undefined) return denied;
-    if (run === undefined || !isRunning(run)) return forwardErrors.TASK_NOT_RUNNING(task_id);
     const sources = await sourcesOf(view, request, run);
     const pid = run.entrustedBy === undefined ? run.pid : executorOf(view, run)?.pid;
-    const isOwn = pid !== undefined && sources.some(asksForNetwork) && canEnterNetwork(pid);
+    const hasNetwork = sources.some((source) => hasOwnNetwork(source.container));
+    const isOwn = hasNetwork && pid !== undefined && canEnterNetwork(pid);
     const ports = choosePorts({ sources, isOwn, agentPorts: agentPortsOf(view) }, words);
     if (!ports.ok) return ports.error;
     if (this.#started.size >= FORWARDS_PER_AGENT)
@@ -90,7 +93,7 @@ export class PortForwards {
         ),
       onClosed: () => this.#started.delete(id),
     });
-    this.#started.set(id, { forward, principal: request.caller.value, container });
+    this.#started.set(id, { forward, principal: request.caller.value, run });
     return messageAnswer("rimrock.link.PortForward", { id, ports: ports.value });
   }
 }
@@ -105,14 +108,6 @@ async function denial(
   const container_id = { value: "port-forward", parent };
   const allowed = await authorize(view, caller, permission, { container_id });
   return allowed.ok ? undefined : allowed.error;
-}
-
-async function feed(forward: Forward, { body }: AgentRequest): Promise<string | undefined> {
-  for await (const frame of decodeFrames(body)) {
-    const problem = frame.ok ? forward.receive(frame.value) : frame.error;
-    if (problem !== undefined) return problem;
-  }
-  return undefined;
 }
 
 function invalid(problem: string | undefined): ErrorAnswer | undefined {

@@ -5,18 +5,21 @@
 
 import type * as link from "../../worker/protocol/link/messages.ts";
 import {
+  decodeFrames,
   encodeFrame,
-  FORWARDED_CONNECTIONS_PER_AGENT,
   FRAME_OVERHEAD_BYTES,
   type Frame,
   TUNNEL_HEARTBEAT_MS,
   TUNNEL_RENEW_MS,
   Tunnel,
   UNCONFIRMED_BYTES,
-} from "../../worker/protocol/tunnel.ts";
+} from "../../worker/sdk/tunnel.ts";
 import type { Dialer } from "./dialer.ts";
 import { reset, splice } from "./splice.ts";
 
+/** Each forward needs two of the 64 calls that a relay allows an agent. */
+export const FORWARDS_PER_AGENT = 16;
+export const FORWARDED_CONNECTIONS_PER_AGENT = 128;
 /** Longer than the minute for which a client tries to resume. */
 const DETACHED_MS = 75_000;
 const SILENT_MS = TUNNEL_RENEW_MS + DETACHED_MS;
@@ -87,11 +90,15 @@ export class Forward {
     return undefined;
   }
 
-  /** Returns the problem if the client has violated the protocol. */
-  receive(frame: Frame): string | undefined {
-    if (this.#isClosed) return undefined;
-    if (this.#logBytes > UNCONFIRMED_BYTES_MAX) return "too many frames are unconfirmed";
-    return this.#tunnel.receive(frame);
+  /** Takes a request's frames. Returns the problem if the client has violated the protocol. */
+  async feed(body: AsyncIterable<Uint8Array>): Promise<string | undefined> {
+    for await (const frame of decodeFrames(body)) {
+      if (this.#isClosed) continue;
+      if (this.#logBytes > UNCONFIRMED_BYTES_MAX) return "too many frames are unconfirmed";
+      const problem = frame.ok ? this.#tunnel.receive(frame.value) : frame.error;
+      if (problem !== undefined) return problem;
+    }
+    return undefined;
   }
 
   /** Yields the unconfirmed frames, then new ones. Replaces the previous stream. */

@@ -41,12 +41,6 @@ export function choosePorts(
   return ok(chosen);
 }
 
-/** Whether the task or its executor has asked for a network other than the host's. */
-export function asksForNetwork({ container }: PortSource): boolean {
-  const { docker, network_infos = [] } = container ?? {};
-  return (docker?.network ?? "HOST") !== "HOST" || network_infos.some(({ name }) => name);
-}
-
 /** How many of a task's ports an error lists. */
 const LISTED = 10;
 

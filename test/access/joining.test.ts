@@ -188,7 +188,12 @@ test("the audit log names who sent a change to an agent, once a minute, and omit
   for (const type of [call, call, "READ_FILE"] as const) {
     await cluster.master.relayOf(agentId, { proof: { type: "STORED", id } }, type);
   }
-  expect((await deployment.json("/audit?limit=2")).entries).toMatchObject([
+  for (const kind of ["CHANGE", "READ", "CHANGE"] as const) {
+    const audit = { call: "PORT_FORWARD", kind, ...(kind === "CHANGE" && { target: "task t" }) };
+    await cluster.master.relayOf(agentId, { proof: { type: "STORED", id } }, call, audit);
+  }
+  expect((await deployment.json("/audit?limit=3")).entries).toMatchObject([
+    { call: "PORT_FORWARD", changes: [{ subject: `task t on agent ${agentId}` }] },
     { call, principal: "ops", credential: id, changes: [{ subject: `agent ${agentId}` }] },
     { call: "CREATE_TOKEN" },
   ]);

@@ -1,4 +1,4 @@
-/** A task for port forwards. It greets each client, and the client's first byte picks a behavior. */
+/** A task for port forwards. It greets each client, whose first byte picks a behavior. */
 import { createHash } from "node:crypto";
 import { createServer } from "node:net";
 

@@ -188,3 +188,42 @@ test.each([
   const { post } = edge({ master: { relayOf: async () => undefined } });
   expect((await post("/agent/a-S0/api/v1", call)).status).toBe(status);
 });
+
+test("a 503 says so if the call cannot have reached the agent", async () => {
+  const unreached = () => Promise.reject(new ObjectUnreached("it restarts"));
+  const failures = [
+    { master: { relayOf: unreached } },
+    { master: { relayOf }, relay: { call: async () => "TOO_MANY_CALLS" as const } },
+    { master: { relayOf }, relay: { call: async () => "AGENT_NOT_CONNECTED" as const } },
+    { master: { relayOf }, relay: { call: async () => "AGENT_LOST" as const } },
+    { master: { relayOf }, relay: { call: unreached } },
+  ];
+  const marks: string[] = [];
+  for (const ports of failures) {
+    const { status, headers } = await edge(ports).post("/agent/a/api/v1", { type: "GET_HEALTH" });
+    marks.push(`${status} ${headers.has("Rimrock-Undelivered")}`);
+  }
+  expect(marks).toEqual(["503 true", "503 true", "503 true", "503 false", "503 false"]);
+});
+
+test("a port forward asks for the right to exec, and names an agent that is too old", async () => {
+  const call = async () => new Response("", { status: 501 });
+  const { post, asked } = edge({ master: { relayOf }, relay: { call } });
+  const start = { framework_id: "f", task_id: "t", ports: ["http", "80"] };
+  expect(await outcome(post("/agent/a-S0/port-forward", start))).toEqual([
+    501,
+    expect.stringContaining("too old to forward ports"),
+  ]);
+  await post("/agent/a-S0/port-forward/send?id=x", "");
+  expect(asked.filter(([name]) => name === "master.relayOf").map((all) => all.slice(3))).toEqual([
+    [
+      "LAUNCH_NESTED_CONTAINER_SESSION",
+      { call: "PORT_FORWARD", kind: "CHANGE", target: "task t port http, 80" },
+    ],
+    ["LAUNCH_NESTED_CONTAINER_SESSION", { call: "PORT_FORWARD", kind: "READ" }],
+  ]);
+  const many = { ...start, ports: Array(33).fill("80") };
+  expect((await post("/agent/a-S0/port-forward", many)).status).toBe(400);
+  const foreign = { "Sec-Fetch-Site": "cross-site", Origin: "https://other.example" };
+  expect((await post("/agent/a-S0/port-forward", start, foreign)).status).toBe(403);
+});

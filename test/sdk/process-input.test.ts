@@ -81,6 +81,20 @@ test("a burst is repeated after 429, and no input follows one that failed", asyn
   await expect.poll(() => isClosed).toBe(true);
 });
 
+test("a burst is repeated after a 503 only if it has not reached the agent", async () => {
+  async function* input() {
+    yield* [HEAD, data(Uint8Array.of(65))];
+  }
+  const refusals: ResponseInit[] = [
+    { status: 503, headers: { "Rimrock-Undelivered": "true" } },
+    { status: 429 },
+    { status: 503 },
+  ];
+  const { requests, sent } = send(input(), (count) => new Response("no", refusals[count - 1]));
+  await expect(sent).rejects.toMatchObject({ status: 503, hadNoEffect: false });
+  expect(requests).toEqual([requests[0], requests[0], requests[0]]);
+});
+
 test("an error of the source is reported after the input before it", async () => {
   async function* input() {
     yield* [HEAD, data(Uint8Array.of(65))];

@@ -160,7 +160,7 @@ export const mayImport = {
     "agent/outward",
     "agent/shell",
   ],
-  "agent/forward": ["worker/std", "worker/protocol", "worker/api"],
+  "agent/forward": ["worker/std", "worker/protocol", "worker/api", "worker/sdk"],
   "agent/api": [
     "agent/forward",
     "worker/std",

@@ -97,6 +97,15 @@ export const relayedCalls = {
 
 export type RelayedCallType = keyof typeof relayedCalls;
 
+/** How to audit a call that borrows another call's permission. Older masters ignore it. */
+export interface CallAudit {
+  readonly call: string;
+  /** Of a READ, only a denial is recorded. */
+  readonly kind: "READ" | "CHANGE";
+  /** What the call reaches on the agent. */
+  readonly target?: string;
+}
+
 export type ServedAgentCall = {
   [T in agent.CallType]: (typeof agentCalls)[T] extends typeof NOT_SERVED ? never : T;
 }[agent.CallType];

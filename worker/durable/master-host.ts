@@ -9,7 +9,7 @@
  *    from the store. Nothing that was acknowledged is lost.
  */
 
-import { type RelayedCallType, relayedCalls } from "../api/agent-calls.ts";
+import { type CallAudit, type RelayedCallType, relayedCalls } from "../api/agent-calls.ts";
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { PasswordHash } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
@@ -30,7 +30,6 @@ import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
 import type {
   Applied,
-  CallAudit,
   EdgeInput,
   MasterPort,
   RefusedRead,
@@ -256,13 +255,11 @@ export class MasterHost implements Served<MasterRpc> {
     type: RelayedCallType = "UNKNOWN",
     audit?: CallAudit,
   ): RelayId | RestrictedRelay | RefusedRead | undefined {
-    const { kind, permission } = relayedCalls[type];
-    const { call, target } = audit ?? { call: type };
+    const { kind, permission, call = type, target } = { ...relayedCalls[type], ...audit };
     const caller = this.#gate.enter(principal, { call, permission });
     if (!caller.ok) return { refused: caller.error };
     const relayId = this.#current().state.tables.agent.get(agentId)?.relayId;
-    const isAudited = audit ? target !== undefined : kind === "CHANGE";
-    if (relayId && isAudited && (principal.proof || type === "UPGRADE_AGENT"))
+    if (relayId && kind === "CHANGE" && (principal.proof || type === "UPGRADE_AGENT"))
       this.#turn(caller.value, { type: "AGENT_CALLED", callName: call, agentId, target });
     const rights = rightsToRelay(caller.value, type);
     return relayId && rights ? { relayId, rights } : relayId;

@@ -2,7 +2,7 @@
  * The edge's interface to the objects. It has no platform types, so tests can replace either side.
  */
 
-import type { RelayedCallType } from "../api/agent-calls.ts";
+import type { CallAudit, RelayedCallType } from "../api/agent-calls.ts";
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { PasswordHash, Proof } from "../api/identity.ts";
 import type { IssuerEntry } from "../api/issuer-entry.ts";
@@ -232,13 +232,6 @@ export interface RelayedCall extends Pick<link.CommandCall, "request_id" | "trac
   readonly upgrade?: link.UpgradeCall;
   readonly volume?: link.VolumeCall;
   readonly port_forward?: link.PortForwardCall;
-}
-
-/** How the audit log names a call that borrows another's permission. Older masters ignore it. */
-export interface CallAudit {
-  readonly call: string;
-  /** What the call reaches on the agent. Without it, only a denial is recorded. */
-  readonly target: string | undefined;
 }
 
 export type CallInputAnswer =

@@ -19,7 +19,6 @@ export type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 export type { ShortJob, ShortRun, ShortService } from "../protocol/short-form.ts";
 export { AGENT_LOG_PATH } from "../protocol/task-output.ts";
 export { isTerminal } from "../protocol/task-state.ts";
-export type { ForwardedConnection } from "../protocol/tunnel.ts";
 export type * as agent from "../protocol/v1/agent.ts";
 export type * as master from "../protocol/v1/master.ts";
 export type * as mesos from "../protocol/v1/mesos.ts";
@@ -97,3 +96,4 @@ export {
   type RequestHandler,
   type Transport,
 } from "./transport.ts";
+export type { ForwardedConnection } from "./tunnel.ts";

@@ -260,7 +260,8 @@ export class Operator extends UntypedCalls {
         const { status, url } = error;
         throw new SchedulerError("UNSUPPORTED", serverMessage, { status, url, serverMessage });
       });
-    return new PortForward(this.#routes, agentId, started);
+    const address = { agent: agentId, framework: task.framework_id, task: task.task_id };
+    return new PortForward(this.#routes, address, started);
   }
 
   /**

@@ -4,7 +4,14 @@
  * or a restart of the control plane.
  */
 
+import type { OfTask } from "../protocol/http/cluster.ts";
 import type * as link from "../protocol/link/messages.ts";
+import { pause } from "./back-off.ts";
+import { Bursts, bodyOf, repeating } from "./bursts.ts";
+import { SchedulerError } from "./error.ts";
+import { failure } from "./master-client.ts";
+import type { Routes } from "./routes.ts";
+import { abortable } from "./transport.ts";
 import {
   decodeFrames,
   type ForwardedConnection,
@@ -14,13 +21,7 @@ import {
   TUNNEL_RENEW_MS,
   Tunnel,
   UNCONFIRMED_BYTES,
-} from "../protocol/tunnel.ts";
-import { pause } from "./back-off.ts";
-import { Bursts, bodyOf, repeating } from "./bursts.ts";
-import { SchedulerError } from "./error.ts";
-import { failure } from "./master-client.ts";
-import type { Routes } from "./routes.ts";
-import { abortable } from "./transport.ts";
+} from "./tunnel.ts";
 
 const SILENCE_MS = 3 * TUNNEL_HEARTBEAT_MS;
 /** How long `close` waits for the agent, which otherwise ends the forward by itself later. */
@@ -29,6 +30,10 @@ const CLOSE_MS = 3_000;
 const RESUME_MS = 100;
 /** A request gets more time for its body, as if the uplink had this speed. */
 const SLOW_BYTES_PER_MS = 100;
+
+interface OfAgentTask extends OfTask {
+  readonly agent: string;
+}
 
 /** Opens TCP connections to the ports of one task. Create it with `operator.forwardPorts`. */
 export class PortForward {
@@ -42,7 +47,7 @@ export class PortForward {
   /** Resolves when the forward has ended, and has no connections or requests left. */
   readonly closed: Promise<void>;
   readonly #routes: Routes;
-  readonly #address: { readonly agent: string; readonly id: string };
+  readonly #address: OfAgentTask & { readonly id: string };
   readonly #bursts = new Bursts();
   readonly #tunnel: Tunnel;
   readonly #stopped = new AbortController();
@@ -53,10 +58,10 @@ export class PortForward {
   #unconfirmedBytes = 0;
 
   /** Use `operator.forwardPorts` instead. */
-  constructor(routes: Routes, agent: string, { id, ports = [] }: link.PortForward) {
+  constructor(routes: Routes, task: OfAgentTask, { id, ports = [] }: link.PortForward) {
     this.ports = ports;
     this.#routes = routes;
-    this.#address = { agent, id };
+    this.#address = { ...task, id };
     this.#tunnel = new Tunnel({
       side: "CLIENT",
       send: (record) => this.#bursts.put(record),
@@ -66,7 +71,8 @@ export class PortForward {
     this.ended = new Promise((resolve) => {
       this.#resolveEnded = resolve;
     });
-    const stop = (cause: unknown): void => this.#stop(failure(cause, `agent ${agent}`, undefined));
+    const stop = (cause: unknown): void =>
+      this.#stop(failure(cause, `agent ${task.agent}`, undefined));
     const renewal = setInterval(() => this.#confirm(), TUNNEL_RENEW_MS);
     this.#receive().catch(stop);
     this.closed = this.#send()

@@ -6,11 +6,11 @@
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type { ServiceInstance } from "../../../worker/protocol/services/answers.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
-import type { ForwardedConnection } from "../../../worker/protocol/tunnel.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { PortForward } from "../../../worker/sdk/port-forward.ts";
+import type { ForwardedConnection } from "../../../worker/sdk/tunnel.ts";
 import { backOffMs } from "../../../worker/std/back-off.ts";
 import { type CommandContext, fail } from "./command.ts";
 import { errorText } from "./error-line.ts";

@@ -29,9 +29,6 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     plan: VALIDATE,
     edit: EDIT,
     cp: `To download from a task, run "rimrock files get TASK PATH". ${UPLOAD}`,
-    "port-forward":
-      'Rimrock has no port forwarding. "rimrock service endpoints SERVICE" prints the host and ' +
-      "port of each instance: connect to them directly, or through an SSH tunnel.",
     rollout:
       'Use "rimrock service wait", "rimrock service versions", "rimrock service rollback" or ' +
       '"rimrock service restart".',

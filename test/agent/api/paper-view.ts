@@ -5,6 +5,7 @@
 import { Readable } from "node:stream";
 import { answerLinkedCall } from "../../../agent/api/call-request.ts";
 import { Counters } from "../../../agent/api/counters.ts";
+import { PortForwards } from "../../../agent/api/port-forwards.ts";
 import { Verbosity } from "../../../agent/api/verbosity.ts";
 import type { AgentView } from "../../../agent/api/view.ts";
 import type { ContainerId } from "../../../agent/containerizer/containerizer.ts";
@@ -49,6 +50,7 @@ export function paperView(directory: string, hostname = "host"): AgentView {
     collector: { succeeded: 0, failed: 0, pending: 0, ageAllowedMs: 0 },
     fetchCache: { bytesMax: 0, bytesUsed: 0 },
     version: { version: "1.12.0", build_date: "", build_time: 0, build_user: "" },
+    forwards: new PortForwards(),
     verbosity: new Verbosity(),
   } as unknown as AgentView;
 }

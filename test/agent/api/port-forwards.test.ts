@@ -7,18 +7,14 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { answerLinkedCall } from "../../../agent/api/call-request.ts";
-import { PortForwards } from "../../../agent/api/port-forwards.ts";
-import type { AgentView } from "../../../agent/api/view.ts";
-import type * as link from "../../../worker/protocol/link/messages.ts";
 import {
-  encodeFrame,
   FORWARDED_CONNECTIONS_PER_AGENT,
   FORWARDS_PER_AGENT,
-  type ForwardedConnection,
-  type Frame,
-} from "../../../worker/protocol/tunnel.ts";
+} from "../../../agent/forward/forward.ts";
+import type * as link from "../../../worker/protocol/link/messages.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
+import { encodeFrame, type ForwardedConnection, type Frame } from "../../../worker/sdk/tunnel.ts";
 import { addRun, paperView } from "./paper-view.ts";
 
 interface Caller {
@@ -41,7 +37,7 @@ async function lab(serve: (socket: Socket) => void = (socket) => socket.pipe(soc
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
-  const view: AgentView = { ...paperView("/nonexistent"), forwards: new PortForwards() };
+  const view = paperView("/nonexistent");
   const added = addRun(view, "t", { principal: "alice" });
   const resources = [
     { name: "ports", type: "RANGES", ranges: { range: [{ begin: port, end: port }] } },
@@ -61,7 +57,7 @@ async function lab(serve: (socket: Socket) => void = (socket) => socket.pipe(soc
   const relay = (caller: Caller) => async (request: Request) => {
     const { pathname, searchParams: query } = new URL(request.url);
     const body = Buffer.from(await request.arrayBuffer());
-    const at = { id: query.get("id") ?? "", received: Number(query.get("received")) };
+    const at = { ...TASK, id: query.get("id") ?? "", received: Number(query.get("received")) };
     const verb = pathname.split("/")[4];
     const answer = await ask(verb ? { [verb]: at } : { start: JSON.parse(`${body}`) }, caller, [
       body,
@@ -105,8 +101,8 @@ async function echo(connection: ForwardedConnection, bytes: Uint8Array): Promise
 
 test("data arrives once and in order when responses are lost and streams are cut mid-frame", async () => {
   const { start, port, faults } = await lab();
-  Object.assign(faults, { losesEvery: 2, cutsAfter: 50 });
-  const sent = randomBytes(5_000_000);
+  Object.assign(faults, { losesEvery: 2, cutsAfter: 30 });
+  const sent = randomBytes(3_000_000);
   const connection = await (await start()).connect(port);
   expect((await echo(connection, sent)).equals(sent)).toBe(true);
   expect(await connection.closed).toBeUndefined();
@@ -190,7 +186,11 @@ test("a forward needs the right to exec at each request, and serves only its own
   await expect(start(tenant("alice", denying))).rejects.toMatchObject({ status: 403 });
   expect((await ask({ start: { ...TASK, task_id: "none" } }, tenant("bob"))).status).toBe(403);
   const started = await ask({ start: TASK }, tenant("alice"));
-  const send = { id: JSON.parse("body" in started ? `${started.body}` : "").id, received: 0 };
+  const send = {
+    ...TASK,
+    id: JSON.parse("body" in started ? `${started.body}` : "").id,
+    received: 0,
+  };
   const callers = [
     { principal: "admin" },
     tenant("alice"),
@@ -217,8 +217,18 @@ test.each<[string, (port: number) => Frame[]]>([
 ])("a client that violates the protocol loses its forward: %s", async (problem, frames) => {
   const { ask, port } = await lab();
   const started = await ask({ start: TASK }, {});
-  const send = { id: JSON.parse("body" in started ? `${started.body}` : "").id, received: 0 };
+  const send = {
+    ...TASK,
+    id: JSON.parse("body" in started ? `${started.body}` : "").id,
+    received: 0,
+  };
   const answer = await ask({ send }, {}, [Buffer.concat(frames(port).map(encodeFrame))]);
   expect(answer).toMatchObject({ status: 400, body: expect.stringContaining(problem) });
   expect((await ask({ send }, {})).status).toBe(404);
+});
+
+test("a control plane without the route is reported as too old", async () => {
+  const missing = () => new Response("There is nothing at /agent/a/port-forward.", { status: 404 });
+  const operator = new Operator({ master: "http://m", transport: inProcessTransport(missing) });
+  await expect(operator.forwardPorts("a", TASK)).rejects.toThrow("too old to forward ports");
 });

@@ -51,7 +51,6 @@ test.each<[string, string, object?, string[]?]>([
 test.each([
   ["up", "rimrock start"],
   ["cp web:/a .", "rimrock files get TASK PATH"],
-  ["port-forward web 8080:80", 'no port forwarding. "rimrock service endpoints SERVICE"'],
   ["rollout undo deployment/web", "rimrock service rollback"],
   ["deploy -f web.yaml", 'Did you mean "service deploy"?'],
   ["service create web", "rimrock init"],

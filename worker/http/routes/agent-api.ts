@@ -4,14 +4,14 @@
  * ATTACH_CONTAINER_INPUT are streamed to the agent, which decodes them.
  */
 
-import { agentCalls, type RelayedCallType } from "../../api/agent-calls.ts";
+import { agentCalls, type CallAudit, type RelayedCallType } from "../../api/agent-calls.ts";
 import { upgradeErrors } from "../../api/agent-errors.ts";
 import { checkNeeds } from "../../api/call.ts";
 import { relayErrors } from "../../api/edge-errors.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { fieldMissing, invalidCall } from "../../api/request-errors.ts";
-import type { CallAudit, RelayedCall } from "../../ports/ports.ts";
+import type { RelayedCall } from "../../ports/ports.ts";
 import { upgradeProblem } from "../../protocol/agent-upgrade.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
@@ -76,9 +76,10 @@ function typeOf({ call, upgrade, port_forward }: RelayedCall): RelayedCallType {
 function auditOf({ port_forward }: RelayedCall): [] | [CallAudit] {
   if (port_forward === undefined) return [];
   const { start } = port_forward;
-  const ports = start?.ports?.filter((port) => port !== "").join(", ");
-  const target = start && `task ${start.task_id}${ports ? ` port ${ports}` : ""}`;
-  return [{ call: "PORT_FORWARD", target }];
+  if (start === undefined) return [{ call: "PORT_FORWARD", kind: "READ" }];
+  const ports = start.ports?.filter((port) => port !== "").join(", ");
+  const target = `task ${start.task_id}${ports ? ` port ${ports}` : ""}`;
+  return [{ call: "PORT_FORWARD", kind: "CHANGE", target }];
 }
 
 export async function relayed(

@@ -5,15 +5,20 @@
 
 import { entranceErrors } from "../../api/access-errors.ts";
 import { forwardErrors } from "../../api/agent-errors.ts";
-import { anyText, wholeNumber } from "../../api/parameters.ts";
+import { anyText, type ParameterValues, wholeNumber } from "../../api/parameters.ts";
 import type * as link from "../../protocol/link/messages.ts";
-import { PORTS_PER_FORWARD } from "../../protocol/tunnel.ts";
 import type { EdgeAnswer, EdgeContext } from "../context.ts";
 import { type Handlers, readQuery, withBody } from "../handler.ts";
 import { isCrossSite } from "../shown.ts";
 import { relayed } from "./agent-api.ts";
 
-const QUERY = { id: anyText, received: wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }) };
+const QUERY = {
+  id: anyText,
+  framework: anyText,
+  task: anyText,
+  received: wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }),
+};
+const PORTS_PER_FORWARD = 32;
 /** Longer than any ID, name of a port, or ID of a forward. */
 const TEXT_LENGTH = 1_024;
 
@@ -39,8 +44,10 @@ export const portForwardRoutes = {
   },
 } satisfies Partial<Handlers>;
 
-function position(query: { id?: string; received?: number }): link.PortForwardPosition {
-  return { id: (query.id ?? "").slice(0, TEXT_LENGTH), received: query.received ?? 0 };
+function position(query: ParameterValues<typeof QUERY>): link.PortForwardPosition {
+  const { id, framework, task, received = 0 } = query;
+  const text = (value = ""): string => value.slice(0, TEXT_LENGTH);
+  return { id: text(id), framework_id: text(framework), task_id: text(task), received };
 }
 
 /** An older agent sees only the UNKNOWN call, and answers 501. */

@@ -20,7 +20,7 @@ export interface OutputParameters extends OfTask {
   readonly stream?: OutputStream | undefined;
 }
 
-export interface OfForward {
+export interface OfForward extends OfTask {
   /** The ID of the port forward. */
   readonly id: string;
   /** The number of the last frame that the client has received. Default: 0. */

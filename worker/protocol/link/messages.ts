@@ -248,6 +248,8 @@ export interface PortForwardStart {
 export interface PortForwardPosition {
   readonly id: string;
   readonly received: number;
+  readonly framework_id: string;
+  readonly task_id: string;
 }
 
 /** `rimrock.link.PortForward` */

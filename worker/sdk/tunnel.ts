@@ -1,6 +1,6 @@
 /**
  * Carries the TCP connections of one port forward as two numbered sequences of frames, one each
- * way. The client and the agent both run this; they differ in how frames travel (`link/README.md`).
+ * way. The client and the agent both run this; they differ in how frames travel (see the link's README).
  *
  * 1. A frame that arrives twice counts once, so a sender repeats whatever may have been lost.
  * 2. A connection sends only as much as its receiver has given it credit for. One that is not read
@@ -8,18 +8,14 @@
  * 3. A connection's input ends normally only at the peer's END. Any other end is an error.
  */
 
+import type * as link from "../protocol/link/messages.ts";
+import { describeDecodeError } from "../protocol/wire/json.ts";
+import { decodeProtobuf, encodeProtobuf } from "../protocol/wire/protobuf.ts";
+import { describeRecordError, encodeRecord, RecordDecoder } from "../protocol/wire/record-io.ts";
 import { err, ok, type Result } from "../std/result.ts";
-import type * as link from "./link/messages.ts";
-import { describeDecodeError } from "./wire/json.ts";
-import { decodeProtobuf, encodeProtobuf } from "./wire/protobuf.ts";
-import { describeRecordError, encodeRecord, RecordDecoder } from "./wire/record-io.ts";
 
 export type Frame = link.TunnelFrame;
 
-/** Each forward needs two of the 64 calls that a relay allows an agent. */
-export const FORWARDS_PER_AGENT = 16;
-export const FORWARDED_CONNECTIONS_PER_AGENT = 128;
-export const PORTS_PER_FORWARD = 32;
 export const TUNNEL_HEARTBEAT_MS = 15_000;
 /** A client sends a request at least this often. The agent ends a forward whose client does not. */
 export const TUNNEL_RENEW_MS = 60_000;
@@ -32,7 +28,7 @@ const DATA_BYTES = 64 * 1024;
 const WINDOWS = {
   // Each credit costs the client a request, so it gives few and large ones.
   CLIENT: { bytes: 2 * 1024 * 1024, creditBytes: 1024 * 1024 },
-  AGENT: { bytes: 1024 * 1024, creditBytes: 128 * 1024 },
+  AGENT: { bytes: 1024 * 1024, creditBytes: 256 * 1024 },
 } as const;
 
 export interface TunnelPorts {
