@@ -76,6 +76,7 @@ export class ForwardTarget {
           await forward.closed;
           fail(`task ${taskLabel(task)} has stopped`);
         }
+        if (error.code === "UNAUTHENTICATED") throw error;
         const why = isStopped ? "it is stopping" : errorText(error);
         warn(this.#context, `lost the port forward to ${taskLabel(task)}: ${why}`);
         await this.#reconnect();
