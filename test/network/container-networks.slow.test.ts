@@ -14,8 +14,9 @@ import { tarOf } from "../support/tar.ts";
 import type { Machine } from "../workloads/machine.ts";
 import { TestBed } from "./bed.ts";
 
-const needs = [requirement("test-bed"), requirement("cni")];
-const lacking = needs.find(({ missing }) => missing);
+const machines = requirement("test-bed");
+const needs = machines.missing ? machines : requirement("cni");
+const title = needs.title("container networks");
 
 const GUIDE = readFileSync(join(ROOT, "docs/guides/container-networks.md"), "utf8");
 const LAN = defined(/```json\n(.*?)```/s.exec(GUIDE)?.[1], "the guide has a configuration");
@@ -31,6 +32,7 @@ const MESOS_FILE = {
   },
 };
 const NO_PLUGINS = ["--network-cni-plugins-dir", "/nonexistent"];
+const IMAGES = ["--docker-registry", "/srv/images", "--docker-store-dir", "/srv/images/store"];
 const SMALL = { cpus: 0.1, mem: 32 };
 const BRIDGED = [{ mode: "container/bridge" }];
 
@@ -53,16 +55,16 @@ function imageArchive(): Buffer {
 }
 
 const bed: TestBed = new TestBed({
-  agentFlags: (node) => (node.name === "node3" ? NO_PLUGINS : ["--docker-registry", "/srv/images"]),
+  agentFlags: (node) => (node.name === "node3" ? NO_PLUGINS : IMAGES),
   prepare: async (node) => {
     for (const [at, other] of bed.nodes.slice(0, 2).entries()) {
       const subnet = `10.50.${at + 1}.0/24`;
       if (other !== node) await node.sh(`ip route add ${subnet} via ${other.address}`);
       else node.write("/etc/rimrock/cni/lan.conflist", LAN.replace("10.50.1.0/24", subnet));
     }
-    await node.sh(
-      `mkdir -p /srv/images; iptables -P FORWARD DROP\n${GUIDE.match(/^iptables .*/gm)?.join("\n")}`,
-    );
+    await node.sh(`iptables -P FORWARD DROP\n${GUIDE.match(/^iptables .*/gm)?.join("\n")}`);
+    // The machine's root is an overlay, which cannot hold the layers of another.
+    await node.sh("mkdir -p /srv/images; mount -t tmpfs tmpfs /srv/images");
     writeFileSync(node.pathOf("/srv/images/shell.tar"), imageArchive());
     if (node.name === "node1") node.write("/etc/rimrock/cni/mesos", JSON.stringify(MESOS_FILE));
   },
@@ -109,100 +111,84 @@ function pod(id: string, networks: readonly object[]) {
   return { id, networks, containers: [web, side].map((it) => ({ ...it, resources: SMALL })) };
 }
 
-describe
-  .skipIf(lacking)
-  .concurrent(
-    lacking?.title("container networks") ?? "container networks",
-    { timeout: 300_000 },
-    () => {
-      beforeAll(() => bed.open(), 300_000);
-      afterAll(() => bed.close(), 120_000);
+describe.skipIf(needs.missing)(title, { concurrent: true, timeout: 300_000 }, () => {
+  beforeAll(() => bed.open(), 300_000);
+  afterAll(() => bed.close(), 120_000);
 
-      const web = {
-        ...SMALL,
-        command: serve(80),
-        ports: [{ name: "http", port: 80 }],
-        healthChecks: [{ protocol: "HTTP", intervalSeconds: 1 }],
-      };
+  const web = {
+    ...SMALL,
+    command: serve(80),
+    ports: [{ name: "http", port: 80 }],
+    healthChecks: [{ protocol: "HTTP", intervalSeconds: 1 }],
+  };
 
-      test("instances in bridge mode share a port number, and other machines reach each", async () => {
-        const instances = await deploy(
-          { id: "bridged", ...web, instances: 3, networks: BRIDGED },
-          3,
-        );
-        expect(new Set(instances.map(({ hostname }) => hostname))).toEqual(
-          new Set(["node1", "node2"]),
-        );
-        const shown = await bed.sh("rimrock service show bridged");
-        for (const { ip, agentIp, addresses } of instances) {
-          const own = await get(outsider, addresses[0]);
-          expect([ip, own]).toEqual([agentIp, expect.stringMatching(/^10\.237\./)]);
-          expect(shown).toContain(own);
-        }
-      });
+  test("instances in bridge mode share a port number, and other machines reach each", async () => {
+    const instances = await deploy({ id: "bridged", ...web, instances: 3, networks: BRIDGED }, 3);
+    expect(new Set(instances.map(({ hostname }) => hostname))).toEqual(new Set(["node1", "node2"]));
+    const shown = await bed.sh("rimrock service show bridged");
+    for (const { ip, agentIp, addresses } of instances) {
+      const own = await get(outsider, addresses[0]);
+      expect([ip, own]).toEqual([agentIp, expect.stringMatching(/^10\.237\./)]);
+      expect(shown).toContain(own);
+    }
+  });
 
-      test("an image with a port number runs in bridge mode without Docker", async () => {
-        const [instance] = await deploy({ id: "image", ...web, image: "shell" }, 1);
-        expect(await get(outsider, instance?.addresses[0])).toMatch(/^10\.237\./);
-      });
+  test("an image with a port number runs in bridge mode without Docker", async () => {
+    const [instance] = await deploy({ id: "image", ...web, image: "shell" }, 1);
+    expect(await get(outsider, instance?.addresses[0])).toMatch(/^10\.237\./);
+  });
 
-      test("a named network spans machines, and its names resolve to the tasks", async () => {
-        const instances = await deploy(
-          { id: "db", ...web, instances: 2, networks: [{ name: "lan" }] },
-          2,
-        );
-        expect(instances.map(({ ip }) => ip.replace(/\.\d+$/, "")).sort()).toEqual([
-          "10.50.1",
-          "10.50.2",
-        ]);
-        const hosts = ["db.marathon.mesos", ...instances.map(({ ip }) => ip)];
-        const script = `for host in ${hosts.join(" ")}; do curl -fsS -m 60 $host:80; done`;
-        const [named, ...direct] = (await bed.sh(`rimrock run --network lan '${script}'`)).split(
-          "\n",
-        );
-        expect(direct).toEqual(hosts.slice(1));
-        expect(direct).toContain(named);
-        for (const { ip, addresses } of instances)
-          expect(await get(outsider, addresses[0])).toBe(ip);
-      });
+  test("a named network spans machines, and its names resolve to the tasks", async () => {
+    const instances = await deploy(
+      { id: "db", ...web, instances: 2, networks: [{ name: "lan" }] },
+      2,
+    );
+    expect(instances.map(({ ip }) => ip.replace(/\.\d+$/, "")).sort()).toEqual([
+      "10.50.1",
+      "10.50.2",
+    ]);
+    const hosts = ["db.marathon.mesos", ...instances.map(({ ip }) => ip)];
+    const script = `for host in ${hosts.join(" ")}; do curl -fsS -m 60 $host:80 || exit; done`;
+    const [named, ...direct] = (await bed.sh(`rimrock run --network lan '${script}'`)).split("\n");
+    expect(direct).toEqual(hosts.slice(1));
+    expect(direct).toContain(named);
+    for (const { ip, addresses } of instances) expect(await get(outsider, addresses[0])).toBe(ip);
+  });
 
-      test("a pod's containers share an address, on the bridge and on a named network", async () => {
-        const [[bridged], [named]] = await Promise.all([
-          deploy(pod("bridged-pod", BRIDGED), 1),
-          deploy(pod("named-pod", [{ name: "lan" }]), 1),
-        ]);
-        expect(await get(outsider, bridged?.addresses[0])).toMatch(/^10\.237\./);
-        expect(named?.addresses).toEqual([{ ip: expect.stringMatching(/^10\.50\./), port: 80 }]);
-        expect(await get(outsider, named?.addresses[0])).toBe(named?.ip);
-      });
+  test("a pod's containers share an address, on the bridge and on a named network", async () => {
+    const [[bridged], [named]] = await Promise.all([
+      deploy(pod("bridged-pod", BRIDGED), 1),
+      deploy(pod("named-pod", [{ name: "lan" }]), 1),
+    ]);
+    expect(await get(outsider, bridged?.addresses[0])).toMatch(/^10\.237\./);
+    expect(named?.addresses).toEqual([{ ip: expect.stringMatching(/^10\.50\./), port: 80 }]);
+    expect(await get(outsider, named?.addresses[0])).toBe(named?.ip);
+  });
 
-      test("a file for Mesos' port mapper maps a host port", async () => {
-        await bed.nodes[0].sh(
-          "iptables -I FORWARD -o mesos-cni0 -j ACCEPT; iptables -I FORWARD -i mesos-cni0 -j ACCEPT",
-        );
-        const fields = {
-          ports: [{ port: 80, hostPort: 0 }],
-          networks: [{ name: MESOS_FILE.name }],
-        };
-        const [instance] = await deploy({ id: "mapped", ...web, ...fields }, 1);
-        expect(instance?.addresses[0]?.ip).toBe(bed.nodes[0].address);
-        expect(await get(outsider, instance?.addresses[0])).toMatch(/^192\.168\./);
-      });
+  test("a file for Mesos' port mapper maps a host port", async () => {
+    await bed.nodes[0].sh(
+      "iptables -I FORWARD -o mesos-cni0 -j ACCEPT; iptables -I FORWARD -i mesos-cni0 -j ACCEPT",
+    );
+    const fields = {
+      ports: [{ port: 80, hostPort: 0 }],
+      networks: [{ name: MESOS_FILE.name }],
+    };
+    const [instance] = await deploy({ id: "mapped", ...web, ...fields }, 1);
+    expect(instance?.addresses[0]?.ip).toBe(bed.nodes[0].address);
+    expect(await get(outsider, instance?.addresses[0])).toMatch(/^192\.168\./);
+  });
 
-      test("the plan and the agent's check name the missing plugins and their package", async () => {
-        const missing =
-          /bridge, host-local, portmap, firewall are not in \/nonexistent; install containernetworking-plugins/;
-        const fields = { networks: BRIDGED, constraints: [["hostname", "IS", outsider.name]] };
-        expect(
-          await rimrock("service deploy --plan", { id: "nowhere", ...web, ...fields }),
-        ).toMatch(missing);
-        const agent = `${process.execPath} ${ROOT}/agent/bin/rimrock-agent.mjs`;
-        expect(
-          await outsider.sh(
-            `${agent} check --master ${bed.master} ${NO_PLUGINS.join(" ")} || true`,
-          ),
-        ).toMatch(missing);
-        expect(await outsider.sh("ip -o link")).not.toContain("rimrock0");
-      });
-    },
-  );
+  test("the plan and the agent's check name the missing plugins and their package", async () => {
+    const missing =
+      /bridge, host-local, portmap, firewall are not in \/nonexistent; install containernetworking-plugins/;
+    const fields = { networks: BRIDGED, constraints: [["hostname", "IS", outsider.name]] };
+    expect(await rimrock("service deploy --plan", { id: "nowhere", ...web, ...fields })).toMatch(
+      missing,
+    );
+    const agent = `${process.execPath} ${ROOT}/agent/bin/rimrock-agent.mjs`;
+    expect(
+      await outsider.sh(`${agent} check --master ${bed.master} ${NO_PLUGINS.join(" ")} || true`),
+    ).toMatch(missing);
+    expect(await outsider.sh("ip -o link")).not.toContain("rimrock0");
+  });
+});
