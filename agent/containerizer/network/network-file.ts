@@ -25,7 +25,7 @@ export const PORTMAP: PluginConfig = { type: "portmap", capabilities: { portMapp
 /** For files without a version, as Mesos' usually are. Plugins have supported it since 2017. */
 const DEFAULT_VERSION = "0.3.1";
 const MESOS_PORT_MAPPER = "mesos-cni-port-mapper";
-/** The specification's rule for a network's name. It also keeps a plugin's type from being a path. */
+/** The specification's rule for network names. It also keeps a plugin's type from being a path. */
 const NAME = /^[A-Za-z0-9][\w.-]{0,254}$/;
 
 /** The network that a file defines, even if the rest of the file is wrong. */
