@@ -16,10 +16,13 @@ import type { AgentView } from "./api/view.ts";
 import { VolumeTransfers } from "./api/volume-transfers.ts";
 import { buildFacts } from "./build.ts";
 import { runChecks } from "./check/run-checks.ts";
+import type { Isolator } from "./containerizer/isolators.ts";
 import { untilNetworksReleased } from "./containerizer/network/networked-containerizer.ts";
 import { volumeState } from "./core/operations.ts";
 import { type AgentState, newState } from "./core/state.ts";
+import { AgentDns } from "./dns/dns.ts";
 import { EndpointCopy } from "./endpoints/copy.ts";
+import { storeCopy } from "./endpoints/stored-copy.ts";
 import { DIAL_ARGUMENT, serveDials } from "./forward/dialer.ts";
 import { type Config, readCommandLine } from "./options/config.ts";
 import { helpText, variableOf } from "./options/table.ts";
@@ -127,7 +130,9 @@ async function prepare(given: Config): Promise<Setup> {
   const outward = new Outward({ certificates: config.certificates, keepAlive: true });
   const router =
     config.router && orRefuse(await openRouter(config.router, work.metaDirectory, log));
-  return { config, work, gpus, outward, counters: new Counters(), log, router };
+  const dns = new AgentDns({ ...config, log });
+  process.on("exit", () => dns.leave());
+  return { config, work, gpus, outward, counters: new Counters(), dns, log, router };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -145,7 +150,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   log(`agent ${id} starting in ${work.path}, ${describeAgent(config, port)}`);
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
-  const { transport, endpoints } = await connect(setup, state);
+  const { transport, endpoints } = await connect(setup, state, isolators);
   const tailBytes = (): number | undefined => runner.host.session.outputTailBytes;
   const logsSettled = (): Promise<void> => upkeep.logsSettled();
   const uploader = makeUploader(setup, { state, transport, tailBytes, logsSettled });
@@ -247,21 +252,25 @@ function serveUpgrades(
 
 interface Connection {
   readonly transport: Transport;
-  /** Only for an agent that has a use for them. */
-  readonly endpoints: EndpointCopy | undefined;
+  readonly endpoints: EndpointCopy;
 }
 
 /** The link and the DNS server share the machine's token. */
-async function connect(setup: Setup, state: AgentState): Promise<Connection> {
+async function connect(
+  setup: Setup,
+  state: AgentState,
+  isolators: readonly Isolator[],
+): Promise<Connection> {
   const { config, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
-  const endpoints = (config.dns ?? config.router) && new EndpointCopy(log);
-  if (endpoints) setup.router?.follow(endpoints);
-  if (config.dns && endpoints) {
-    const { serveDns } = await import("./dns/dns.ts");
-    orRefuse(await serveDns(config.dns, { endpoints, poster, log }));
-    log(`serving DNS for .mesos names at ${config.dns.ip}:${config.dns.port}`);
-  }
+  const endpoints = new EndpointCopy(log, { waitsForNeed: !config.dns && !config.router });
+  storeCopy(endpoints, join(setup.work.metaDirectory, "endpoints.json"), log);
+  setup.router?.follow(endpoints);
+  const mounts = {
+    mesos: config.containerizers.includes("mesos") && isolators.includes("filesystem/linux"),
+    docker: config.containerizers.includes("docker") && process.geteuid?.() === 0,
+  };
+  orRefuse(await setup.dns.listen({ endpoints, poster, log }, mounts));
   const transport = new SocketTransport({
     mode: config.link,
     http: pollTransport(config.master, poster),

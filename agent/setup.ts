@@ -24,6 +24,7 @@ import type { AgentFacts, AgentState } from "./core/state.ts";
 import { findDocker } from "./discovery/docker.ts";
 import { discoverGpus } from "./discovery/gpus.ts";
 import { readMachine, withDiscovered } from "./discovery/machine.ts";
+import type { AgentDns } from "./dns/dns.ts";
 import { type Config, UNIT } from "./options/config.ts";
 import { describeChoice } from "./options/containers.ts";
 import type { Outward } from "./outward/outward.ts";
@@ -57,6 +58,7 @@ export interface Setup {
   readonly gpus: readonly GpuDevice[];
   readonly outward: Outward;
   readonly counters: Counters;
+  readonly dns: AgentDns;
   readonly log: Log;
   readonly router?: Router | undefined;
 }
@@ -119,7 +121,7 @@ export function makeContainerizer(setup: Setup): Promise<Result<ComposingContain
   };
   return composeContainerizers(
     { ...config, capsCpus: config.isolation.capsCpus },
-    containerizerOptions(setup),
+    { ...containerizerOptions(setup), resolvers: setup.dns.resolvers },
     config.images.isEnabled ? images : undefined,
   );
 }

@@ -1,5 +1,6 @@
 /** `rimrock-agent check`: runs every check and prints one line for each. */
 import { credentialsCheck } from "./credentials.ts";
+import { dnsCheck } from "./dns.ts";
 import {
   cgroupsCheck,
   containerizerChecks,
@@ -37,6 +38,7 @@ export const checks: readonly Check[] = [
   isolationCheck,
   imagesCheck,
   networksCheck,
+  dnsCheck,
   credentialsCheck,
   linkCheck,
 ];

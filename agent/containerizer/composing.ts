@@ -26,6 +26,7 @@ import type { ImageOptions, ImageRequest } from "./images/options.ts";
 import type { Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
 import { NetworkedContainerizer } from "./network/networked-containerizer.ts";
+import type { Resolvers } from "./resolvers.ts";
 
 /** Thousandths of a CPU. */
 const CPUS_LIMIT_MIN = 10;
@@ -77,7 +78,15 @@ export async function composeContainerizers(
   const records = new DockerRecords(options.runtimeDirectory);
   const { capsCpus = false } = choice;
   const isDocker = (id: ContainerId): boolean => records.has(id);
-  return ok(new ComposingContainerizer({ ...made, capsCpus, isDocker, images: imaged?.value }));
+  return ok(
+    new ComposingContainerizer({
+      ...made,
+      capsCpus,
+      isDocker,
+      images: imaged?.value,
+      resolvers: given.resolvers,
+    }),
+  );
 }
 
 /** Only the store must work at startup. Other obstacles refuse the launch that meets them. */
@@ -100,6 +109,7 @@ export interface Composed {
   /** The image functions of `mesos`. */
   readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage">;
   readonly capsCpus?: boolean;
+  readonly resolvers?: Resolvers | undefined;
   /** Whether the container has a Docker record on disk. */
   readonly isDocker: (id: ContainerId) => boolean;
 }
@@ -133,7 +143,9 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
       for (const container of recovery.containers) found.set(container.containerId, container);
       orphans.push(...recovery.orphans);
     }
-    return { containers: known.flatMap((record) => found.get(record.containerId) ?? []), orphans };
+    const containers = known.flatMap((record) => found.get(record.containerId) ?? []);
+    await this.#composed.resolvers?.recover(containers);
+    return { containers, orphans };
   }
 
   async launch(spec: ContainerSpec): Promise<Result<Launched, LaunchError>> {
@@ -145,8 +157,15 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     if (containerizer === undefined) return err({ code: "CONTAINERIZER_NOT_ENABLED", name });
     this.#names.set(containerId, name);
     const limits = this.#capped(spec.limits);
-    const launched = await containerizer.launch({ ...spec, limits });
-    if (!launched.ok) this.#names.delete(containerId);
+    const { resolvers } = this.#composed;
+    // Docker and the CNI networks ask for a container's resolver when they know its network.
+    const isOnHost = docker === undefined && spec.network === undefined;
+    const resolving = (isOnHost && resolvers?.onHost(spec)) || ok(spec);
+    const launched = resolving.ok
+      ? await containerizer.launch({ ...resolving.value, limits })
+      : resolving;
+    if (launched.ok) resolvers?.started(containerId, launched.value.pid);
+    else this.#forget(containerId);
     return launched;
   }
 
@@ -156,7 +175,12 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
 
   async remove(id: ContainerId): Promise<void> {
     await this.delegate(id).remove(id);
+    this.#forget(id);
+  }
+
+  #forget(id: ContainerId): void {
     this.#names.delete(id);
+    this.#composed.resolvers?.release(id);
   }
 
   close(): void {

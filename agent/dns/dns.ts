@@ -1,9 +1,70 @@
-/** `--dns`: serves the names of services. */
+/** The agent's two DNS servers: the one for its own tasks, and the one that `--dns` asks for. */
 
-import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import { realpathSync } from "node:fs";
+import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { Resolvers } from "../containerizer/resolvers.ts";
+import type { Log } from "../shell/log.ts";
+import { ContainerFiles } from "./container-files.ts";
 import { finderOf, type Sources } from "./finder.ts";
-import { listenForDns } from "./server.ts";
+import { leaderOf } from "./leader.ts";
+import { answerMessage } from "./message.ts";
+import { routedIpOf, unassignIp } from "./own-address.ts";
+import { type Answerer, listenForDns } from "./server.ts";
+import { TaskServer } from "./task-server.ts";
 
-export function serveDns(address: Address, sources: Sources) {
-  return listenForDns(address, finderOf(sources), sources.log);
+export interface DnsOptions {
+  readonly master: URL;
+  readonly workDirectory: string;
+  readonly dns: Address | undefined;
+  readonly servesTaskDns: boolean;
+  readonly log: Log;
+}
+
+/** Which containers can be given a resolv.conf. */
+export interface Mounts {
+  readonly mesos: boolean;
+  readonly docker: boolean;
+}
+
+export class AgentDns {
+  readonly #options: DnsOptions;
+  readonly #server: TaskServer;
+  readonly #files: ContainerFiles;
+
+  constructor(options: DnsOptions) {
+    const { log } = options;
+    const workDirectory = realpathSync(options.workDirectory);
+    const server = new TaskServer(options.workDirectory, log);
+    this.#options = options;
+    this.#server = server;
+    this.#files = new ContainerFiles({ server, workDirectory, log });
+  }
+
+  /** Even without a server, they look after the containers of an earlier agent process. */
+  get resolvers(): Resolvers {
+    return this.#files;
+  }
+
+  /** Call it before the containerizer recovers. The error is a sentence. */
+  async listen(sources: Sources, mounts: Mounts): Promise<Result<void, string>> {
+    const { master, dns: address, servesTaskDns, log } = this.#options;
+    this.#files.hasMounts = mounts.mesos;
+    const find = Object.assign(finderOf(sources), { leader: leaderOf(master) });
+    if (address !== undefined) {
+      const answer: Answerer = (bytes, transport) => answerMessage(bytes, transport, find);
+      const listening = await listenForDns(address, answer, log);
+      if (!listening.ok) return err(`--dns ${listening.error}`);
+      log(`serving DNS for .mesos names at ${addressText(address)}`);
+    }
+    if (servesTaskDns)
+      await this.#server.listen(find, { wantsPort53: mounts.mesos || mounts.docker });
+    return ok(undefined);
+  }
+
+  /** Containers that still use the routed address get a quick refusal while it stays. */
+  leave(): void {
+    const { address } = this.#server;
+    if (address && !this.#files.hasNetworks) unassignIp(routedIpOf(address.ip));
+  }
 }

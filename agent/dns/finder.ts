@@ -1,12 +1,13 @@
 /** Finds a service by its name in DNS, in the agent's copy of the endpoints if that can say. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ResponseOf } from "../../worker/protocol/http/contract.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
 import type { PostError, Poster } from "../shell/link/poster.ts";
 import type { Log } from "../shell/log.ts";
-import { Directory, type Found } from "./directory.ts";
+import { Directory, type Found, PATIENCE_MS } from "./directory.ts";
 import type { Find } from "./zone.ts";
 
 /** Resolvers give up after 5 s. */
@@ -18,11 +19,22 @@ export interface Sources {
   readonly log: Log;
 }
 
-/** What the copy cannot say is read with the machine's own token. */
+/**
+ * What the copy cannot say is read with the machine's own token. A restored copy serves only if
+ * that fails.
+ */
 export function finderOf({ endpoints, poster, log }: Sources): Find {
   const read = (label: string) => readEndpoints(poster, label);
   const directory = new Directory({ read, monotonicMs: () => performance.now(), log });
+  let isAway = false;
   return async (label) => {
+    endpoints.follow();
+    if (endpoints.isRestored && !isAway) {
+      const late = sleep(PATIENCE_MS, undefined, { ref: false });
+      const found = await Promise.race([directory.find(label), late]);
+      if (found?.ok) return found;
+      isAway = true;
+    }
     const service = endpoints.find(label);
     return service === UNKNOWN ? await directory.find(label) : ok(service);
   };

@@ -1,8 +1,9 @@
-/** Answers one DNS message, as the authority for `mesos`. It forwards nothing. */
+/** Answers one DNS message, as the authority for `mesos`. */
 
 import { randomInt } from "node:crypto";
 import * as dns from "dns-packet";
 import { prng } from "../../worker/std/prng.ts";
+import type { Forward, Transport } from "./forwarder.ts";
 import { type Find, lookUp, type Records, ZONE } from "./zone.ts";
 
 /** Short, because an instance drains for only a few seconds. */
@@ -34,18 +35,36 @@ type Reply = Pick<dns.Packet, "answers" | "authorities" | "additionals"> & {
   readonly flags: number;
 };
 
-/** Undefined if the bytes are not a query: answering an answer could start a loop. */
+/** Answering an answer could start a loop. */
+function isQuery(bytes: Buffer): boolean {
+  return bytes.length >= HEADER_BYTES && !(bytes.readUInt16BE(2) & RESPONSE_BIT);
+}
+
+/** The query as its own response, which is never larger. Undefined if it is not a query. */
+export function refuseMessage(bytes: Buffer, code = CODES.REFUSED): Buffer | undefined {
+  if (!isQuery(bytes)) return undefined;
+  const response = Buffer.from(bytes);
+  const echoed = bytes.readUInt16BE(2) & (OPCODE_BITS | dns.RECURSION_DESIRED);
+  response.writeUInt16BE(RESPONSE_BIT | echoed | code, 2);
+  return response;
+}
+
+/** Undefined if the bytes are not a query. Without `forward`, it refuses other domains. */
 export async function answerMessage(
   bytes: Buffer,
-  transport: "UDP" | "TCP",
+  transport: Transport,
   find: Find,
+  forward?: Forward,
 ): Promise<Buffer | undefined> {
-  if (bytes.length < HEADER_BYTES || bytes.readUInt16BE(2) & RESPONSE_BIT) return undefined;
+  if (!isQuery(bytes)) return undefined;
   const head = { type: "response", id: bytes.readUInt16BE(0) } as const;
   const echoed = bytes.readUInt16BE(2) & (OPCODE_BITS | dns.RECURSION_DESIRED);
   if (echoed & OPCODE_BITS) return dns.encode({ ...head, flags: echoed | CODES.NOTIMP });
   const { questions = [], additionals = [] } = decoded(bytes);
   const [question, second] = questions;
+  // A zone transfer takes many messages.
+  if (forward && question && !isInZone(question.name) && !question.type.endsWith("XFR"))
+    return (await forward(bytes, transport)) ?? refuseMessage(bytes, CODES.SERVFAIL);
   // The library cannot write back a name that was not UTF-8.
   if (question === undefined || second !== undefined || question.name.includes("\ufffd"))
     return dns.encode({ ...head, flags: echoed | CODES.FORMERR });
@@ -60,12 +79,18 @@ export async function answerMessage(
   const answers = takeFitting(reply.answers, room);
   // Over TCP a client has nothing larger to try, and a random thousand serve it well.
   const isCut = transport === "UDP" && room.bytes < 0;
+  // Without this flag, nslookup asks the next server.
+  const recursion = forward ? dns.RECURSION_AVAILABLE : 0;
   return dns.encode({
     ...frame,
-    flags: echoed | reply.flags | (isCut ? dns.TRUNCATED_RESPONSE : 0),
+    flags: echoed | recursion | reply.flags | (isCut ? dns.TRUNCATED_RESPONSE : 0),
     answers,
     additionals: [...takeFitting(reply.additionals, room), ...own],
   });
+}
+
+function isInZone(name: string): boolean {
+  return `.${name.toLowerCase()}`.endsWith(`.${ZONE}`);
 }
 
 function decoded(bytes: Buffer): dns.Packet {
@@ -105,7 +130,7 @@ function takeFitting(
 
 async function replyTo(question: dns.Question, find: Find): Promise<Reply> {
   const name = question.name.toLowerCase();
-  const isOurs = `.${name}`.endsWith(`.${ZONE}`) && question.class === "IN";
+  const isOurs = isInZone(name) && question.class === "IN";
   if (!isOurs || question.type.endsWith("XFR")) return { flags: CODES.REFUSED };
   const flags = dns.AUTHORITATIVE_ANSWER;
   if (name === ZONE && question.type === "SOA") return { flags, answers: [SOA] };
@@ -121,14 +146,15 @@ async function replyTo(question: dns.Question, find: Find): Promise<Reply> {
     flags,
     // Many clients use only the first record.
     answers: prng(randomInt(2 ** 31)).shuffle(answers),
-    additionals: [...hosts].flatMap(([host, ip]) => recordsOf(host, { ips: [ip] })),
+    additionals: [...hosts].flatMap(([host, ip]) => (ip ? recordsOf(host, { ips: [ip] }) : [])),
   };
 }
 
-function recordsOf(name: string, { ips = [], targets = [] }: Records): dns.Answer[] {
+function recordsOf(name: string, { ips = [], targets = [], text }: Records): dns.Answer[] {
   const common = { name, ttl: TTL_SECONDS };
   return [
     ...ips.map((data): dns.Answer => ({ ...common, type: "A", data })),
+    ...(text === undefined ? [] : [{ ...common, type: "TXT" as const, data: text }]),
     ...targets.map(
       ({ name: target, port }): dns.Answer => ({
         ...common,

@@ -7,8 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
-import { answerMessage } from "./message.ts";
-import type { Find } from "./zone.ts";
+import { framed, type Transport } from "./forwarder.ts";
 
 const IDLE_MS = 10_000;
 const CONNECTIONS_MAX = 256;
@@ -21,20 +20,27 @@ const ADVICE: Readonly<Record<string, string>> = {
   EADDRNOTAVAIL: "this machine does not have that address",
 };
 
-/** The error is a sentence. */
+/** `from`: the client's address. Undefined: it gets no response. */
+export type Answerer = (
+  bytes: Buffer,
+  transport: Transport,
+  from: string,
+) => Promise<Buffer | undefined>;
+
+/** The error is the predicate of a sentence. */
 export async function listenForDns(
   address: Address,
-  find: Find,
+  answerTo: Answerer,
   log: (line: string) => void,
 ): Promise<Result<{ close(): void }, string>> {
   const report = (cause: unknown): void => log(`DNS: ${errnoOf(cause)}`);
-  const tcp = createServer({ allowHalfOpen: true }, (socket) => serveConnection(socket, find));
+  const tcp = createServer({ allowHalfOpen: true }, (socket) => serveConnection(socket, answerTo));
   tcp.maxConnections = CONNECTIONS_MAX;
   let waiting = 0;
   const udp = createSocket("udp4", (bytes, from) => {
     if (waiting >= WAITING_MAX) return;
     waiting++;
-    answerMessage(bytes, "UDP", find)
+    answerTo(bytes, "UDP", from.address)
       .then((answer) => answer && udp.send(answer, from.port, from.address))
       .catch(report)
       .finally(() => waiting--);
@@ -49,30 +55,36 @@ export async function listenForDns(
   } catch (cause) {
     close();
     const errno = errnoOf(cause);
-    return err(`--dns cannot listen on ${addressText(address)}: ${ADVICE[errno] ?? errno}`);
+    return err(`cannot listen on ${addressText(address)}: ${ADVICE[errno] ?? errno}`);
   }
   tcp.on("error", report);
   udp.on("error", report);
   return ok({ close });
 }
 
-function serveConnection(socket: Socket, find: Find): void {
+function serveConnection(socket: Socket, answerTo: Answerer): void {
   socket.setTimeout(IDLE_MS, () => socket.destroy());
   const pieces = socket.iterator({ destroyOnReturn: false });
-  pipeline(answersTo(pieces, find), socket).catch(() => socket.destroy());
+  const from = socket.remoteAddress ?? "";
+  pipeline(
+    answersTo(pieces, (bytes) => answerTo(bytes, "TCP", from)),
+    socket,
+  ).catch(() => socket.destroy());
 }
 
-/** Over TCP, two bytes of length precede each message. */
-async function* answersTo(pieces: AsyncIterable<Buffer>, find: Find): AsyncGenerator<Buffer> {
+async function* answersTo(
+  pieces: AsyncIterable<Buffer>,
+  answerTo: (bytes: Buffer) => ReturnType<Answerer>,
+): AsyncGenerator<Buffer> {
   let rest = Buffer.alloc(0);
   for await (const piece of pieces) {
     rest = Buffer.concat([rest, piece]);
     while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE()) {
       const end = 2 + rest.readUInt16BE();
-      const answer = await answerMessage(rest.subarray(2, end), "TCP", find);
+      const answer = await answerTo(rest.subarray(2, end));
       if (answer === undefined) return;
       rest = rest.subarray(end);
-      yield Buffer.concat([Buffer.of(answer.length >> 8, answer.length & 0xff), answer]);
+      yield framed(answer);
     }
   }
 }

@@ -2,7 +2,6 @@
 
 import { isIPv4 } from "node:net";
 import {
-  type Address,
   dnsLabelOf,
   dnsNameOf,
   type InstanceHost,
@@ -10,26 +9,33 @@ import {
 import { ok, type Result } from "../../worker/std/result.ts";
 import type { Service } from "../endpoints/copy.ts";
 import type { Found } from "./directory.ts";
+import type { Leader } from "./leader.ts";
+import { readShortName } from "./search-domain.ts";
 
 export const ZONE = "mesos";
 
-export type Find = (label: string) => Promise<Found>;
+export type Find = ((label: string) => Promise<Found>) & { readonly leader?: Leader };
 
 export interface Records {
   readonly ips?: readonly string[];
   readonly targets?: readonly Target[];
+  readonly text?: string;
 }
 
-interface Target extends Address {
+interface Target {
   readonly name: string;
+  readonly port: number;
+  /** Absent for a name outside the zone. */
+  readonly ip?: string;
 }
 
 /** These have no records, but a resolver takes NXDOMAIN to cover all below (RFC 8020). */
-const BRANCH = /^(?:ip\.|(?:(?:_tcp\.|_udp\.)?marathon\.)?(?:slave\.)?)mesos$/;
+const BRANCH = /^(?:ip\.|_tcp\.|_udp\.|(?:(?:_tcp\.|_udp\.)?marathon\.)?(?:slave\.)?)mesos$/;
 /** An SRV record needs a name as its target. This one spells the address. */
 const ADDRESS = /^([\d-]+)\.ip\.mesos$/;
 const PORTS = /^(?:_([\w-]+)\.)?_([a-z\d.-]+)\._(tcp|udp)\.marathon(?:\.slave)?\.mesos$/;
 const HOSTS = /^([a-z\d.-]+)\.marathon(\.slave)?\.mesos$/;
+const LEADER = /^(?:leader|master0?|(_(?:leader|master)\._(?:tcp|udp)))\.mesos$/;
 
 /** `name` is in lower case. Undefined: it does not exist. */
 export async function lookUp(
@@ -39,6 +45,15 @@ export async function lookUp(
   if (BRANCH.test(name)) return ok({});
   const ip = ADDRESS.exec(name)?.[1]?.replaceAll("-", ".");
   if (ip !== undefined) return ok(isIPv4(ip) ? { ips: [ip] } : undefined);
+  const leader = LEADER.exec(name);
+  if (leader && find.leader) return await leaderRecords(find.leader, { isSrv: !!leader[1] });
+  const short = readShortName(name);
+  if (short !== undefined) {
+    const found = await find(short.label);
+    if (!found.ok) return found;
+    const isInGroup = found.value !== undefined && short.matches(found.value);
+    return ok(isInGroup ? ipsOf(hostsOf(found.value, short.member), "ip") : undefined);
+  }
   const [, portName, service, protocol = ""] = PORTS.exec(name) ?? [];
   if (service !== undefined) {
     const found = await find(dnsLabelOf(service));
@@ -46,23 +61,37 @@ export async function lookUp(
   }
   const [, path, ofAgents] = HOSTS.exec(name) ?? [];
   if (path === undefined) return ok(undefined);
-  const hosts = await hostsOf(path, find);
-  if (!hosts.ok) return hosts;
-  const ips = hosts.value?.map((host) => (ofAgents ? host.agentIp : host.ip));
-  return ok(ips && { ips: [...new Set(ips.filter(isIPv4))] });
+  // A leading number always names a member, so that no other service can take a member's name.
+  const [, member, rest = path] = /^(\d+)\.(.+)$/.exec(path) ?? [];
+  const found = await find(dnsLabelOf(rest));
+  return found.ok ? ok(ipsOf(hostsOf(found.value, member), ofAgents ? "agentIp" : "ip")) : found;
 }
 
-/** A leading number always names a member, so that no other service can take a member's name. */
-async function hostsOf(
-  path: string,
-  find: Find,
-): Promise<Result<readonly InstanceHost[] | undefined, string>> {
-  const [, number, service = path] = /^(\d+)\.(.+)$/.exec(path) ?? [];
-  const found = await find(dnsLabelOf(service));
-  if (!found.ok) return found;
-  if (number === undefined) return ok(found.value?.instances);
-  const host = found.value?.members.find(({ member }) => String(member) === number);
-  return ok(host && [host]);
+type Hosts = readonly InstanceHost[] | undefined;
+
+function hostsOf(service: Service | undefined, number: string | undefined): Hosts {
+  if (number === undefined) return service?.instances;
+  const host = service?.members.find(({ member }) => String(member) === number);
+  return host && [host];
+}
+
+function ipsOf(hosts: Hosts, field: "ip" | "agentIp"): Records | undefined {
+  return hosts && { ips: [...new Set(hosts.map((host) => host[field]).filter(isIPv4))] };
+}
+
+/** The SRV record has the URL's own host name, which TLS and a shared front end need. */
+async function leaderRecords(
+  { url, ips }: Leader,
+  { isSrv }: { readonly isSrv: boolean },
+): Promise<Result<Records, string>> {
+  if (!isSrv) {
+    const found = await ips();
+    return found.ok ? ok({ ips: found.value, text: url.href.replace(/\/$/, "") }) : found;
+  }
+  const { hostname, protocol } = url;
+  const port = Number(url.port) || (protocol === "https:" ? 443 : 80);
+  if (isIPv4(hostname)) return ok({ targets: [{ name: `leader.${ZONE}`, port, ip: hostname }] });
+  return ok({ targets: hostname.startsWith("[") ? [] : [{ name: hostname, port }] });
 }
 
 function targetsOf(

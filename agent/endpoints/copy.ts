@@ -1,6 +1,6 @@
 /**
  * The agent's copy of all services' endpoints, which the link keeps up to date (decision 33). It
- * lives in memory, and stays as it is while the control plane is unreachable.
+ * stays as it is while the control plane is unreachable.
  */
 
 import {
@@ -28,7 +28,10 @@ export interface Listed extends Pick<Service, "id" | "number" | "role" | "routes
 }
 
 export class EndpointCopy implements EndpointFollower {
-  version: string | undefined = NO_VERSION;
+  version: string | undefined;
+  onFollow: (() => void) | undefined;
+  /** It shows what an earlier agent process stored, which may be outdated. */
+  isRestored = false;
   readonly #log: (line: string) => void;
   /** By service and key, as of `version`. */
   readonly #entries = new Map<string, Map<string, ServiceEntry | InstanceEntry>>();
@@ -38,9 +41,39 @@ export class EndpointCopy implements EndpointFollower {
   readonly #changed = new Set<string>();
   readonly #listeners = new Set<() => void>();
   #isPushed = true;
+  #isFollowing = false;
 
-  constructor(log: (line: string) => void) {
+  /** `waitsForNeed`: it stays empty and costs nothing until `follow`. */
+  constructor(log: (line: string) => void, { waitsForNeed = false } = {}) {
     this.#log = log;
+    if (!waitsForNeed) this.follow();
+  }
+
+  follow(): void {
+    if (this.#isFollowing) return;
+    this.#isFollowing = true;
+    this.version = NO_VERSION;
+    this.onFollow?.();
+  }
+
+  /** All entries, as a list of changes. Undefined unless it has a whole version. */
+  text(): string | undefined {
+    if (!this.version || this.version.endsWith(PARTIAL)) return undefined;
+    const changes = [...this.#entries].flatMap(([id, entries]) =>
+      [...entries].map(([key, entry]): EntryChange => [id, key, entry]),
+    );
+    return JSON.stringify(changes);
+  }
+
+  /** Shows a `text` until the control plane has sent all entries again. False if it is damaged. */
+  restore(text: string): boolean {
+    const changes = parse([text]);
+    if (changes === undefined) return false;
+    this.follow();
+    for (const change of changes) this.#apply(change);
+    this.#publish();
+    this.isRestored = true;
+    return true;
   }
 
   /** The oldest service with this DNS label. Undefined: there is none. */
@@ -93,6 +126,7 @@ export class EndpointCopy implements EndpointFollower {
 
   #reset(version: string | undefined): void {
     this.version = version;
+    this.isRestored = false;
     this.#entries.clear();
     this.#changed.clear();
     if (this.#named === undefined) return;
@@ -115,6 +149,7 @@ export class EndpointCopy implements EndpointFollower {
   }
 
   #publish(): void {
+    this.isRestored = false;
     if (this.#named !== undefined && this.#changed.size === 0) return;
     this.#named ??= new Map();
     for (const id of this.#changed) {

@@ -74,6 +74,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
     /** Without --port, the agent picks a free port if the default is taken. */
     isPortGiven: given.text("port") !== undefined,
     dns: given.value("dns"),
+    servesTaskDns: !given.has("no-task-dns"),
     router: readRouter(given),
     insecureLocal: given.has("insecure-local"),
     /** Only the resources that were given; the agent discovers the other kinds. */

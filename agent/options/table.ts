@@ -122,6 +122,7 @@ export const agentOptions = {
     help: "Run a DNS server on this address that resolves service names, like web.marathon.mesos",
     parse: values.dnsAddress,
   },
+  "no-task-dns": { help: "Run no DNS server for tasks, and leave their /etc/resolv.conf as it is" },
   router: {
     placeholder: "IPV4[:PORT]",
     help:

@@ -30,8 +30,10 @@ export interface UsageSource {
 
 /** What the session needs of the agent's copy of the services' endpoints. */
 export interface EndpointFollower {
-  /** Undefined: it wants no more changes. */
+  /** Undefined: it wants no changes. */
   readonly version: string | undefined;
+  /** Set by the session. Called when it begins to want changes. */
+  onFollow: (() => void) | undefined;
   take(changes: link.EndpointChanges): void;
   /** The control plane does not keep the copy up to date. */
   drop(): void;

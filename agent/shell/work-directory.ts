@@ -4,6 +4,7 @@
  *   meta/           checkpoints (checkpoint.ts), how containers ended (the containerizer), what has
  *                   left the checkpoint (history.ts), the API's last port (api/port.ts)
  *   api-token       what the API asks for (api/access.ts)
+ *   resolvers/      the containers' resolv.conf (dns/container-files.ts)
  *   slaves/         sandboxes, in Mesos' layout (sandbox.ts)
  *   volumes/        persistent volumes (volumes.ts)
  *

@@ -36,6 +36,8 @@ export async function dockerStarts(): Promise<readonly Measured[]> {
   const master = await new FakeMaster().start();
   try {
     const flags = ["--containerizers", "mesos,docker", "--docker-socket", daemon.socketPath];
+    // For a bridge, the agent would add an address to this machine's own network.
+    flags.push("--no-task-dns");
     startAgent(master.url, join(newFolder(), "work"), flags);
     await master.until("the agent registers", () => master.registrations[0], 60_000);
     const samples = { added: [] as number[], engine: [] as number[] };

@@ -149,7 +149,8 @@ export class AgentNode {
     const process = { state, effectsLeft: Number.POSITIVE_INFINITY };
     this.#process = process;
     const runtime = this.#runtime(process);
-    if (this.#options.followsEndpoints) this.endpoints = new EndpointCopy(runtime.log);
+    const waitsForNeed = !this.#options.followsEndpoints;
+    this.endpoints = new EndpointCopy(runtime.log, { waitsForNeed });
     const host = new AgentHost(state, {
       runtime,
       endpoints: this.endpoints,

@@ -25,6 +25,7 @@ export type RequirementName =
   | "perl"
   | "network-namespaces"
   | "test-bed"
+  | "name-clients"
   | "cni"
   | "proxies"
   | "server-tools"
@@ -108,6 +109,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/lib/cni/bridge") && ["iptables", "busybox", "pgrep"].every(onPath)
       ? (probes["network-namespaces"]() ?? probes.cgroups())
       : "CNI's plugins or their tools missing; apt-get install containernetworking-plugins iptables busybox-static procps",
+  "name-clients": () =>
+    onPath("dig") && onPath("musl-gcc")
+      ? undefined
+      : "dig or musl-gcc missing; apt-get install bind9-dnsutils musl-tools",
   proxies: () => {
     const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
     return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;

@@ -173,6 +173,7 @@ export const mayImport = {
     "agent/options",
   ],
   "agent/check": [
+    "agent/dns",
     "worker/protocol",
     "agent/containerizer",
     "agent/discovery",

@@ -7,6 +7,7 @@ import type {
   ResourceLimits,
 } from "../containerizer.ts";
 import { type Json, objectOf } from "./json.ts";
+import { resolverConfig } from "./resolver.ts";
 import { DOCKER_SANDBOX, type DockerNetwork, type DockerSpec, type DockerVolume } from "./spec.ts";
 
 /** As in Mesos. The name helps people, and prevents two containers with one id. */
@@ -107,8 +108,10 @@ function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, covers: readonly 
   const binds = docker.volumes.map((volume) => bindOf(volume, spec.sandboxDirectory));
   const mounts = docker.volumes.flatMap((volume) => mountOf(volume, spec.sandboxDirectory));
   const log = objectOf(overrides.LogConfig);
+  const resolver = resolverConfig(spec, docker);
   return {
     ...boundsOf(spec.limits),
+    ...resolver.fields,
     ...overrides,
     NetworkMode: networkMode(docker.network),
     PortBindings: bindings(docker),
@@ -117,6 +120,7 @@ function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, covers: readonly 
       { Type: "bind", Source: spec.sandboxDirectory, Target: DOCKER_SANDBOX },
       ...mounts,
       ...ownMounts(spec),
+      ...resolver.mounts,
       ...covers,
     ],
     // Our log options do not apply to a driver that the task chose.

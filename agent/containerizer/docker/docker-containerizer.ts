@@ -102,6 +102,7 @@ export class DockerContainerizer implements Containerizer {
       images: new Images(pull),
       config,
       allowPrivileged,
+      resolvers: given.resolvers,
       guard: { hidden: given.hiddenDirectory ?? runtimeDirectory, ownFiles: given.ownFiles ?? [] },
       gpus: gpuPool ?? new GpuPool(runtimeDirectory, gpus),
     };

@@ -28,6 +28,7 @@ import { errnoOf } from "../host/files.ts";
 import { deferred } from "../host/waiting.ts";
 import { type AccountFiles, FILE_BYTES_MAX, imageAccount } from "../images/accounts.ts";
 import { BLOCK_BYTES, BlockReader, isZero, padded, parseHeader } from "../images/tar-blocks.ts";
+import type { Resolvers } from "../resolvers.ts";
 import { EMPTY_COMMAND, invalidText } from "../supervisor/command-line.ts";
 import { lost } from "../supervisor/ends.ts";
 import { openOutput } from "../supervisor/output.ts";
@@ -41,6 +42,7 @@ import type { Images } from "./images.ts";
 import { type Inspected, terminationOf } from "./inspected.ts";
 import type { LogPump } from "./log-pump.ts";
 import type { DockerRecords } from "./records.ts";
+import { withResolver } from "./resolver.ts";
 import type { DockerSpec } from "./spec.ts";
 
 export interface LaunchTools {
@@ -52,6 +54,7 @@ export interface LaunchTools {
   readonly config: string | undefined;
   readonly allowPrivileged: boolean;
   readonly guard: HostGuard;
+  readonly resolvers?: Resolvers;
 }
 
 /** Makes every check that needs no request to Docker. */
@@ -93,7 +96,13 @@ export async function makeAndStart(
   if (!covers.ok) return covers;
   const gpus = tools.gpus.take(containerId, docker.gpus);
   if (!gpus.ok) return gpus;
-  const body = createBody(spec, docker, { owner, gpus: gpus.value, covers: covers.value });
+  const resolving = await withResolver(spec, docker, tools);
+  if (!resolving.ok) return resolving;
+  const body = createBody(resolving.value, docker, {
+    owner,
+    gpus: gpus.value,
+    covers: covers.value,
+  });
   const created = await create(container, body, { spec, docker }, tools);
   if (!created.ok) return created;
   const dockerId = created.value;

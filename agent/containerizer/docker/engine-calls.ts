@@ -81,6 +81,11 @@ export class EngineCalls {
     return isStatus(found, 404) ? ok(undefined) : found;
   }
 
+  network(name: string): Promise<Result<Json, DockerError>> {
+    const path = `/networks/${encodeURIComponent(name)}`;
+    return this.#engine.json({ method: "GET", path, operation: "inspect the network" });
+  }
+
   /** False: it is not running. */
   async kill(dockerId: string, signal: string): Promise<Result<boolean, DockerError>> {
     const path = `/containers/${dockerId}/kill${query({ signal })}`;

@@ -2,7 +2,7 @@
  * The agent's session with the master, over any `Transport`: it turns the core's effects into
  * requests, and their answers into inputs.
  *
- * 1. At most one registration or poll is in flight.
+ * 1. At most one registration or poll is in flight, apart from a poll that was replaced.
  * 2. Answers and retries that belong to an earlier registration are dropped.
  * 3. The session retries registrations, polls and standings; the core retries reports.
  */
@@ -56,6 +56,8 @@ export class Session {
   #registration: Registration | undefined;
   #everRegistered = false;
   #pollNumber = 0;
+  /** What the poll in flight acknowledges. */
+  #polled: bigint | undefined;
   /** Consecutive refused polls. */
   #refusedPolls = 0;
   #latestStanding: link.Standing | undefined;
@@ -73,6 +75,8 @@ export class Session {
     this.transport = transport;
     this.#runtime = runtime;
     this.#submit = submit;
+    // A poll on a socket may stand for an hour. The relay ends it when a newer one arrives.
+    if (endpoints) endpoints.onFollow = () => this.#polled !== undefined && this.poll(this.#polled);
   }
 
   get registration(): Registration | undefined {
@@ -108,7 +112,11 @@ export class Session {
         accepts_pushes: true,
         ...(this.#endpoints && { endpoints_version: this.#endpoints.version }),
       };
+      this.#polled = acknowledgedCommand;
       this.#send("poll", message, (answer) => {
+        // The relay sends a replaced poll's commands again.
+        if (message.poll_number !== this.#pollNumber) return;
+        this.#polled = undefined;
         if (answer.ok) return done(this.#deliver(answer.value));
         if (answer.error.code !== "REFUSED") return done(answer);
         // The relay's path may be unknown, which only a new registration can fix.
@@ -213,6 +221,7 @@ export class Session {
 
   #endRegistration(): void {
     this.#epoch++;
+    this.#polled = undefined;
     this.#registration = undefined;
     this.transport.abort();
   }

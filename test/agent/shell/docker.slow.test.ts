@@ -35,6 +35,8 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
       registry.push(name, { layers: [daemon.files], config: { Env: ["PATH=/bin"] } });
     }
     flags = ["--containerizers", "mesos,docker", "--docker-socket", daemon.socketPath];
+    // For a bridge, the agent would add an address to this machine's own network.
+    flags = [...flags, "--no-task-dns"];
   }, 60_000);
   afterEach(endMasters);
   afterAll(async () => {

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { answerMessage } from "../../../agent/dns/message.ts";
 import { listenForDns } from "../../../agent/dns/server.ts";
 import { dnsLabelOf } from "../../../worker/protocol/services/endpoints.ts";
 import { err, ok } from "../../../worker/std/result.ts";
@@ -27,7 +28,12 @@ const needed = requirement("dig");
 describe.skipIf(needed.missing)(needed.title("dig"), () => {
   let port = 0;
   let close = (): void => {};
-  const listen = () => listenForDns({ ip: "127.0.0.1", port }, find, console.error);
+  const listen = () =>
+    listenForDns(
+      { ip: "127.0.0.1", port },
+      (bytes, transport) => answerMessage(bytes, transport, find),
+      console.error,
+    );
   beforeAll(async () => {
     port = await unusedPort();
     const server = await listen();

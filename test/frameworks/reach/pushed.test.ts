@@ -87,6 +87,28 @@ test("each instance of a small rolling update is in the copies within 100 ms", a
   expect(seen.size).toBeGreaterThan(5);
 });
 
+test.each(["socket", "poll"] as const)(
+  "an agent follows from its first lookup: %s",
+  async (link) => {
+    const c = await dnsCluster();
+    const node = c.addNode(link, { hasDns: false });
+    await c.advance(1_000);
+    await c.change("/services", app("/web", 2));
+    await c.pass(30_000);
+    expect(c.plane.texts("services").spaces()).not.toContain("endpoints");
+    expect([await targets(c, node), c.reads]).toEqual([2, 1]);
+    await c.advance(1_000);
+    await expectCopies(c, "/web");
+    // The replaced poll must not go on beside its successor.
+    const before = c.plane.relay(RELAY).billed.requests;
+    await c.advance(5_000);
+    expect(c.plane.relay(RELAY).billed.requests).toBe(before);
+    await scale(c, 3);
+    await c.advance(3_000);
+    expect([await targets(c, node), c.reads]).toEqual([3, 1]);
+  },
+);
+
 test("an idle cluster makes no requests for known or unknown names, and sleeps", async () => {
   const { c, node } = await setUp();
   await c.pass(180_000);

@@ -73,14 +73,14 @@ function isEmpty(value: unknown): boolean {
   return !value || (typeof value === "object" && Object.keys(value).length === 0);
 }
 
-/** Host names that DC/OS and Mesos-DNS resolve, and the agents' DNS does not. */
+/** Host names that DC/OS and Mesos-DNS resolve, and that work differently here. */
 export function hostNameWarnings(texts: readonly unknown[]): string[] {
   const pattern = /\.thisdcos\.directory\b|\b(?:leader|master)\.mesos\b/;
   const found = new Set(texts.map((text) => typeof text === "string" && pattern.exec(text)?.[0]));
   return [...found].flatMap((name) => {
     if (!name) return [];
     return name.startsWith(".")
-      ? `Names under thisdcos.directory do not resolve in Rimrock; use SERVICE.marathon.mesos with the agent's --dns, or 'rimrock service proxy'.`
-      : `The name ${name} does not resolve in Rimrock; use the cluster's URL.`;
+      ? `Names under thisdcos.directory do not resolve in Rimrock; use SERVICE.marathon.mesos, or 'rimrock service proxy'.`
+      : `The name ${name} resolves to the host of the cluster's URL, which may reject other names and ports; use that URL.`;
   });
 }

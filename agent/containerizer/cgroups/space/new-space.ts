@@ -3,7 +3,7 @@
  * refused, never ignored.
  */
 import { closeSync, existsSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
@@ -231,7 +231,8 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
   const binds = volumes.value.map(({ bind }) => fromBase(bind));
   const clash = unreachableSource(binds.filter(isLate));
   if (clash !== undefined) return err(clash);
-  const exposed = exposedOf(spec);
+  const replaced = ["/tmp", hidden, ...binds.map(({ target }) => target)];
+  const exposed = [...exposedOf(spec), ...resolverBinds(spec, replaced)];
   const covered = [...binds, ...exposed].map(({ target }) => target);
   covered.push("/tmp", hidden, ...ownFiles.map(({ path }) => path));
   const host = isHostReadOnly(spec) ? readOnlyHost(runtimeDirectory, covered) : ok(undefined);
@@ -351,6 +352,24 @@ function exposedOf(spec: ContainerSpec): readonly Bind[] {
     ...(spec.agentFolders ?? []),
   ];
   return folders.map(({ path, readOnly }) => ({ source: path, target: path, readOnly }));
+}
+
+/**
+ * The resolver's files, over the host's. Their directory lets the agent mount them again when the
+ * host replaces its own. A file in a `replaced` directory has no mount point.
+ */
+function resolverBinds(spec: ContainerSpec, replaced: readonly string[]): readonly Bind[] {
+  if (spec.resolver === undefined) return [];
+  const { directory, names } = spec.resolver;
+  const files = names.flatMap((name) => {
+    const target = realPath(join("/etc", name));
+    const isGone =
+      !existsSync(target) ||
+      replaced.some((folder) => isWithin(target, folder)) ||
+      (isHostReadOnly(spec) && dirname(target) === "/run");
+    return isGone ? [] : { source: join(directory, name), target, readOnly: true };
+  });
+  return [{ source: directory, target: directory, readOnly: true }, ...files];
 }
 
 /** /tmp lives in the sandbox, so it is measured and removed with it. A group shares one. */

@@ -141,7 +141,9 @@ function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
   const files = hostFiles(spec, root.folder);
   if (!files.ok) return files;
   const wanted: (readonly [Bind, "FOLDER" | "FILE"])[] = [];
-  for (const [target, source] of files.value) {
+  const shown = new Map(files.value);
+  if (spec.resolver) shown.set("/etc/resolv.conf", join(spec.resolver.directory, "resolv.conf"));
+  for (const [target, source] of shown) {
     wanted.push([{ source, target, readOnly: true }, "FILE"]);
   }
   const sandbox = { source: spec.sandboxDirectory, target: DOCKER_SANDBOX, readOnly: false };
@@ -161,8 +163,8 @@ function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
     hidden,
     ownFiles,
     targets: {
-      sandbox: binds[files.value.length]?.target ?? join(at, DOCKER_SANDBOX),
-      folders: binds.slice(files.value.length + 1).map(({ target }) => target),
+      sandbox: binds[shown.size]?.target ?? join(at, DOCKER_SANDBOX),
+      folders: binds.slice(shown.size + 1).map(({ target }) => target),
       make: (path, isFolder) => make(path, isFolder ? "FOLDER" : "FILE"),
     },
   });

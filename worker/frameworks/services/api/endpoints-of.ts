@@ -1,7 +1,6 @@
 /** A service's addresses, as load balancers and DNS need them. */
 
 import {
-  type Address,
   type InstanceHost,
   ignoredProxyLabels,
   isProxyLabel,
@@ -10,10 +9,9 @@ import {
 } from "../../../protocol/services/endpoints.ts";
 import { routeText } from "../../../protocol/services/hosts.ts";
 import { type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
-import { bindPorts } from "../../task/ports.ts";
 import { isServing } from "../core/instance-facts.ts";
-import type { InstanceRow, ServiceRow } from "../core/rows.ts";
-import { definitionOf, hostOf, instancesOfService } from "../core/selectors.ts";
+import type { ServiceRow } from "../core/rows.ts";
+import { addressesOf, definitionOf, hostOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { numberOf, routesOf } from "../model/hosts.ts";
 import { shownPortsOf } from "../model/ports.ts";
@@ -53,18 +51,6 @@ export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): Servic
 export function outlineOf(spec: RunSpec): Pick<ServiceEndpoints, "role" | "ports" | "routes"> {
   const routes = routesOf(spec);
   return { role: spec.role, ports: shownPortsOf(spec), ...(routes.length > 0 && { routes }) };
-}
-
-function addressesOf(
-  { site }: InstanceRow,
-  ports: readonly Port[],
-  host: InstanceHost,
-): (Address | null)[] {
-  return bindPorts(ports, site?.hostPorts ?? []).map(({ hostPort, listening }, index) => {
-    const isDirect = ports[index]?.hostPort === undefined;
-    const [ip, port] = isDirect ? [host.ip, listening] : [host.agentIp, hostPort];
-    return port ? { ip, port } : null;
-  });
 }
 
 /**

@@ -14,6 +14,7 @@ import { needsFor } from "../../core/tenants.ts";
 import { ancestorsOf } from "../model/ids.ts";
 import { launchOperation } from "../model/launch.ts";
 import { needsOf } from "../model/needs.ts";
+import { addressVariables } from "./address-variables.ts";
 import { failedLaunches } from "./backoff.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
 import { claimIdOf } from "./claims.ts";
@@ -223,6 +224,7 @@ function launch(
     placement,
     allowsLoopback: !definition.checksAddress,
     enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,
+    addressVariables: addressVariables(state, pool, definition),
     member:
       index === undefined
         ? undefined

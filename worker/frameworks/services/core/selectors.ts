@@ -1,11 +1,12 @@
 /** Reads of the present state. A function that takes a caller leaves out what it may not see. */
 
 import type { Identity } from "../../../api/identity.ts";
-import type { InstanceHost } from "../../../protocol/services/endpoints.ts";
-import { tasksOf } from "../../../protocol/services/run-spec.ts";
+import type { Address, InstanceHost } from "../../../protocol/services/endpoints.ts";
+import { type Port, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Row, Table } from "../../../std/table.ts";
 import { maySee, type Owned, seesAll } from "../../core/rights.ts";
+import { bindPorts } from "../../task/ports.ts";
 import { ROOT } from "../model/ids.ts";
 import type { Tree } from "../model/tree.ts";
 import type * as rows from "./rows.ts";
@@ -122,6 +123,19 @@ export function containerIpOf(state: State, instance: rows.InstanceRow): string 
   if (addresses.length === 0) return undefined;
   if (definitionOf(state, instance).spec.networks[0]?.mode === "host") return undefined;
   return addresses.find((address) => !address.includes(":")) ?? addresses[0];
+}
+
+/** `ports`: those of the instance's own version. */
+export function addressesOf(
+  { site }: rows.InstanceRow,
+  ports: readonly Port[],
+  host: InstanceHost,
+): (Address | null)[] {
+  return bindPorts(ports, site?.hostPorts ?? []).map(({ hostPort, listening }, index) => {
+    const isDirect = ports[index]?.hostPort === undefined;
+    const [ip, port] = isDirect ? [host.ip, listening] : [host.agentIp, hostPort];
+    return port ? { ip, port } : null;
+  });
 }
 
 export function listDeployments(state: State, caller: Identity): readonly rows.DeploymentRow[] {

@@ -15,6 +15,8 @@ export interface Launch {
   readonly allowsLoopback?: boolean | undefined;
   /** Of the service's top-level group. */
   readonly enforceRole?: boolean | undefined;
+  /** The variables with the addresses of its group's other services. */
+  readonly addressVariables?: Readonly<Record<string, string>> | undefined;
   readonly member?:
     | {
         readonly index: number;

@@ -21,6 +21,7 @@ export function instanceVariables(launch: Launch, labels: Labels): Variables {
     }),
     ...labelVariables(labels),
     ...memberVariables(launch),
+    ...launch.addressVariables,
   };
 }
 
@@ -72,7 +73,7 @@ function labelVariables(labels: Labels): Variables {
   };
 }
 
-function variableName(name: string): string {
+export function variableName(name: string): string {
   return name.replace(/\W+/g, "_").toUpperCase();
 }
 

@@ -21,7 +21,7 @@ export function specWarnings(spec: RunSpec): string[] {
   if (vip !== undefined) {
     warnings.push(
       `The port label ${vip} is ignored: Rimrock has no virtual IPs. ` +
-        `Use the DNS name ${dnsNameOf(spec.id)} with the agent's --dns, or 'rimrock service proxy'.`,
+        `Use the DNS name ${dnsNameOf(spec.id)}, or 'rimrock service proxy'.`,
     );
   }
   const proxyLabels = ignoredProxyLabels(spec.labels, ports.length);

@@ -1,0 +1,333 @@
+/**
+ * Writes each container's resolver files, in `resolvers/<container id>/` of the work directory, and
+ * keeps them in step with the machine's. They are mounted, so they are only ever changed in place.
+ */
+
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import * as fs from "node:fs";
+import { BlockList, type Socket } from "node:net";
+import { join, normalize } from "node:path";
+import { addressText } from "../../worker/protocol/services/endpoints.ts";
+import { ok, type Result } from "../../worker/std/result.ts";
+import type {
+  ContainerId,
+  ContainerSpec,
+  FileError,
+  RecoveredContainer,
+} from "../containerizer/containerizer.ts";
+import { ignoreErrors, readIfReadable, tryFile } from "../containerizer/host/files.ts";
+import { BARE_ENVIRONMENT } from "../containerizer/host/programs.ts";
+import type { ResolverFiles, Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
+import type { Log } from "../shell/log.ts";
+import { DNS_PORT, isReachedFrom } from "./own-address.ts";
+import { remount } from "./remount.ts";
+import { HEADER, resolvConfText, WATCHDOG_SCRIPT } from "./resolv-conf.ts";
+import { searchDomainOf } from "./search-domain.ts";
+import type { TaskServer } from "./task-server.ts";
+
+const SERVER_VARIABLE = "RIMROCK_DNS_SERVER";
+const NOTES_FILE = "notes.json";
+
+/** What the files are made from. Stored beside them, for the next agent process. */
+interface Notes {
+  readonly domain?: string | undefined;
+  readonly groupId?: string | undefined;
+  /** Absent: the host's network. */
+  readonly network?: RoutedNetwork | undefined;
+  /** It has no image, so the files cover the machine's own. */
+  readonly seesHost?: boolean | undefined;
+  /** The task's own, which replace the machine's. */
+  readonly search?: readonly string[] | undefined;
+  readonly options?: readonly string[] | undefined;
+}
+
+interface Container {
+  readonly notes: Notes;
+  /** The `identity` of the machine's files when it was prepared. */
+  readonly identity?: string;
+  pid?: number;
+}
+
+interface Options {
+  readonly server: TaskServer;
+  /** Without symlinks. */
+  readonly workDirectory: string;
+  readonly log: Log;
+}
+
+export class ContainerFiles implements Resolvers {
+  /** Whether containers other than Docker's have mount namespaces. */
+  hasMounts = false;
+  readonly #options: Options;
+  readonly #directory: string;
+  readonly #mark = randomUUID();
+  readonly #containers = new Map<ContainerId, Container>();
+  /** Whether each network reaches the server, by its name. */
+  readonly #reach = new Map<string, boolean>();
+  readonly #probing = new Set<string>();
+  #sources: BlockList | undefined;
+  #remounts = Promise.resolve();
+  #hasWatchdog = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#directory = join(options.workDirectory, "resolvers");
+    options.server.host.onChange = () => this.#refresh();
+    options.server.isContainer = (ip) => this.#allowed().check(ip);
+  }
+
+  /** Whether a container needs the server's routed address. */
+  get hasNetworks(): boolean {
+    return [...this.#containers.values()].some(({ notes }) => notes.network !== undefined);
+  }
+
+  onHost(spec: ContainerSpec): Result<ContainerSpec, FileError> {
+    const { server } = this.#options;
+    if (spec.inside !== undefined) {
+      const { network } = this.#containers.get(spec.inside)?.notes ?? {};
+      return ok(this.#withVariable(spec, network));
+    }
+    const canMount = this.hasMounts || spec.docker !== undefined;
+    if (!canMount || server.address?.port !== DNS_PORT || hasOwnFile(spec))
+      return ok(this.#withVariable(spec, undefined));
+    return this.#attach(spec, undefined);
+  }
+
+  async inNetwork(
+    spec: ContainerSpec,
+    network: RoutedNetwork,
+  ): Promise<Result<ContainerSpec, FileError>> {
+    if (!hasOwnFile(spec) && (await this.#options.server.listenForNetworks()))
+      return this.#attach(spec, network);
+    this.release(spec.containerId);
+    return ok({ ...this.#withVariable(spec, network), resolver: undefined });
+  }
+
+  started(id: ContainerId, pid: number): void {
+    const container = this.#containers.get(id);
+    if (container === undefined || pid === 0) return;
+    container.pid = pid;
+    if (container.identity !== this.#options.server.host.settings.identity) this.#remount(id);
+    if (container.notes.network) void this.#probe(container.notes.network.name, pid);
+  }
+
+  async recover(containers: readonly RecoveredContainer[]): Promise<void> {
+    const running = containers.flatMap((it) => (it.state === "RUNNING" ? it : []));
+    for (const { containerId } of running) {
+      const text = readIfReadable(join(this.#directory, containerId, NOTES_FILE));
+      const notes: Notes | undefined = ignoreErrors(() => JSON.parse(text ?? ""));
+      if (notes) this.#containers.set(containerId, { notes });
+    }
+    const kept = new Set<string>(running.map(({ containerId }) => containerId));
+    for (const name of ignoreErrors(() => fs.readdirSync(this.#directory)) ?? [])
+      if (!kept.has(name)) this.#delete(name);
+    this.#sources = undefined;
+    if (this.hasNetworks) await this.#options.server.listenForNetworks();
+    this.#refresh();
+    for (const { containerId, pid } of running) this.started(containerId, pid);
+  }
+
+  release(id: ContainerId): void {
+    if (!this.#containers.delete(id)) return;
+    this.#sources = undefined;
+    this.#delete(id);
+  }
+
+  /** The next agent process deletes what this cannot. */
+  #delete(name: string): void {
+    ignoreErrors(() => fs.rmSync(join(this.#directory, name), { recursive: true, force: true }));
+  }
+
+  #attach(spec: ContainerSpec, network: Notes["network"]): Result<ContainerSpec, FileError> {
+    const { containerId, docker, image, group } = spec;
+    const { DnsSearch, DnsOptions } = docker?.overrides.hostConfig ?? {};
+    const notes: Notes = {
+      domain: this.#domainOf(spec),
+      groupId: group?.id,
+      network,
+      seesHost: docker === undefined && image === undefined,
+      search: Array.isArray(DnsSearch) ? DnsSearch.map(String) : undefined,
+      options: Array.isArray(DnsOptions) ? DnsOptions.map(String) : undefined,
+    };
+    const { identity } = this.#options.server.host.settings;
+    this.#containers.set(containerId, { notes, identity });
+    this.#sources = undefined;
+    const directory = join(this.#directory, containerId);
+    const written = tryFile("write", directory, () => {
+      fs.mkdirSync(directory, { recursive: true, mode: 0o755 });
+      fs.writeFileSync(join(directory, NOTES_FILE), JSON.stringify(notes), { mode: 0o600 });
+      return this.#write(containerId, notes);
+    });
+    if (!written.ok) return written;
+    return ok({ ...this.#withVariable(spec, network), resolver: written.value });
+  }
+
+  /** A tenant's short names must not lead to another tenant's services. */
+  #domainOf({ environment, confinement, group }: ContainerSpec): string | undefined {
+    const { MARATHON_APP_ID: id, MESOS_ALLOCATION_ROLE: role = "*" } = environment;
+    if (id !== undefined) return searchDomainOf(id, confinement && role);
+    if (group === undefined) return undefined;
+    return [...this.#containers.values()].find(({ notes }) => notes.groupId === group.id)?.notes
+      .domain;
+  }
+
+  #ipFor(network: Notes["network"]): string | undefined {
+    const { address, routedIp } = this.#options.server;
+    if (network === undefined) return address?.ip;
+    return this.#reach.get(network.name) === false ? undefined : routedIp;
+  }
+
+  /** Replaces the value that an earlier call has set, but not the task's own. */
+  #withVariable(spec: ContainerSpec, network: Notes["network"]): ContainerSpec {
+    const { address } = this.#options.server;
+    const { [SERVER_VARIABLE]: given, ...rest } = spec.environment;
+    if (address === undefined || (given ?? addressText(address)) !== addressText(address))
+      return spec;
+    const ip = this.#ipFor(network);
+    const own = ip !== undefined && { [SERVER_VARIABLE]: addressText({ ...address, ip }) };
+    return { ...spec, environment: { ...rest, ...own } };
+  }
+
+  /** Throws if a file cannot be written. */
+  #write(id: ContainerId, notes: Notes): ResolverFiles {
+    const { address, host } = this.#options.server;
+    const { settings } = host;
+    const { network, domain } = notes;
+    const ip = address?.port === DNS_PORT ? this.#ipFor(network) : undefined;
+    const own = {
+      ...settings,
+      servers: network ? settings.routedServers : settings.servers,
+      search: notes.search ?? [...(ip && domain ? [domain] : []), ...settings.search],
+      options: notes.options ?? settings.options,
+    };
+    const directory = join(this.#directory, id);
+    const text = resolvConfText(own, ip === undefined ? undefined : { ip, mark: this.#mark });
+    overwrite(join(directory, "resolv.conf"), text);
+    const names = this.#namesOf(notes);
+    if (names.length > 1) overwrite(join(directory, "nsswitch.conf"), settings.nsswitch ?? "");
+    this.#startWatchdog();
+    const servers = [...(ip === undefined ? [] : [ip]), ...own.servers];
+    return { directory, names, servers, search: own.search };
+  }
+
+  #namesOf({ seesHost }: Notes): readonly string[] {
+    const hasSwitch = seesHost && this.#options.server.host.settings.nsswitch !== undefined;
+    return hasSwitch ? ["resolv.conf", "nsswitch.conf"] : ["resolv.conf"];
+  }
+
+  #refresh(): void {
+    for (const [id, { notes }] of this.#containers) {
+      const path = join(this.#directory, id, "resolv.conf");
+      // A Docker container may have written a file of its own.
+      const written = tryFile("write", path, () => hasHeader(path) && this.#write(id, notes));
+      if (!written.ok) this.#options.log(`cannot update ${path}: ${written.error.errno}`);
+      this.#remount(id);
+    }
+  }
+
+  /** One at a time, so that two changes in a row do not mount a file twice. */
+  #remount(id: ContainerId): void {
+    this.#remounts = this.#remounts.then(async () => {
+      const { pid, notes } = this.#containers.get(id) ?? {};
+      if (pid === undefined || !notes?.seesHost) return;
+      const files = { directory: join(this.#directory, id), names: this.#namesOf(notes) };
+      const mounted = await remount(pid, files);
+      if (!mounted.ok && this.#containers.has(id))
+        this.#options.log(
+          `service names do not resolve in container ${id}, because the machine replaced /etc/resolv.conf: ${mounted.error}`,
+        );
+    });
+  }
+
+  /** Behind a firewall that drops its queries, a container would wait 5 s for every name. */
+  async #probe(name: string, pid: number): Promise<void> {
+    const { server, log } = this.#options;
+    const { routedIp } = server;
+    if (routedIp === undefined || this.#reach.get(name) || this.#probing.has(name)) return;
+    this.#probing.add(name);
+    const isReached = await isReachedFrom(pid, routedIp);
+    this.#probing.delete(name);
+    const wasReached = this.#reach.get(name) ?? true;
+    if (isReached === undefined) return;
+    this.#reach.set(name, isReached);
+    if (isReached === wasReached) return;
+    log(
+      isReached
+        ? `service names resolve again in the network ${name}`
+        : `service names do not resolve in the network ${name}, whose containers cannot reach ${routedIp}; give them a default route, and allow UDP and TCP port 53 in this machine's firewall`,
+    );
+    this.#refresh();
+  }
+
+  #allowed(): BlockList {
+    if (this.#sources !== undefined) return this.#sources;
+    const list = new BlockList();
+    const all = [...this.#containers.values()].flatMap(({ notes }) => notes.network?.subnets ?? []);
+    for (const subnet of new Set(all)) {
+      const [ip = "", bits = "32"] = subnet.split("/");
+      // Skips IPv6, on which the server does not listen.
+      ignoreErrors(() => list.addSubnet(ip, Number(bits)));
+    }
+    this.#sources = list;
+    return list;
+  }
+
+  /** Starts it after the launch that first needs it. */
+  #startWatchdog(): void {
+    if (this.#hasWatchdog) return;
+    this.#hasWatchdog = true;
+    setImmediate(() => {
+      const argv = ["-c", WATCHDOG_SCRIPT, "rimrock-dns-watchdog", this.#directory, this.#mark];
+      const child = spawn("/bin/sh", argv, {
+        stdio: ["pipe", "ignore", "ignore"],
+        detached: true,
+        env: BARE_ENVIRONMENT,
+        cwd: "/",
+      });
+      const again = (): void => {
+        this.#hasWatchdog = false;
+      };
+      child.on("error", again).on("exit", again).unref();
+      // Node makes a child's pipes from sockets.
+      (child.stdin as Socket | null)?.unref();
+    });
+  }
+}
+
+/** Whether the task provides /etc/resolv.conf or its servers itself. */
+function hasOwnFile({ volumes = [], docker }: ContainerSpec): boolean {
+  const { Dns, Binds, Tmpfs } = docker?.overrides.hostConfig ?? {};
+  const paths = [
+    ...[...volumes, ...(docker?.volumes ?? [])].map(({ containerPath }) => containerPath),
+    ...(Array.isArray(Binds) ? Binds.map((bind) => String(bind).split(":")[1] ?? "") : []),
+    ...Object.keys(Tmpfs ?? {}),
+  ];
+  const isResolver = (path: string): boolean => /^\/etc(\/resolv\.conf)?\/?$/.test(normalize(path));
+  return Dns !== undefined || paths.some(isResolver);
+}
+
+/** Reads only the beginning, because a container can make its file as large as it likes. */
+function hasHeader(path: string): boolean {
+  const file = fs.openSync(path, "r");
+  try {
+    const head = Buffer.alloc(HEADER.length);
+    fs.readSync(file, head);
+    return head.toString() === HEADER;
+  } finally {
+    fs.closeSync(file);
+  }
+}
+
+/** Never leaves the file empty, which would fail a lookup at that moment. */
+function overwrite(path: string, text: string): void {
+  const file = fs.openSync(path, fs.constants.O_WRONLY | fs.constants.O_CREAT);
+  try {
+    // Overrides the agent's umask.
+    fs.fchmodSync(file, 0o644);
+    fs.writeFileSync(file, text);
+    fs.ftruncateSync(file, Buffer.byteLength(text));
+  } finally {
+    fs.closeSync(file);
+  }
+}

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { app, openShell } from "../api/shell.ts";
+
+const db = (id: string, more: object = {}) =>
+  app(id, { portDefinitions: [{ name: "sql" }, { name: "admin-ui" }], ...more });
+
+async function setUp() {
+  const { cluster, deploy } = await openShell();
+  cluster.onLaunch = (task) => task.run();
+  /** Deploys a service, and returns its task's variables. */
+  const launch = async (definition: Parameters<typeof deploy>[0]) => {
+    await deploy(definition);
+    const variables = cluster.tasks().at(-1)?.info.command?.environment?.variables ?? [];
+    return Object.fromEntries(variables.map(({ name, value }) => [name, value]));
+  };
+  return { launch };
+}
+
+const addressesIn = (variables: object) =>
+  Object.fromEntries(
+    Object.entries(variables).filter(([name]) => name.startsWith("RIMROCK_SERVICE_")),
+  );
+
+test("a task gets the addresses of its group's ready services of its own role", async () => {
+  const { launch } = await setUp();
+  const { PORT0, PORT1 } = await launch(db("/shop/main-db"));
+  await launch(db("/shop/unready", { healthChecks: [{ protocol: "TCP" }] }));
+  await launch(db("/shop/foreign", { role: "other" }));
+  await launch(db("/shop/deep/db"));
+  await launch(db("/db"));
+  const env = { RIMROCK_SERVICE_MAIN_DB_PORT: "own" };
+  expect(addressesIn(await launch(app("/shop/web", { env })))).toEqual({
+    RIMROCK_SERVICE_MAIN_DB_HOST: expect.stringMatching(/^[\d.]+$/),
+    RIMROCK_SERVICE_MAIN_DB_PORT: "own",
+    RIMROCK_SERVICE_MAIN_DB_PORT_SQL: PORT0,
+    RIMROCK_SERVICE_MAIN_DB_PORT_ADMIN_UI: PORT1,
+  });
+});
+
+test("a large group yields a task's dependencies and its newest services, within 4 KB", async () => {
+  const { launch } = await setUp();
+  const sizes = { cpus: 0.01, mem: 32 };
+  for (let n = 0; n < 22; n++) await launch(db(`/g/${"x".repeat(40)}${n}`, sizes));
+  const dependencies = [`/g/${"x".repeat(40)}0`];
+  const variables = addressesIn(await launch(app("/g/web", { ...sizes, dependencies })));
+  const has = (n: number) => `RIMROCK_SERVICE_${"X".repeat(40)}${n}_HOST` in variables;
+  expect([0, 1, 21].map(has)).toEqual([true, false, true]);
+  expect(Object.entries(variables).flat().join("").length).toBeLessThanOrEqual(4_096);
+});
