@@ -98,7 +98,7 @@ export async function definitionOf(
   if (values.when && after.length === 0) failUsage("--when needs --after");
   const [from, to] = hours?.split(/-(.*)/) ?? [];
   const parameters = values.param.map((text) => text.split(/=(.*)/s));
-  const queued = await queueSettings({ ...values, array: undefined }, context);
+  const queued = await queueSettings({ ...values, array: undefined, network: [] }, context);
   const { instances, each, parallel, priority, requeue } = queued;
   return {
     instances: each ? undefined : instances,
