@@ -31,6 +31,7 @@ import { limitHeaps } from "./limits/heap.ts";
 import { lists } from "./lists.ts";
 import { manyAgents } from "./many-agents.ts";
 import { memory } from "./memory.ts";
+import { networkParts } from "./network/parts.ts";
 import { offers } from "./offers.ts";
 import { paperLocality } from "./paper/locality.ts";
 import { paperOverhead } from "./paper/overhead.ts";
@@ -72,6 +73,7 @@ const benchmarks: readonly Benchmark[] = [
   servicesSpeed,
   servicesBehindProxy,
   servicesAtRest,
+  ...networkParts,
   jobsSpeed,
   jobsAtRest,
   jobsDueTimes,

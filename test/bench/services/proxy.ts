@@ -38,9 +38,7 @@ export const servicesBehindProxy: Benchmark = {
         await finished(services, await services.scale("/web", 2));
       }
       await load.stop();
-      const lost = [...load.answers].filter(([answer]) => !answer.startsWith("200"));
-      for (const [answer, count] of lost) console.error(`${count} times: ${answer}`);
-      const samples = [lost.reduce((sum, [, count]) => sum + count, 0)];
+      const samples = [load.countLost()];
       return [{ figure, samples, facts: { requests: load.total, updates } }];
     } finally {
       await endEverything();

@@ -9,7 +9,7 @@ import type { AppFile } from "../../../worker/protocol/services/app.ts";
 import type { Services } from "../../../worker/sdk/services.ts";
 import { newFolder, rimrock, type TestProcess } from "../../e2e/harness.ts";
 import { unusedPort } from "../../support/unused-port.ts";
-import { ask } from "./clients.ts";
+import { ask, type Question } from "./clients.ts";
 
 /** It dies at once on SIGTERM, with requests in flight. It fails until the file GATE exists. */
 const SERVER = `
@@ -85,17 +85,21 @@ export async function finished(services: Services, { deployment }: Changed): Pro
   if (last?.state !== "succeeded") throw new Error(`the deployment is ${JSON.stringify(last)}`);
 }
 
+const POST = { method: "POST" };
+
 /** Clients that send one request after another; every second one keeps its connection. */
 export class Load {
   /** How often each answer came. */
   readonly answers = new Map<string, number>();
   total = 0;
+  slowestMs = 0;
   #isStopped = false;
   readonly #clients: readonly Promise<void>[];
 
-  constructor(port: number, clients: number) {
+  /** The default is POST, because HAProxy may repeat a GET, which would hide a loss. */
+  constructor(port: number, clients: number, questionOf = (_turn: number): Question => POST) {
     this.#clients = Array.from({ length: clients }, (_, n) =>
-      this.#run(port, new Agent({ keepAlive: n % 2 === 0 })),
+      this.#run(port, new Agent({ keepAlive: n % 2 === 0 }), questionOf),
     );
   }
 
@@ -104,10 +108,18 @@ export class Load {
     await Promise.all(this.#clients);
   }
 
-  async #run(port: number, agent: Agent): Promise<void> {
-    while (!this.#isStopped) {
-      // HAProxy may repeat a GET, which would hide a loss.
-      const answer = await ask(port, { agent, method: "POST" });
+  /** Also prints what went wrong. */
+  countLost(): number {
+    const lost = [...this.answers].filter(([answer]) => !answer.startsWith("200"));
+    for (const [answer, count] of lost) console.error(`${count} times: ${answer}`);
+    return lost.reduce((sum, [, count]) => sum + count, 0);
+  }
+
+  async #run(port: number, agent: Agent, questionOf: (turn: number) => Question): Promise<void> {
+    for (let turn = 0; !this.#isStopped; turn++) {
+      const startMs = performance.now();
+      const answer = await ask(port, { agent, ...questionOf(turn) });
+      this.slowestMs = Math.max(this.slowestMs, performance.now() - startMs);
       this.answers.set(answer, (this.answers.get(answer) ?? 0) + 1);
       this.total++;
       if (!answer.startsWith("200")) await sleep(10);

@@ -1,5 +1,5 @@
 /** Clients of the servers that a test has started on this machine. */
-import { get, type RequestOptions } from "node:http";
+import { type RequestOptions, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { startProcess, succeed } from "../../e2e/harness.ts";
 
@@ -8,11 +8,15 @@ export async function dig(port: number, question: string): Promise<readonly stri
   return (await succeed(startProcess("dig", words))).out;
 }
 
+export type Question = RequestOptions & { readonly body?: string };
+
 /** Like "200 hello", or the error. Never retries. */
-export function ask(port: number, options: RequestOptions = {}): Promise<string> {
+export function ask(port: number, { body: sent, ...options }: Question = {}): Promise<string> {
   return new Promise<string>((resolve, reject) => {
-    get({ host: "127.0.0.1", port, agent: false, ...options }, (response) => {
+    request({ host: "127.0.0.1", port, agent: false, ...options }, (response) => {
       text(response).then((body) => resolve(`${response.statusCode} ${body}`), reject);
-    }).on("error", reject);
+    })
+      .on("error", reject)
+      .end(sent);
   }).catch(String);
 }
