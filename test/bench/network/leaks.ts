@@ -1,4 +1,5 @@
 /** What 200 launches in bridge mode leave on a machine whose agent is killed again and again. */
+import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assert } from "../../../worker/std/assert.ts";
 import { finished } from "../../frameworks/reach/balanced.ts";
@@ -8,8 +9,8 @@ import type { Machine } from "../../workloads/machine.ts";
 import type { Measured } from "../figure.ts";
 
 const LAUNCHES = 200;
-/** The agent is killed up to this long after its start, so also while it recovers. */
-const LIFE_MS = 3_000;
+/** The agent is killed after up to so many launches, while the next ones are under way. */
+const LAUNCHES_PER_KILL = 20;
 const CLEANUP_MS = 30_000;
 const PATIENCE_MS = 900_000;
 
@@ -42,7 +43,7 @@ export async function leaks(bed: TestBed): Promise<readonly Measured[]> {
   await services.deploy({
     id: "/churn",
     cmd: "echo address $(hostname -I); sleep 0.$(shuf -i 0-9 -n 1)",
-    instances: 8,
+    instances: 5,
     backoffSeconds: 0,
     rimrock: { crashLimit: 0, deadlineSeconds: 0, rollBack: false },
     ...settings,
@@ -69,10 +70,20 @@ async function crashRepeatedly(bed: TestBed, node: Machine): Promise<Record<stri
   const outputs = "find /var/lib/rimrock-agent -name stdout -type f -exec cat {} + 2>/dev/null";
   const count = `${outputs} | grep '^address [0-9]' | grep -cvF ${node.address} || true`;
   const deadlineMs = performance.now() + PATIENCE_MS;
-  let [launches, kills] = [0, 0];
+  let [launches, kills, startUpMs] = [0, 0, 0];
   for (; launches < LAUNCHES; kills++) {
     if (performance.now() > deadlineMs) throw new Error(`${launches} launches\n${bed.logs()}`);
-    await sleep(100 + Math.random() * LIFE_MS);
+    // Every third kill hits the agent while it starts and recovers.
+    if (kills % 3 === 2) await sleep((0.5 + Math.random() / 2) * startUpMs);
+    else {
+      const startMs = performance.now();
+      await bed.untilConnected(node);
+      startUpMs = performance.now() - startMs;
+      const wanted = randomInt(LAUNCHES_PER_KILL + 1);
+      const started = () => bed.agentOf(node).err.filter((it) => it.includes("is TASK_RUNNING"));
+      await bed.eventually("tasks start", async () => started().length >= wanted);
+      await sleep(randomInt(500));
+    }
     await bed.killAgent(node);
     launches = Number(await node.sh(count));
     bed.startAgent(node);
