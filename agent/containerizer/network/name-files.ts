@@ -30,7 +30,9 @@ export async function withResolver(
   const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
   const routed = record.networks.find(({ result }) => own.includes(defaultGatewayIn(result) ?? ""));
   if (routed === undefined) return ok(plain);
-  const subnets = addressesIn(routed.result).flatMap((it) => (isIPv4(it) ? `${it}/32` : []));
+  // If several networks set a default route, queries may come from any of them.
+  const addresses = record.networks.flatMap(({ result }) => addressesIn(result));
+  const subnets = addresses.flatMap((it) => (isIPv4(it) ? `${it}/32` : []));
   return await resolvers.inNetwork(plain, { name: routed.name, subnets });
 }
 

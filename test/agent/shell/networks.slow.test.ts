@@ -59,12 +59,12 @@ async function succeedsIn({ master }: NetworkLab, parent: unknown, value: string
 }
 
 /** Defines the network `spied`, whose last plugin is the lab's spy. */
-function spiedNetwork({ configs, plugins }: NetworkLab) {
+function spiedNetwork({ configs, plugins }: NetworkLab, settings: object = {}) {
   const routes = [{ dst: "0.0.0.0/0" }];
   const ipam = { type: "host-local", subnet: "10.79.0.0/24", routes, dataDir: "/run/pool" };
   const bridge = { type: "bridge", bridge: "spied0", isGateway: true, ipMasq: true, ipam };
   const portmap = { type: "portmap", capabilities: { portMappings: true } };
-  const list = [bridge, portmap, { type: "firewall" }, { type: "spy" }];
+  const list = [{ ...bridge, ...settings }, portmap, { type: "firewall" }, { type: "spy" }];
   const file = join(configs, "spied.conflist");
   writeFileSync(file, JSON.stringify({ name: "spied", cniVersion: "1.0.0", plugins: list }));
   const at = (name: string): string => join(plugins, name);
@@ -113,6 +113,11 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
     master.run("client", others.map(get).join(" && "), inNetworks(BRIDGE));
     await lab.status("client", "TASK_FINISHED");
     expect(outputOf(lab, "client")).toBe("hello\nhello\nhello\n");
+
+    // With two default routes, its queries may come from either address.
+    spiedNetwork(lab);
+    master.run("resolves", "getent hosts leader.mesos", inNetworks(BRIDGE, { name: "spied" }));
+    await lab.status("resolves", "TASK_FINISHED");
 
     await crash(agent);
     await lab.start();
@@ -200,6 +205,12 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
 
   test("may listen on port 80 as a tenant, in a user namespace", async () => {
     const lab = await openNetworkLab();
+    // As with systemd-resolved. A tenant gets an emptied /run, which must not hide its own file.
+    await lab.sh(`set -e; cd /run; mkdir -p upper work systemd/resolve
+      mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work none /etc
+      echo nameserver 127.0.0.53 >systemd/resolve/stub.conf
+      ln -sf /run/systemd/resolve/stub.conf /etc/resolv.conf`);
+    const { task: spied } = spiedNetwork(lab, { dns: { nameservers: ["10.79.0.53"] } });
     const isolation = "filesystem/linux,namespaces/pid,namespaces/ipc,namespaces/user";
     await lab.start(
       ...["--isolation", `${isolation},linux/capabilities,linux/nnp,network/cni`],
@@ -207,14 +218,15 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
     );
     const command = { value: `[ $(id -u) != 0 ] && ${get("$(hostname)")}` };
     const task = {
-      ...taskOf("t", WEB),
-      ...inNetworks(MAPPED),
+      ...taskOf("t", `cat /etc/resolv.conf; ${WEB}`),
+      ...spied,
       health_check: { type: "COMMAND", command, delay_seconds: 0, interval_seconds: 0.2 },
     } as const;
     const run_task = { framework: FRAMEWORK, task: withConfinement(task, { hostPaths: [] }) };
     lab.master.send({ type: "RUN_TASK", run_task });
     await lab.status("t", "TASK_RUNNING", ({ healthy }) => healthy === true);
     expect(await lab.sh(get("127.0.0.1:31000"))).toBe("hello");
+    expect(outputOf(lab, "t")).toMatch(/^nameserver 10.79.0.53\n/);
   });
 
   test("gives a custom executor's tasks its address, and is released when the agent's parent ends", async () => {

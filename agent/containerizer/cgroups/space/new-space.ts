@@ -232,7 +232,7 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
   const clash = unreachableSource(binds.filter(isLate));
   if (clash !== undefined) return err(clash);
   const replaced = ["/tmp", hidden, ...binds.map(({ target }) => target)];
-  const exposed = [...exposedOf(spec), ...resolverBinds(spec, replaced)];
+  const exposed = [...exposedOf(spec), ...nameBinds(spec, replaced)];
   const covered = [...binds, ...exposed].map(({ target }) => target);
   covered.push("/tmp", hidden, ...ownFiles.map(({ path }) => path));
   const host = isHostReadOnly(spec) ? readOnlyHost(runtimeDirectory, covered) : ok(undefined);
@@ -240,7 +240,7 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
   const mounts = mountTables({
     ...systemPlan(context, container, { devices: devices.value, ownFiles }),
     readOnlyHost: host.value,
-    volumes: [...nameFiles(spec).map(fromBase), ...binds.filter((bind) => !isLate(bind))],
+    volumes: binds.filter((bind) => !isLate(bind)),
     temporaryFolder: binds.some(({ target }) => target === "/tmp")
       ? undefined
       : relativeTo(base, temporary.value),
@@ -259,12 +259,6 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
     ...(users && { users: { ...users, file: USERS_PATH, unshareProgram: facts.unshare } }),
     expected: volumes.value.map(({ bind, identity }) => ({ path: bind.target, identity })),
   });
-}
-
-/** A file that the host lacks has no mount point. */
-function nameFiles({ network }: ContainerSpec): readonly Bind[] {
-  const files = (network?.prepared?.files ?? []).filter(([target]) => existsSync(target));
-  return files.map(([target, source]) => ({ source, target: realPath(target), readOnly: true }));
 }
 
 /** The part of the plan that does not depend on the container's volumes and sandbox. */
@@ -355,21 +349,26 @@ function exposedOf(spec: ContainerSpec): readonly Bind[] {
 }
 
 /**
- * The resolver's files, over the host's. Their directory lets the agent mount them again when the
- * host replaces its own. A file in a `replaced` directory has no mount point.
+ * The name resolution files of its network and its resolver, over the host's. The resolver's
+ * directory lets the agent mount them again when the host replaces its own. A file in a `replaced`
+ * directory has no mount point.
  */
-function resolverBinds(spec: ContainerSpec, replaced: readonly string[]): readonly Bind[] {
-  if (spec.resolver === undefined) return [];
-  const { directory, names } = spec.resolver;
-  const files = names.flatMap((name) => {
-    const target = realPath(join("/etc", name));
-    const isGone =
-      !existsSync(target) ||
-      replaced.some((folder) => isWithin(target, folder)) ||
-      (isHostReadOnly(spec) && dirname(target) === "/run");
-    return isGone ? [] : { source: join(directory, name), target, readOnly: true };
-  });
-  return [{ source: directory, target: directory, readOnly: true }, ...files];
+function nameBinds(spec: ContainerSpec, replaced: readonly string[]): readonly Bind[] {
+  const { directory, names = [] } = spec.resolver ?? {};
+  const resolvers = directory
+    ? names.map((it) => [join("/etc", it), join(directory, it)] as const)
+    : [];
+  const files = [...(spec.network?.prepared?.files ?? []), ...resolvers].flatMap(
+    ([path, source]) => {
+      const target = realPath(path);
+      const isGone =
+        !existsSync(target) ||
+        replaced.some((folder) => isWithin(target, folder)) ||
+        (isHostReadOnly(spec) && dirname(target) === "/run");
+      return isGone ? [] : { source, target, readOnly: true };
+    },
+  );
+  return directory ? [{ source: directory, target: directory, readOnly: true }, ...files] : files;
 }
 
 /** /tmp lives in the sandbox, so it is measured and removed with it. A group shares one. */
