@@ -15,6 +15,7 @@ export interface ResolverFiles {
   /** What resolv.conf lists, for a runtime that must write that file itself. */
   readonly servers: readonly string[];
   readonly search: readonly string[];
+  readonly options: readonly string[];
 }
 
 /** A network of containers whose default route leads through this machine. */

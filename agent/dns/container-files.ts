@@ -208,7 +208,7 @@ export class ContainerFiles implements Resolvers {
     if (names.length > 1) overwrite(join(directory, "nsswitch.conf"), settings.nsswitch ?? "");
     this.#startWatchdog();
     const servers = [...(ip === undefined ? [] : [ip]), ...own.servers];
-    return { directory, names, servers, search: own.search };
+    return { directory, names, servers, search: own.search, options: own.options };
   }
 
   #namesOf({ seesHost }: Notes): readonly string[] {

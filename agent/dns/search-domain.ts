@@ -13,7 +13,9 @@ const SHORT_NAME = /^(?:(\d+)\.)?([a-z\d-]+)\.((?:([a-z\d-]+)\.group|root)(\.rol
 export function searchDomainOf(serviceId: string, role: string | undefined): string | undefined {
   if (!/^(?:\/[a-z\d][a-z\d.-]*)+$/.test(serviceId)) return undefined;
   const label = dnsLabelOf(serviceId.slice(0, serviceId.lastIndexOf("/")));
-  const digest = role && createHash("sha256").update(role).digest("hex").slice(0, 24);
+  // Sets and services with volumes get the role `marathon` where others get `*`.
+  const team = role === "marathon" ? "*" : role;
+  const digest = team && createHash("sha256").update(team).digest("hex").slice(0, 24);
   return `${label === "" ? "root" : `${label}.group`}${digest ? `.role-${digest}` : ""}.mesos`;
 }
 

@@ -217,6 +217,11 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
     expect(await inTask("cni", show)).toBe(`${dbNode.address} ${routed}:53`);
   });
 
+  test("Docker's own names still resolve in a user's network", async () => {
+    const [address] = await lookUp("docker-user", "musl", "$MESOS_CONTAINER_NAME");
+    expect(address).toMatch(/^172\./);
+  });
+
   test("a task's own settings win", async () => {
     const servers = "grep nameserver /etc/resolv.conf";
     expect(await inTask("own-file", servers)).toBe("nameserver 127.0.0.1");
@@ -271,7 +276,8 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
     process.kill(pid, "SIGSTOP");
     const found = lookUp("image", "musl", "db");
     await node.sh("until ss -Hlun 'sport = 53' | grep -qE '^UNCONN +[1-9]'; do sleep 0.05; done");
-    process.kill(pid, "SIGCONT");
+    // nsenter stops together with its child.
+    for (const each of [pid, bed.agentOf(node).pid]) process.kill(each, "SIGCONT");
     expect(await found).toEqual([dbNode.address]);
   });
 

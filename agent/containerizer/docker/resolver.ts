@@ -35,8 +35,13 @@ export function resolverConfig(
   { network, overrides }: DockerSpec,
 ): { readonly fields: Json; readonly mounts: readonly Json[] } {
   if (resolver === undefined) return { fields: {}, mounts: [] };
-  if (network.mode === "user")
-    return { fields: { Dns: resolver.servers, DnsSearch: resolver.search }, mounts: [] };
+  if (network.mode === "user") {
+    const { servers, search, options } = resolver;
+    // With Docker's default of ndots:0, musl never uses a search domain.
+    const hasDots = options.some((option) => option.startsWith("ndots:"));
+    const DnsOptions = hasDots ? options : [...options, "ndots:1"];
+    return { fields: { Dns: servers, DnsSearch: search, DnsOptions }, mounts: [] };
+  }
   // Some images edit the file, which Docker allows.
   const ReadOnly = confinement !== undefined || overrides.hostConfig.ReadonlyRootfs === true;
   const Source = join(resolver.directory, "resolv.conf");

@@ -5,15 +5,15 @@ const db = (id: string, more: object = {}) =>
   app(id, { portDefinitions: [{ name: "sql" }, { name: "admin-ui" }], ...more });
 
 async function setUp() {
-  const { cluster, deploy } = await openShell();
+  const { cluster, run } = await openShell();
   cluster.onLaunch = (task) => task.run();
   /** Deploys a service, and returns its task's variables. */
-  const launch = async (definition: Parameters<typeof deploy>[0]) => {
-    await deploy(definition);
+  const launch = async (input: object, RIMROCK_TOKEN = cluster.site.admin) => {
+    expect((await run("deploy -", { input, environment: { RIMROCK_TOKEN } })).code).toBe(0);
     const variables = cluster.tasks().at(-1)?.info.command?.environment?.variables ?? [];
     return Object.fromEntries(variables.map(({ name, value }) => [name, value]));
   };
-  return { launch };
+  return { cluster, launch };
 }
 
 const addressesIn = (variables: object) =>
@@ -21,11 +21,10 @@ const addressesIn = (variables: object) =>
     Object.entries(variables).filter(([name]) => name.startsWith("RIMROCK_SERVICE_")),
   );
 
-test("a task gets the addresses of its group's ready services of its own role", async () => {
+test("a task gets the addresses of its group's ready services, whatever their roles", async () => {
   const { launch } = await setUp();
-  const { PORT0, PORT1 } = await launch(db("/shop/main-db"));
+  const { PORT0, PORT1 } = await launch(db("/shop/main-db", { role: "other" }));
   await launch(db("/shop/unready", { healthChecks: [{ protocol: "TCP" }] }));
-  await launch(db("/shop/foreign", { role: "other" }));
   await launch(db("/shop/deep/db"));
   await launch(db("/db"));
   const env = { RIMROCK_SERVICE_MAIN_DB_PORT: "own" };
@@ -35,6 +34,23 @@ test("a task gets the addresses of its group's ready services of its own role", 
     RIMROCK_SERVICE_MAIN_DB_PORT_SQL: PORT0,
     RIMROCK_SERVICE_MAIN_DB_PORT_ADMIN_UI: PORT1,
   });
+});
+
+test("a tenant gets only its own services' addresses, also after an operator's edit", async () => {
+  const { cluster, launch } = await setUp();
+  const tenant = (principal: string) =>
+    cluster.token({ kind: "framework", principal, roles: ["lab"] });
+  const [ann, bob] = [await tenant("ann"), await tenant("bob")];
+  const small = { role: "lab", cpus: 0.1 };
+  await launch(db("/ops", small));
+  await launch(db("/ann", small), ann);
+  await launch(db("/bob", small), bob);
+  const hostsIn = (variables: object) =>
+    Object.keys(addressesIn(variables)).filter((name) => name.endsWith("_HOST"));
+  expect(hostsIn(await launch(app("/web", small), ann))).toEqual(["RIMROCK_SERVICE_ANN_HOST"]);
+  const edited = await launch(app("/web", { ...small, env: { EDITED: "yes" } }));
+  expect([edited.EDITED, ...hostsIn(edited)]).toEqual(["yes", "RIMROCK_SERVICE_ANN_HOST"]);
+  expect(hostsIn(await launch(app("/tool", small)))).toEqual(["RIMROCK_SERVICE_OPS_HOST"]);
 });
 
 test("a large group yields a task's dependencies and its newest services, within 4 KB", async () => {

@@ -4,13 +4,13 @@
  * because an agent's copy of the endpoints may not have a database that has just become ready.
  */
 
+import { isTenant } from "../../../api/identity.ts";
 import { dependenciesOf, portsOf } from "../../../protocol/services/run-spec.ts";
-import { maySee } from "../../core/rights.ts";
 import { parentOf } from "../model/ids.ts";
 import { variableName } from "../model/variables.ts";
 import { isServing } from "./instance-facts.ts";
 import type { Definition, InstanceRow, ServiceRow } from "./rows.ts";
-import { addressesOf, definitionOf, hostOf, ownedOf, rowsOf } from "./selectors.ts";
+import { addressesOf, definitionOf, hostOf, rowsOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 
 /** Every task stores and carries them, so they are kept small. */
@@ -21,7 +21,7 @@ type Variables = Readonly<Record<string, string>>;
 
 /** What the launches on one batch of offers share. No instance becomes ready between them. */
 interface Shared {
-  /** By role and group. */
+  /** By group and tenant. */
   readonly newest: Map<string, readonly ServiceRow[]>;
   readonly ofService: Map<string, Variables>;
   readonly forDefinition: Map<Definition, Variables>;
@@ -53,21 +53,25 @@ export function addressVariables(state: State, batch: object, definition: Defini
   });
 }
 
-/** Its dependencies first. Another role may be another tenant. */
-function neighborsOf(state: State, shared: Shared, { spec, author }: Definition): ServiceRow[] {
-  const group = parentOf(spec.id);
+/** Its dependencies first. */
+function neighborsOf(state: State, shared: Shared, definition: Definition): ServiceRow[] {
+  const { spec } = definition;
+  const [group, tenant] = [parentOf(spec.id), tenantOf(definition)];
   const isNeighbor = (it: ServiceRow): boolean =>
-    it.spec.role === spec.role && parentOf(it.id) === group;
-  const newest = kept(shared.newest, `${spec.role} ${group}`, () =>
+    tenantOf(it) === tenant && parentOf(it.id) === group;
+  const newest = kept(shared.newest, `${group} ${tenant}`, () =>
     rowsOf(state.services, state.index.servicesOfGroup.get(group))
-      .filter((it) => it.spec.role === spec.role)
+      .filter(isNeighbor)
       .slice(-NEWEST_SERVICES)
       .reverse(),
   );
   const named = dependenciesOf(spec).flatMap((id) => state.services.get(id) ?? []);
-  return [...new Set([...named.filter(isNeighbor), ...newest])].filter(
-    (it) => it.id !== spec.id && maySee(author, ownedOf(it)),
-  );
+  return [...new Set([...named.filter(isNeighbor), ...newest])].filter((it) => it.id !== spec.id);
+}
+
+/** The operators count as one. Roles would not do: a set's default differs from that of others. */
+function tenantOf({ author, owner = "" }: Definition): string {
+  return isTenant(author) ? `tenant ${owner}` : "operators";
 }
 
 function variablesOf(state: State, service: ServiceRow): Variables {
