@@ -42,7 +42,7 @@ const KUBERNETES: ReadonlyMap<unknown, string> = new Map([
   ],
   ["Job", "Use 'rimrock run --detach --image IMAGE -- COMMAND', or 'rimrock init job' for retries"],
   ["Service", AS_ENDPOINTS],
-  ["Ingress", AS_ENDPOINTS],
+  ["Ingress", "List the hostnames in the service's own file, as 'rimrock: {hosts: [HOST]}'"],
   [
     "Secret",
     "Store each value with 'rimrock secret set NAME', and use it as {secret: NAME} in env",

@@ -21,6 +21,7 @@ import { frameworkCommands } from "./framework.ts";
 import { help } from "./help.ts";
 import { historyCommands } from "./history/history.ts";
 import { hookCommands } from "./hook.ts";
+import { ingressCommands } from "./ingress/ingress.ts";
 import { init } from "./init.ts";
 import { isolationCommands } from "./isolation.ts";
 import { issuerCommands } from "./issuer.ts";
@@ -58,6 +59,7 @@ export const commands: readonly Command[] = [
   top,
   ui,
   ...serviceCommands,
+  ...ingressCommands,
   ...volumeCommands,
   ...jobCommands,
   ...agentCommands,

@@ -17,7 +17,17 @@ export const FIRST_COMMANDS: readonly (readonly [usage: string, purpose: string]
 
 /** Title → nouns. Every noun is in exactly one group. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  "Deploy and run": ["init", "apply", "service", "job", "run", "runs", "secret", "volume"],
+  "Deploy and run": [
+    "init",
+    "apply",
+    "service",
+    "job",
+    "run",
+    "runs",
+    "secret",
+    "volume",
+    "ingress",
+  ],
   Troubleshoot: ["describe", "why", "logs", "exec", "port-forward", "task", "files"],
   Monitor: ["status", "top", "ui", "events", "history", "usage", "cost", "hook"],
   "Manage machines": ["agent", "maintenance"],
@@ -37,6 +47,7 @@ export const NOUN_MEANINGS: Readonly<Record<string, string>> = {
   runs: 'A detached run is a one-off command that was started with "rimrock run --detach".',
   secret: "A secret is an encrypted value that tasks receive as an environment variable or a file.",
   volume: "A persistent volume is a directory on one agent that keeps a service's data.",
+  ingress: "Ingress brings requests from the internet to services, through a Cloudflare Tunnel.",
   task: "A task is one running command or container of a service, job, run or other framework.",
   files: "Each task has a sandbox: its working directory on the agent, with its logs and files.",
   history: "The history records finished tasks and past changes to the cluster.",

@@ -61,7 +61,7 @@ export async function change(
   return judgePlan(changed.plan, values);
 }
 
-function judgePlan({ services, locked_by }: Plan, { force, anyway }: Values): number {
+export function judgePlan({ services, locked_by }: Plan, { force, anyway }: Values): number {
   const unfit = services.find(({ misfit }) => misfit?.impossible);
   if (unfit && !anyway)
     fail(

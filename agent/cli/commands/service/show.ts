@@ -102,7 +102,7 @@ function factsOf(service: Service): Page["facts"] {
   };
 }
 
-function programOf(spec: RunSpec): string {
+export function programOf(spec: RunSpec): string {
   if (isPod(spec)) return spec.containers.map(({ name }) => name).join(", ");
   return [spec.container?.docker?.image, spec.cmd, ...spec.args].filter(Boolean).join(" ");
 }

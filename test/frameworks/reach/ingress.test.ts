@@ -1,0 +1,102 @@
+import { expect, test } from "vitest";
+import { app, openShell } from "../api/shell.ts";
+import type { AgentSpec } from "../support/cluster.ts";
+import { TUNNEL_ID, tunnelToken } from "./tunnel-token.ts";
+
+const router = (address = "127.0.0.1:8080", lacks: AgentSpec["lacks"] = []): AgentSpec => ({
+  attributes: `rimrock_router:${address}`,
+  lacks,
+});
+
+async function setUp(agents: readonly AgentSpec[]) {
+  const shell = await openShell({ agents, secure: true });
+  const ingress = async (line: string, answer?: string) => {
+    const result = await shell.start(`ingress ${line}`, { answer }).end();
+    await shell.cluster.advance(10_000);
+    expect(result.out + result.err).not.toMatch(/eyJ\w/);
+    return result;
+  };
+  const running = async () =>
+    (await shell.services.get("rimrock-ingress")).instances.map(({ hostname }) => hostname).sort();
+  const secrets = async () => (await shell.operator.secrets.list()).secrets ?? [];
+  return { ...shell, ingress, running, secrets };
+}
+
+test("enable runs cloudflared beside two routers with one address, and can be repeated", async () => {
+  const { cluster, ingress, running, deploy, services, secrets } = await setUp([
+    {},
+    router("127.0.0.1:9090"),
+    router("127.0.0.1:8080", ["docker", "images"]),
+    router("0.0.0.0:8080"),
+    router(),
+  ]);
+  const pasted = `sudo cloudflared service install ${tunnelToken("one")}\n`;
+  const { code, out } = await ingress("enable --domain Example.com", pasted);
+  expect(code).toBe(0);
+  expect(out).toContain("hostname *.example.com, service http://127.0.0.1:8080");
+  expect(out).toContain(`CNAME *.example.com, target ${TUNNEL_ID}.cfargotunnel.com, proxied`);
+  expect(await running()).toEqual(["agent-4", "agent-5"]);
+  for (const answer of ["\n", pasted]) {
+    const again = await ingress("enable", answer);
+    expect(again.out).toContain("No changes");
+    expect(again.out).toContain(`*.example.com, target ${TUNNEL_ID}`);
+  }
+  expect([cluster.tasks().length, await secrets()]).toMatchObject([2, [{ version: 1 }]]);
+
+  expect((await ingress("enable", `${tunnelToken("two")}\n`)).out).toContain("keeping at least 1");
+  expect(await running()).toEqual(["agent-4", "agent-5"]);
+  expect(await services.get("rimrock-ingress")).toMatchObject({ counts: { outdated: 0 } });
+  expect(await secrets()).toMatchObject([{ version: 2 }]);
+
+  await deploy(app("web", { rimrock: { hosts: ["web.example.com"] } }));
+  expect((await services.get("web")).urls).toEqual(["https://web.example.com"]);
+  expect(await ingress("status")).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^ingress is connected\n.*2 of 2.*hosts +web\.example\.com/s),
+  });
+  expect((await ingress("disable --dry-run")).out).toContain("would remove");
+  expect((await ingress("disable")).out).toContain("removed service /rimrock-ingress and secret");
+  expect(await secrets()).toEqual([]);
+  expect(await ingress("status --json")).toMatchObject({ code: 1, out: '{"state":"disabled"}\n' });
+  expect((await ingress("disable")).out).toContain("already disabled");
+});
+
+test("with one router and no images, one instance runs the machine's program", async () => {
+  const { cluster, ingress, running, services } = await setUp([
+    router("10.0.0.1:80", ["docker", "images"]),
+  ]);
+  cluster.onLaunch = (task) => task.run();
+  const { err, out } = await ingress("enable --json", `${tunnelToken("one")}\n`);
+  expect(err).toMatch(/must be installed.*only one suitable machine/s);
+  expect(JSON.parse(out).cloudflare.route.service).toBe("http://10.0.0.1:80");
+  expect(await running()).toEqual(["agent-1"]);
+  expect(await services.definition("rimrock-ingress")).toMatchObject({
+    args: ["cloudflared", "tunnel", "--no-autoupdate", "--metrics", "127.0.0.1:20246", "run"],
+  });
+  expect((await ingress("status")).code).toBe(1);
+});
+
+test("a dry run and a refused command store nothing", async () => {
+  const { cluster, ingress, deploy, secrets, services } = await setUp([{}]);
+  const token = `${tunnelToken("one")}\n`;
+  expect((await ingress("enable", token)).err).toContain("--router 127.0.0.1:8080");
+  await cluster.addAgent({ ...router(), resources: "cpus:0.1;mem:64" });
+  expect((await ingress("enable", token)).err).toMatch(/Insufficient.*would be rejected/s);
+  await cluster.addAgent(router());
+  await cluster.addAgent(router());
+  expect(await ingress("enable --dry-run")).toMatchObject({ code: 0 });
+  expect((await ingress("enable --dry-run --from-file -", token)).out).toContain(TUNNEL_ID);
+  expect((await ingress("enable", "\n")).err).toContain("is empty");
+  for (const bad of [token.slice(0, 40), btoa("null"), btoa('{"a":"","s":"","t":"x"}'), "key"])
+    expect((await ingress("enable", `${bad}\n`)).err).toContain("not a tunnel token");
+  for (const flags of ["--domain https://a.b", "--image a --program b", `--from-file ${token}`])
+    expect((await ingress(`enable ${flags.trim()}`, token)).code).toBe(2);
+  expect((await services.list()).count).toBe(0);
+
+  await deploy(app("rimrock-ingress"));
+  for (const verb of ["enable", "disable"])
+    expect((await ingress(verb, token)).err).toContain("was not created by");
+  await deploy(app("rimrock-ingress", { labels: { "ingress.router": "127.0.0.1:8080" } }));
+  expect((await ingress("enable", token)).err).toContain("exists without its secret");
+  expect(await secrets()).toEqual([]);
+});
