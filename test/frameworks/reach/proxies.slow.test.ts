@@ -111,6 +111,14 @@ describe.skipIf(needed.missing)(needed.title("the configuration"), () => {
         sample("/old", [], {
           labels: { HAPROXY_0_VHOST: "web.example", HAPROXY_0_PATH: "/api/old" },
         }),
+        sample("/any", [await instance("f")], {
+          role: "other",
+          routes: [{ host: "*.apps.example", path: "/", port: 0 }],
+        }),
+        sample("/one", [await instance("g")], {
+          role: "other",
+          routes: [{ host: "one.apps.example", path: "/x", port: 0 }],
+        }),
         sample("/idle", [], { labels: { HAPROXY_0_VHOST: "idle.example" } }),
         sample("/1", [await instance("d")], {
           ports: [{ protocols: ["tcp"], servicePort: plainPort, isHttp: false }],
@@ -137,6 +145,10 @@ describe.skipIf(needed.missing)(needed.title("the configuration"), () => {
         ["web.example", "/v1x0", /^200 [ab]$/],
         ["web.example", "/api/old/x", /^503/],
         ["api.example", "/", /^503/],
+        ["Two.apps.example", "/", /^200 f$/],
+        ["one.apps.example", "/x", /^200 g$/],
+        ["one.apps.example", "/", /^503/],
+        ["a.b.apps.example", "/", /^503/],
       ] as const) {
         expect(await ask(httpPort, { headers: { host }, path }), host + path).toMatch(expected);
       }
