@@ -198,7 +198,8 @@ async function readToken(
   return tunnelIdOf(token)
     ? token
     : fail(
-        `the input is ${token ? "not a tunnel token" : "empty"}; copy the text that starts with eyJ from the tunnel's install command in Cloudflare's dashboard`,
+        `the input is ${token ? "not a tunnel token" : "empty"}; copy the text that starts ` +
+          "with eyJ from the tunnel's install command in Cloudflare's dashboard",
       );
 }
 

@@ -20,6 +20,9 @@ import { shownPortsOf } from "./ports.ts";
 import type { Reading } from "./tree.ts";
 
 const LABEL = /^(?!-).{1,63}(?<!-)$/;
+const HOST_RULE =
+  "must be a hostname such as shop.example.com: at most 253 letters, digits, dots and hyphens, " +
+  "in labels of 1 to 63 that do not start or end with a hyphen";
 
 /** DNS ignores case and a final dot, so each host has one stored spelling. */
 function normalHost(host: string): string {
@@ -37,7 +40,7 @@ function hostMistake(given: string): string | undefined {
   if (host.includes("*") && !/^\*\.[^*.]+\.[^*]+$/.test(host))
     return "can have a wildcard only as the whole first label before a domain, as in *.example.com";
   if (!isRouteHost(host) || host.length > 253 || !host.split(".").every((it) => LABEL.test(it)))
-    return "must be a hostname such as shop.example.com: at most 253 letters, digits, dots and hyphens, in labels of 1 to 63 that do not start or end with a hyphen";
+    return HOST_RULE;
   return undefined;
 }
 
