@@ -52,7 +52,7 @@ new (require("${WS}").WebSocketServer)({ server }).on("connection", (socket) =>
   socket.on("message", async (note) =>
     socket.send(await sql(\`INSERT INTO notes VALUES ('\${note}') RETURNING 'saved ' || text\`))));`;
 
-const needs = (["test-bed", "postgres", "dig", "chromium"] as const).map(requirement);
+const needs = (["test-bed", "cni", "postgres", "dig", "chromium"] as const).map(requirement);
 const title = needs.reduce((text, need) => need.title(text), "an app and its database");
 
 describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout }, () => {

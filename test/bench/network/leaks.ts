@@ -102,9 +102,13 @@ async function inventoryOf(node: Machine): Promise<Inventory> {
   return inventory;
 }
 
-/** A line that is there twice, such as a repeated rule, counts twice. */
+/** A line that is there more often than before, such as a repeated rule, counts too. */
 function added(before: Inventory, after: Inventory): Inventory {
-  const more = (kind: string, lines: readonly string[]): string[] =>
-    lines.filter((line, at) => lines.indexOf(line) < at || !before.get(kind)?.includes(line));
+  const more = (kind: string, lines: readonly string[]): string[] => {
+    const rest = [...lines];
+    for (const line of before.get(kind) ?? [])
+      if (rest.includes(line)) rest.splice(rest.indexOf(line), 1);
+    return rest;
+  };
   return new Map([...after].map(([kind, lines]) => [kind, more(kind, lines)]));
 }
