@@ -16,8 +16,8 @@ import type {
   ResourceStatistics,
 } from "../../worker/protocol/v1/mesos.ts";
 import { assert, unreachable } from "../../worker/std/assert.ts";
-import type { Brand } from "../../worker/std/brand.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { ContainerId } from "./container-id.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerOptions, DockerSpec } from "./docker/spec.ts";
 import type { Isolator } from "./isolators.ts";
@@ -25,8 +25,7 @@ import type { NetworkOptions } from "./network/options.ts";
 import type { NetworkAddresses, NetworkError, NetworkSpec } from "./network/spec.ts";
 import type { ResolverFiles, Resolvers } from "./resolvers.ts";
 
-/** Names one run of a container, its files and its cgroup. `containerId` validates it. */
-export type ContainerId = Brand<string, "ContainerId">;
+export type { ContainerId };
 
 const CONTAINER_ID = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
 

@@ -1,4 +1,4 @@
-/** The CNI networks of a container of type MESOS. Source: Mesos' docs/cni.md. */
+/** The CNI networks of a container of type MESOS (semantics.md#networks). */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Launched } from "../containerizer/containerizer.ts";
 import type { NamedNetwork } from "../containerizer/network/spec.ts";

@@ -305,6 +305,7 @@ export const layers: Readonly<Record<string, readonly (readonly string[])[]>> = 
       "docker-spec",
       "mesos-container",
       "mesos-image",
+      "networks",
       "secret-volumes",
       "volumes",
     ],

@@ -1,6 +1,6 @@
 /** The containerizer contract's part about networks. No Node types: the core imports it. */
 import type { NetworkInfo } from "../../../worker/protocol/v1/mesos.ts";
-import type { ContainerId } from "../containerizer.ts";
+import type { ContainerId } from "../container-id.ts";
 
 export type NamedNetwork = NetworkInfo & { readonly name: string };
 
