@@ -1,5 +1,8 @@
 /** Bridge mode and named networks without Docker: launches, placement and addresses. */
 import { expect, test } from "vitest";
+import { surveyMachines } from "../../../worker/frameworks/fit/survey.ts";
+import { Operator } from "../../../worker/sdk/operator.ts";
+import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import type { TestTask } from "../support/task.ts";
 import { app, openShell } from "./shell.ts";
 
@@ -233,4 +236,14 @@ test.for([
   expect((await cluster.request("POST", "/runs", { command: "true", ...fields })).text).toContain(
     error,
   );
+});
+
+test("plans still see the agents of an older master, which does not know networks", async () => {
+  const { cluster } = await openShell({ agents: [OLD] });
+  const transport = inProcessTransport((request) =>
+    cluster.fetch(new Request(request.url.replace("networks", "unknown"), request)),
+  );
+  const operator = new Operator({ master: cluster.url, transport });
+  const { machines } = await surveyMachines(operator, { limit: 10, wantsDetails: false });
+  expect(machines).toMatchObject([{ hostname: "old", lacks: NO_DOCKER }]);
 });

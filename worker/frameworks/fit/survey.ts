@@ -6,6 +6,7 @@ import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import type { WhyAnswer } from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { SchedulerError } from "../../sdk/error.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import type { KnownAgent } from "../../sdk/placement/capacity.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
@@ -49,9 +50,8 @@ export async function surveyMachines(
   operator: Operator,
   { limit, wantsDetails }: { readonly limit: number; readonly wantsDetails: boolean },
 ): Promise<Survey> {
-  const asked = { state: ["live", "away"], sort: "-free.cpus", fields: FIELDS, limit } as const;
   const [{ agents, count }, { roles }] = await Promise.all([
-    operator.records.search("agents", asked),
+    searchAgents(operator, limit),
     operator.records.read("GET /roles", {}),
   ]);
   const hasDetails = wantsDetails && count <= DETAILED_MAX;
@@ -64,6 +64,18 @@ export async function surveyMachines(
   );
   const machines = agents.map((agent) => ({ ...agent, details: details.get(agent.id) }));
   return { machines, isComplete: agents.length === count, hasDetails, roles };
+}
+
+async function searchAgents({ records }: Operator, limit: number) {
+  const asked = { state: ["live", "away"], sort: "-free.cpus", fields: FIELDS, limit } as const;
+  try {
+    return await records.search("agents", asked);
+  } catch (error) {
+    // During an upgrade, an older master rejects the field.
+    if (!(error instanceof SchedulerError) || error.status !== 400) throw error;
+    const fields = FIELDS.filter((field) => field !== "networks");
+    return await records.search("agents", { ...asked, fields });
+  }
 }
 
 /** Why the master makes no offer. It names no framework, whose filters would hide all else. */
