@@ -2,7 +2,7 @@
  * The commands of docs/tutorial.md, with other ports and another home directory. Each `text` block
  * has lines that the commands before it print, in that order; "…" stands for any text.
  */
-import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { requirement } from "../support/require.ts";
@@ -21,6 +21,8 @@ import { blocksOf, codeBlocks } from "./page.ts";
 const PAGE = "docs/tutorial.md";
 const FILES = "docs/examples/tutorial";
 const [redis, curl, python] = [requirement("redis"), requirement("curl"), requirement("python")];
+
+const AWAIT_FORWARD = "until grep -qs Forwarding forward.log; do kill -0 $!; sleep 0.1; done";
 
 afterAll(endEverything);
 
@@ -53,22 +55,18 @@ test("the tutorial quotes its files as they are", () => {
 test.skipIf(redis.missing || curl.missing || python.missing)(
   redis.title(curl.title(python.title("the tutorial's commands print what it shows"))),
   async () => {
-    const [port, dnsPort] = [await freePort(), await freePort()];
+    const ports = new Map<string, number>();
+    for (const shown of ["5050", "5080", "6400"]) ports.set(shown, await freePort());
     const withPorts = (text: string): string =>
-      text.replace(/\b(?:5050|8053)\b/g, (old) => String(old === "5050" ? port : dnsPort));
+      text.replace(/\b\d{4}\b/g, (shown) => String(ports.get(shown) ?? shown));
     const [home, clone] = [newFolder(), newFolder()];
     symlinkSync(join(ROOT, "agent"), join(clone, "agent"));
     cpSync(join(ROOT, FILES), join(clone, FILES), { recursive: true });
-    for (const name of readdirSync(join(clone, FILES))) {
-      const path = join(clone, FILES, name);
-      writeFileSync(path, withPorts(readFileSync(path, "utf8")));
-    }
     const env = {
       HOME: home,
       // What a user other than root gets by default.
       RIMROCK_AGENT_CONTAINERIZER: "process",
-      // Stands in for the link to a Node that is outside the system's directories.
-      RIMROCK_AGENT_EXECUTOR_ENVIRONMENT_VARIABLES: JSON.stringify({ PATH: process.env.PATH }),
+      RIMROCK_AGENT_NO_SWITCH_USER: "true",
       npm_config_update_notifier: "false",
     };
 
@@ -81,10 +79,14 @@ test.skipIf(redis.missing || curl.missing || python.missing)(
     });
 
     // Of the two ways to add an agent, this leaves out the one that needs a second machine.
-    const steps = rest.filter(({ commands }) => !commands.includes("--dns"));
+    const steps = rest.filter(({ commands }) => !commands.endsWith('--join "$token"\n'));
     expect(steps).toHaveLength(rest.length - 1);
     const script = steps.map(({ commands }) =>
-      withPorts(commands).replace(/ +# fails$/m, " && exit 99 || test $? = 1"),
+      withPorts(commands)
+        .replace(/ +# fails$/m, " && exit 99 || test $? = 1")
+        // A reader waits for its first line.
+        .replace(/^(rimrock port-forward .*) &$/m, `$1 > forward.log &\n${AWAIT_FORWARD}`)
+        .replace(/^REDISCLI_AUTH=.*/m, 'test "$($&)" = 2'),
     );
     const prelude = "set -eo pipefail; shopt -s expand_aliases; exec 2>&1\n";
     const session = startProcess("bash", ["-c", prelude + script.join("echo @@@\n")], {

@@ -200,10 +200,12 @@ export function versions(
   const service = serviceNamed(visit, id);
   const rest = versionsOf(visit.state(), service).filter((it) => !cursor || it < cursor);
   let numbers: ReadonlyMap<string, number> | undefined;
+  const read = (it: string | undefined) => (it ? seenVersion(visit, service, it) : undefined);
+  // With its files, a version can have a megabyte. Each is read once, and only two are held.
+  let before = read(rest[0]);
   const shown = rest.slice(0, limit).map((version, at) => {
-    const [after, before] = [version, rest[at + 1]].map((it) =>
-      it ? seenVersion(visit, service, it) : undefined,
-    );
+    const after = before;
+    before = read(rest[at + 1]);
     const changed = before && after ? differences(before.spec, after.spec) : [];
     if (after?.number === undefined) numbers ??= versionNumbers(visit.state(), service);
     return {
