@@ -76,7 +76,7 @@ function ignoringAtRoot(root: string): Ignoring {
     .map((path) => read(path).toString("latin1"))
     .flatMap((text) => parseRules(text, scope));
   const hashBytes = setting(config, "objectFormat") === "sha256" ? 32 : 20;
-  const tracked = trackedPaths(read(join(own, "index")), hashBytes);
+  const tracked = readIndex(join(own, "index"), hashBytes);
   return withOwnRules({ ...scope, rules, tracked, isIgnored: false }, root);
 }
 
@@ -95,6 +95,15 @@ function setting(config: string, key: string): string | undefined {
   return quoted ?? plain?.trim();
 }
 
+function readIndex(path: string, hashBytes: number): ReadonlySet<string> {
+  try {
+    return trackedPaths(read(path), hashBytes);
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    throw Object.assign(new Error("the index is cut short"), { path, code: "damaged git index" });
+  }
+}
+
 /** Source: gitformat-index(5), versions 2 to 4. */
 function trackedPaths(index: Buffer, hashBytes: number): ReadonlySet<string> {
   const paths = new Set<string>();
@@ -111,6 +120,7 @@ function trackedPaths(index: Buffer, hashBytes: number): ReadonlySet<string> {
       dropped = (dropped + 1) * 0x80 + (byte & 0x7f);
     }
     const end = index.indexOf(0, at);
+    if (end < 0) throw new RangeError("a path has no end");
     path = path.slice(0, path.length - dropped) + index.toString("latin1", at, end);
     for (let it = path; it !== "" && !paths.has(it); it = it.replace(/\/?[^/]*$/, ""))
       paths.add(it);

@@ -75,7 +75,7 @@ function readPaths(texts: readonly string[], source: Source): readonly RunFile[]
   const project = realpathSync(folder);
   const named = texts.map((text) => {
     const refuse = (reason: string): never => source.refuse(`${label} "${text}": ${reason}`);
-    return { place: orRefuse(() => placeOf(text, { project, refuse }), refuse), refuse };
+    return { place: orRefuse(() => placeOf(text, folder, refuse), refuse), refuse };
   });
   const isNamed = ({ local, name }: Place): boolean =>
     named.some(({ place }) => place.name === name && place.local === local);
@@ -97,14 +97,14 @@ function readPaths(texts: readonly string[], source: Source): readonly RunFile[]
 }
 
 /** Reads `PATH`, `PATH:NAME` or `PATH:FOLDER/`. A colon may be part of a file's own name. */
-function placeOf(text: string, { project, refuse }: Omit<Walk, "isNamed">): Place {
-  const colon = existsSync(resolve(project, text)) ? -1 : text.lastIndexOf(":");
+function placeOf(text: string, folder: string, refuse: Walk["refuse"]): Place {
+  const colon = existsSync(resolve(folder, text)) ? -1 : text.lastIndexOf(":");
   const local = colon < 0 ? text : text.slice(0, colon);
   if (local === "") refuse("the path is empty; write PATH or PATH:NAME");
   const given = colon < 0 ? "" : text.slice(colon + 1);
   const written = given === "" || given.endsWith("/") ? given + basename(local) : given;
   const name = posix.normalize(written);
-  const path = resolve(project, local);
+  const path = resolve(folder, local);
   if (!isInSandbox(name) && !(name === "." && statSync(path).isDirectory())) {
     const advice = name.startsWith("/")
       ? `leave out the name, and mount it in a definition file: volumes: ["./${basename(local)}:${name}:ro"]`

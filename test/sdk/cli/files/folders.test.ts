@@ -116,6 +116,11 @@ test("what cannot be sent is named, unless it is ignored", async () => {
   expect(namesIn(`${root}/link`, `${root}/link/a:link/a`).length).toBe(1);
 });
 
+test("a damaged git index is named", () => {
+  const root = tree({ ".git/index": "DIRC\0\0\0\x02\0\0\0\x01", a: "" });
+  expect(() => read(root)).toThrow(".git/index cannot be read (damaged git index)");
+});
+
 test("a folder that is too large is rejected unread, with its largest entries", () => {
   const root = tree({ "data/a": "", "data/b": "", "main.py": "x" });
   // Node cannot even read a file of this size.
