@@ -59,8 +59,8 @@ describe("settings shared by all tasks", () => {
   });
 
   test("only tasks of the agent's own user find a Node outside the system's directories", () => {
-    const [own, node] = [tasksOf("--no-switch-user"), "/home/ann/.nvm/bin/node"];
-    expect(withNodeInPath(own, node).environment.PATH).toMatch(/:\/bin:\/home\/ann\/.nvm\/bin$/);
+    const [own, node] = [tasksOf("--no-switch-user"), "/opt/nvm/bin/node"];
+    expect(withNodeInPath(own, node).environment.PATH).toMatch(/:\/bin:\/opt\/nvm\/bin$/);
     expect(withNodeInPath(own, "/usr/bin/node").environment).toEqual({});
     expect(withNodeInPath({ ...own, switchUser: true }, node).environment).toEqual({});
     const environment = { PATH: "/opt/bin" };
