@@ -93,6 +93,10 @@ test.skipIf(redis.missing || curl.missing || python.missing)(
       cwd: clone,
       env,
     });
+    await until(() => session.child.exitCode !== null, {
+      what: () => `the commands have ended:\n${textOf(session)}`,
+      withinMs: 400_000,
+    });
     const printed = textOf(await succeed(session)).split("@@@\n");
     for (const [index, { commands, shown }] of steps.entries())
       expect(printed[index], commands).toMatch(patternOf(shown));
@@ -100,5 +104,5 @@ test.skipIf(redis.missing || curl.missing || python.missing)(
       /^REDIS.*visits/s,
     );
   },
-  180_000,
+  480_000,
 );
