@@ -36,7 +36,7 @@ const pod = {
 afterAll(endEverything);
 
 test.skipIf(NEEDED.some((name) => requirement(name).missing))(
-  "a forward reaches any port inside a task's or a pod's network, and none of the machine",
+  "a forward reaches any port inside the network of a service, pod or run, and none of the machine",
   async () => {
     const folder = newFolder();
     const start = ["start", "--data", folder, "--agents", "1", "--containerizer", "cgroups"];
@@ -51,13 +51,18 @@ test.skipIf(NEEDED.some((name) => requirement(name).missing))(
       writeFileSync(file, JSON.stringify(definition));
       await output(...RIMROCK, "service", "deploy", file, "--wait");
     };
-    await Promise.all([app, pod].map(deploy));
+    const flags = ["--name", "once", "--cpus", "0.1", "--mem", "64", "--network", "bridge"];
+    const script = `${greet("run", 83)} & until busybox nc 127.0.0.1 83; do sleep 0.1; done; wait`;
+    const run = inside(...RIMROCK, "run", ...flags, "--", "sh", "-c", script);
+    await Promise.all([...[app, pod].map(deploy), says(run, /^run$/m)]);
+    const toRun = inside(...RIMROCK, "port-forward", "once", "83");
     const toApp = inside(...RIMROCK, "port-forward", "app", "main", "6060", "7000:5050");
     const toPod = inside(...RIMROCK, "port-forward", "pod", "a", "b");
-    await Promise.all([says(toApp, /:7000 /), says(toPod, /:82 /)]);
+    await Promise.all([says(toApp, /:7000 /), says(toPod, /:82 /), says(toRun, /:83 /)]);
 
     const greeting = (port: string) => output("busybox", "nc", "127.0.0.1", port);
     expect(await Promise.all(["80", "81", "82"].map(greeting))).toEqual([["app"], ["a"], ["b"]]);
+    expect(await greeting("83")).toEqual(["run"]);
     const wget = ["busybox", "wget", "-Y", "off", "-qO-"];
     expect(await output(...wget, "http://127.0.0.1:6060/")).toEqual(["private"]);
     // The machine has the control plane on port 5050.

@@ -108,8 +108,8 @@ describe.each(LINKS)("over a %s", (link) => {
     expect(await text(halfClosed.socket.end("abc"))).toBe(hash(Buffer.from("abc")));
     const broken = await dial(port, "r");
     // Node may report a reset that arrives with data as an end, but the next write fails.
-    const writes = text(broken.socket.on("end", () => broken.socket.write("x")));
-    await expect(writes.then(() => once(broken.socket, "close"))).rejects.toThrow(/RESET|EPIPE/);
+    broken.socket.on("end", () => broken.socket.write("x")).resume();
+    expect((await once(broken.socket, "error"))[0].code).toMatch(/ECONNRESET|EPIPE/);
 
     const client = new WebSocket(`ws://127.0.0.1:${others[0]}`);
     await once(client, "open");

@@ -10,6 +10,7 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { PortForward } from "../../../worker/sdk/port-forward.ts";
+import { abortable } from "../../../worker/sdk/transport.ts";
 import type { ForwardedConnection } from "../../../worker/sdk/tunnel.ts";
 import { backOffMs } from "../../../worker/std/back-off.ts";
 import { type CommandContext, fail } from "./command.ts";
@@ -127,8 +128,10 @@ export class ForwardTarget {
     let reported = "";
     for (let attempt = 0; !signal.aborted; attempt++) {
       try {
-        const source = await refreshed(this.#context, this.#source);
-        this.#current = this.#keep(await reach(this.#context, source, { ports, previous, signal }));
+        const reached = refreshed(this.#context, this.#source).then((source) =>
+          reach(this.#context, source, { ports, previous, signal }),
+        );
+        this.#current = this.#keep(await abortable(reached, signal));
         return;
       } catch (error) {
         if (signal.aborted) return;
