@@ -1,6 +1,6 @@
 /**
  * Carries the TCP connections of one port forward as two numbered sequences of frames, one each
- * way. The client and the agent both run this; they differ in how frames travel (see the link's README).
+ * way. The client and the agent both run this; `protocol/link/README.md` says how frames travel.
  *
  * 1. A frame that arrives twice counts once, so a sender repeats whatever may have been lost.
  * 2. A connection sends only as much as its receiver has given it credit for. One that is not read
