@@ -34,6 +34,7 @@ import {
   type Exchange,
 } from "./exchange.ts";
 import { acceptsRawFile, rawFile } from "./files.ts";
+import { answerPortForward } from "./port-forwards.ts";
 import type { AgentView } from "./view.ts";
 
 const RECORD_IO = "application/recordio";
@@ -69,8 +70,7 @@ export async function answerLinkedCall(
     ({ accept, "message-accept": message_accept, traceparent })[name];
   const request = agentRequest({ method: "POST", header, caller, body, signal });
   try {
-    if (relayed.port_forward)
-      return await view.forwards.answer(view, relayed.port_forward, request);
+    if (relayed.port_forward) return await answerPortForward(view, relayed.port_forward, request);
     if (records !== undefined) return await attachInput(view, request, records || undefined);
     return await answerDecoded(view, call, request);
   } catch (cause) {

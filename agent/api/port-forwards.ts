@@ -20,82 +20,66 @@ import { authorize } from "./access.ts";
 import type { AgentAnswer, AgentRequest } from "./exchange.ts";
 import type { AgentView } from "./view.ts";
 
-interface Started {
-  readonly forward: Forward;
-  readonly principal: string | undefined;
-  readonly run: RunRow;
+export async function answerPortForward(
+  view: AgentView,
+  { start, receive, send }: link.PortForwardCall,
+  request: AgentRequest,
+): Promise<AgentAnswer> {
+  if (view.counters.recoverySeconds === undefined) return agentErrors.RECOVERING();
+  const named = start ?? receive ?? send;
+  if (named === undefined) return agentErrors.NOT_SERVED("this port forward request");
+  const isNamed = ({ frameworkId, taskId }: { frameworkId: string; taskId: string }): boolean =>
+    frameworkId === named.framework_id && taskId === named.task_id;
+  const run = [...view.state.run.values()].findLast(isNamed);
+  const known = run ?? [...view.state.completedRun.values()].findLast(isNamed);
+  const denied = await denial(view, request, known && containerOf(view, known));
+  if (!("id" in named)) {
+    if (denied !== undefined) return denied;
+    if (run === undefined || !isRunning(run)) return forwardErrors.TASK_NOT_RUNNING(named.task_id);
+    return await startForward(view, { run, words: named.ports ?? [] }, request);
+  }
+  const started = view.forwards.started.get(named.id);
+  if (!started || started.principal !== request.caller.value || !isNamed(started.run))
+    return denied ?? forwardErrors.FORWARD_UNKNOWN();
+  const { forward } = started;
+  const refused =
+    denied ??
+    invalid(forward.confirm(named.received)) ??
+    (send && invalid(await forward.feed(request.body)));
+  if (refused !== undefined) {
+    forward.close();
+    return refused;
+  }
+  if (send !== undefined) return DONE;
+  const headers = { "Content-Type": "application/recordio" };
+  return { status: 200, headers, pieces: (signal) => forward.stream(signal) };
 }
 
-export class PortForwards {
-  readonly #started = new Map<string, Started>();
-  readonly #connections = { count: 0 };
-
-  async answer(
-    view: AgentView,
-    { start, receive, send }: link.PortForwardCall,
-    request: AgentRequest,
-  ): Promise<AgentAnswer> {
-    if (view.counters.recoverySeconds === undefined) return agentErrors.RECOVERING();
-    const named = start ?? receive ?? send;
-    if (named === undefined) return agentErrors.NOT_SERVED("this port forward request");
-    const isNamed = ({ frameworkId, taskId }: RunRow | CompletedRunRow): boolean =>
-      frameworkId === named.framework_id && taskId === named.task_id;
-    const run = [...view.state.run.values()].findLast(isNamed);
-    const known = run ?? [...view.state.completedRun.values()].findLast(isNamed);
-    const denied = await denial(view, request, known && containerOf(view, known));
-    if (!("id" in named)) {
-      if (denied !== undefined) return denied;
-      if (run === undefined || !isRunning(run))
-        return forwardErrors.TASK_NOT_RUNNING(named.task_id);
-      return await this.#start(view, { run, words: named.ports ?? [] }, request);
-    }
-    const started = this.#started.get(named.id);
-    if (!started || started.principal !== request.caller.value || !isNamed(started.run))
-      return denied ?? forwardErrors.FORWARD_UNKNOWN();
-    const { forward } = started;
-    const refused =
-      denied ??
-      invalid(forward.confirm(named.received)) ??
-      (send && invalid(await forward.feed(request.body)));
-    if (refused !== undefined) {
-      forward.close();
-      return refused;
-    }
-    if (send !== undefined) return DONE;
-    const headers = { "Content-Type": "application/recordio" };
-    return { status: 200, headers, pieces: (signal) => forward.stream(signal) };
-  }
-
-  async #start(
-    view: AgentView,
-    { run, words }: { readonly run: RunRow; readonly words: readonly string[] },
-    request: AgentRequest,
-  ): Promise<AgentAnswer> {
-    const { state } = view;
-    const sources = await sourcesOf(view, request, run);
-    const pid = run.entrustedBy === undefined ? run.pid : executorOf(view, run)?.pid;
-    const hasNetwork = sources.some((source) => hasOwnNetwork(source.container));
-    const isOwn = hasNetwork && pid !== undefined && canEnterNetwork(pid);
-    const ports = choosePorts({ sources, isOwn, agentPorts: agentPortsOf(view) }, words);
-    if (!ports.ok) return ports.error;
-    if (this.#started.size >= FORWARDS_PER_AGENT)
-      return forwardErrors.TOO_MANY_FORWARDS(FORWARDS_PER_AGENT);
-    const id = randomUUID();
-    const forward = new Forward({
-      ports: ports.value,
-      dialer: isOwn
-        ? new NamespaceDialer(pid, run.ipAddresses ?? [])
-        : localDialer([state.facts.ip]),
-      connections: this.#connections,
-      isTaskRunning: () =>
-        [...state.run.values()].some(
-          (row) => row.containerId === run.containerId && isRunning(row),
-        ),
-      onClosed: () => this.#started.delete(id),
-    });
-    this.#started.set(id, { forward, principal: request.caller.value, run });
-    return messageAnswer("rimrock.link.PortForward", { id, ports: ports.value });
-  }
+async function startForward(
+  view: AgentView,
+  { run, words }: { readonly run: RunRow; readonly words: readonly string[] },
+  request: AgentRequest,
+): Promise<AgentAnswer> {
+  const { state } = view;
+  const sources = await sourcesOf(view, request, run);
+  const pid = run.entrustedBy === undefined ? run.pid : executorOf(view, run)?.pid;
+  const hasNetwork = sources.some((source) => hasOwnNetwork(source.container));
+  const isOwn = hasNetwork && pid !== undefined && canEnterNetwork(pid);
+  const ports = choosePorts({ sources, isOwn, agentPorts: agentPortsOf(view) }, words);
+  if (!ports.ok) return ports.error;
+  if (view.forwards.started.size >= FORWARDS_PER_AGENT)
+    return forwardErrors.TOO_MANY_FORWARDS(FORWARDS_PER_AGENT);
+  const id = randomUUID();
+  const forward = new Forward({
+    ports: ports.value,
+    dialer: isOwn ? new NamespaceDialer(pid, run.ipAddresses ?? []) : localDialer([state.facts.ip]),
+    connections: view.forwards.connections,
+    isTaskRunning: () =>
+      [...state.run.values()].some((row) => row.containerId === run.containerId && isRunning(row)),
+    onClosed: () => view.forwards.started.delete(id),
+  });
+  view.forwards.started.set(id, { forward, principal: request.caller.value, run });
+  return messageAnswer("rimrock.link.PortForward", { id, ports: ports.value });
 }
 
 /** Checks what `rimrock exec` needs: a session in a new container inside the task's. */

@@ -8,6 +8,7 @@ import type { ComposingContainerizer } from "../containerizer/composing.ts";
 import type { Containerizer } from "../containerizer/containerizer.ts";
 import type { Isolator } from "../containerizer/isolators.ts";
 import type { AgentState } from "../core/state.ts";
+import type { PortForwards } from "../forward/forward.ts";
 import type { Config } from "../options/config.ts";
 import type { ClientContainers } from "../shell/containers/client-containers.ts";
 import type { ContainerInputs } from "../shell/containers/container-input.ts";
@@ -16,7 +17,6 @@ import type { FilesRoot } from "../shell/files.ts";
 import type { History } from "../shell/history.ts";
 import type { SandboxCollector } from "../shell/upkeep/sandbox-collector.ts";
 import type { Counters } from "./counters.ts";
-import type { PortForwards } from "./port-forwards.ts";
 import type { Verbosity } from "./verbosity.ts";
 
 export interface AgentView {

@@ -28,6 +28,19 @@ const WATCH_MS = 250;
 const UNCONFIRMED_BYTES_MAX = 4 * UNCONFIRMED_BYTES;
 const HEARTBEAT = encodeFrame({ type: "HEARTBEAT" });
 
+/** All of an agent's forwards. */
+export class PortForwards {
+  /** By ID. */
+  readonly started = new Map<string, StartedForward>();
+  readonly connections = { count: 0 };
+}
+
+interface StartedForward {
+  readonly forward: Forward;
+  readonly principal: string | undefined;
+  readonly run: { readonly frameworkId: string; readonly taskId: string };
+}
+
 export interface ForwardOptions {
   readonly ports: readonly link.ForwardedPort[];
   readonly dialer: Dialer;

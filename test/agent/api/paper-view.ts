@@ -5,13 +5,13 @@
 import { Readable } from "node:stream";
 import { answerLinkedCall } from "../../../agent/api/call-request.ts";
 import { Counters } from "../../../agent/api/counters.ts";
-import { PortForwards } from "../../../agent/api/port-forwards.ts";
 import { Verbosity } from "../../../agent/api/verbosity.ts";
 import type { AgentView } from "../../../agent/api/view.ts";
 import type { ContainerId } from "../../../agent/containerizer/containerizer.ts";
 import { defaultExecutorTimes } from "../../../agent/core/limits.ts";
 import type { RunRow } from "../../../agent/core/rows.ts";
 import { newSeq, newState, noRows } from "../../../agent/core/state.ts";
+import { PortForwards } from "../../../agent/forward/forward.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
 import { History } from "../../../agent/shell/history.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
