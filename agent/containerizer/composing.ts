@@ -26,7 +26,7 @@ import type { ImageOptions, ImageRequest } from "./images/options.ts";
 import type { Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
 import { NetworkedContainerizer } from "./network/networked-containerizer.ts";
-import type { Resolvers } from "./resolvers.ts";
+import type { Resolvers, WithResolvers } from "./resolvers.ts";
 
 /** Thousandths of a CPU. */
 const CPUS_LIMIT_MIN = 10;
@@ -50,7 +50,7 @@ export async function composeContainerizers(
     /** Caps each container at the CPUs that it requests. */
     readonly capsCpus?: boolean;
   },
-  given: ContainerizerOptions,
+  given: ContainerizerOptions & WithResolvers,
   images?: ImageOptions,
 ): Promise<Result<ComposingContainerizer, string>> {
   const gpuPool = new GpuPool(given.runtimeDirectory, given.gpus ?? []);

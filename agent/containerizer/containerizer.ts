@@ -23,7 +23,7 @@ import type { DockerOptions, DockerSpec } from "./docker/spec.ts";
 import type { Isolator } from "./isolators.ts";
 import type { NetworkOptions } from "./network/options.ts";
 import type { NetworkAddresses, NetworkError, NetworkSpec } from "./network/spec.ts";
-import type { ResolverFiles, Resolvers } from "./resolvers.ts";
+import type { ResolverFiles } from "./resolver-files.ts";
 
 export type { ContainerId };
 
@@ -427,7 +427,6 @@ export interface ContainerizerOptions {
   /** Default: containers cannot join networks. */
   readonly networks?: NetworkOptions;
   readonly docker?: DockerOptions;
-  readonly resolvers?: Resolvers | undefined;
   readonly imagePulled?: (by: ImagePuller, tookMs: number) => void;
   readonly log?: (line: string) => void;
 }

@@ -1,21 +1,10 @@
-/**
- * How containerizers give a container the agent's DNS server. `agent/dns` implements it. This file
- * has no Node types, because the container spec refers to it.
- */
+/** How containerizers give a container the agent's DNS server. `agent/dns` implements it. */
 
 import type { Result } from "../../worker/std/result.ts";
 import type { ContainerId, ContainerSpec, FileError, RecoveredContainer } from "./containerizer.ts";
 
-/** The files that replace a container's name resolution files. They are rewritten in place. */
-export interface ResolverFiles {
-  /** Absolute. Only this container's. */
-  readonly directory: string;
-  /** Each file in `directory` replaces the one in /etc. The first is resolv.conf. */
-  readonly names: readonly string[];
-  /** What resolv.conf lists, for a runtime that must write that file itself. */
-  readonly servers: readonly string[];
-  readonly search: readonly string[];
-  readonly options: readonly string[];
+export interface WithResolvers {
+  readonly resolvers?: Resolvers | undefined;
 }
 
 /** A network of containers whose default route leads through this machine. */

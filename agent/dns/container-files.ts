@@ -18,7 +18,8 @@ import type {
 } from "../containerizer/containerizer.ts";
 import { ignoreErrors, readIfReadable, tryFile } from "../containerizer/host/files.ts";
 import { BARE_ENVIRONMENT } from "../containerizer/host/programs.ts";
-import type { ResolverFiles, Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
+import type { ResolverFiles } from "../containerizer/resolver-files.ts";
+import type { Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
 import { DNS_PORT, isReachedFrom } from "./own-address.ts";
 import { remount } from "./remount.ts";
@@ -255,7 +256,8 @@ export class ContainerFiles implements Resolvers {
     log(
       isReached
         ? `service names resolve again in the network ${name}`
-        : `service names do not resolve in the network ${name}, whose containers cannot reach ${routedIp}; give them a default route, and allow UDP and TCP port 53 in this machine's firewall`,
+        : `service names do not resolve in the network ${name}, which cannot reach ${routedIp}; ` +
+            "give it a default route, and allow UDP and TCP port 53 in this machine's firewall",
     );
     this.#refresh();
   }

@@ -9,7 +9,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { realPath } from "../containerizer/cgroups/space/volumes.ts";
 import { ignoreErrors, unescapePath } from "../containerizer/host/files.ts";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
-import type { ResolverFiles } from "../containerizer/resolvers.ts";
+import type { ResolverFiles } from "../containerizer/resolver-files.ts";
 
 /** Mounts the files again in the namespace of `pid`, if they are missing. The error is a clause. */
 export async function remount(

@@ -35,6 +35,7 @@ import {
 import { DiskWatch, measureFolder } from "../disk-watch.ts";
 import { GpuPool } from "../gpu-pool.ts";
 import { makePrivateDirectory } from "../host/files.ts";
+import type { WithResolvers } from "../resolvers.ts";
 import { lost } from "../supervisor/ends.ts";
 import { OWNER_LABEL } from "./create-body.ts";
 import {
@@ -75,7 +76,7 @@ export class DockerContainerizer implements Containerizer {
   /** Orphans cannot be identified before recovery. */
   #isRecovered = false;
 
-  constructor(given: ContainerizerOptions, options: DockerOptions) {
+  constructor(given: ContainerizerOptions & WithResolvers, options: DockerOptions) {
     const { runtimeDirectory, log, gpus = [], gpuPool } = given;
     this.#options = options;
     this.#log = log ?? (() => {});

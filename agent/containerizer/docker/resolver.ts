@@ -4,14 +4,18 @@ import { join } from "node:path";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerSpec, LaunchError } from "../containerizer.ts";
 import type { Resolvers } from "../resolvers.ts";
-import type { EngineCalls } from "./engine-calls.ts";
+import type { DockerError } from "./errors.ts";
 import { type Json, listOf, objectOf, text } from "./json.ts";
 import type { DockerSpec } from "./spec.ts";
+
+interface Networks {
+  network(name: string): Promise<Result<Json, DockerError>>;
+}
 
 export async function withResolver(
   spec: ContainerSpec,
   { network }: DockerSpec,
-  { resolvers, calls }: { readonly resolvers?: Resolvers; readonly calls: EngineCalls },
+  { resolvers, calls }: { readonly resolvers?: Resolvers; readonly calls: Networks },
 ): Promise<Result<ContainerSpec, LaunchError>> {
   if (resolvers === undefined || network.mode === "none") return ok(spec);
   if (network.mode === "host") return resolvers.onHost(spec);

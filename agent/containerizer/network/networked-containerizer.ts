@@ -25,6 +25,7 @@ import type {
 import { ForwardingContainerizer } from "../forwarding.ts";
 import { errnoOf, fileError, ignoreErrors } from "../host/files.ts";
 import { KeyedQueue } from "../host/waiting.ts";
+import type { WithResolvers } from "../resolvers.ts";
 import { type AttachmentRecord, Attachments, failed, PLUGIN_TIMEOUT_MS } from "./attachments.ts";
 import { withResolver, writeNameFiles } from "./name-files.ts";
 import type { NetworkOptions } from "./options.ts";
@@ -52,7 +53,8 @@ interface Launching {
 }
 
 export interface NetworkedOptions
-  extends Pick<ContainerizerOptions, "runtimeDirectory" | "resolvers" | "log"> {
+  extends Pick<ContainerizerOptions, "runtimeDirectory" | "log">,
+    WithResolvers {
   readonly networks: NetworkOptions;
 }
 
@@ -60,7 +62,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
   readonly #inner: Containerizer;
   readonly #attachments: Attachments;
   readonly #log: (line: string) => void;
-  readonly #resolvers: ContainerizerOptions["resolvers"];
+  readonly #resolvers: WithResolvers["resolvers"];
   /** Those that have members. */
   readonly #namespaces = new Map<ContainerId, Namespace>();
   /** By member. */
