@@ -56,6 +56,7 @@ test.skipIf(python.missing)(python.title("the README's service has two instances
   const ran = await succeed(shell(commandsFor("web.yaml"), QUICK_START));
   const [web] = await new Operator({ master: url }).services.endpoints({ id: ["/web"] });
   expect(web?.instances).toHaveLength(2);
+  expect(ran.out.join("\n")).toMatch(/http:\/\/web\.localhost:\d+/);
   const addresses = ran.out.slice(-2).map((line) => /127\.0\.0\.1:\d+/.exec(line)?.[0]);
   for (const address of addresses)
     expect(await (await fetch(`http://${address}`)).text()).toContain("stdout");

@@ -99,9 +99,7 @@ function Step({ name, action, words, fields, preview, misfit, warnings = [] }: S
         <br />
         <span class="muted">{words}</span>
       </p>
-      <Differences
-        of={fields.flatMap(shownChange)}
-      />
+      <Differences of={fields.flatMap(shownChange)} />
       <div>{preview && <DueTimes {...preview} />}</div>
       <div>
         {warnings.map((warning) => (

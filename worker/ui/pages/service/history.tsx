@@ -1,6 +1,7 @@
 /** A service's deployments and versions, and what each version changed. */
 import { actionText } from "../../../protocol/services/action-text.ts";
 import type { Deployment, Service, ServiceVersion } from "../../../protocol/services/answers.ts";
+import { definitionChanges, PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { linkWith, useParameters } from "../../client/location.ts";
@@ -12,7 +13,6 @@ import { Empty, Section } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, Time } from "../../parts/time.tsx";
-import { definitionChanges, PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { shownChange } from "../../text/differences.ts";
 import { deploymentMarks } from "../../text/services.ts";
 import { confirmRollBack } from "./actions.tsx";
