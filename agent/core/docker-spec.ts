@@ -178,20 +178,21 @@ function portMappingsOf(
   return checkedMappings(mappings, task.resources);
 }
 
+export function hasPort(resources: readonly mesos.Resource[], port: number): boolean {
+  return resources.some(
+    ({ name, ranges }) =>
+      name === "ports" && ranges?.range?.some(({ begin, end }) => begin <= port && port <= end),
+  );
+}
+
 /** For Docker and for CNI networks. */
 export function checkedMappings(
   mappings: readonly mesos.NetworkInfoPortMapping[],
   resources: readonly mesos.Resource[] = [],
 ): Result<readonly DockerPortMapping[], string> {
-  const ranges = resources.flatMap((resource) =>
-    resource.name === "ports" ? (resource.ranges?.range ?? []) : [],
-  );
   const read: DockerPortMapping[] = [];
   for (const { host_port: hostPort, container_port: containerPort, protocol } of mappings) {
-    const isOwn = ranges.some(
-      ({ begin, end }) => hostPort >= Number(begin) && hostPort <= Number(end),
-    );
-    if (!isOwn)
+    if (!hasPort(resources, hostPort))
       return err(
         `the host port ${hostPort} is not among the task's \`ports\`; add it to the task's resources`,
       );

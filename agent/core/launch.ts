@@ -3,6 +3,7 @@
  * dropped or refused together.
  */
 
+import { busyPortsText } from "../../worker/protocol/busy-ports.ts";
 import type { ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { type SecretHolder, secretVariables } from "../../worker/protocol/secrets.ts";
@@ -13,12 +14,12 @@ import { emptyResults } from "./check-results.ts";
 import { complete } from "./completed.ts";
 import { beginLaunch, finish } from "./container-life.ts";
 import { secretText } from "./container-spec.ts";
-import { type DockerSource, dockerPart } from "./docker-spec.ts";
+import { type DockerSource, dockerPart, hasPort } from "./docker-spec.ts";
 import { executorFor } from "./executors.ts";
 import { isEnding, liveRunOf, liveRunsOf } from "./facts.ts";
 import { type ContainerPlace, mesosContainerObstacle, terminalSize } from "./mesos-container.ts";
 import { hasImage, imageObstacle, withoutDocker } from "./mesos-image.ts";
-import { hasOwnNetwork, networksObstacle } from "./networks.ts";
+import { namedNetworks, networksObstacle } from "./networks.ts";
 import { missingVolume } from "./operations.ts";
 import { type ExecutorRow, isLive, type RunRow } from "./rows.ts";
 import { isSecretVolume, plainVolumes, secretVolumeObstacle } from "./secret-volumes.ts";
@@ -71,9 +72,6 @@ function launch(
   // Even if the group will not run: the master has accounted for the executor and needs its exit.
   const executor = info && executorFor(state, context, { frameworkId, info, traceparent });
   const entrustedBy = order.executor === undefined ? "LAUNCH" : "LAUNCH_GROUP";
-  const badNetworks = (task: mesos.TaskInfo): string | undefined =>
-    networksObstacle(task.container, task.resources) ??
-    (info && executor && executorNetworksObstacle(state, executor, { info, tasks }));
   const launches = tasks.map((sent, at) => {
     const task = executor === undefined ? withoutDocker(sent, state.facts.limits) : sent;
     const text = task === sent ? command.launch?.tasks?.[at] : undefined;
@@ -92,7 +90,9 @@ function launch(
       stage: { state: "LAUNCHING" },
       ...(traceparent && { traceparent }),
     };
-    return { task, run, obstacle: obstacleOf(framework, task, executor) ?? badNetworks(task) };
+    const obstacle =
+      obstacleOf(framework, task, executor) ?? portsObstacle(state, task, { executor, tasks });
+    return { task, run, obstacle };
   });
   const [dropped] = launches.flatMap(
     ({ task, run }) => whyDropped(state, run, task, executor) ?? [],
@@ -119,14 +119,49 @@ function launch(
 }
 
 /** An executor may map its own ports, and those of the tasks that start it. */
-function executorNetworksObstacle(
+function portsObstacle(
   state: AgentState,
-  { containerId }: ExecutorRow,
-  { info, tasks }: { readonly info: mesos.ExecutorInfo; readonly tasks: LaunchOrder["tasks"] },
+  task: mesos.TaskInfo,
+  { executor, tasks }: { readonly executor?: ExecutorRow; readonly tasks: LaunchOrder["tasks"] },
 ): string | undefined {
-  if (!hasOwnNetwork(info.container) || liveRunsOf(state, containerId).length > 0) return undefined;
-  const resources = [info, ...tasks].flatMap((holder) => holder.resources ?? []);
-  return networksObstacle(info.container, resources);
+  const resources = [...(task.resources ?? [])];
+  if (executor !== undefined && !isStarted(state, executor)) {
+    const info = decodeStored("mesos.v1.ExecutorInfo", executor.info);
+    const all = [info, ...tasks].flatMap((holder) => holder.resources ?? []);
+    const obstacle = networksObstacle(info.container, all);
+    if (obstacle !== undefined) return obstacle;
+    resources.push(...(info.resources ?? []));
+  }
+  const mapped = mappedByOthers(state, resources, executor);
+  return mapped.length === 0 ? undefined : busyPortsText(mapped);
+}
+
+/**
+ * The master offers a finished task's ports again, but its executor's mappings last as long as the
+ * executor. They would take the traffic of the ports' next owner.
+ */
+function mappedByOthers(
+  state: AgentState,
+  resources: readonly mesos.Resource[],
+  own: ExecutorRow | undefined,
+): readonly number[] {
+  if (!resources.some(({ name }) => name === "ports")) return [];
+  const mappings = [...state.executor.values()].flatMap((row) => {
+    // Searching the text is cheaper than decoding it.
+    if (row.containerId === own?.containerId || !row.info.includes('"port_mappings"')) return [];
+    if (!isStarted(state, row)) return [];
+    const { container } = decodeStored("mesos.v1.ExecutorInfo", row.info);
+    return namedNetworks(container).flatMap(({ port_mappings = [] }) => port_mappings);
+  });
+  const ports = new Set(mappings.map(({ host_port }) => host_port));
+  return [...ports].filter((port) => hasPort(resources, port));
+}
+
+/** Whether it has joined its networks, or is about to. A custom executor may outlive its tasks. */
+function isStarted(state: AgentState, { containerId, stage, process }: ExecutorRow): boolean {
+  if (stage !== "RUNNING") return false;
+  if (process !== undefined && process.state !== "NEW") return true;
+  return liveRunsOf(state, containerId).length > 0;
 }
 
 /** A task with a check reports a check status from its first update on. */
@@ -231,7 +266,12 @@ export function launchObstacle(
   if (command?.value === undefined && !hasImage(container)) {
     return "the task's `command` has no `value`; set it to the command to run";
   }
-  return idObstacle(framework, task) ?? secretObstacle(task) ?? containerObstacle(task, place);
+  return (
+    idObstacle(framework, task) ??
+    secretObstacle(task) ??
+    containerObstacle(task, place) ??
+    networksObstacle(container, task.resources)
+  );
 }
 
 /** Why this executor cannot launch any task; undefined if it can. */

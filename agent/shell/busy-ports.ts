@@ -7,11 +7,6 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import { healthChecksOf } from "../../worker/protocol/task-checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import type { ContainerId } from "../containerizer/containerizer.ts";
-import { liveRunsOf } from "../core/facts.ts";
-import { namedNetworks } from "../core/networks.ts";
-import type { AgentState } from "../core/state.ts";
-import { decodeStored } from "../core/stored.ts";
 
 export interface HostPort {
   readonly port: number;
@@ -41,29 +36,6 @@ export function hostPortsOf(
   return named.flatMap(({ number: port = 0, protocol = "tcp" }) =>
     port > 0 && port <= 65_535 && ranges.some(({ begin, end }) => begin <= port && port <= end)
       ? { port, protocol: protocol.toLowerCase() }
-      : [],
-  );
-}
-
-/**
- * Those of `ports` that the network of an executor other than `own` redirects. The port of a pod's
- * finished task is offered again, although its mapping lasts as long as the pod.
- */
-export function mappedPorts(
-  state: AgentState,
-  ports: readonly HostPort[],
-  own: ContainerId,
-): readonly number[] {
-  const mappings = [...state.executor.values()].flatMap(({ containerId, info }) => {
-    // Searching the text is cheaper than decoding it.
-    if (containerId === own || !info.includes('"port_mappings"')) return [];
-    if (liveRunsOf(state, containerId).length === 0) return [];
-    const { container } = decodeStored("mesos.v1.ExecutorInfo", info);
-    return namedNetworks(container).flatMap(({ port_mappings = [] }) => port_mappings);
-  });
-  return mappings.flatMap(({ host_port, protocol = "tcp" }) =>
-    ports.some((it) => it.port === host_port && it.protocol === protocol.toLowerCase())
-      ? host_port
       : [],
   );
 }

@@ -25,7 +25,7 @@ import type { Launch } from "../core/effect.ts";
 import { hasImage, imageOf } from "../core/mesos-image.ts";
 import type { AgentState } from "../core/state.ts";
 import type { Outward } from "../outward/outward.ts";
-import { busyPorts, type HostPort, hostPortsOf, mappedPorts } from "./busy-ports.ts";
+import { busyPorts, hostPortsOf } from "./busy-ports.ts";
 import {
   type ContainerSpecs,
   confinementFor,
@@ -58,7 +58,7 @@ const FETCHES_AT_ONCE = 16;
 
 export interface LauncherOptions {
   readonly containerizer: Containerizer & Partial<ImageFetcher>;
-  readonly state: AgentState;
+  readonly state: Pick<AgentState, "facts">;
   readonly specs: ContainerSpecs;
   readonly workDirectory: string;
   readonly taskDefaults: TaskDefaults;
@@ -115,7 +115,7 @@ export class Launcher {
     const fetched = this.#fetched.get(launch.containerId);
     this.#fetched.delete(launch.containerId);
     const ports = hostPortsOf(launch.task, this.#options.specs.networksOf(launch));
-    const busy = ports.length === 0 ? [] : await this.#busyPorts(launch, ports);
+    const busy = ports.length === 0 ? [] : await busyPorts(ports, this.#options.state.facts.ip);
     const sandbox = fetched === undefined ? this.#makeSandbox(launch) : ok(fetched);
     if (!sandbox.ok) return sandbox;
     if (busy.length > 0) {
@@ -146,12 +146,6 @@ export class Launcher {
     // The link only helps with browsing, so it must not delay the launch.
     if (fetched === undefined) this.#linkLatest(launch);
     return started;
-  }
-
-  async #busyPorts(launch: Launch, ports: readonly HostPort[]): Promise<readonly number[]> {
-    const { state } = this.#options;
-    const mapped = mappedPorts(state, ports, launch.executor?.containerId ?? launch.containerId);
-    return [...new Set([...mapped, ...(await busyPorts(ports, state.facts.ip))])];
   }
 
   /** Runs after the fetch, which therefore cannot reach the files through their links. */
