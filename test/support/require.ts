@@ -106,9 +106,9 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? (probes["network-namespaces"]() ?? probes.cgroups())
       : "dnsmasq missing; apt-get install dnsmasq-base",
   cni: () =>
-    existsSync("/usr/lib/cni/bridge") && ["iptables", "busybox", "pgrep"].every(onPath)
+    existsSync("/usr/lib/cni/bridge") && ["conntrack", "iptables", "busybox", "pgrep"].every(onPath)
       ? (probes["network-namespaces"]() ?? probes.cgroups())
-      : "CNI's plugins or their tools missing; apt-get install containernetworking-plugins iptables busybox-static procps",
+      : "CNI's plugins or their tools missing; apt-get install containernetworking-plugins conntrack iptables busybox-static procps",
   "name-clients": () =>
     onPath("dig") && onPath("musl-gcc")
       ? undefined

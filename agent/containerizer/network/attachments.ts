@@ -18,12 +18,12 @@ import { type Json, parseJson } from "../docker/json.ts";
 import { errnoOf, makeDirectory, readIfExists, withFile } from "../host/files.ts";
 import { Semaphore } from "../host/waiting.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
-import { admitMappedPorts, mayLeaveRules, removeRules } from "./firewall-rules.ts";
+import { admitMappedPorts, forgetUdpFlows, mayLeaveRules, removeRules } from "./firewall-rules.ts";
 import { endHolder, namespacePath, startHolder } from "./namespace-holder.ts";
 import { mapsPorts, type PluginConfig, type PluginList } from "./network-file.ts";
 import { findNetwork, findPlugin } from "./networks.ts";
 import type { NetworkOptions } from "./options.ts";
-import { addressesIn, pluginInputs, requestedAddresses } from "./plugin-messages.ts";
+import { addressesIn, mapsUdp, pluginInputs, requestedAddresses } from "./plugin-messages.ts";
 import { type RunProgram, withPrograms } from "./plugin-runner.ts";
 import type { NamedNetwork, NetworkError } from "./spec.ts";
 
@@ -229,6 +229,7 @@ export class Attachments {
         const what = `a plugin of the network '${attachment.name}' for container ${record.id}`;
         this.#options.log(`gave up on ${what}, as ADD and DEL both failed: ${deleted.error}`);
       }
+      if (mapsUdp(input)) await forgetUdpFlows(run, addressesIn(attachment.result));
       attachment.calls.pop();
       attachment.triesLeft = undefined;
       await this.save(record);

@@ -5,6 +5,8 @@
  *   it, other machines could not reach its mapped ports.
  * - `bridge` and `ptp` find their masquerading rules through the container's interface. They leave
  *   them behind if the namespace is gone, or an earlier DEL failed after removing the interface.
+ * - `portmap` leaves the kernel's record of redirected UDP flows. A client that keeps sending from
+ *   one port keeps it alive, and never reaches a task that takes the port on the host's network.
  *
  * The plugins mark their rules with the container's id in a comment, and so does this file.
  */
@@ -37,6 +39,14 @@ export async function admitMappedPorts(
   // With firewalld, the plugin creates no chain, and redirected connections are admitted anyway.
   const hasChain = added.ok || (await run([program, "-w", "-S", FORWARD_CHAIN])).ok;
   return hasChain ? added : ok(undefined);
+}
+
+/** Ignores the exit code, because conntrack(8) also fails if there is no such flow. */
+export async function forgetUdpFlows(run: RunProgram, addresses: readonly string[]): Promise<void> {
+  if (findProgram("conntrack") === undefined) return;
+  for (const address of addresses) {
+    await run(["conntrack", "-D", "-p", "udp", "--reply-src", address]);
+  }
 }
 
 /** Removes the container's remaining rules. The error is a clause. */

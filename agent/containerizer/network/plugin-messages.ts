@@ -36,6 +36,11 @@ export function pluginInputs(list: PluginList, info: NamedNetwork): readonly Plu
   });
 }
 
+/** Whether this input makes its plugin map a UDP port. */
+export function mapsUdp({ runtimeConfig }: PluginConfig): boolean {
+  return listOf(objectOf(runtimeConfig).portMappings).some((it) => objectOf(it).protocol === "udp");
+}
+
 export function requestedAddresses({ ip_addresses = [] }: NamedNetwork): readonly string[] {
   return ip_addresses.flatMap(({ ip_address }) => (ip_address ? canonical(ip_address) : []));
 }

@@ -134,6 +134,28 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
     expect(await lab.leftovers()).toEqual([]);
   });
 
+  test("does not keep a UDP client from the next task on its host port", async () => {
+    const lab = await openNetworkLab();
+    await lab.start();
+    const echo = (port: number, answer: string): string =>
+      `exec ${process.execPath} -e 'const s = dgram.createSocket("udp4").bind(${port});
+        s.on("message", (_, from) => s.send("${answer}", from.port, from.address))'`;
+    // Always from the same port, like a StatsD client.
+    const ask = `const s = dgram.createSocket("udp4").bind(5000);
+      s.on("message", (text) => { console.log(String(text)); process.exit() });
+      setInterval(() => s.send("?", 31001, "${MACHINE_IP}"), 100)`;
+    const answer = () => lab.sh(`ip netns exec peer timeout 30 ${process.execPath} -e '${ask}'`);
+    const port_mappings = [{ host_port: 31_001, container_port: 7, protocol: "udp" }];
+    lab.master.run("old", echo(7, "old"), inNetworks({ ...BRIDGE, port_mappings }));
+    await lab.status("old", "TASK_RUNNING");
+    expect(await answer()).toBe("old");
+    kill(lab, "old");
+    await lab.status("old", "TASK_KILLED");
+    lab.master.run("new", echo(31_001, "new"));
+    await lab.status("new", "TASK_RUNNING");
+    expect(await answer()).toBe("new");
+  });
+
   test("has an interface in each, with its requested address and the plugins' DNS settings", async () => {
     const lab = await openNetworkLab();
     const spied = spiedNetwork(lab);
