@@ -38,6 +38,14 @@ export function hasBody({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || Number(headers["content-length"]) > 0;
 }
 
+/**
+ * Node also accepts an empty Transfer-Encoding beside a length, and lists of codings. An instance
+ * might end such a body elsewhere, and take the rest for a request that the router has not checked.
+ */
+export function hasPlainFraming({ headers }: IncomingMessage): boolean {
+  return /^chunked$/i.test(headers["transfer-encoding"] ?? "chunked");
+}
+
 /** `peer`: the address that the request came from. Only loopback may speak for someone else. */
 export function requestHeaders(request: IncomingMessage, peer: string): string[] {
   const { host = "", "content-length": length, "transfer-encoding": coding } = request.headers;

@@ -4,6 +4,7 @@ import { type ServerResponse, STATUS_CODES } from "node:http";
 
 const PAGES = {
   MALFORMED: [400, "The request needs one Host header, and a path that starts with a slash."],
+  FRAMING: [400, "The only supported Transfer-Encoding is 'chunked'."],
   DOT_SEGMENT: [400, "The path must not contain '..' as a segment."],
   NO_ROUTE: [404, "No service is published at this host name and path."],
   HEADERS: [431, "The request has too many headers."],

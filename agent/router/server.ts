@@ -8,7 +8,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { Counts } from "./counts.ts";
 import { Exchange, type Parts, type Switch } from "./exchange.ts";
-import { responseHeaders, upgradeHeaders } from "./headers.ts";
+import { hasPlainFraming, responseHeaders, upgradeHeaders } from "./headers.ts";
 import type { Limits } from "./limits.ts";
 import { rawPage, sendPage } from "./pages.ts";
 import type { RouteTable } from "./table.ts";
@@ -150,7 +150,11 @@ export class RouterServer {
       if (this.#connections.has(socket)) this.#idle.add(socket);
       this.#finish(socket);
     });
-    if (rawHeaders.length > 2 * this.#parts.limits.headerCount) sendPage(response, "HEADERS");
+    if (!hasPlainFraming(response.req)) {
+      response.shouldKeepAlive = false;
+      sendPage(response, "FRAMING");
+    } else if (rawHeaders.length > 2 * this.#parts.limits.headerCount)
+      sendPage(response, "HEADERS");
     else if (headersDistinct.host?.length !== 1 || !url.startsWith("/"))
       sendPage(response, "MALFORMED");
     else new Exchange(this.#parts, response, onSwitch).start();

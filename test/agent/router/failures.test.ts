@@ -158,6 +158,23 @@ describe("limits", () => {
     expect((await visitor.readHead()).status).toBe(status);
   });
 
+  // Node accepts these, and an instance could take the body for another request.
+  test.each([
+    "Transfer-Encoding:\r\nContent-Length: 5",
+    "Transfer-Encoding: chunked\r\nTransfer-Encoding:",
+    "Transfer-Encoding: x, chunked",
+  ])("a body with %j reaches no instance", async (framing) => {
+    const { connect, publish } = await startRouter();
+    const upstream = createTcpServer((socket) =>
+      socket.once("data", () => socket.end("HTTP/1.1 204 Passed\r\n\r\n")),
+    );
+    publish({ ports: [await listen(upstream)] });
+    const visitor = await connect();
+    visitor.send(`POST / HTTP/1.1\r\nHost: ${HOST}\r\n${framing}\r\n\r\n0\r\n\r\n`);
+    expect((await visitor.readHead()).status).toBe(400);
+    await visitor.readToEnd();
+  });
+
   test("CONNECT opens no tunnel", async () => {
     const visitor = await (await routeTo([says("hi")])).connect();
     visitor.send(`CONNECT ${HOST}:80 HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`);
