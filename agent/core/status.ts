@@ -279,8 +279,12 @@ export function entrustedStatus(
   status: mesos.TaskStatus,
 ): mesos.TaskStatus {
   const known = containerStatus(state, run);
-  const { container_id } = known;
-  return { ...status, container_status: { ...known, ...status.container_status, container_id } };
+  const { container_id, network_infos } = known;
+  const executor = run.parentId && customExecutor(state, run.parentId);
+  // Routers and DNS send traffic to these addresses, so the executor must not choose them.
+  const isAssigned = executor && networksOf(state, executor).length > 0;
+  const fixed = { container_id, ...(isAssigned && { network_infos }) };
+  return { ...status, container_status: { ...known, ...status.container_status, ...fixed } };
 }
 
 /** Mesos' default executor reports an end after the container is gone, so only its id is left. */

@@ -51,6 +51,21 @@ describe("a custom executor", () => {
     expect(names(bench.launch("t3"))).toEqual(["LAUNCH"]);
   });
 
+  test("cannot report another address than its network has given it", () => {
+    const bench = new ExecutorBench();
+    bench.launch("t1", { container: { type: "MESOS", network_infos: [{ name: "blue" }] } });
+    const networks = [{ name: "blue", addresses: ["10.1.0.2"] }];
+    bench.input({ type: "CONTAINER_STARTED", containerId: bench.container, pid: PID, networks });
+    bench.subscribe();
+    const container_status = { network_infos: [{ ip_addresses: [{ ip_address: "10.9.9.9" }] }] };
+    const [status] = statuses(
+      bench.update({ ...bench.status("t1", "TASK_RUNNING"), container_status }),
+    );
+    expect(status?.container_status?.network_infos).toMatchObject([
+      { ip_addresses: [{ ip_address: "10.1.0.2" }] },
+    ]);
+  });
+
   test("gets a group as one event, whose tasks name it", () => {
     const bench = new ExecutorBench();
     bench.launchGroup("a", "b");

@@ -83,6 +83,15 @@ test("an app on a named network is reached at its own address, also on a spare p
   ]);
 });
 
+test("a task cannot publish an address that is local to a router's machine", async () => {
+  const { cluster, deploy, services } = await openShell({ agents: [FULL] });
+  await deploy(app("web", on("plain")));
+  const local = ["127.0.0.1", "0.0.0.0", "0177.0.0.1", "169.254.0.1", "localhost", "::ffff:7f00:1"];
+  const ip_addresses = [...local, "::1", "fd00::2"].map((ip_address) => ({ ip_address }));
+  cluster.tasks()[0]?.report({ container_status: { network_infos: [{ ip_addresses }] } });
+  await expect.poll(async () => (await services.endpoints())[0]?.instances[0]?.ip).toBe("fd00::2");
+});
+
 test("the bridge by its name is bridge mode, whose addresses are not published", async () => {
   const { deploy, services } = await openShell({ agents: [FULL] });
   await deploy(app("web", on("mesos-bridge")));

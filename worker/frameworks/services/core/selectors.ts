@@ -117,9 +117,13 @@ export function hostOf(state: State, instance: rows.InstanceRow): InstanceHost |
   return { id, member, hostname: agent.hostname, agentIp: agent.ip, ip: own ?? agent.ip };
 }
 
+/** An executor in Docker reports its own address. It must not be one on a router's machine. */
+const ROUTABLE =
+  /^(?!127\.|169\.254\.)[1-9]\d{0,2}(?:\.(?:0|[1-9]\d{0,2})){3}$|^(?:[23][\da-f]|f[cd])[\da-f]{2}:[\da-f:]+$/i;
+
 /** The instance's own address, in bridge mode or on a named network. */
 export function containerIpOf(state: State, instance: rows.InstanceRow): string | undefined {
-  const addresses = instance.launch?.tasks[0]?.ipAddresses ?? [];
+  const addresses = instance.launch?.tasks[0]?.ipAddresses.filter((ip) => ROUTABLE.test(ip)) ?? [];
   if (addresses.length === 0) return undefined;
   if (definitionOf(state, instance).spec.networks[0]?.mode === "host") return undefined;
   return addresses.find((address) => !address.includes(":")) ?? addresses[0];
