@@ -57,6 +57,27 @@ test("a host that another service has is no URL, and both plans say so", async (
   expect(text).toContain("another service already uses it, and only services in the same role");
 });
 
+test("an older service cannot take a host from another role, also by a rollback", async () => {
+  const { cluster, deploy, services } = await openShell();
+  const old = (hosts: string[], more = {}) => web("old", hosts, { role: "x", ...more });
+  await deploy(old(["shop.a.example"]));
+  cluster.onLaunch = () => {};
+  await deploy(old([], { cmd: "other" }));
+  await deploy(web("site", ["shop.a.example"]));
+  const running = JSON.parse((await cluster.request("GET", "/v2/deployments")).text);
+  const stuck = running.find((it: { affectedApps: string[] }) => it.affectedApps[0] === "/old");
+  const refusal = "shop.a.example, which a service in another role has";
+  for (const taking of [
+    old(["shop.a.example/login"]),
+    old(["*.a.example"]),
+    old([], { labels: { HAPROXY_0_VHOST: "shop.a.example" } }),
+  ])
+    expect((await deploy(taking, "--force")).err).toContain(refusal);
+  expect((await cluster.request("DELETE", `/v2/deployments/${stuck.id}`)).text).toContain(refusal);
+  expect((await services.get("site")).urls).toEqual(["http://shop.a.example"]);
+  expect((await deploy([old(["shop.a.example"]), web("site", [])], "--force")).code).toBe(0);
+});
+
 test("service endpoints takes -o", async () => {
   const { run, deploy } = await openShell();
   await deploy(web("web", ["a.example"]));

@@ -10,17 +10,11 @@ import {
   routerOf,
 } from "../../../protocol/router.ts";
 import type { HostRoute } from "../../../protocol/services/endpoints.ts";
-import {
-  type Claimant,
-  type Conflict,
-  conflictText,
-  defaultPortOf,
-  HostTable,
-  routeText,
-} from "../../../protocol/services/hosts.ts";
+import { conflictText, defaultPortOf, routeText } from "../../../protocol/services/hosts.ts";
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { maySee } from "../../core/rights.ts";
+import { type LostRoute, lostRoutes } from "../core/host-claims.ts";
 import { ownedOf } from "../core/selectors.ts";
 import { routesOf } from "../model/hosts.ts";
 import { shownPortsOf } from "../model/ports.ts";
@@ -76,17 +70,12 @@ function listens(spec: RunSpec): boolean {
   return spec.healthChecks.length > 0 || [spec.cmd, ...spec.args].join().includes("PORT");
 }
 
-interface Lost extends Conflict<Claimant> {
-  readonly id: string;
-  readonly route: HostRoute;
-}
-
 export class ServiceUrls {
   readonly #visit: ServicesVisit;
   readonly #routers: Routers;
   readonly #change: TreeChange;
   readonly #changed: ReadonlySet<string>;
-  #conflicts: Map<string, Lost[]> | undefined;
+  #conflicts: Map<string, LostRoute[]> | undefined;
 
   /** Describes the services as they are after `change`. */
   constructor(visit: ServicesVisit, routers: Routers, change: TreeChange = NO_CHANGE) {
@@ -121,12 +110,12 @@ export class ServiceUrls {
     const stored = this.#visit.state().services.get(spec.id)?.spec;
     const had = new Set((stored ? routesOf(stored) : []).map(routeText));
     const taken = this.#conflictsOf(spec)
-      .filter(({ id, owner }) => stored && owner.id === spec.id && !this.#changed.has(id))
+      .filter(({ loser, owner }) => stored && owner.id === spec.id && !this.#changed.has(loser.id))
       .filter(({ route }) => !had.has(routeText(route)))
       .slice(0, CONFLICTS_NAMED)
       .map(
-        ({ id, route }) =>
-          `${routeText(route)} no longer reaches ${this.#nameOf(id)}, because the older service wins a hostname.`,
+        ({ loser, route }) =>
+          `${routeText(route)} no longer reaches ${this.#nameOf(loser.id)}, because the older service wins a hostname.`,
       );
     const isUnserved = this.#routers?.length === 0 && spec.rimrock.hosts?.length;
     return [...this.warnings(spec), ...taken, ...(isUnserved ? [NO_ROUTER] : [])];
@@ -144,31 +133,23 @@ export class ServiceUrls {
     return (isSecure ? `https://${host}` : httpUrl(host, direct)) + suffix;
   }
 
-  #lostBy(spec: RunSpec): readonly Lost[] {
-    return this.#conflictsOf(spec).filter(({ id }) => id === spec.id);
+  #lostBy(spec: RunSpec): readonly LostRoute[] {
+    return this.#conflictsOf(spec).filter(({ loser }) => loser.id === spec.id);
   }
 
-  #conflictsOf(spec: RunSpec): readonly Lost[] {
+  #conflictsOf(spec: RunSpec): readonly LostRoute[] {
     if (routesOf(spec).length === 0) return [];
     this.#conflicts ??= this.#findConflicts();
     return this.#conflicts.get(spec.id) ?? [];
   }
 
   /** Each is listed under both services. */
-  #findConflicts(): Map<string, Lost[]> {
-    const stored = this.#visit.state().services.rows();
-    // A stored service keeps its place, and new ones follow.
-    const specs = new Map(stored.map(({ id, spec }) => [id, spec]));
-    for (const spec of this.#change.specs) specs.set(spec.id, spec);
-    for (const id of this.#change.removedSpecs) specs.delete(id);
-    const table = new HostTable<Claimant>();
-    const conflicts = new Map([...specs.keys()].map((id): [string, Lost[]] => [id, []]));
-    for (const spec of specs.values()) {
-      for (const route of routesOf(spec)) {
-        const conflict = table.claim(spec, route);
-        if (conflict === undefined) continue;
-        const lost = { ...conflict, id: spec.id, route };
-        for (const id of [spec.id, conflict.owner.id]) conflicts.get(id)?.push(lost);
+  #findConflicts(): Map<string, LostRoute[]> {
+    const conflicts = new Map<string, LostRoute[]>();
+    for (const lost of lostRoutes(this.#visit.state(), this.#change)) {
+      for (const { id } of [lost.loser, lost.owner]) {
+        if (!conflicts.has(id)) conflicts.set(id, []);
+        conflicts.get(id)?.push(lost);
       }
     }
     return conflicts;

@@ -21,6 +21,7 @@ import { overShares } from "./admission.ts";
 import type { ChangeRequest } from "./commands.ts";
 import type { CommandError } from "./errors.ts";
 import { replacedDeployments } from "./failing.ts";
+import { takeoverRefusal } from "./host-claims.ts";
 import { demandGrantOf, demandRefusal } from "./pool-rights.ts";
 import type { Action, ActionType, Definition, Version } from "./rows.ts";
 import {
@@ -75,6 +76,8 @@ export function planChange(
     const refusal = demandRefusal(state, caller, { spec, specs: change.specs });
     if (refusal !== undefined) return err(refusal);
   }
+  const takeover = takeoverRefusal(state, change);
+  if (takeover !== undefined) return err({ code: "FORBIDDEN", reason: takeover });
   const id = unshrinkable(state, request);
   if (id !== undefined) return err({ code: "CANNOT_SHRINK", id });
   const full = overShares(state, caller.value, plan);

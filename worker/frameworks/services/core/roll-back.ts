@@ -10,6 +10,7 @@ import { parentOf, ROOT } from "../model/ids.ts";
 import { changedTree, type TreeChange } from "../model/tree.ts";
 import { overTotals } from "./admission.ts";
 import { draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
+import { takeoverRefusal } from "./host-claims.ts";
 import { isServing } from "./instance-facts.ts";
 import { hasOutdated, planOf, type ServiceChange } from "./plan.ts";
 import type { Definition, Deployment, DeploymentRow, Ending, VersionedGroup } from "./rows.ts";
@@ -91,6 +92,8 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
   const checked = changeSpecs(specs, { dialect: "MARATHON", tree, defaultRole: "*" });
   if (!checked.ok) return err(refusalText(checked.error));
   const change = { ...frame, specs, groups: [...frame.groups, ...checked.value.groups] };
+  const takeover = takeoverRefusal(state, change);
+  if (takeover !== undefined) return err(takeover);
   const plan = planOf(
     state,
     change,

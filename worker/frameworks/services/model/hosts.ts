@@ -90,6 +90,11 @@ function entriesOf(spec: RunSpec | undefined): Entry[] {
   );
 }
 
+/** Whether `rimrock.hosts` has it, and not only a label. */
+export function namesHost(spec: RunSpec, host: string): boolean {
+  return entriesOf(spec).some((entry) => entry.host === host);
+}
+
 /** The number that the program listens on, if the definition fixes it. */
 export function numberOf({ containerPort, hostPort }: Port): number | undefined {
   return containerPort || hostPort || undefined;
