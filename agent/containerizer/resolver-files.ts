@@ -7,5 +7,4 @@ export interface ResolverFiles {
   /** What resolv.conf lists, for a runtime that must write that file itself. */
   readonly servers: readonly string[];
   readonly search: readonly string[];
-  readonly options: readonly string[];
 }

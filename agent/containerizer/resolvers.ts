@@ -7,12 +7,20 @@ export interface WithResolvers {
   readonly resolvers?: Resolvers | undefined;
 }
 
+/** Each replaces the machine's. */
+export interface DnsSettings {
+  readonly servers?: readonly string[] | undefined;
+  readonly search?: readonly string[] | undefined;
+  readonly options?: readonly string[] | undefined;
+}
+
 /** A network of containers whose default route leads through this machine. */
 export interface RoutedNetwork {
   /** For the log. Equal for the containers of one network. */
   readonly name: string;
   /** Where the container's queries come from, like "172.17.0.0/16" or "10.1.0.5/32". */
   readonly subnets: readonly string[];
+  readonly dns?: DnsSettings | undefined;
 }
 
 /**
@@ -21,7 +29,7 @@ export interface RoutedNetwork {
  */
 export interface Resolvers {
   /** For a container that uses the host's network. */
-  onHost(spec: ContainerSpec): Result<ContainerSpec, FileError>;
+  onHost(spec: ContainerSpec, dns?: DnsSettings): Result<ContainerSpec, FileError>;
   /** For a container with its own network namespace. Resolves once the server listens for it. */
   inNetwork(spec: ContainerSpec, network: RoutedNetwork): Promise<Result<ContainerSpec, FileError>>;
   /** `pid`: a process in its namespaces. */

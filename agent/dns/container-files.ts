@@ -19,7 +19,7 @@ import type {
 import { ignoreErrors, readIfReadable, tryFile } from "../containerizer/host/files.ts";
 import { BARE_ENVIRONMENT } from "../containerizer/host/programs.ts";
 import type { ResolverFiles } from "../containerizer/resolver-files.ts";
-import type { Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
+import type { DnsSettings, Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
 import { DNS_PORT, isReachedFrom } from "./own-address.ts";
 import { remount } from "./remount.ts";
@@ -60,6 +60,8 @@ interface Options {
 export class ContainerFiles implements Resolvers {
   /** Whether containers other than Docker's have mount namespaces. */
   hasMounts = false;
+  /** Called for a task that is likely to look up a service. */
+  onNeed: (() => void) | undefined;
   readonly #options: Options;
   readonly #directory: string;
   readonly #mark = randomUUID();
@@ -67,7 +69,7 @@ export class ContainerFiles implements Resolvers {
   /** Whether each network reaches the server, by its name. */
   readonly #reach = new Map<string, boolean>();
   readonly #probing = new Set<string>();
-  #sources: BlockList | undefined;
+  #sources: (readonly [BlockList, RoutedNetwork])[] | undefined;
   #remounts = Promise.resolve();
   #hasWatchdog = false;
 
@@ -75,7 +77,7 @@ export class ContainerFiles implements Resolvers {
     this.#options = options;
     this.#directory = join(options.workDirectory, "resolvers");
     options.server.host.onChange = () => this.#refresh();
-    options.server.isContainer = (ip) => this.#allowed().check(ip);
+    options.server.networkOf = (ip) => this.#networks().find(([list]) => list.check(ip))?.[1];
   }
 
   /** Whether a container needs the server's routed address. */
@@ -83,14 +85,15 @@ export class ContainerFiles implements Resolvers {
     return [...this.#containers.values()].some(({ notes }) => notes.network !== undefined);
   }
 
-  onHost(spec: ContainerSpec): Result<ContainerSpec, FileError> {
+  onHost(spec: ContainerSpec, dns?: DnsSettings): Result<ContainerSpec, FileError> {
     const { server } = this.#options;
     if (spec.inside !== undefined) {
       const { network } = this.#containers.get(spec.inside)?.notes ?? {};
       return ok(this.#withVariable(spec, network));
     }
     const canMount = this.hasMounts || spec.docker !== undefined;
-    if (!canMount || server.address?.port !== DNS_PORT || hasOwnFile(spec))
+    // The server could not tell the queries of a container with `dns` from those of other tasks.
+    if (!canMount || server.address?.port !== DNS_PORT || hasOwnFile(spec) || dns)
       return ok(this.#withVariable(spec, undefined));
     return this.#attach(spec, undefined);
   }
@@ -185,6 +188,7 @@ export class ContainerFiles implements Resolvers {
     const { [SERVER_VARIABLE]: given, ...rest } = spec.environment;
     if (address === undefined || (given ?? addressText(address)) !== addressText(address))
       return spec;
+    if (hasNeighbors(spec)) this.onNeed?.();
     const ip = this.#ipFor(network);
     const own = ip !== undefined && { [SERVER_VARIABLE]: addressText({ ...address, ip }) };
     return { ...spec, environment: { ...rest, ...own } };
@@ -196,11 +200,12 @@ export class ContainerFiles implements Resolvers {
     const { settings } = host;
     const { network, domain } = notes;
     const ip = address?.port === DNS_PORT ? this.#ipFor(network) : undefined;
+    const { servers: routed = settings.routedServers, search, options } = network?.dns ?? {};
     const own = {
       ...settings,
-      servers: network ? settings.routedServers : settings.servers,
-      search: notes.search ?? [...(ip && domain ? [domain] : []), ...settings.search],
-      options: notes.options ?? settings.options,
+      servers: network ? routed : settings.servers,
+      search: notes.search ?? [...(ip && domain ? [domain] : []), ...(search ?? settings.search)],
+      options: notes.options ?? options ?? settings.options,
     };
     const directory = join(this.#directory, id);
     const text = resolvConfText(own, ip === undefined ? undefined : { ip, mark: this.#mark });
@@ -209,7 +214,7 @@ export class ContainerFiles implements Resolvers {
     if (names.length > 1) overwrite(join(directory, "nsswitch.conf"), settings.nsswitch ?? "");
     this.#startWatchdog();
     const servers = [...(ip === undefined ? [] : [ip]), ...own.servers];
-    return { directory, names, servers, search: own.search, options: own.options };
+    return { directory, names, servers, search: own.search };
   }
 
   #namesOf({ seesHost }: Notes): readonly string[] {
@@ -262,17 +267,22 @@ export class ContainerFiles implements Resolvers {
     this.#refresh();
   }
 
-  #allowed(): BlockList {
+  #networks(): readonly (readonly [BlockList, RoutedNetwork])[] {
     if (this.#sources !== undefined) return this.#sources;
-    const list = new BlockList();
-    const all = [...this.#containers.values()].flatMap(({ notes }) => notes.network?.subnets ?? []);
-    for (const subnet of new Set(all)) {
-      const [ip = "", bits = "32"] = subnet.split("/");
-      // Skips IPv6, on which the server does not listen.
-      ignoreErrors(() => list.addSubnet(ip, Number(bits)));
+    const byName = new Map<string, readonly [BlockList, RoutedNetwork]>();
+    for (const { notes } of this.#containers.values()) {
+      const { network } = notes;
+      if (network === undefined) continue;
+      const list = byName.get(network.name)?.[0] ?? new BlockList();
+      byName.set(network.name, [list, network]);
+      for (const subnet of network.subnets) {
+        const [ip = "", bits = "32"] = subnet.split("/");
+        // Skips IPv6, on which the server does not listen.
+        ignoreErrors(() => list.addSubnet(ip, Number(bits)));
+      }
     }
-    this.#sources = list;
-    return list;
+    this.#sources = [...byName.values()];
+    return this.#sources;
   }
 
   /** Starts it after the launch that first needs it. */
@@ -295,6 +305,12 @@ export class ContainerFiles implements Resolvers {
       (child.stdin as Socket | null)?.unref();
     });
   }
+}
+
+/** Services that are not ready yet have no variables, so any group but the root counts too. */
+function hasNeighbors({ environment }: ContainerSpec): boolean {
+  const isInGroup = (environment.MARATHON_APP_ID ?? "").lastIndexOf("/") > 0;
+  return isInGroup || Object.keys(environment).some((it) => /^RIMROCK_SERVICE_.+_HOST$/.test(it));
 }
 
 /** Whether the task provides /etc/resolv.conf or its servers itself. */

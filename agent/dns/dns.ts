@@ -50,6 +50,8 @@ export class AgentDns {
   async listen(sources: Sources, mounts: Mounts): Promise<Result<void, string>> {
     const { master, dns: address, servesTaskDns, log } = this.#options;
     this.#files.hasMounts = mounts.mesos;
+    // The first lookup may come while the control plane is down.
+    this.#files.onNeed = () => sources.endpoints.follow();
     const find = Object.assign(finderOf(sources), { leader: leaderOf(master) });
     if (address !== undefined) {
       const answer: Answerer = (bytes, transport) => answerMessage(bytes, transport, find);

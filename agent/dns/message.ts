@@ -13,7 +13,7 @@ const HEADER_BYTES = 12;
 const BYTES_MAX = { UDP: 512, EDNS: 1_232, TCP: 65_535 };
 const OPCODE_BITS = 0x7800;
 const RESPONSE_BIT = 0x8000;
-const CODES = { FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 };
+export const CODES = { FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 };
 
 const SOA: dns.Answer = {
   type: "SOA",
@@ -89,11 +89,11 @@ export async function answerMessage(
   });
 }
 
-function isInZone(name: string): boolean {
+export function isInZone(name: string): boolean {
   return `.${name.toLowerCase()}`.endsWith(`.${ZONE}`);
 }
 
-function decoded(bytes: Buffer): dns.Packet {
+export function decoded(bytes: Buffer): dns.Packet {
   try {
     return dns.decode(bytes);
   } catch {

@@ -15,8 +15,11 @@ import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer
 export const DNS_PORT = 53;
 /** For an agent that cannot have port 53, which is the only one that resolv.conf can name. */
 export const OTHER_PORT = 5153;
-/** X stays clear of the link-local addresses on which cloud providers run their services. */
-const [X_FIRST, X_COUNT] = [64, 64];
+/**
+ * X stays clear of the link-local addresses of clouds (0 to 4, 123, 169 to 172), node-local DNS
+ * caches (20, 25) and servers' management controllers (95).
+ */
+const [X_FIRST, X_COUNT] = [64, 30];
 const CANDIDATES = 3;
 
 function fileIn(workDirectory: string): string {

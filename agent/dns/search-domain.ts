@@ -19,7 +19,13 @@ export function searchDomainOf(serviceId: string, role: string | undefined): str
   return `${label === "" ? "root" : `${label}.group`}${digest ? `.role-${digest}` : ""}.mesos`;
 }
 
+export function isInSearchDomain(name: string): boolean {
+  return /\.(?:group|root)(?:\.role-\w+)?\.mesos$/.test(name);
+}
+
 export interface ShortName {
+  /** Without the search domain. */
+  readonly typed: string;
   /** The service's label below `marathon.mesos`. */
   readonly label: string;
   readonly member: string | undefined;
@@ -31,6 +37,7 @@ export function readShortName(name: string): ShortName | undefined {
   const [, member, own, domain, group = "", role] = SHORT_NAME.exec(name) ?? [];
   if (own === undefined) return undefined;
   return {
+    typed: member === undefined ? own : `${member}.${own}`,
     label: dnsLabelOf(`${group}/${own}`),
     member,
     matches: (service) => searchDomainOf(service.id, role && (service.role ?? "*")) === domain,

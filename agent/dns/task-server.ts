@@ -5,12 +5,14 @@
 
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
-import { forwarderOf } from "./forwarder.ts";
+import { type Forward, forwarderOf } from "./forwarder.ts";
 import { HostResolver } from "./host-resolver.ts";
-import { answerMessage, refuseMessage } from "./message.ts";
+import { refuseMessage } from "./message.ts";
 import { assignIp, candidateIps, DNS_PORT, keepIp, OTHER_PORT, routedIpOf } from "./own-address.ts";
 import { type Answerer, listenForDns } from "./server.ts";
+import { answerTask, type Upstream } from "./task-answer.ts";
 import type { Find } from "./zone.ts";
 
 /** Listens on the first free one of the work directory's addresses. The error is a clause. */
@@ -37,12 +39,15 @@ export class TaskServer {
   address: Address | undefined;
   /** Set once it also listens for containers with their own networks. */
   routedIp: string | undefined;
-  isContainer: (ip: string) => boolean = () => false;
+  /** Undefined if no container of the agent has an address in that network. */
+  networkOf: (ip: string) => RoutedNetwork | undefined = () => undefined;
   readonly host: HostResolver = new HostResolver(() =>
     this.address?.port === DNS_PORT ? [this.address.ip, routedIpOf(this.address.ip)] : [],
   );
   readonly #workDirectory: string;
   readonly #log: Log;
+  /** By their servers. */
+  readonly #forwarders = new Map<string, Forward>();
   #answer: Answerer = async (bytes) => refuseMessage(bytes);
   #routing: Promise<boolean> | undefined;
 
@@ -54,11 +59,12 @@ export class TaskServer {
   /** Tasks start even if this fails. `wantsPort53`: the agent can give tasks a resolv.conf. */
   async listen(find: Find, { wantsPort53 }: { readonly wantsPort53: boolean }): Promise<void> {
     const workDirectory = this.#workDirectory;
-    const forward = forwarderOf(() => this.host.settings.servers);
-    this.#answer = async (bytes, transport, from) =>
-      ["127.0.0.1", this.address?.ip, this.routedIp].includes(from) || this.isContainer(from)
-        ? await answerMessage(bytes, transport, find, forward)
+    this.#answer = async (bytes, transport, from) => {
+      const network = this.networkOf(from);
+      return network || ["127.0.0.1", this.address?.ip, this.routedIp].includes(from)
+        ? await answerTask(bytes, transport, find, this.#upstreamOf(network))
         : refuseMessage(bytes);
+    };
     for (const port of wantsPort53 ? [DNS_PORT, OTHER_PORT] : [OTHER_PORT]) {
       const listening = await listenOnOwnIp({ workDirectory, port }, this.#answer, this.#log);
       if (listening.ok) {
@@ -69,6 +75,15 @@ export class TaskServer {
       const advice = port === DNS_PORT ? `; ${PORT_ADVICE}, or pass --no-task-dns` : "";
       this.#log(`service names do not resolve in tasks: the agent ${listening.error}${advice}`);
     }
+  }
+
+  #upstreamOf(network: RoutedNetwork | undefined): Upstream {
+    const { servers, search = this.host.settings.search } = network?.dns ?? {};
+    const key = servers?.join() ?? "";
+    const forward =
+      this.#forwarders.get(key) ?? forwarderOf(() => servers ?? this.host.settings.servers);
+    this.#forwarders.set(key, forward);
+    return { forward, search };
   }
 
   /** False if it cannot. Each later call tries again. */

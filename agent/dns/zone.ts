@@ -37,6 +37,11 @@ const PORTS = /^(?:_([\w-]+)\.)?_([a-z\d.-]+)\._(tcp|udp)\.marathon(?:\.slave)?\
 const HOSTS = /^([a-z\d.-]+)\.marathon(\.slave)?\.mesos$/;
 const LEADER = /^(?:leader|master0?|(_(?:leader|master)\._(?:tcp|udp)))\.mesos$/;
 
+/** Mesos-DNS has other records than the agent for these names, such as `slave.mesos`. */
+export function isSharedName(name: string): boolean {
+  return BRANCH.test(name) || LEADER.test(name);
+}
+
 /** `name` is in lower case. Undefined: it does not exist. */
 export async function lookUp(
   name: string,

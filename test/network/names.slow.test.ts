@@ -130,7 +130,9 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
       ...(await lookUp(kind, "glibc", name)),
       ...(await lookUp(kind, "musl", name)),
     ]);
-    expect(await Promise.all(each)).toEqual(KINDS.map((kind) => [kind, address, address]));
+    // With Docker's ndots:0, musl uses no search domain.
+    const musl = (kind: string) => (kind === "docker-user" && !name.includes(".") ? "-" : address);
+    expect(await Promise.all(each)).toEqual(KINDS.map((kind) => [kind, address, musl(kind)]));
   }
 
   const serverOf = (machine: Machine): string =>
@@ -166,9 +168,10 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
   }, 300_000);
   afterAll(() => bed.close(), 120_000);
 
-  test("an agent whose tasks look up no service keeps no copy of the endpoints", async () => {
-    expect(await lookUp("plain", "glibc", OUTSIDE.name)).toEqual([OUTSIDE.address]);
-    expect(await node.sh("ls /var/lib/rimrock-agent/meta")).not.toContain("endpoints.json");
+  test("an agent has its copy of the endpoints before a task's first lookup", async () => {
+    await bed.eventually("the copy is stored", async () =>
+      (await node.sh("ls /var/lib/rimrock-agent/meta")).includes("endpoints.json"),
+    );
   });
 
   test("every kind of container resolves services, the leader and outside names", async () => {
@@ -220,6 +223,27 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
   test("Docker's own names still resolve in a user's network", async () => {
     const [address] = await lookUp("docker-user", "musl", "$MESOS_CONTAINER_NAME");
     expect(address).toMatch(/^172\./);
+  });
+
+  test("Docker keeps its ndots:0, and the daemon's servers get the other names", async () => {
+    const flags = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--bind-interfaces"];
+    flags.push(`--listen-address=${dbNode.address}`, "--address=/#/");
+    flags.push("--host-record=daemon.example.test,driver.spark.mesos,192.0.2.54");
+    await says(dbNode.start(["dnsmasq", ...flags], { PATH }), /started/);
+    await node.sh(`curl -sSf --unix-socket /run/docker.sock --json '{"Name": "own"}' \
+      http://d/networks/create`);
+    node.write("/etc/docker/daemon.json", JSON.stringify({ dns: [dbNode.address] }));
+    const networks = [{ mode: "container", name: "own" }];
+    await deploy(app("daemon", node, { ...TASKS["docker-user"], networks }));
+    await node.sh("rm /etc/docker/daemon.json");
+    const names = ["daemon.example.test", "driver.spark.mesos", "db-shop.marathon.mesos"];
+    for (const client of ["glibc", "musl"] as const)
+      expect(await lookUp("daemon", client, ...names)).toEqual([
+        "192.0.2.54",
+        "192.0.2.54",
+        dbNode.address,
+      ]);
+    expect(await inTask("daemon", "cat /etc/resolv.conf")).toContain("ndots:0");
   });
 
   test("a task's own settings win", async () => {

@@ -104,6 +104,7 @@ export class DockerContainerizer implements Containerizer {
       config,
       allowPrivileged,
       resolvers: given.resolvers,
+      socketPath: options.socketPath,
       guard: { hidden: given.hiddenDirectory ?? runtimeDirectory, ownFiles: given.ownFiles ?? [] },
       gpus: gpuPool ?? new GpuPool(runtimeDirectory, gpus),
     };

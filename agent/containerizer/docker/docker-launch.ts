@@ -55,6 +55,7 @@ export interface LaunchTools {
   readonly allowPrivileged: boolean;
   readonly guard: HostGuard;
   readonly resolvers?: Resolvers;
+  readonly socketPath: string;
 }
 
 /** Makes every check that needs no request to Docker. */

@@ -4,21 +4,25 @@ import { join } from "node:path";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerSpec, LaunchError } from "../containerizer.ts";
 import type { Resolvers } from "../resolvers.ts";
+import { daemonDns } from "./daemon-dns.ts";
 import type { DockerError } from "./errors.ts";
 import { type Json, listOf, objectOf, text } from "./json.ts";
 import type { DockerSpec } from "./spec.ts";
 
-interface Networks {
-  network(name: string): Promise<Result<Json, DockerError>>;
+interface Tools {
+  readonly resolvers?: Resolvers;
+  readonly socketPath: string;
+  readonly calls: { network(name: string): Promise<Result<Json, DockerError>> };
 }
 
 export async function withResolver(
   spec: ContainerSpec,
   { network }: DockerSpec,
-  { resolvers, calls }: { readonly resolvers?: Resolvers; readonly calls: Networks },
+  { resolvers, socketPath, calls }: Tools,
 ): Promise<Result<ContainerSpec, LaunchError>> {
   if (resolvers === undefined || network.mode === "none") return ok(spec);
-  if (network.mode === "host") return resolvers.onHost(spec);
+  const dns = daemonDns(socketPath);
+  if (network.mode === "host") return resolvers.onHost(spec, dns);
   const name = network.mode === "user" ? network.name : network.mode;
   const found = await calls.network(name);
   // Creating the container reports a missing network or daemon.
@@ -27,7 +31,7 @@ export async function withResolver(
   // Other networks, such as macvlan, do not lead through this machine.
   if (Driver !== "bridge" || Internal === true) return ok(spec);
   const subnets = listOf(objectOf(IPAM).Config).flatMap((it) => text(objectOf(it).Subnet) ?? []);
-  return await resolvers.inNetwork(spec, { name: `${name} (Docker)`, subnets });
+  return await resolvers.inNetwork(spec, { name: `${name} (Docker)`, subnets, dns });
 }
 
 /**
@@ -40,11 +44,8 @@ export function resolverConfig(
 ): { readonly fields: Json; readonly mounts: readonly Json[] } {
   if (resolver === undefined) return { fields: {}, mounts: [] };
   if (network.mode === "user") {
-    const { servers, search, options } = resolver;
-    // With Docker's default of ndots:0, musl never uses a search domain.
-    const hasDots = options.some((option) => option.startsWith("ndots:"));
-    const DnsOptions = hasDots ? options : [...options, "ndots:1"];
-    return { fields: { Dns: servers, DnsSearch: search, DnsOptions }, mounts: [] };
+    // Docker's own options stay: with its ndots:0, a container's alias precedes the search domains.
+    return { fields: { Dns: resolver.servers, DnsSearch: resolver.search }, mounts: [] };
   }
   // Some images edit the file, which Docker allows.
   const ReadOnly = confinement !== undefined || overrides.hostConfig.ReadonlyRootfs === true;
