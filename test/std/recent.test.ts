@@ -33,3 +33,9 @@ test("a value is recomputed after going unused for two generations", () => {
   made(recent, upTo(21));
   expect(made(recent, [0])).toEqual([0]);
 });
+
+test("fewer heavy values are kept", () => {
+  const recent = new Recent<number, string>(10, () => 5);
+  made(recent, upTo(6));
+  expect(upTo(6).filter((key) => recent.get(key))).toEqual([2, 3, 4, 5]);
+});

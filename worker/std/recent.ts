@@ -1,15 +1,19 @@
 /**
  * A bounded cache with two generations. A lookup moves its value to the young one; when that is
  * full it replaces the old one. So it keeps at least the last `most` values, and at most twice
- * that.
+ * that. With `weigh`, a large value counts as several.
  */
 export class Recent<K, V> {
   readonly #most: number;
+  readonly #weigh: (value: V) => number;
+  /** What the young values weigh beyond one each. */
+  #extra = 0;
   #young = new Map<K, V>();
   #old = new Map<K, V>();
 
-  constructor(most: number) {
+  constructor(most: number, weigh: (value: V) => number = () => 1) {
     this.#most = most;
+    this.#weigh = weigh;
   }
 
   /** The cached value, computed by `make` on a miss. */
@@ -31,10 +35,12 @@ export class Recent<K, V> {
   }
 
   set(key: K, value: V): void {
-    if (this.#young.size >= this.#most) {
+    if (this.#young.size + this.#extra >= this.#most) {
       this.#old = this.#young;
       this.#young = new Map();
+      this.#extra = 0;
     }
+    this.#extra += this.#weigh(value) - 1;
     this.#young.set(key, value);
   }
 }

@@ -17,7 +17,7 @@ import { type Pending, shapeOf } from "./pending.ts";
 import type { OpenBatch, Session } from "./session.ts";
 
 /** What one step launches: each task carries its own copy of its files. */
-const STEP_BYTES = REQUEST_BYTES / 2;
+export const STEP_BYTES = REQUEST_BYTES / 2;
 /** A task's ids and resources, roughly. This also keeps a step below TASKS_PER_CALL. */
 const TASK_BYTES = 1_000;
 

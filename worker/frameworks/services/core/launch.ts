@@ -8,6 +8,7 @@ import type { Verdict } from "../../../sdk/placement/reasons.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { defined } from "../../../std/assert.ts";
+import { memorySize } from "../../../std/memory-size.ts";
 import type { Author } from "../../core/contract.ts";
 import { inTrace } from "../../core/rights.ts";
 import { needsFor } from "../../core/tenants.ts";
@@ -32,19 +33,25 @@ import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
 const WORK_PER_LAUNCH = 10;
 
+/** What one batch of offers may still launch. Each task carries its own copy of its files. */
+interface Budget {
+  bytesLeft: number;
+}
+
 /** The instances of one version, and where their verdicts go. */
 interface Placing {
   readonly pool: OfferPool<Author>;
   readonly fleet: Fleet;
   readonly definition: Definition;
   readonly verdicts: Verdict[];
+  readonly budget: Budget;
 }
 
 /** Returns the work that it took, in looks at an offer. */
 export function placeService(
   turn: Turn,
   pool: OfferPool<Author>,
-  { id, role }: { readonly id: string; readonly role: string },
+  { id, role, budget }: { readonly id: string; readonly role: string; readonly budget: Budget },
 ): number {
   const { state, nowMs } = turn;
   let fleet = fleetOf(state, id, nowMs);
@@ -59,7 +66,7 @@ export function placeService(
     const definition = definitionAt(state, id, version);
     const instances = placeable.filter((it) => it.version === version);
     if (definition.spec.role === role)
-      placeAll(turn, { pool, fleet, definition, verdicts }, instances);
+      placeAll(turn, { pool, fleet, definition, verdicts, budget }, instances);
   }
   for (const { misfit, site } of verdicts)
     if (misfit?.isMomentary) state.index.line.used(role, site.agentId);
@@ -71,13 +78,21 @@ export function placeService(
 }
 
 function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
-  const { pool, fleet, definition, verdicts } = placing;
+  const { pool, fleet, definition, verdicts, budget } = placing;
   const { spec } = definition;
   const { line } = turn.state.index;
   const rejections = { record: (verdict: Verdict) => verdicts.push(verdict) };
   const failures = failuresOf(turn, placing);
+  const bytes = memorySize(spec);
   let roaming: Pick<Placer, "next"> | undefined;
   for (const instance of instances) {
+    if (budget.bytesLeft <= 0) {
+      // The rest needs these offers again.
+      for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
+      turn.state.session.batch.unused.delete(claimIdOf(spec.id));
+      turn.state.session.revive(spec.role);
+      return;
+    }
     const { site, member } = instance;
     let placer: Pick<Placer, "next">;
     if (site === undefined) {
@@ -106,7 +121,10 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
     putInstance(turn, placed);
     if (placement.isResizing || memberAhead(fleet, instance))
       pool.prepare(placement, definition.author);
-    else launch(turn, placing, placed, placement);
+    else {
+      launch(turn, placing, placed, placement);
+      budget.bytesLeft -= bytes;
+    }
   }
 }
 

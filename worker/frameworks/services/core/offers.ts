@@ -6,6 +6,7 @@ import { closureOf } from "../../../sdk/placement/maintenance.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { textHash } from "../../../std/text-hash.ts";
 import type { Author } from "../../core/contract.ts";
+import { STEP_BYTES } from "../../core/queue.ts";
 import { meetAgent } from "./agents.ts";
 import { serviceOfClaim } from "./claims.ts";
 import { placeService } from "./launch.ts";
@@ -26,16 +27,17 @@ export function handleOffers(
   for (const site of pool.roles().flatMap((role) => pool.sites(role))) meetAgent(turn, site);
   reviewHoldings(turn, pool);
   createRequestedVolumes(turn, pool);
+  const budget = { bytesLeft: STEP_BYTES };
   for (const [claimId, [offer]] of session.batch.deliveries) {
     const id = serviceOfClaim(claimId);
     const role = offer?.allocation_info?.role ?? ANY_ROLE;
-    if (index.wantingOfRole.get(role).has(id)) placeService(turn, pool, { id, role });
+    if (index.wantingOfRole.get(role).has(id)) placeService(turn, pool, { id, role, budget });
   }
   for (const role of pool.roles()) {
     let left = WORK_PER_TURN;
     const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {
-      if (left <= 0) return false;
-      left -= WORK_PER_SERVICE + placeService(turn, pool, { id, role });
+      if (left <= 0 || budget.bytesLeft <= 0) return false;
+      left -= WORK_PER_SERVICE + placeService(turn, pool, { id, role, budget });
       return true;
     });
     if (!isServed) session.revive(role);

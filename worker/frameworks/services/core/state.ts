@@ -4,6 +4,7 @@ import { builtInPrincipal } from "../../../protocol/built-in-principal.ts";
 import { dnsLabelOf } from "../../../protocol/services/endpoints.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import type { TaskLedger } from "../../../sdk/task-ledger.ts";
+import { memorySize } from "../../../std/memory-size.ts";
 import { Recent } from "../../../std/recent.ts";
 import { TimerQueue } from "../../../std/timer-queue.ts";
 import type { Author, Stored } from "../../core/contract.ts";
@@ -22,6 +23,8 @@ import { ServiceUsage } from "./usage.ts";
 
 export const FRAMEWORK_NAME = "marathon";
 export const CONTACT_KEY = "master";
+/** A cached definition counts once for each this many bytes, so the cache stays near 10 MB. */
+const RECENT_BYTES = 300_000;
 
 export interface ServicesKinds {
   readonly state: State;
@@ -50,7 +53,7 @@ export function loadState(stored: Stored): State {
     tables,
     index,
     cold: openCold(stored),
-    recent: new Recent(16),
+    recent: new Recent(16, ({ spec }) => Math.ceil(memorySize(spec) / RECENT_BYTES)),
     session,
   };
 }
