@@ -10,11 +10,12 @@ import {
 import { PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
+import { maySee } from "../../core/rights.ts";
 import { rollingBounds } from "../core/bounds.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import type { ChangePlan, ServiceChange } from "../core/plan.ts";
 import { unprotectedServices } from "../core/preemption.ts";
-import { definitionOf, instancesOfService } from "../core/selectors.ts";
+import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { nextNumber } from "../core/version-numbers.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes.ts";
@@ -56,7 +57,7 @@ export function shownPlan(
   const changed = plan.services
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
     .map((change) => ({
-      ...plannedService(state, { ...change, isRollBack }),
+      ...plannedService(visit, { ...change, isRollBack }),
       misfit: misfits.get(change.id),
     }));
   const unprotected = unprotectedServices(state);
@@ -94,7 +95,8 @@ function withUrls(
 
 type Described = ServiceChange & Pick<ChangeRequest, "isRollBack">;
 
-function plannedService(state: State, change: Described): PlannedService {
+function plannedService(visit: ServicesVisit, change: Described): PlannedService {
+  const state = visit.state();
   const { id, before, spec, kind, revision } = change;
   const instances = instancesOfService(state, id);
   const data = volumeEffects(state, change);
@@ -112,7 +114,8 @@ function plannedService(state: State, change: Described): PlannedService {
     version_number: spec && nextNumber(state, { before }),
     summary: notes.length > 0 ? `${[title, ...notes].join(". ")}.` : title,
     instances: { before: countOf(before?.spec), after: countOf(spec) },
-    fields,
+    // Access lists can let an owner replace a definition that it may not read.
+    fields: before && maySee(visit.caller, ownedOf(before)) ? fields : [],
     destroys_data: data.destroys,
     ...(warnings.length > 0 && { warnings }),
   };
