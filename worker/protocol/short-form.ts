@@ -73,8 +73,8 @@ export interface ShortTask {
   readonly volumes?: readonly (string | ShortPersistentVolume | ShortSecretVolume | RunVolume)[];
   /**
    * Files or folders to copy into the sandbox: `PATH` or `PATH:NAME`, relative to the definition
-   * file. The `rimrock` command reads them, and skips what git ignores in a folder; the API takes
-   * only `{name, base64}`. A run's files are deleted from the control plane when it succeeds.
+   * file. The `rimrock` command reads them; the API takes only `{name, base64}`. A run's files are
+   * deleted from the control plane when it succeeds.
    */
   readonly files?: readonly (string | RunFile)[];
 }

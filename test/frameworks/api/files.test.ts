@@ -5,7 +5,9 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { OfferPool } from "../../../worker/sdk/placement/offer-pool.ts";
+import type { ClusterOptions } from "../support/cluster.ts";
 import { app, openShell } from "./shell.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "files-"));
@@ -35,8 +37,8 @@ execFileSync("mkfifo", [join(folder, "pipe")]);
 
 const COMMANDS = { service: "apply -f", job: "apply -f", run: "runs submit" };
 
-async function open() {
-  const shell = await openShell();
+async function open(options?: ClusterOptions) {
+  const shell = await openShell(options);
   const { cluster, start } = shell;
   async function cli(line: string, input?: unknown) {
     const result = await start(line, { input }).end();
@@ -112,6 +114,32 @@ test.for([
       `but the limit for a ${kind} is ${Number.parseInt(at, 10)} KB .* download .* 'fetch'`,
     ),
   );
+});
+
+test("instances with large files start a few at a time, because each carries a copy", async () => {
+  const { cluster, send } = await open({ agents: 2 });
+  const launch = vi.spyOn(OfferPool.prototype, "launch");
+  onTestFinished(() => launch.mockRestore());
+  await send("service", { files: ["768k"], instances: 10, cpus: 0.1 });
+  await cluster.advance(10_000);
+  expect(cluster.tasks().length).toBe(10);
+  const pools = launch.mock.contexts;
+  expect(Math.max(...pools.map((pool) => pools.filter((it) => it === pool).length))).toBe(4);
+});
+
+test("a plan shows nothing of a definition that its owner may change but not read", async () => {
+  const { cluster } = await open({ secure: true });
+  const token = await cluster.token({ kind: "operator", principal: "ci" });
+  const holding = (text: string) =>
+    app("a", { env: { A: text }, files: [{ name: "f", base64: btoa(text) }] });
+  const plan = () => cluster.request("POST", "/services?plan=true", holding("other"), { token });
+  await cluster.request("POST", "/services", holding("private"), { token });
+  expect((await plan()).text).toContain("-private");
+  const view_tasks = [{ principals: { values: ["ci"] }, users: { type: "NONE" } }];
+  await cluster.site.json("/acls", { method: "PUT", body: { view_tasks } });
+  const read = await cluster.request("GET", "/services/definition?id=/a", undefined, { token });
+  expect(read.status).toBe(404);
+  expect(await plan()).toMatchObject({ status: 200, text: expect.not.stringContaining("private") });
 });
 
 test("a job's plan quotes an edited text file, but not a binary one", async () => {
@@ -193,18 +221,28 @@ test("files from outside the definition's folder are named, also in a dry run", 
   const { cli } = await open();
   write("project/site/index.html", "");
   symlinkSync("../../conf", join(folder, "project/site/assets"));
-  const files = ["site", "site/assets:site/assets", "../run:me", `${folder}/link`];
+  const files = ["site", "../run:me", `${folder}/link`];
   const path = write("project/a.json", JSON.stringify(app("a", { files })));
   const named = (err: string) => err.match(/(?<=files: includes )\S+(?=, which is outside)/g);
   const outside = ["conf", "run:me", "conf/a.ini"].map((it) => join(realpathSync(folder), it));
   for (const line of [`apply -f ${path} --dry-run`, `apply -f ${path}`])
     expect(named((await cli(line)).err)).toEqual(outside);
-  const linked = write("project/d.json", JSON.stringify(app("d", { files: ["site"] })));
-  expect((await cli(`apply -f ${linked}`)).err).toContain("conf, which is outside the folder");
   const own = write("project/b.json", JSON.stringify(app("b", { files: ["site/index.html"] })));
   expect((await cli(`apply -f ${own}`)).err).not.toContain("includes");
   const piped = await cli("apply -f - --dry-run", app("c", { files: ["package.json"] }));
   expect(piped.err).toContain(`standard input: files: includes ${realpathSync("package.json")}\n`);
+});
+
+test("a definition sends what git ignores, unless it names a whole repository", async () => {
+  const { send, sandbox } = await open();
+  write("repo/.git/HEAD", "");
+  write("repo/.gitignore", "*.ini\n");
+  write("repo/conf/generated.ini", "g");
+  write("repo/conf/tracked", "t");
+  await send("service", { files: ["repo/conf"] });
+  expect(sandbox()).toEqual({ "conf/generated.ini": "g", "conf/tracked": "t" });
+  await send("service", { files: ["repo:."] });
+  expect(sandbox()).toEqual({ ".gitignore": "*.ini\n", "conf/tracked": "t" });
 });
 
 test("a file that cannot be shipped is named, and nothing is saved", async () => {
@@ -212,7 +250,7 @@ test("a file that cannot be shipped is named, and nothing is saved", async () =>
   const volumes = [{ name: "data", size: 1 }];
   for (const [files, message] of [
     [["none"], `a.json: files: "none": ${folder}/none does not exist`],
-    [["broken"], `broken/link is a symbolic link to ${folder}/gone, which is outside the folder`],
+    [["broken"], `broken/link is a symbolic link to ${folder}/gone, which does not exist`],
     [[""], "the path is empty"],
     [["nothing:."], "the folder contains no files"],
     [["loop"], "back/again is a symbolic link that forms a loop"],

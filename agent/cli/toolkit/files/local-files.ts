@@ -81,10 +81,16 @@ function readPaths(texts: readonly string[], source: Source): readonly RunFile[]
     named.some(({ place }) => place.name === name && place.local === local);
   const hasNamedBelow = ({ local }: Place): boolean =>
     named.some(({ place }) => place.local.startsWith(join(local, "/")));
+  // Definitions rely on getting ignored files, such as generated settings, and what links lead to.
+  const isFlag = label === "--file";
+  const follows = (real: string): boolean => {
+    warnIfOutside(real, project, source);
+    return !isFlag || isWithin(real, project);
+  };
   const listing = new Map<string, readonly Entry[]>();
   const piped = new Map<string, Buffer>();
   for (const { place, refuse } of named) {
-    const walk = { project, isNamed, hasNamedBelow, refuse };
+    const walk = { project, isNamed, hasNamedBelow, alwaysIgnores: isFlag, follows, refuse };
     const entries = orRefuse(() => listPlace(place, walk, source, piped), refuse);
     listing.set(place.name, [...(listing.get(place.name) ?? []), ...entries]);
   }
@@ -127,11 +133,7 @@ function listPlace(
     piped.set(place.local, content);
     return [{ ...place, kind: "FILE", bytes: content.length, executable: false }];
   }
-  // Someone else's definition could name the user's private files.
-  const real = realpathSync(place.local);
-  if (source.folder === undefined) source.warn(`files: includes ${real}`);
-  else if (!isWithin(real, walk.project))
-    source.warn(`files: includes ${real}, which is outside the definition's folder`);
+  warnIfOutside(realpathSync(place.local), walk.project, source);
   const entries: Entry[] = [];
   for (const entry of entriesAt(place, walk)) if (entries.push(entry) > LISTED_MAX) break;
   // Another entry may have named the folder's only file.
@@ -139,6 +141,13 @@ function listPlace(
     walk.refuse("the folder contains no files, or git ignores them all");
   // The volume takes the place of such a folder.
   return entries.filter((it) => it.kind !== "EMPTY_FOLDER" || !source.mounts.includes(it.name));
+}
+
+/** Someone else's definition, or a link beside it, could name the user's private files. */
+function warnIfOutside(real: string, project: string, { folder, warn }: Origin): void {
+  if (folder === undefined) warn(`files: includes ${real}`);
+  else if (!isWithin(real, project))
+    warn(`files: includes ${real}, which is outside the definition's folder`);
 }
 
 /** Reads a pipe, such as /dev/stdin, until it ends or exceeds the limit. */

@@ -116,5 +116,5 @@ function tooLarge(problem: string, listing: Listing, weight: Weight = bytesOf): 
       const count = path.endsWith("/") ? ` in ${formatCount(entries.length, "file")}` : "";
       return `${path} (${formatBytes(bytesOf(entries))}${count})`;
     });
-  return `${problem}. Largest: ${largest.join(", ")}. List what the task does not need in .gitignore, ${LARGE_FILES_ADVICE}`;
+  return `${problem}. Largest: ${largest.join(", ")}. Send only what the task needs (--file skips what .gitignore lists), ${LARGE_FILES_ADVICE}`;
 }

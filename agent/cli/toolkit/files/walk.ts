@@ -22,13 +22,18 @@ export interface Walk {
   readonly project: string;
   /** Whether the user has also named this path by itself. Its folder then leaves it out. */
   readonly isNamed: (place: Place) => boolean;
+  /** Whether git's rules apply in every folder, or only in one that is a repository's root. */
+  readonly alwaysIgnores: boolean;
+  /** Gets the target of a link that leaves its folder. False if the link must not be followed. */
+  readonly follows: (real: string) => boolean;
   readonly refuse: (reason: string) => never;
 }
 
 interface Position {
   /** The real paths of the named folder and of the linked folders that led here. */
   readonly roots: readonly string[];
-  readonly ignoring: Ignoring;
+  /** Undefined where git's rules do not apply. */
+  readonly ignoring: Ignoring | undefined;
 }
 
 /** Follows `place` if it is a link. The order is always the same. File errors are thrown. */
@@ -43,8 +48,13 @@ export function* entriesAt(
   }
   const local = realpathSync(place.local);
   if (above.includes(local)) walk.refuse(`${place.local} is a symbolic link that forms a loop`);
-  const position = { roots: [...above, local], ignoring: ignoringAt(local, walk.project) };
+  const position = { roots: [...above, local], ignoring: firstIgnoring(local, walk) };
   yield* entriesIn({ ...place, local }, position, walk);
+}
+
+function firstIgnoring(folder: string, { alwaysIgnores, project }: Walk): Ignoring | undefined {
+  const applies = alwaysIgnores || existsSync(join(folder, ".git"));
+  return applies ? ignoringAt(folder, project) : undefined;
 }
 
 function* entriesIn(folder: Place, { roots, ignoring }: Position, walk: Walk): Iterable<Entry> {
@@ -54,29 +64,29 @@ function* entriesIn(folder: Place, { roots, ignoring }: Position, walk: Walk): I
   for (const child of children.sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const [{ name }, isFolder] = [child, child.isDirectory()];
     const place = { local: join(folder.local, name), name: posix.join(folder.name, name) };
-    if (ignores(ignoring, { name, isFolder }) || walk.isNamed(place)) continue;
+    if ((ignoring && ignores(ignoring, { name, isFolder })) || walk.isNamed(place)) continue;
     if (name.includes("\ufffd") && !lstatSync(place.local, { throwIfNoEntry: false }))
-      walk.refuse(`the name of ${place.local} is not valid UTF-8; rename it, ${OR_IGNORE}`);
+      walk.refuse(`the name of ${place.local} is not valid UTF-8; rename it`);
     if (isFolder) {
-      const inner = ignoringBelow(ignoring, place.local, name);
+      const inner = ignoring
+        ? ignoringBelow(ignoring, place.local, name)
+        : firstIgnoring(place.local, walk);
       yield* entriesIn(place, { roots, ignoring: inner }, walk);
     } else if (child.isSymbolicLink()) yield* linkAt(place, roots, walk);
     else yield fileAt(place, walk);
   }
 }
 
-const OR_IGNORE = "or list it in .gitignore";
-
 function fileAt(place: Place, { refuse }: Walk): Entry {
   const facts = statSync(place.local);
   if (!facts.isFile()) {
     const kind = facts.isSocket() ? "a socket" : facts.isFIFO() ? "a pipe" : "a device";
-    refuse(`${place.local} is not a regular file but ${kind}; leave it out, ${OR_IGNORE}`);
+    refuse(`${place.local} is not a regular file but ${kind}; leave it out`);
   }
   return { ...place, kind: "FILE", bytes: facts.size, executable: (facts.mode & 0o111) !== 0 };
 }
 
-/** A link to another part of the project would dangle in the sandbox, so its content is sent. */
+/** A link that leaves the folder would dangle in the sandbox, so its content is sent. */
 function linkAt(place: Place, roots: readonly string[], walk: Walk): Iterable<Entry> {
   const [root = "", folder] = [roots.at(-1), dirname(place.local)];
   const written = readlinkSync(place.local);
@@ -90,9 +100,10 @@ function linkAt(place: Place, roots: readonly string[], walk: Walk): Iterable<En
       { ...place, kind: "LINK", target: isPortable ? written : relative(folder, real) || "." },
     ];
   }
-  if (exists && isWithin(real, walk.project)) return entriesAt(place, walk, roots);
+  if (!exists) walk.refuse(`${place.local} is a symbolic link to ${real}, which does not exist`);
+  if (walk.follows(real)) return entriesAt(place, walk, roots);
   return walk.refuse(
     `${place.local} is a symbolic link to ${real}, which is outside the folder; ` +
-      `to send its content, also name it as ${place.local}:${place.name}, ${OR_IGNORE}`,
+      `to send its content, also name it as ${place.local}:${place.name}, or list it in .gitignore`,
   );
 }
