@@ -17,8 +17,14 @@ const results = process.env.RIMROCK_RESULTS;
 
 /** The default of one second would make every `expect.poll` a timed test. */
 const expect = { poll: { timeout: 30_000 } };
+/** The examples import the package by its name. tsconfig.json has the same for tsc and esbuild. */
+const alias = {
+  "rimrock/sdk": fileURLToPath(new URL("../worker/sdk/index.ts", import.meta.url)),
+  "rimrock/testing": fileURLToPath(new URL("../agent/testing/index.ts", import.meta.url)),
+};
 /** Loading the sources anew for every file would take as long as the tests themselves. */
 const sharedModules = {
+  alias,
   expect,
   isolate: false,
   setupFiles: ["test/support/restore-environment.ts"],

@@ -35,7 +35,6 @@ test("the TypeScript work queue retries each line up to the limit", async () => 
   const outfile = join(newFolder(), "work-queue.mjs");
   await build({
     entryPoints: [join(ROOT, "docs/examples/queue-typescript/work-queue.ts")],
-    alias: { "rimrock/sdk": join(ROOT, "worker/sdk/index.ts") },
     bundle: true,
     platform: "node",
     format: "esm",
