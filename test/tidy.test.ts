@@ -270,6 +270,15 @@ test("pure rooms know no clock, no randomness, no waiting and no console", () =>
   expect(offences).toEqual([]);
 });
 
+test("the SDK takes every time, timer and random value from its `clock` and `random` options", () => {
+  const direct =
+    /\b(?:set(?:Timeout|Interval|Immediate)|Date\.now|performance\.now|AbortSignal\.timeout|Math\.random|randomUUID|getRandomValues)\b|new Date\(\)|import \{[^}]*\bpause\b/;
+  const offences = product
+    .filter(({ path }) => path.startsWith("worker/sdk/") && path !== "worker/sdk/clock.ts")
+    .flatMap(({ path, code }) => direct.exec(code)?.map((use) => `${path} uses ${use}`) ?? []);
+  expect(offences).toEqual([]);
+});
+
 test(`no file is longer than ${LINES_MAX} lines, no comment wider than 100 columns`, () => {
   const offences: string[] = [];
   for (const file of all) {

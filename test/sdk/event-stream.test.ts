@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type * as wire from "../../worker/protocol/v1/scheduler.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { encodeRecord } from "../../worker/protocol/wire/record-io.ts";
+import { systemClock } from "../../worker/sdk/clock.ts";
 import type { Decoded } from "../../worker/sdk/event.ts";
 import { eventStream } from "../../worker/sdk/event-stream.ts";
 import { anOffer, aUuid } from "./fake-master.ts";
@@ -37,6 +38,7 @@ async function read(chunks: readonly Uint8Array[]) {
       response: new Response(body),
       url: "http://m",
       resumed: false,
+      clock: systemClock,
       subscribeTimeoutMs: 1_000,
       heartbeatsMissedMax: 5,
       signal: new AbortController().signal,

@@ -74,15 +74,15 @@ async function openAnswer(
     const message = `agent ${agentId} has sent nothing for ${SILENCE_MS / 1_000} s`;
     silence.abort(new SchedulerError("UNAVAILABLE", message));
   };
-  let timer = setTimeout(giveUp, SILENCE_MS);
+  let cancelTimer = operator.clock.after(SILENCE_MS, giveUp);
   const resetTimer = (): void => {
-    clearTimeout(timer);
-    timer = setTimeout(giveUp, SILENCE_MS);
+    cancelTimer();
+    cancelTimer = operator.clock.after(SILENCE_MS, giveUp);
   };
   try {
     const response = await operator.openAgentAnswer(agentId, call, { accept, signal });
     resetTimer();
-    const done = (): void => clearTimeout(timer);
+    const done = (): void => cancelTimer();
     const close = (): void => {
       done();
       response.body?.cancel().catch(() => {});
@@ -90,7 +90,7 @@ async function openAnswer(
     const type = response.headers.get("Content-Type");
     return { type, bytes: bytesOf(response, { signal, resetTimer, done }), close };
   } catch (cause) {
-    clearTimeout(timer);
+    cancelTimer();
     throw cause;
   }
 }

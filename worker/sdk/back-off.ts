@@ -1,22 +1,14 @@
 /** Waits between a client's attempts. */
 import { parseRetryAfterMs } from "../std/back-off.ts";
+import { sleep, systemClock } from "./clock.ts";
 
 /** The wait that a 429 asks for. */
-export function retryAfterMsOf({ status, headers }: Response): number | undefined {
+export function retryAfterMsOf({ status, headers }: Response, nowMs: number): number | undefined {
   if (status !== 429) return undefined;
-  return parseRetryAfterMs(headers.get("Retry-After") ?? "", Date.now());
+  return parseRetryAfterMs(headers.get("Retry-After") ?? "", nowMs);
 }
 
-/** Resolves after `ms`, or at once when `signal` aborts; never rejects. */
+/** `sleep` in real time, for the CLI and the web UI. */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal.addEventListener("abort", end, { once: true });
-  });
+  return sleep(systemClock, ms, signal);
 }

@@ -6,7 +6,7 @@
  * 2. At most two bodies are in memory, so an agent that reads slowly slows the source down.
  */
 import { backOffMs } from "../std/back-off.ts";
-import { pause } from "./back-off.ts";
+import { sleep, type Timing } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 
 /** With one more record of 64 KiB, a body stays below 1 MiB, which is nginx's default limit. */
@@ -80,6 +80,7 @@ export function bodyOf(records: readonly Uint8Array[]): Uint8Array<ArrayBuffer> 
 
 /** Repeats a request for up to a minute, while it fails in a way that `mayRepeat` accepts. */
 export async function repeating<T>(
+  { clock, random }: Timing,
   request: (attempt: number) => Promise<T>,
   mayRepeat: (error: SchedulerError) => boolean,
   signal: AbortSignal,
@@ -90,10 +91,10 @@ export async function repeating<T>(
       return await request(attempt);
     } catch (error) {
       if (!SchedulerError.is(error) || !mayRepeat(error) || signal.aborted) throw error;
-      const waitMs = error.retryAfterMs ?? backOffMs(BACK_OFF, attempt, Math.random());
-      deadlineMs ??= Date.now() + PATIENCE_MS;
-      if (Date.now() + waitMs > deadlineMs) throw error;
-      await pause(waitMs, signal);
+      const waitMs = error.retryAfterMs ?? backOffMs(BACK_OFF, attempt, random());
+      deadlineMs ??= clock.now() + PATIENCE_MS;
+      if (clock.now() + waitMs > deadlineMs) throw error;
+      await sleep(clock, waitMs, signal);
     }
   }
 }

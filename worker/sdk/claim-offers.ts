@@ -2,6 +2,7 @@
 
 import type * as sharing from "../protocol/rimrock/sharing.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
+import { systemClock } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import type { SchedulerEvent } from "./event.ts";
 
@@ -96,11 +97,12 @@ export function taskTerms({
 /**
  * Whether a task with this time limit may be launched on the offer now. Always true for an ordinary
  * offer. The master drops a launch on a backfill offer if the task could outlast the offer's end.
+ * Pass `scheduler.clock.now()` as `nowMs`; the default is the real time.
  */
 export function fitsOffer(
   offer: mesos.Offer,
   limitSeconds: number | undefined,
-  nowMs: number = Date.now(),
+  nowMs: number = systemClock.now(),
 ): boolean {
   const until = offer.rimrock_terms?.until_seconds;
   if (until === undefined) return true;

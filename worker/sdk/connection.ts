@@ -13,8 +13,8 @@
 import type { FrameworkId, StreamId } from "../protocol/ids.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
-import { pause } from "./back-off.ts";
 import { batchesFor, type CallBatches } from "./call-batches.ts";
+import { type Clock, sleep } from "./clock.ts";
 import { codeOfErrorEvent, InterceptedError, SchedulerError } from "./error.ts";
 import type { SchedulerEvent } from "./event.ts";
 import { eventStream } from "./event-stream.ts";
@@ -32,6 +32,7 @@ export interface ConnectionOptions {
   readonly backOff: BackOffOptions;
   readonly subscribeTimeoutMs: number;
   readonly heartbeatsMissedMax: number;
+  readonly clock: Clock;
   readonly random: () => number;
   /** The SUBSCRIBE to send; `frameworkId` is undefined until the master has given one. */
   subscribeCall(frameworkId: FrameworkId | undefined): wire.Call;
@@ -101,7 +102,7 @@ export class Connection {
       attempt = wasUp ? 0 : attempt + 1;
       const retryMs = this.#retryMs(error, attempt);
       sink.lost(error, retryMs);
-      await pause(retryMs, signal);
+      await sleep(this.#options.clock, retryMs, signal);
     }
     this.#running = false;
     const gone = end ?? new SchedulerError("NOT_SUBSCRIBED", "the subscription has ended");
@@ -146,7 +147,8 @@ export class Connection {
       } catch (error) {
         if (!SchedulerError.is(error) || !error.retryable || attempt >= REPEATS_MAX) throw error;
         const signal = options.signal ?? new AbortController().signal;
-        if (this.#live === live) await pause(this.#retryMs(error, attempt), signal);
+        if (this.#live === live)
+          await sleep(this.#options.clock, this.#retryMs(error, attempt), signal);
       }
     }
   }
@@ -162,7 +164,11 @@ export class Connection {
         return await this.#post(live, call, options);
       } catch (error) {
         if (!SchedulerError.is(error) || !error.retryable || attempt >= REPEATS_MAX) throw error;
-        await pause(this.#retryMs(error, attempt), options.signal ?? live.abort.signal);
+        await sleep(
+          this.#options.clock,
+          this.#retryMs(error, attempt),
+          options.signal ?? live.abort.signal,
+        );
         if (this.#live !== live) return;
       }
     }
@@ -232,7 +238,7 @@ export class Connection {
     sink: Sink,
     outer: AbortSignal,
   ): Promise<{ readonly error: SchedulerError; readonly upMs: number | undefined }> {
-    const { client } = this.#options;
+    const { client, clock } = this.#options;
     const abort = new AbortController();
     const drain = new AbortController();
     const stop = (): void => abort.abort(outer.reason);
@@ -253,7 +259,7 @@ export class Connection {
         if (decoded.kind === "UNKNOWN") continue;
         if (decoded.kind === "ERROR") throw endOfStream(decoded.message, upSinceMs !== undefined);
         if (decoded.event.type === "SUBSCRIBED") {
-          upSinceMs = Date.now();
+          upSinceMs = clock.now();
           this.#subscribed(decoded.event, {
             streamId,
             abort,
@@ -265,7 +271,7 @@ export class Connection {
       }
       throw new SchedulerError("STREAM_ENDED", `${client.url} closed the event stream`);
     } catch (cause) {
-      const upMs = upSinceMs === undefined ? undefined : Date.now() - upSinceMs;
+      const upMs = upSinceMs === undefined ? undefined : clock.now() - upSinceMs;
       // Before the first subscription, a proxy's refusal means that a setting is wrong.
       const reason = this.#wasSubscribed ? asOutage(cause) : cause;
       return { error: failure(reason, client.url, abort.signal), upMs };
@@ -290,11 +296,11 @@ export class Connection {
   async #open(
     abort: AbortController,
   ): Promise<{ readonly response: Response; readonly streamId: StreamId }> {
-    const { client, subscribeTimeoutMs } = this.#options;
-    const timer = setTimeout(() => {
+    const { client, clock, subscribeTimeoutMs } = this.#options;
+    const cancelTimer = clock.after(subscribeTimeoutMs, () => {
       const message = `${client.url} did not respond to SUBSCRIBE within ${subscribeTimeoutMs / 1_000} s`;
       abort.abort(new SchedulerError("UNAVAILABLE", message));
-    }, subscribeTimeoutMs);
+    });
     try {
       const post = {
         path: PATH,
@@ -312,7 +318,7 @@ export class Connection {
           "that the URL points to a Rimrock or Mesos master",
       );
     } finally {
-      clearTimeout(timer);
+      cancelTimer();
     }
   }
 }
@@ -348,8 +354,9 @@ async function isTakenOver(
   frameworkId: FrameworkId,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const untilMs = Date.now() + NOTICED_WITHIN_MS;
-  for (let attempt = 0; Date.now() < untilMs && !signal.aborted; attempt++) {
+  const { clock } = client.timing;
+  const untilMs = clock.now() + NOTICED_WITHIN_MS;
+  for (let attempt = 0; clock.now() < untilMs && !signal.aborted; attempt++) {
     try {
       const { get_frameworks } = await client.ask(operatorCall({ type: "GET_FRAMEWORKS" }), {
         signal,
@@ -363,7 +370,7 @@ async function isTakenOver(
       if (!SchedulerError.is(error)) throw error;
       return true;
     }
-    await pause(backOffMs({ initialMs: 1_000, maxMs: 10_000 }, attempt, 0.5), signal);
+    await sleep(clock, backOffMs({ initialMs: 1_000, maxMs: 10_000 }, attempt, 0.5), signal);
   }
   return true;
 }

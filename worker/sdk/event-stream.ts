@@ -7,6 +7,7 @@
 import { ANSWER_BYTES, ANSWER_JSON } from "../protocol/limits.ts";
 import { decodeJsonWithin, describeDecodeError } from "../protocol/wire/json.ts";
 import { describeRecordError, RecordDecoder } from "../protocol/wire/record-io.ts";
+import type { Clock } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import { type Decoded, fromWire } from "./event.ts";
 import { failure } from "./master-client.ts";
@@ -25,13 +26,14 @@ export interface EventStreamOptions {
   readonly subscribeTimeoutMs: number;
   /** The stream is dead after this many silent heartbeat intervals. */
   readonly heartbeatsMissedMax: number;
+  readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Like `signal`, but the events that are already on their way are still read. */
   readonly drain?: AbortSignal;
 }
 
 export async function* eventStream(options: EventStreamOptions): AsyncGenerator<Decoded, never> {
-  const { response, url } = options;
+  const { response, url, clock } = options;
   if (response.body === null) throw protocolError(url, "the SUBSCRIBE response has no body");
   const reader = response.body.getReader();
   const decoder = new RecordDecoder(ANSWER_BYTES);
@@ -39,9 +41,9 @@ export async function* eventStream(options: EventStreamOptions): AsyncGenerator<
   let drainMs = DRAIN_MS;
   try {
     for (;;) {
-      const drainsSinceMs = options.drain?.aborted ? Date.now() : undefined;
+      const drainsSinceMs = options.drain?.aborted ? clock.now() : undefined;
       const chunk = await watched(reader, { timeoutMs, drainMs }, options);
-      if (drainsSinceMs !== undefined) drainMs -= Math.min(Date.now() - drainsSinceMs, drainMs);
+      if (drainsSinceMs !== undefined) drainMs -= Math.min(clock.now() - drainsSinceMs, drainMs);
       const split = decoder.push(chunk);
       for (const record of split.records) {
         const decoded = decodeRecord(record, options);
@@ -65,22 +67,22 @@ async function watched(
   { timeoutMs, drainMs }: { readonly timeoutMs: number; readonly drainMs: number },
   options: EventStreamOptions,
 ): Promise<Uint8Array> {
-  const { url, signal, drain } = options;
-  let timer: ReturnType<typeof setTimeout> | undefined;
+  const { url, signal, drain, clock } = options;
+  let cancelTimer = (): void => {};
   let lastWait = (): void => {};
   const silence = new Promise<never>((_, reject) => {
     // Two timers: when a suspended process resumes, the first fires before any data is read.
     const lastMs = Math.min(drainMs, timeoutMs / 2);
     lastWait = () => {
-      if (timer !== undefined) clearTimeout(timer);
-      timer = setTimeout(() => {
+      cancelTimer();
+      cancelTimer = clock.after(lastMs, () => {
         const seconds = Math.round(timeoutMs / 100) / 10;
         const message = `no event or heartbeat received from ${url} for ${seconds} s`;
         reject(new SchedulerError("HEARTBEAT_LOST", message));
-      }, lastMs);
+      });
     };
     if (drain?.aborted) lastWait();
-    else timer = setTimeout(lastWait, timeoutMs - lastMs);
+    else cancelTimer = clock.after(timeoutMs - lastMs, lastWait);
   });
   drain?.addEventListener("abort", lastWait);
   try {
@@ -90,7 +92,7 @@ async function watched(
     throw failure(cause, url, drain?.aborted ? drain : signal);
   } finally {
     drain?.removeEventListener("abort", lastWait);
-    if (timer !== undefined) clearTimeout(timer);
+    cancelTimer();
   }
   throw drain?.reason ?? new SchedulerError("STREAM_ENDED", `${url} closed the event stream`);
 }

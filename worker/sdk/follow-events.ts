@@ -4,7 +4,7 @@ import { createParser } from "eventsource-parser";
 import type { EventParameters } from "../protocol/http/records.ts";
 import type { ClusterEvent } from "../protocol/records/events.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
-import { pause } from "./back-off.ts";
+import { type Clock, type ClockOptions, sleep, timingOf } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import { pathOf } from "./paths.ts";
 import { abortable } from "./transport.ts";
@@ -29,7 +29,7 @@ export type OpenEvents = (path: string, signal: AbortSignal) => Promise<Response
 export async function* followEvents(
   open: OpenEvents,
   parameters: EventParameters,
-  options: FollowEventsOptions,
+  options: FollowEventsOptions & ClockOptions,
 ): AsyncGenerator<ClusterEvent, void> {
   let { after } = parameters;
   const resume = (signal: AbortSignal) =>
@@ -53,17 +53,19 @@ type OpenStream = (signal: AbortSignal) => Promise<Response>;
 /** Reads server-sent events across lost connections. `isPatient` also retries the first attempt. */
 export async function* followMessages(
   open: OpenStream,
-  options: FollowEventsOptions & {
-    readonly isPatient?: boolean;
-    readonly backOff?: BackOffOptions;
-  },
+  options: FollowEventsOptions &
+    ClockOptions & {
+      readonly isPatient?: boolean;
+      readonly backOff?: BackOffOptions;
+    },
 ): AsyncGenerator<Message, void> {
   const { signal = new AbortController().signal, onConnected, onDisconnected } = options;
   const { backOff = BACK_OFF } = options;
+  const { clock, random } = timingOf(options);
   let failures = options.isPatient ? 0 : undefined;
   while (!signal.aborted) {
     try {
-      for await (const message of messagesOf(open, signal)) {
+      for await (const message of messagesOf(open, clock, signal)) {
         failures = 0;
         if (message.event === "ready") onConnected?.();
         yield message;
@@ -72,24 +74,26 @@ export async function* followMessages(
       if (signal.aborted) return;
       if (failures === undefined || !SchedulerError.is(error) || !error.retryable) throw error;
       onDisconnected?.(error);
-      await pause(error.retryAfterMs ?? backOffMs(backOff, failures++, Math.random()), signal);
+      await sleep(clock, error.retryAfterMs ?? backOffMs(backOff, failures++, random()), signal);
     }
   }
 }
 
 /** Always ends by throwing. Silence counts only while the caller waits. */
-async function* messagesOf(open: OpenStream, caller: AbortSignal): AsyncGenerator<Message, never> {
+async function* messagesOf(
+  open: OpenStream,
+  clock: Clock,
+  caller: AbortSignal,
+): AsyncGenerator<Message, never> {
   const controller = new AbortController();
   const abort = (): void => controller.abort();
   const watched = <T>(promise: Promise<T>): Promise<T> => {
-    const timer = setTimeout(
-      () =>
-        controller.abort(
-          new SchedulerError("HEARTBEAT_LOST", "no event or heartbeat was received in time"),
-        ),
-      SILENCE_MS,
+    const cancelTimer = clock.after(SILENCE_MS, () =>
+      controller.abort(
+        new SchedulerError("HEARTBEAT_LOST", "no event or heartbeat was received in time"),
+      ),
     );
-    return abortable(promise, controller.signal).finally(() => clearTimeout(timer));
+    return abortable(promise, controller.signal).finally(cancelTimer);
   };
   const messages: Message[] = [];
   const parser = createParser({ onEvent: (message) => messages.push(message) });

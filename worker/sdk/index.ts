@@ -33,6 +33,7 @@ export {
   taskTerms,
 } from "./claim-offers.ts";
 export type { ClaimOptions, ResourceClaim } from "./claims.ts";
+export { type Clock, type ClockOptions, sleep, systemClock } from "./clock.ts";
 export { type AccessOptions, type Credentials, credentialsFromEnvironment } from "./credentials.ts";
 export {
   type DelayDecision,

@@ -9,7 +9,8 @@ import { ANSWER_JSON } from "../protocol/limits.ts";
 import { REQUEST_ID_HEADER, UNDELIVERED_HEADER } from "../protocol/trace.ts";
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
-import { pause, retryAfterMsOf } from "./back-off.ts";
+import { retryAfterMsOf } from "./back-off.ts";
+import { type ClockOptions, sleep, type Timing, timingOf } from "./clock.ts";
 import { type AccessOptions, withAccess } from "./credentials.ts";
 import { InterceptedError, responseError, SchedulerError } from "./error.ts";
 import { abortable, type Transport } from "./transport.ts";
@@ -17,7 +18,7 @@ import { abortable, type Transport } from "./transport.ts";
 /** Mesos redirects once, to the leader; more than this is a loop. */
 const REDIRECTS_MAX = 5;
 
-export interface MasterClientOptions extends AccessOptions {
+export interface MasterClientOptions extends AccessOptions, ClockOptions {
   /** Base URL, with a path when the cluster is not the only one: "https://host/c/blue". */
   readonly master: string;
   readonly transport: Transport;
@@ -48,6 +49,7 @@ export interface CallOptions {
 }
 
 export class MasterClient {
+  readonly timing: Timing;
   readonly #configured: string;
   readonly #transport: Transport;
   readonly #callTimeoutMs: number;
@@ -57,6 +59,7 @@ export class MasterClient {
   #leader: string;
 
   constructor(options: MasterClientOptions) {
+    this.timing = timingOf(options);
     this.#configured = baseUrl(options.master);
     this.#leader = this.#configured;
     this.#transport = withAccess(options.transport, options);
@@ -174,12 +177,12 @@ export class MasterClient {
     for (let leftMs = this.#callTimeoutMs / 2; ; ) {
       const response = await attempt();
       if (response === undefined) return response;
-      const waitMs = retryAfterMsOf(response);
+      const waitMs = retryAfterMsOf(response, this.timing.clock.now());
       if (waitMs === undefined || waitMs > leftMs) return response;
       leftMs -= waitMs;
       await response.body?.cancel();
       this.#timeLimits.get(signal)?.();
-      await pause(waitMs, signal);
+      await sleep(this.timing.clock, waitMs, signal);
       if (signal.aborted) throw failure(signal.reason, url, signal);
       this.#timeLimits.get(signal)?.();
     }
@@ -208,7 +211,7 @@ export class MasterClient {
     throw responseError(
       { url, status: response.status, body: sentence },
       {
-        retryAfterMs: retryAfterMsOf(response),
+        retryAfterMs: retryAfterMsOf(response, this.timing.clock.now()),
         requestId: response.headers.get(REQUEST_ID_HEADER) ?? undefined,
         hadNoEffect: response.status === 429 || response.headers.has(UNDELIVERED_HEADER),
       },
@@ -240,10 +243,11 @@ export class MasterClient {
       const message = `${this.#leader} did not respond within ${seconds} s`;
       controller.abort(new SchedulerError("UNAVAILABLE", message));
     };
-    let timer = setTimeout(expire, this.#callTimeoutMs);
+    const { clock } = this.timing;
+    let cancelTimer = clock.after(this.#callTimeoutMs, expire);
     this.#timeLimits.set(controller.signal, () => {
-      clearTimeout(timer);
-      timer = setTimeout(expire, this.#callTimeoutMs);
+      cancelTimer();
+      cancelTimer = clock.after(this.#callTimeoutMs, expire);
       // A scheduler's call has another limit, which includes its wait for a batch.
       for (const signal of carried) this.#timeLimits.get(signal)?.();
     });
@@ -252,7 +256,7 @@ export class MasterClient {
     } catch (cause) {
       throw failure(cause, this.#leader, caller);
     } finally {
-      clearTimeout(timer);
+      cancelTimer();
       this.#timeLimits.delete(controller.signal);
       caller?.removeEventListener("abort", abort);
     }

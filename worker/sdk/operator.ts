@@ -11,6 +11,7 @@ import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { Acls, Isolation, Issuers, Secrets, Sessions, Tokens } from "./access.ts";
 import { repeating } from "./bursts.ts";
+import type { Clock, ClockOptions } from "./clock.ts";
 import { Allocation, Backups, Clusters } from "./cluster.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
@@ -32,7 +33,7 @@ import { Volumes } from "./volumes.ts";
 const CALL_TIMEOUT_MS = 30_000;
 
 /** The options of an `Operator`. */
-export interface OperatorOptions extends AccessOptions {
+export interface OperatorOptions extends AccessOptions, ClockOptions {
   /** The master's URL. For a named cluster, include its path: "https://host/c/blue". */
   readonly master: string;
   /** Sends the HTTP requests. Default: `httpTransport()`. */
@@ -76,6 +77,8 @@ export class Operator extends UntypedCalls {
   readonly clusters: Clusters;
   /** Export, import and point-in-time restore. */
   readonly backups: Backups;
+  /** The `clock` option, or the real time. */
+  readonly clock: Clock;
   readonly #client: MasterClient;
   readonly #routes: Routes;
 
@@ -88,6 +91,7 @@ export class Operator extends UntypedCalls {
     });
     super(client);
     const routes = new Routes(client);
+    this.clock = client.timing.clock;
     this.#client = client;
     this.#routes = routes;
     this.records = new Records(routes, client);
@@ -236,7 +240,12 @@ export class Operator extends UntypedCalls {
     for await (const body of inputBursts(input, signal)) {
       const init = { method: "POST", headers, body };
       const send = () => this.#client.follow(agentPath(agentId), init, signal);
-      const response = await repeating(send, ({ hadNoEffect }) => hadNoEffect, signal);
+      const response = await repeating(
+        this.#client.timing,
+        send,
+        ({ hadNoEffect }) => hadNoEffect,
+        signal,
+      );
       await response.body?.cancel();
     }
     if (signal.aborted) throw failure(signal.reason, this.#client.url, signal);

@@ -6,8 +6,8 @@
 
 import type { OfTask } from "../protocol/http/cluster.ts";
 import type * as link from "../protocol/link/messages.ts";
-import { pause } from "./back-off.ts";
 import { Bursts, bodyOf, repeating } from "./bursts.ts";
+import { type Clock, sleep } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import { failure } from "./master-client.ts";
 import type { Routes } from "./routes.ts";
@@ -73,12 +73,16 @@ export class PortForward {
     });
     const stop = (cause: unknown): void =>
       this.#stop(failure(cause, `agent ${task.agent}`, undefined));
-    const renewal = setInterval(() => this.#confirm(), TUNNEL_RENEW_MS);
+    const renew = (): void => {
+      this.#confirm();
+      cancelRenewal = routes.timing.clock.after(TUNNEL_RENEW_MS, renew);
+    };
+    let cancelRenewal = routes.timing.clock.after(TUNNEL_RENEW_MS, renew);
     this.#receive().catch(stop);
     this.closed = this.#send()
       .catch(stop)
       .finally(() => {
-        clearInterval(renewal);
+        cancelRenewal();
         this.#stopped.abort();
       });
   }
@@ -106,9 +110,9 @@ export class PortForward {
     this.#refuse(error);
     this.#tunnel.fail(error);
     this.#bursts.end();
-    const timer = setTimeout(() => this.#stopped.abort(), CLOSE_MS);
+    const cancelTimer = this.#routes.timing.clock.after(CLOSE_MS, () => this.#stopped.abort());
     await this.closed;
-    clearTimeout(timer);
+    cancelTimer();
   }
 
   #handle({ type, connection = 0, message }: Frame): void {
@@ -149,14 +153,18 @@ export class PortForward {
       const body = bodyOf(records);
       const request = async (attempt: number): Promise<void> => {
         this.#unconfirmedBytes = 0;
-        const limit = new TimeLimit(stopped, responseMs(attempt) + body.length / SLOW_BYTES_PER_MS);
+        const limit = new TimeLimit(
+          this.#routes.timing.clock,
+          stopped,
+          responseMs(attempt) + body.length / SLOW_BYTES_PER_MS,
+        );
         const parameters = this.#parameters(limit);
         await this.#routes
           .open("POST /agent/:agent/port-forward/send", parameters, body)
           .then((response) => response.text().catch(() => ""))
           .finally(() => limit.release());
       };
-      await repeating(request, ({ retryable }) => retryable, stopped);
+      await repeating(this.#routes.timing, request, ({ retryable }) => retryable, stopped);
     }
   }
 
@@ -164,17 +172,22 @@ export class PortForward {
     const { signal } = this.#stopped;
     while (!signal.aborted) {
       await repeating(
+        this.#routes.timing,
         (attempt) => this.#readStream(attempt),
         ({ code }) => code === "UNAVAILABLE",
         signal,
       );
-      await pause(RESUME_MS, signal);
+      await sleep(this.#routes.timing.clock, RESUME_MS, signal);
     }
   }
 
   /** Resolves when a stream that has delivered something ends, in whatever way. */
   async #readStream(attempt: number): Promise<void> {
-    const limit = new TimeLimit(this.#stopped.signal, responseMs(attempt));
+    const limit = new TimeLimit(
+      this.#routes.timing.clock,
+      this.#stopped.signal,
+      responseMs(attempt),
+    );
     let hasDelivered = false;
     try {
       const parameters = this.#parameters(limit);
@@ -219,9 +232,11 @@ function responseMs(attempt: number): number {
 class TimeLimit {
   readonly #controller = new AbortController();
   readonly #stopped: AbortSignal;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  readonly #clock: Clock;
+  #cancelTimer = (): void => {};
 
-  constructor(stopped: AbortSignal, ms: number) {
+  constructor(clock: Clock, stopped: AbortSignal, ms: number) {
+    this.#clock = clock;
     this.#stopped = stopped;
     stopped.addEventListener("abort", this.expire);
     this.restart(stopped.aborted ? 0 : ms);
@@ -238,12 +253,12 @@ class TimeLimit {
   };
 
   restart(ms: number): void {
-    if (this.#timer !== undefined) clearTimeout(this.#timer);
-    this.#timer = setTimeout(this.expire, ms);
+    this.#cancelTimer();
+    this.#cancelTimer = this.#clock.after(ms, this.expire);
   }
 
   release(): void {
-    if (this.#timer !== undefined) clearTimeout(this.#timer);
+    this.#cancelTimer();
     this.#stopped.removeEventListener("abort", this.expire);
   }
 }

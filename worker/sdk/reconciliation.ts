@@ -6,7 +6,7 @@
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
-import { pause } from "./back-off.ts";
+import { type Clock, sleep } from "./clock.ts";
 import type { Connection } from "./connection.ts";
 import { SchedulerError } from "./error.ts";
 import { Ledger } from "./ledger.ts";
@@ -15,6 +15,7 @@ import { TaskLedger } from "./task-ledger.ts";
 interface ReconciliationOptions {
   readonly connection: Connection;
   readonly backOff: BackOffOptions;
+  readonly clock: Clock;
   readonly random: () => number;
   /** Whether `takeEnd` reports the end of each round. */
   readonly findsEnd: boolean;
@@ -112,7 +113,7 @@ export class Reconciliation {
   }
 
   async #askUntilAnswered(): Promise<void> {
-    const { backOff, random } = this.#options;
+    const { backOff, clock, random } = this.#options;
     const { signal } = this.#round;
     if (this.#isAsking) return;
     this.#isAsking = true;
@@ -123,7 +124,7 @@ export class Reconciliation {
         return;
       }
       for (const question of questions) await this.#ask(question, signal);
-      await pause(backOffMs(backOff, attempt, random()), signal);
+      await sleep(clock, backOffMs(backOff, attempt, random()), signal);
     }
   }
 

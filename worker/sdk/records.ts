@@ -131,7 +131,7 @@ export class Records extends RouteGroup {
     options: FollowEventsOptions = {},
   ): AsyncGenerator<ClusterEvent, void> {
     const open = (path: string, signal: AbortSignal) => this.#client.follow(path, {}, signal);
-    return followEvents(open, parameters, options);
+    return followEvents(open, parameters, { ...options, ...this.routes.timing });
   }
 
   /** Returns one page of recent events, newest first. */

@@ -7,7 +7,7 @@
  * work for a log whose lines are all identical.)
  */
 import type { FileInfo } from "../protocol/v1/mesos.ts";
-import { pause } from "./back-off.ts";
+import { sleep } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import type { Operator } from "./operator.ts";
 
@@ -109,7 +109,7 @@ export class RotatedLog {
     const { onGap, signal } = this.#options;
     let isFirst = true;
     for (;;) {
-      await pause(SETTLE_MS, signal);
+      await sleep(this.#operator.clock, SETTLE_MS, signal);
       const older = await this.#older();
       const fresh = older.filter((id) => this.#known?.has(id) !== true);
       const id = fresh.at(-1);

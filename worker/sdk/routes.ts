@@ -16,7 +16,7 @@ import type { Keyed } from "../protocol/http/workloads.ts";
 import { cursorIn, cursorText } from "../protocol/records/events.ts";
 import { encodeJson } from "../protocol/wire/json.ts";
 import { backOffMs } from "../std/back-off.ts";
-import { pause } from "./back-off.ts";
+import { sleep, type Timing } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import type { ReadRoute } from "./get.ts";
 import type { CallOptions, MasterClient } from "./master-client.ts";
@@ -47,9 +47,11 @@ interface Codec {
 const codecs: { readonly [R in RouteName]?: Codec } = routeMessages;
 
 export class Routes {
+  readonly timing: Timing;
   readonly #client: MasterClient;
 
   constructor(client: MasterClient) {
+    this.timing = client.timing;
     this.#client = client;
   }
 
@@ -74,7 +76,8 @@ export class Routes {
     parameters: ParametersOf<R> & KeyedOptions,
     body: Sent<R>,
   ): Promise<ResponseOf<R>> {
-    const { key = crypto.randomUUID(), signal = new AbortController().signal } = parameters;
+    const { clock, random, uuid } = this.timing;
+    const { key = uuid(), signal = new AbortController().signal } = parameters;
     for (let attempt = 0; ; attempt++) {
       try {
         return await this.#send(route, [{ ...parameters, key }, body], (response, path) =>
@@ -82,7 +85,7 @@ export class Routes {
         );
       } catch (error) {
         if (!SchedulerError.is(error) || !error.retryable || attempt === REPETITIONS) throw error;
-        await pause(backOffMs(BACK_OFF, attempt, Math.random()), signal);
+        await sleep(clock, backOffMs(BACK_OFF, attempt, random()), signal);
       }
     }
   }

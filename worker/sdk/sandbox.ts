@@ -3,7 +3,7 @@
  *
  * Polls from the last offset: quickly while the file grows, and less often while it does not.
  */
-import { pause } from "./back-off.ts";
+import { sleep } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import type { Operator } from "./operator.ts";
 import { type RotatedFile, RotatedLog } from "./rotated-log.ts";
@@ -98,12 +98,12 @@ async function* pieces(
       if (signal.aborted) return;
       if (!isTransient(error)) throw error;
       if (wasEnded) {
-        failedSinceMs ??= Date.now();
-        if (Date.now() - failedSinceMs >= options.graceMs) throw error;
+        failedSinceMs ??= operator.clock.now();
+        if (operator.clock.now() - failedSinceMs >= options.graceMs) throw error;
       }
     }
-    if (!writer.ended) await pause(waitMs, writer.signal);
-    else if (failedSinceMs !== undefined) await pause(waitMs, signal);
+    if (!writer.ended) await sleep(operator.clock, waitMs, writer.signal);
+    else if (failedSinceMs !== undefined) await sleep(operator.clock, waitMs, signal);
     waitMs = Math.min(waitMs * (waitMs < SLOW_GROWTH_FROM_MS ? 1.5 : 1.1), pollMs.max);
   }
 }

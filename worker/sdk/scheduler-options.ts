@@ -3,6 +3,7 @@
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import type { BackOffOptions } from "../std/back-off.ts";
+import type { ClockOptions } from "./clock.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { RECONCILE_BACK_OFF } from "./task-ledger.ts";
 import type { Transport } from "./transport.ts";
@@ -19,7 +20,7 @@ export const SCHEDULER_DEFAULTS = {
 } as const;
 
 /** The options of a `Scheduler`. `SCHEDULER_DEFAULTS` has the default values. */
-export interface SchedulerOptions extends AccessOptions {
+export interface SchedulerOptions extends AccessOptions, ClockOptions {
   /** The master's URL. For a named cluster, include its path: "https://host/c/blue". */
   readonly master: string;
   /**
@@ -52,6 +53,4 @@ export interface SchedulerOptions extends AccessOptions {
   readonly subscribeTimeoutMs?: number;
   /** The scheduler reconnects after this many heartbeat intervals without any event. */
   readonly heartbeatsMissedMax?: number;
-  /** Returns a number from 0 up to 1 for the jitter of retries. Default: `Math.random`. */
-  readonly random?: () => number;
 }

@@ -30,6 +30,7 @@ import type { FrameworkId } from "../protocol/ids.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import { type ClaimOptions, Claims, type ResourceClaim } from "./claims.ts";
+import { type Clock, timingOf } from "./clock.ts";
 import { Connection } from "./connection.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
@@ -67,6 +68,8 @@ interface Session {
  * (reconciliation), and acknowledges status updates. Methods reject with a `SchedulerError`.
  */
 export class Scheduler {
+  /** The `clock` option, or the real time. Use it for your own timers, so tests control them. */
+  readonly clock: Clock;
   readonly #options: Required<Omit<SchedulerOptions, "offerConstraints" | keyof AccessOptions>> &
     AccessOptions;
   readonly #client: MasterClient;
@@ -86,7 +89,8 @@ export class Scheduler {
   /** Creates a scheduler. It connects when you call `subscribe` or `run`. */
   constructor(options: SchedulerOptions) {
     const transport = options.transport ?? httpTransport();
-    this.#options = { random: Math.random, ...SCHEDULER_DEFAULTS, ...options, transport };
+    this.#options = { ...SCHEDULER_DEFAULTS, ...options, ...timingOf(options), transport };
+    this.clock = this.#options.clock;
     this.#framework = options.framework;
     this.#offerConstraints = options.offerConstraints;
     this.#client = new MasterClient(this.#options);
@@ -100,6 +104,7 @@ export class Scheduler {
     this.#reconciliation = new Reconciliation({
       connection: this.#connection,
       backOff,
+      clock: this.clock,
       random,
       findsEnd,
     });

@@ -177,7 +177,11 @@ export class Services extends RouteGroup {
   ): AsyncGenerator<Deployment, void> {
     const open = (signal: AbortSignal) =>
       this.routes.open("GET /services/deployments/:deployment/events", { deployment, signal });
-    for await (const { event, data } of followMessages(open, { ...options, isPatient: true })) {
+    for await (const { event, data } of followMessages(open, {
+      ...options,
+      ...this.routes.timing,
+      isPatient: true,
+    })) {
       if (event !== undefined) continue;
       const current: Deployment = JSON.parse(data);
       yield current;
@@ -207,6 +211,7 @@ export class Services extends RouteGroup {
   }: EndpointFilter & FollowEventsOptions = {}): AsyncGenerator<readonly ServiceEndpoints[], void> {
     return watchEndpoints(
       {
+        timing: this.routes.timing,
         open: (signal) => this.routes.open("GET /services/endpoints/events", { id, signal }),
         read: (changed, signal) => this.endpoints({ id: changed ?? id, signal }),
       },

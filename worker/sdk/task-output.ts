@@ -2,7 +2,7 @@
 import type { TaskRecord } from "../protocol/records/records.ts";
 import { type OutputStream, SKIPPED_HEADER } from "../protocol/task-output.ts";
 import type { AgentPlace } from "./agent-files.ts";
-import { pause } from "./back-off.ts";
+import { sleep } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import type { Operator } from "./operator.ts";
@@ -88,7 +88,7 @@ export async function findOutput(
     .then(({ size }) => ({ source: "SANDBOX", agentId, path, size }) as const);
   const ifThere = inSandbox.catch(() => undefined);
   try {
-    const prompt = await Promise.race([ifThere, pause(AGENT_PATIENCE_MS, signal)]);
+    const prompt = await Promise.race([ifThere, sleep(operator.clock, AGENT_PATIENCE_MS, signal)]);
     return prompt ?? (await keptOutput(operator, task, stream, { signal })) ?? (await inSandbox);
   } catch (error) {
     const late = await ifThere;

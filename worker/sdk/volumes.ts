@@ -76,7 +76,7 @@ export class Volumes extends RouteGroup {
     { signal = new AbortController().signal }: CallOptions = {},
   ): Promise<Uploaded> {
     const { id } = await this.get(name, { use: "upload", signal });
-    const upload = crypto.randomUUID();
+    const upload = this.routes.timing.uuid();
     const part = new Uint8Array(REQUEST_BYTES);
     let [offset, length] = [0, 0];
     const send = async ({ more }: { more: boolean }): Promise<Uploaded> => {

@@ -1,7 +1,7 @@
 /** Keeps a copy of endpoints: a stream names the services that change, and we read them again. */
 
 import type { ServiceEndpoints } from "../protocol/services/endpoints.ts";
-import { pause } from "./back-off.ts";
+import { sleep, type Timing } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
 
@@ -11,6 +11,7 @@ const BACK_OFF = { initialMs: 100, maxMs: 1_000 };
 const IDS_LENGTH_MAX = 2_000;
 
 export interface EndpointSource {
+  readonly timing: Timing;
   open(signal: AbortSignal): Promise<Response>;
   /** Without ids: all that are watched. */
   read(ids: readonly string[] | undefined, signal: AbortSignal): Promise<ServiceEndpoints[]>;
@@ -38,7 +39,7 @@ export async function* watchEndpoints(
         if (!SchedulerError.is(error) || !error.retryable) throw error;
         options.onDisconnected?.(error);
         outdated.addAll();
-        await pause(error.retryAfterMs ?? BACK_OFF.maxMs / 2, signal);
+        await sleep(source.timing.clock, error.retryAfterMs ?? BACK_OFF.maxMs / 2, signal);
         continue;
       }
       if (ids === undefined) options.onConnected?.();
@@ -60,10 +61,10 @@ class Outdated {
   #wake = (): void => {};
 
   async follow(
-    { open }: EndpointSource,
+    { open, timing }: EndpointSource,
     { signal, onDisconnected }: FollowEventsOptions,
   ): Promise<void> {
-    const options = { signal, onDisconnected, isPatient: true, backOff: BACK_OFF };
+    const options = { ...timing, signal, onDisconnected, isPatient: true, backOff: BACK_OFF };
     try {
       for await (const { event, data } of followMessages(open, options)) {
         if (event === "ready") this.addAll();

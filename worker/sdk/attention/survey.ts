@@ -5,6 +5,7 @@ import type { Counts, ListKind } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
+import { type Clock, systemClock } from "../clock.ts";
 import { type Get, searchList } from "../get.ts";
 import { claimConcerns, surveyClaims } from "./claims.ts";
 import {
@@ -31,7 +32,7 @@ const FAILING_MS = 600_000;
 const EXPLAINED = 2;
 const OUTBOXES = { prefix: "rimrock/history/,rimrock/hooks/" };
 
-export async function survey(get: Get): Promise<Survey> {
+export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
   const unchecked: string[] = [];
   const note = (what: string) => (error: Error) =>
     void unchecked.push(`Could not check ${what}: ${error.message}`);
@@ -53,7 +54,7 @@ export async function survey(get: Get): Promise<Survey> {
     get("GET /metrics/snapshot", OUTBOXES).catch(note("history and webhooks")),
     surveyClaims(get).catch(note("the queue of claims")),
   ]);
-  const nowMs = Date.now();
+  const nowMs = clock.now();
   const isRunning = ({ state }: { state: string }): boolean => state === "TASK_RUNNING";
   const recent = tasks.tasks.filter(
     (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
