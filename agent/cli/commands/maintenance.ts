@@ -117,7 +117,7 @@ For a machine without an agent, use HOSTNAME/IP.`,
       );
     }
     await scheduleMachines(operator, machines, {
-      startMs: Date.now() + values.in,
+      startMs: operator.clock.now() + values.in,
       durationMs: values.for,
     });
     return printMachines(context, "maintenance scheduled", machines);

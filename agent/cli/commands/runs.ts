@@ -1,6 +1,5 @@
 /** `rimrock runs`: the runs that the cluster looks after, from `run --detach` or the web UI. */
 
-import { setTimeout as delay } from "node:timers/promises";
 import {
   commandText,
   countsText,
@@ -8,6 +7,7 @@ import {
   settingsText,
 } from "../../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
+import { sleep } from "../../../worker/sdk/clock.ts";
 import { nameOf, tasksOf } from "../../../worker/sdk/run-task.ts";
 import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
 import { repeatedKey } from "../../../worker/std/repeated-key.ts";
@@ -71,7 +71,7 @@ export async function submitRun(
 
 async function onceStarted({ operator }: CommandContext, id: string): Promise<Run> {
   for (const ms of START_PAUSES_MS) {
-    await delay(ms);
+    await sleep(operator.clock, ms);
     const { runs } = await operator.runs.list({ run: id });
     // Showing a waiting run makes the master explain it, so that is left to the end.
     if (runs.some(({ counts, instances }) => counts.WAITING === instances)) continue;
@@ -159,7 +159,7 @@ close the terminal. Start one with "rimrock run --detach" or "rimrock runs submi
         STATE: ({ state }) => state,
         INSTANCES: countsText,
         ROLE: ({ role }) => role,
-        CREATED: ({ created }) => formatAge(Date.parse(created), Date.now()),
+        CREATED: ({ created }) => formatAge(Date.parse(created), context.operator.clock.now()),
       },
       wide: { OWNER: ({ owner = "-" }) => owner, MESSAGE: ({ message = "-" }) => message },
       empty: all
@@ -255,16 +255,18 @@ a run with several instances, progress is printed to stderr.`,
   },
 });
 
-function progressPrinter({ terminal, json }: CommandContext): (run: ListedRun) => void {
+function progressPrinter(context: CommandContext): (run: ListedRun) => void {
+  const { terminal, json } = context;
+  const { clock } = context.operator;
   let last = { line: "", atMs: 0 };
   return (run) => {
     const { instances, counts, ended } = run;
     const done = instances - counts.WAITING - counts.RUNNING;
     const share = `${formatNumber(done)} of ${formatNumber(instances)} done`;
     const line = `${share} (${Math.floor((100 * done) / instances)}%): ${countsText(run)}\n`;
-    const isDue = ended !== undefined || Date.now() - last.atMs >= PROGRESS_MS;
+    const isDue = ended !== undefined || clock.now() - last.atMs >= PROGRESS_MS;
     if (json || instances === 1 || line === last.line || !isDue) return;
-    last = { line, atMs: Date.now() };
+    last = { line, atMs: clock.now() };
     terminal.err(line);
   };
 }

@@ -5,9 +5,9 @@ import { createWriteStream, existsSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { createGunzip } from "node:zlib";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
+import { sleep } from "../../../worker/sdk/clock.ts";
 import { formatAmount } from "../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
@@ -209,7 +209,7 @@ volume, and attach the new volume.`,
           `${pending.name} is still pending. ${pending.why} ` +
             `To cancel the request, run: rimrock volume delete ${names.join(" ")}`,
         );
-      await sleep(CREATE_POLL_MS);
+      await sleep(operator.clock, CREATE_POLL_MS);
     }
   },
 });

@@ -4,6 +4,7 @@
  */
 
 import { version } from "../../../package.json";
+import type { ClockOptions } from "../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { adviseOn, expandAliases } from "./aliases.ts";
@@ -21,6 +22,8 @@ export interface CliHost {
   readonly keyboard: CommandContext["keyboard"];
   readonly environment: Environment;
   transport: CommandContext["openTransport"];
+  /** Commands take their time from `operator.clock`. Default: the real time. */
+  readonly timing?: ClockOptions;
   onInterrupt: CommandContext["onInterrupt"];
   onReaderGone: CommandContext["onReaderGone"];
 }
@@ -56,7 +59,7 @@ export async function runCli(
       ? { target: { url: master.url }, source: master.source }
       : chooseTarget({ master, globals, environment });
     const reached = {
-      ...connect(withTrace(target, environment), host.transport),
+      ...connect(withTrace(target, environment), host.transport, host.timing),
       master: { url: target.url, source },
       contextName,
     };

@@ -106,7 +106,7 @@ async function parse(text: string, path: string): Promise<Result<unknown, string
 }
 
 /** Refuses the values that JSON would silently turn into "not given". */
-function jsonOf(definition: unknown, name: string): string {
+export function jsonOf(definition: unknown, name: string): string {
   if (typeof definition !== "object" || definition === null)
     fail(`${name}: a definition must be an object, not ${String(definition).slice(0, 40)}`);
   try {

@@ -195,6 +195,6 @@ export function span(seconds: number): string {
 
 export type Colour = keyof typeof COLOURS;
 
-export function paint(terminal: Terminal, colour: Colour, text: string): string {
+export function paint(terminal: Pick<Terminal, "colour">, colour: Colour, text: string): string {
   return terminal.colour ? `\u001b[${COLOURS[colour]}m${text}\u001b[0m` : text;
 }

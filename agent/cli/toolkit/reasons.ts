@@ -8,7 +8,10 @@ import { alignColumns, counted, paint } from "./print.ts";
 /** `namesClients`: name each reason's client, because they differ. */
 export function reasonLines(
   groups: readonly rimrock.WhyGroup[],
-  { terminal, namesClients }: { readonly terminal: Terminal; readonly namesClients: boolean },
+  {
+    terminal,
+    namesClients,
+  }: { readonly terminal: Pick<Terminal, "colour">; readonly namesClients: boolean },
 ): string[] {
   const heads = groups.map((group) => [
     countText(group),

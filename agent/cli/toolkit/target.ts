@@ -9,6 +9,7 @@ import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { peekClaims } from "../../../worker/auth/tokens.ts";
 import { parseTraceparent } from "../../../worker/protocol/trace.ts";
+import type { ClockOptions } from "../../../worker/sdk/clock.ts";
 import {
   type Credentials,
   credentialsFromEnvironment,
@@ -134,6 +135,7 @@ export function withTrace(target: Target, environment: Asked["environment"]): Ta
 export function connect(
   target: Target,
   openTransport: CommandContext["openTransport"],
+  timing: ClockOptions = {},
 ): Pick<CommandContext, "transport" | "operator"> {
   const { url: master, headers, ca, issuer, tokenFile } = target;
   const credentials = credentialsOf(target);
@@ -141,7 +143,7 @@ export function connect(
     issuer && tokenFile
       ? withSignOn(openTransport(ca), target, tokenFile)
       : withAccess(openTransport(ca), { master, headers, credentials });
-  return { transport, operator: new Operator({ master, transport }) };
+  return { transport, operator: new Operator({ ...timing, master, transport }) };
 }
 
 function credentialsOf({

@@ -1,7 +1,7 @@
 /** A detached run has no task while it waits, so the commands for tasks ask about it here. */
 
-import { setTimeout as delay } from "node:timers/promises";
 import type { Run } from "../../../worker/protocol/runs.ts";
+import { sleep } from "../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { type CommandContext, fail } from "./command.ts";
 import { printable, warn } from "./print.ts";
@@ -23,7 +23,7 @@ export async function untilLaunched(context: CommandContext, word: string): Prom
     const { runs } = await context.operator.runs.list({ run: run.id });
     isWaiting = runs.some(({ counts, instances }) => counts.WAITING === instances);
     // The last pause lets the launch reach the master.
-    await delay(POLL_MS);
+    await sleep(context.operator.clock, POLL_MS);
   }
 }
 

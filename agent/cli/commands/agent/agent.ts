@@ -54,7 +54,9 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
         "MEM MB (ALLOCATED)": (agent) => usage(agent, "mem"),
         ATTRIBUTES: attributesText,
         // Add this column only if an agent has a problem.
-        ...(agents.some(({ since }) => since !== undefined) && { SINCE: sinceText }),
+        ...(agents.some(({ since }) => since !== undefined) && {
+          SINCE: (agent: PlainAgent) => sinceText(agent, context.operator.clock.now()),
+        }),
       },
       wide: {
         IP: ({ ip }) => ip ?? "-",
@@ -81,9 +83,9 @@ function plainAgent({ service: _service, ...agent }: KnownAgent) {
   return agent;
 }
 
-function sinceText({ since, why }: PlainAgent): string {
+function sinceText({ since, why }: PlainAgent, nowMs: number): string {
   if (since === undefined) return "";
-  const ago = `${span((Date.now() - Date.parse(since)) / 1_000)} ago`;
+  const ago = `${span((nowMs - Date.parse(since)) / 1_000)} ago`;
   return why === undefined ? ago : `${ago}: ${why}`;
 }
 
@@ -110,17 +112,18 @@ const agentShow = defineCommand({
     const listed = await operator.records
       .search("agents", { agent: agent.id })
       .catch(() => undefined);
-    return printPage(pageOf(agent, tasks, listed?.agents[0]), context);
+    return printPage(pageOf(agent, tasks, operator.clock.now(), listed?.agents[0]), context);
   },
 });
 
 function pageOf(
   agent: KnownAgent,
   tasks: readonly mesos.Task[],
+  nowMs: number,
   { lacks, networks }: Pick<ListedAgent, "lacks" | "networks"> = {},
 ): Page {
   const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
-  const ago = since && ` for ${span((Date.now() - Date.parse(since)) / 1_000)}`;
+  const ago = since && ` for ${span((nowMs - Date.parse(since)) / 1_000)}`;
   return {
     title: `agent ${agentLabel(agent)}`,
     facts: {

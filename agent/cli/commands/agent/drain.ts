@@ -1,11 +1,11 @@
 /** `rimrock agent drain`. The master runs the drain, so it goes on when the command has ended. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { DRAIN_DEADLINE_SECONDS, DRAIN_SECONDS_MAX } from "../../../../worker/protocol/limits.ts";
 import { type ListedBudget, shortfallOf } from "../../../../worker/protocol/records/budgets.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
 import { serviceOf } from "../../../../worker/protocol/services/framework.ts";
+import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
@@ -104,7 +104,7 @@ ${AGENT_HELP}`,
     }
     if (json) terminal.out(`${JSON.stringify(ids)}\n`);
     if (!values.wait && values.timeout === undefined) return 0;
-    const untilMs = Date.now() + (values.timeout ?? Infinity);
+    const untilMs = context.operator.clock.now() + (values.timeout ?? Infinity);
     return untilInterrupted(context, (signal) =>
       awaitDrained(context, agents, { signal, untilMs }),
     );
@@ -265,14 +265,17 @@ async function awaitDrained(
     ) {
       if (line !== said) context.terminal.err(`  ${printable(line)}\n`);
       said = line;
-      if (signal.aborted || Date.now() >= untilMs) {
+      if (signal.aborted || context.operator.clock.now() >= untilMs) {
         warn(
           context,
           `stopped waiting, but the drain continues; see: rimrock agent show ${shortId(id)}`,
         );
         return EXIT_TIMEOUT;
       }
-      await sleep(Math.min(POLL_MS, untilMs - Date.now()));
+      await sleep(
+        context.operator.clock,
+        Math.min(POLL_MS, untilMs - context.operator.clock.now()),
+      );
     }
     if (!context.json) context.terminal.out(`${printable(label)} is drained\n`);
   }

@@ -1,7 +1,7 @@
 /** `--wait`: polls runs until they end, through restarts of the cluster. */
 
 import type { JobRun } from "../../../../worker/protocol/jobs/answers.ts";
-import { pause } from "../../../../worker/sdk/back-off.ts";
+import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { type CommandContext, CommandExit, type Flags } from "../../toolkit/command.ts";
@@ -34,7 +34,8 @@ export function waitFor(
 ): Promise<number> {
   return untilInterrupted(context, async (interrupt) => {
     const limit = new AbortController();
-    const timer = timeoutMs && setTimeout(() => limit.abort(), timeoutMs);
+    const { clock } = context.operator;
+    const cancel = timeoutMs ? clock.after(timeoutMs, () => limit.abort()) : undefined;
     const signal = AbortSignal.any([interrupt, limit.signal]);
     try {
       const code = await work({ ...context, signal });
@@ -47,18 +48,18 @@ export function waitFor(
         interrupt.aborted ? EXIT_INTERRUPTED : EXIT_TIMEOUT,
       );
     } finally {
-      clearTimeout(timer);
+      cancel?.();
     }
   });
 }
 
 /** Reads until nothing is `pending`, and says why the first pending run waits. */
 export async function poll<T>(
-  { terminal, signal }: Waiting,
+  { terminal, signal, operator: { clock } }: Waiting,
   read: () => Promise<T>,
   pending: (value: T) => JobRun | undefined,
 ): Promise<T> {
-  const startMs = performance.now();
+  const startMs = clock.now();
   let said: string | undefined;
   for (let delayMs = POLL_MS.first; ; delayMs = Math.min(delayMs * 1.5, POLL_MS.most)) {
     signal.throwIfAborted();
@@ -71,11 +72,11 @@ export async function poll<T>(
     } catch (error) {
       if (signal.aborted || !SchedulerError.is(error) || !error.retryable) throw error;
     }
-    if (line !== said && performance.now() - startMs > QUIET_MS) {
+    if (line !== said && clock.now() - startMs > QUIET_MS) {
       terminal.err(`  ${printable(line)}\n`);
       said = line;
     }
-    await pause(delayMs, signal);
+    await sleep(clock, delayMs, signal);
   }
 }
 

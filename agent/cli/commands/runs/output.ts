@@ -55,12 +55,13 @@ export async function printOutput(
 
 /** Says why a run with no running instance is pending, whenever the reason changes. */
 function waitExplainer(context: CommandContext, signal: AbortSignal) {
-  let dueMs = Date.now() + EXPLAIN_MS.first;
+  const { clock } = context.operator;
+  let dueMs = clock.now() + EXPLAIN_MS.first;
   let said: string | undefined;
   return async ({ id, counts }: ListedRun): Promise<void> => {
-    if (counts.WAITING === 0 || counts.RUNNING > 0) dueMs = Date.now() + EXPLAIN_MS.first;
-    if (Date.now() < dueMs) return;
-    dueMs = Date.now() + EXPLAIN_MS.next;
+    if (counts.WAITING === 0 || counts.RUNNING > 0) dueMs = clock.now() + EXPLAIN_MS.first;
+    if (clock.now() < dueMs) return;
+    dueMs = clock.now() + EXPLAIN_MS.next;
     const { why } = await context.operator.runs.get(id, { signal });
     if (why && why !== said) warn(context, printable(`run ${id} is pending. ${why}`));
     said = why;

@@ -20,6 +20,7 @@ task that the run waits for has a time limit.`,
       const part = `${formatNumber(runs.length)} of ${formatNumber(count)}`;
       warn(context, `showing the first ${part} pending runs; use --role to see one role's queue`);
     }
+    const nowMs = context.operator.clock.now();
     return printListing(context, {
       items: runs,
       columns: {
@@ -28,7 +29,8 @@ task that the run waits for has a time limit.`,
         PLACE: ({ place }) => String(place),
         PRIORITY: ({ priority = 0 }) => String(priority),
         PENDING: ({ counts }) => formatNumber(counts.WAITING),
-        START: ({ expectedStart }) => (expectedStart ? startText(Date.parse(expectedStart)) : "-"),
+        START: ({ expectedStart }) =>
+          expectedStart ? startText(Date.parse(expectedStart) - nowMs) : "-",
         REASON: ({ reason }) => reason,
       },
       wide: { OWNER: ({ owner = "-" }) => owner, CREATED: ({ created }) => created },
@@ -37,7 +39,7 @@ task that the run waits for has a time limit.`,
   },
 });
 
-function startText(startMs: number): string {
-  const seconds = Math.ceil((startMs - Date.now()) / 1_000);
+function startText(leftMs: number): string {
+  const seconds = Math.ceil(leftMs / 1_000);
   return seconds > 0 ? `within ${formatSpan(seconds * 1_000)}` : "now";
 }

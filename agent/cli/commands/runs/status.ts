@@ -2,7 +2,7 @@
 
 import { countsText } from "../../../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs.ts";
-import { pause } from "../../../../worker/sdk/back-off.ts";
+import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, fail, oneOperand, orFail } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
@@ -47,7 +47,7 @@ export async function pollRun(
       if (!isLost) warn(context, `retrying: ${errorText(error)}`);
       isLost = true;
     }
-    await pause(ms, signal);
+    await sleep(context.operator.clock, ms, signal);
   }
 }
 

@@ -20,7 +20,9 @@ export async function printFailure(
 ): Promise<void> {
   const say = (line: string): void => context.terminal.err(`  ${printable(line)}\n`);
   say(`${service}: a task failed on ${hostname}: ${message || state}`);
-  const signal = AbortSignal.any([interrupt, AbortSignal.timeout(OUTPUT_WAIT_MS)]);
+  const limit = new AbortController();
+  const cancel = context.operator.clock.after(OUTPUT_WAIT_MS, () => limit.abort());
+  const signal = AbortSignal.any([interrupt, limit.signal]);
   try {
     // Stack traces are indented with tabs, which `printable` would show as question marks.
     for (const line of await abortable(lastOutput(context, task_id, signal), signal))
@@ -28,6 +30,8 @@ export async function printFailure(
   } catch (error) {
     if (!SchedulerError.is(error) && !signal.aborted) throw error;
     say(`Could not read the task's logs. Try: rimrock logs ${task_id}`);
+  } finally {
+    cancel();
   }
 }
 

@@ -51,7 +51,7 @@ export async function conclude(
   }
   return await untilInterrupted(context, async (interrupt) => {
     const limit = new AbortController();
-    const timer = timeout && setTimeout(() => limit.abort(), timeout);
+    const cancel = timeout ? context.operator.clock.after(timeout, () => limit.abort()) : undefined;
     const signal = AbortSignal.any([interrupt, limit.signal]);
     try {
       const last = await follow(context, deployment, signal);
@@ -60,7 +60,7 @@ export async function conclude(
       if (context.json) printJson(context, { ...answer, deployment: last, roll_back });
       return exitCodeOf(last);
     } finally {
-      clearTimeout(timer);
+      cancel?.();
     }
   });
 }
@@ -89,11 +89,11 @@ type Known = Pick<Deployment, "id"> & Partial<Deployment>;
 
 /** Returns the last that was heard of it. */
 async function follow(context: CommandContext, first: Known, signal: AbortSignal): Promise<Known> {
-  const { services } = context.operator;
+  const { services, clock } = context.operator;
   const say = narrator(context);
   let last = first;
   const failed = new Set<string>();
-  let stall: NodeJS.Timeout | undefined;
+  let cancelStall: (() => void) | undefined;
   const explain = async (): Promise<void> => {
     // The stream reports a cluster that does not answer.
     const now = await services.deployment(first.id, { signal }).catch(() => undefined);
@@ -110,13 +110,13 @@ async function follow(context: CommandContext, first: Known, signal: AbortSignal
       }
       if (now.state !== "running") break;
       say("progress", progressOf(now));
-      stall ??= setTimeout(() => {
-        stall = undefined;
+      cancelStall ??= clock.after(STALL_MS, () => {
+        cancelStall = undefined;
         void explain();
-      }, STALL_MS);
+      });
     }
   } finally {
-    clearTimeout(stall);
+    cancelStall?.();
   }
   const warnings = last.state === "succeeded" ? await warningsOf(context, last, signal) : [];
   const verdict = [verdictOf(last), ...warnings].map((line) => printable(line)).join("\n");

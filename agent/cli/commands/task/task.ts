@@ -2,7 +2,7 @@ import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { pause } from "../../../../worker/sdk/back-off.ts";
+import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
@@ -53,7 +53,10 @@ If several tasks match, the newest is shown. The command line is shown only for 
     ]);
     const namesakes = all.filter(({ task_id }) => task_id.value === task.task_id.value);
     const name = namesakes.length > 1 ? longName(task) : taskLabel(task);
-    return printPage(pageOf(task, { command, name, agent, framework }), context);
+    return printPage(
+      pageOf(task, context.operator.clock.now(), { command, name, agent, framework }),
+      context,
+    );
   },
 });
 
@@ -87,6 +90,7 @@ function quoted(word: string): string {
 
 function pageOf(
   task: mesos.Task,
+  nowMs: number,
   {
     command,
     name,
@@ -103,7 +107,7 @@ function pageOf(
   return {
     title: `task ${name}`,
     facts: {
-      state: `${state}${sinceText(task)}`,
+      state: `${state}${sinceText(task, nowMs)}`,
       healthy: healthy === undefined ? undefined : healthy ? "yes" : "no",
       name: task.name,
       id: task.task_id.value,
@@ -141,10 +145,10 @@ function pageOf(
 }
 
 /** " for 3 min", or " 3 min ago" for an ended task. */
-function sinceText({ state, statuses = [] }: mesos.Task): string {
+function sinceText({ state, statuses = [] }: mesos.Task, nowMs: number): string {
   const since = statuses.findLast((status) => status.state === state)?.timestamp;
   if (since === undefined) return "";
-  const age = span(Math.max(0, Date.now() / 1_000 - since));
+  const age = span(Math.max(0, nowMs / 1_000 - since));
   return isTerminal(state) ? `, ${age} ago` : ` for ${age}`;
 }
 
@@ -267,7 +271,7 @@ async function waitForAll(named: readonly mesos.Task[], context: CommandContext)
       const now = named.map((task) => all.findLast((other) => isSame(other, task)) ?? task);
       const isOver = now.every((task) => isTerminal(task.state) || !all.includes(task));
       if (isOver) return printKilled(now, context, { ends: true });
-      await pause(POLL_MS, leave.signal);
+      await sleep(context.operator.clock, POLL_MS, leave.signal);
       if (leave.signal.aborted) return EXIT_INTERRUPTED;
     }
   } finally {
