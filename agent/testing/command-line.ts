@@ -1,0 +1,87 @@
+/** The `rimrock` command without a process: no terminal, no variables and no saved logins. */
+
+import type { ClockOptions } from "../../worker/sdk/clock.ts";
+import type { Transport } from "../../worker/sdk/transport.ts";
+import { agentCommands } from "../cli/commands/agent/agent.ts";
+import { apply } from "../cli/commands/apply.ts";
+import { claimCommands } from "../cli/commands/claim.ts";
+import { frameworkCommands } from "../cli/commands/framework.ts";
+import { jobCommands } from "../cli/commands/job/index.ts";
+import { maintenanceCommands } from "../cli/commands/maintenance.ts";
+import { roleCommands } from "../cli/commands/role.ts";
+import { runsCommands } from "../cli/commands/runs.ts";
+import { secretCommands } from "../cli/commands/secret.ts";
+import { serviceCommands } from "../cli/commands/service/index.ts";
+import { taskCommands } from "../cli/commands/task/task.ts";
+import { volumeCommands } from "../cli/commands/volume.ts";
+import { whyCommands } from "../cli/commands/why.ts";
+import { runCli } from "../cli/toolkit/cli.ts";
+import { EXIT_USAGE } from "../cli/toolkit/command.ts";
+
+/** These start programs, or change the agent's own files. */
+const LEFT_OUT = ["service proxy", "agent upgrade"];
+
+const commands = [
+  apply,
+  ...serviceCommands,
+  ...jobCommands,
+  ...runsCommands,
+  ...volumeCommands,
+  ...secretCommands,
+  ...roleCommands,
+  ...claimCommands,
+  ...agentCommands,
+  ...maintenanceCommands,
+  ...taskCommands,
+  ...frameworkCommands,
+  ...whyCommands,
+].filter(({ name }) => !LEFT_OUT.includes(name));
+
+const NOUNS = [...new Set(commands.map(({ name }) => name.replace(/ .*/, "")))];
+
+interface Surroundings {
+  readonly master: string;
+  readonly transport: Transport;
+  readonly timing: ClockOptions;
+  readonly input: string;
+}
+
+interface Outcome {
+  readonly exitCode: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export async function runInProcess(
+  argv: readonly string[],
+  { master, transport, timing, input }: Surroundings,
+): Promise<Outcome> {
+  if (!NOUNS.includes(argv[0] ?? "") || LEFT_OUT.includes(argv.slice(0, 2).join(" "))) {
+    const stderr = `A test can run these commands: ${NOUNS.join(", ")} (except ${LEFT_OUT.join(" and ")}).`;
+    return { exitCode: EXIT_USAGE, stdout: "", stderr };
+  }
+  const [out, err]: [Buffer[], Buffer[]] = [[], []];
+  const noListener = () => (): void => {};
+  const exitCode = await runCli(argv, commands, {
+    terminal: {
+      colour: false,
+      out: (text) => void out.push(Buffer.from(text)),
+      err: (text) => void err.push(Buffer.from(text)),
+    },
+    keyboard: {
+      isTerminal: false,
+      size: () => undefined,
+      onResize: noListener,
+      raw: noListener,
+      async *bytes() {
+        yield Buffer.from(input);
+      },
+    },
+    environment: { RIMROCK_MASTER: master },
+    transport: () => transport,
+    timing,
+    onInterrupt: noListener,
+    onReaderGone: () => {},
+  });
+  return { exitCode, stdout: Buffer.concat(out).toString(), stderr: Buffer.concat(err).toString() };
+}
