@@ -81,3 +81,20 @@ test("a service that is created again starts at 1, unless its deletion is cancel
   expect((await run("cancel web")).code).toBe(0);
   expect(await numbersOf(shell)).toEqual([2, undefined, 1]);
 });
+
+test("an old version of another user is hidden, also in Marathon's API", async () => {
+  const { cluster, deploy, services } = await openShell({ secure: true });
+  await deploy(app("web", { user: "red", cmd: "private" }));
+  await deploy(app("web", { user: "blue", cmd: "shared" }));
+  const [current, old] = (await services.versions("web")).versions.map(({ version }) => version);
+  const token = await cluster.token({ kind: "viewer", principal: "guest" });
+  const view_tasks = [{ principals: { type: "NONE" }, users: { values: ["red"] } }];
+  await cluster.site.json("/acls", { method: "PUT", body: { view_tasks } });
+  const read = async (version: string) =>
+    (
+      await cluster.request("GET", `/marathon/v2/apps/web/versions/${version}`, undefined, {
+        token,
+      })
+    ).status;
+  expect([await read(current), await read(old)]).toEqual([200, 404]);
+});

@@ -1,7 +1,9 @@
 /** Looks up the version that a path or a body names. */
 
 import { err, ok, type Result } from "../../../std/result.ts";
+import { maySee } from "../../core/rights.ts";
 import type { Definition, Version } from "../core/rows.ts";
+import { ownedOf } from "../core/selectors.ts";
 import { findVersion } from "../core/versions.ts";
 import { failure, json, notFound } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
@@ -17,14 +19,16 @@ export function parseVersion(text: string): Result<Version, Response> {
 }
 
 export function oldDefinition(
-  { state }: Exchange,
+  { state, caller }: Exchange,
   service: Definition,
   text: string,
 ): Result<Definition, Response> {
   const version = parseVersion(text);
   if (!version.ok) return version;
   const old = findVersion(state, service, version.value);
-  return old ? ok(old) : err(notFound(kindOf(service), service.id, version.value));
+  // An old version may have had another role or user.
+  if (old && maySee(caller, ownedOf(old))) return ok(old);
+  return err(notFound(kindOf(service), service.id, version.value));
 }
 
 export function showVersion(exchange: Exchange, service: Definition): Response {
