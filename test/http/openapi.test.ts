@@ -304,6 +304,8 @@ async function agentRoutes(checker: OpenApiChecker) {
   void lab.serveCalls();
   const { sha256 } = await operator.upgradeStatus(agent);
   await operator.upgradeAgent(agent, { sha256 });
+  const forward = await operator.forwardPorts(agent, { framework_id: TASK, task_id: TASK });
+  await forward.close();
 }
 
 /** The two redirects are for browsers, so they have paths in the SDK and no methods. */

@@ -1,6 +1,6 @@
-import fc from "fast-check";
 import { expect, test } from "vitest";
 import { textDiff } from "../../worker/sdk/text-diff.ts";
+import { fc } from "../support/search.ts";
 
 const diff = (...texts: (string | Buffer)[]) => {
   const [before = "", after = ""] = texts.map((text) => Buffer.from(text).toString("base64"));

@@ -8,7 +8,7 @@ import { signToken } from "../../../worker/auth/tokens.ts";
 import { Bucket } from "../../../worker/http/bucket.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { Secret } from "../../../worker/std/secret.ts";
-import { addRun, answerOf, paperView } from "../../agent/api/paper-view.ts";
+import { addRun, paperView, responseOf } from "../../agent/api/paper-view.ts";
 import { type Sent, TestDeployment } from "../../control-plane/deployment.ts";
 import { Stream } from "./stream.ts";
 
@@ -246,7 +246,10 @@ export class Lab {
   /** Answers relayed calls with the agent's own API until a poll is refused or replaced. */
   async serveCalls(): Promise<void> {
     const view = paperView("/nonexistent");
-    addRun(view, TASK, { principal: OWNER });
+    const run = addRun(view, TASK, { principal: OWNER });
+    const ports = { name: "ports", type: "RANGES", ranges: { range: [{ begin: 80, end: 80 }] } };
+    const info = JSON.stringify({ ...JSON.parse(run.info), resources: [ports] });
+    view.state.run.put({ ...run, info });
     const input = {
       type: "ATTACH_CONTAINER_INPUT",
       attach_container_input: { type: "CONTAINER_ID", container_id },
@@ -259,16 +262,16 @@ export class Lab {
         acknowledged_command = Number(number ?? acknowledged_command);
         if (call === undefined) continue;
         const known = this.knowsRights ? call : { ...call, restricted: undefined };
-        const upgraded = call.upgrade && this.upgrader?.answer(call.upgrade);
-        const [status, text] = upgraded
-          ? [upgraded.status, upgraded.body]
-          : await answerOf(view, known, [input]);
-        const data = Buffer.from(text).toString("base64");
+        const isForward = (call.restricted?.call ?? call).port_forward !== undefined;
+        const { status, headers, body } =
+          (call.upgrade && this.upgrader?.answer(call.upgrade)) ??
+          (await responseOf(view, known, isForward ? [] : [input]));
+        const data = Buffer.from(body).toString("base64");
         await this.#link("call-reply", {
           call_id: call.call_id,
           sequence: 0,
           status,
-          content_type: upgraded?.headers["Content-Type"],
+          content_type: headers?.["Content-Type"] ?? "",
           data,
           last: true,
         });

@@ -145,14 +145,15 @@ export function endpointRequests(lab: Lab): Requests {
   const { frameworkId } = lab.framework;
   const slaveId = lab.session.agent_id.value;
   const resources = JSON.stringify([reserved]);
+  const ofTask = `?framework=${TASK}&task=${TASK}`;
   return {
     ...Object.fromEntries(PLAIN.map((path) => [path, [get()]])),
     ...linkRequests(lab),
     ...accessRequests(lab),
     "/agent/:agent/upgrade": [get(), post({ sha256: "0".repeat(64) })],
-    "/agent/:agent/port-forward": [post({ framework_id: "f", task_id: "t" })],
-    "/agent/:agent/port-forward/receive": [post({})],
-    "/agent/:agent/port-forward/send": [post({})],
+    "/agent/:agent/port-forward": [post({ framework_id: TASK, task_id: TASK })],
+    "/agent/:agent/port-forward/receive": [post({}, ofTask)],
+    "/agent/:agent/port-forward/send": [post({}, ofTask)],
     "/session": [post({})],
     "/session/code": [post({})],
     "/session/refresh": [post({})],

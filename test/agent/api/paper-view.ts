@@ -89,8 +89,17 @@ export async function answerOf(
   call: link.CommandCall,
   input: readonly object[] = [],
 ): Promise<[number, string]> {
+  const { status, body } = await responseOf(view, call, input);
+  return [status, body];
+}
+
+export async function responseOf(
+  view: AgentView,
+  call: link.CommandCall,
+  input: readonly object[],
+) {
   const body = Readable.from(input.map((each) => encodeRecord(Buffer.from(JSON.stringify(each)))));
   const { signal } = new AbortController();
   const answer = await answerLinkedCall(view, { call, body, signal }, () => {});
-  return [answer.status, "body" in answer ? String(answer.body) : "a stream"];
+  return { ...answer, body: "body" in answer ? String(answer.body) : "a stream" };
 }

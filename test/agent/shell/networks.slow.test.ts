@@ -49,7 +49,7 @@ function outputOf(lab: NetworkLab, id: string): string {
 
 /** Whether a command succeeds in a container nested in `parent`. */
 async function succeedsIn({ master }: NetworkLab, parent: unknown, value: string) {
-  const container_id = { value: `n${Math.random()}`.replace(".", ""), parent } as mesos.ContainerID;
+  const container_id = { value: `n${crypto.randomUUID()}`, parent } as mesos.ContainerID;
   const launch_nested_container = { container_id, command: { value } };
   const launched = await master.call({ type: "LAUNCH_NESTED_CONTAINER", launch_nested_container });
   expect(launched).toMatchObject({ status: 200 });

@@ -74,7 +74,7 @@ async function crashRepeatedly(bed: TestBed, node: Machine): Promise<Record<stri
   for (; launches < LAUNCHES; kills++) {
     if (performance.now() > deadlineMs) throw new Error(`${launches} launches\n${bed.logs()}`);
     // Every third kill hits the agent while it starts and recovers.
-    if (kills % 3 === 2) await sleep((0.5 + Math.random() / 2) * startUpMs);
+    if (kills % 3 === 2) await sleep((randomInt(50, 100) / 100) * startUpMs);
     else {
       const startMs = performance.now();
       await bed.untilConnected(node);

@@ -2,10 +2,10 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { entriesAt } from "../../../../agent/cli/toolkit/files/walk.ts";
 import { requirement } from "../../../support/require.ts";
+import { fc } from "../../../support/search.ts";
 import { tree } from "./tree.ts";
 
 const hasGit = requirement("git");
