@@ -2,8 +2,8 @@
 
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { Scheduler, type TaskToLaunch } from "../../worker/sdk/index.ts";
 import { takeResources } from "../../worker/sdk/resources.ts";
-import { Scheduler, type TaskToLaunch } from "../../worker/sdk/scheduler.ts";
 import { until } from "./harness.ts";
 
 const WANTED = { cpus: 0.05, mem: 8 };

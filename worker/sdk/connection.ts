@@ -20,6 +20,7 @@ import type { SchedulerEvent } from "./event.ts";
 import { eventStream } from "./event-stream.ts";
 import { type CallOptions, failure, type MasterClient } from "./master-client.ts";
 import { operatorCall } from "./operator.ts";
+import { type PlainIds, withWireIds } from "./plain-ids.ts";
 
 const PATH = "/api/v1/scheduler";
 const STREAM_ID_HEADER = "Mesos-Stream-Id";
@@ -35,7 +36,9 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   readonly random: () => number;
   /** The SUBSCRIBE to send; `frameworkId` is undefined until the master has given one. */
-  subscribeCall(frameworkId: FrameworkId | undefined): wire.Call;
+  subscribeCall(frameworkId: string | undefined): wire.Call;
+  /** The ID of an earlier run. If that framework has been removed, a new one is registered. */
+  storedId?(): Promise<string | undefined>;
 }
 
 /** Receives the master's events. */
@@ -59,12 +62,14 @@ interface Waiter {
   reject(error: SchedulerError): void;
 }
 
-type SchedulerCall = Omit<wire.Call, "framework_id">;
+type SchedulerCall = PlainIds<Omit<wire.Call, "framework_id">>;
 
 export class Connection {
   readonly #options: ConnectionOptions;
   readonly #waiters = new Set<Waiter>();
   #frameworkId: FrameworkId | undefined;
+  #storedId: string | undefined;
+  #tookOver = false;
   #live: LiveStream | undefined;
   #running = false;
   /** True once SUBSCRIBED came: what follows is a resumption. */
@@ -78,6 +83,11 @@ export class Connection {
     return this.#frameworkId;
   }
 
+  /** Whether the last SUBSCRIBE named an existing framework. */
+  get tookOver(): boolean {
+    return this.#tookOver;
+  }
+
   get subscribed(): boolean {
     return this.#live !== undefined;
   }
@@ -89,12 +99,16 @@ export class Connection {
   /** Keeps a stream open until `signal` aborts (then undefined) or trying again cannot help. */
   async run(sink: Sink, signal: AbortSignal): Promise<SchedulerError | undefined> {
     this.#running = true;
-    let end: SchedulerError | undefined;
+    let end = this.#options.storedId && (await this.#loadId());
     let attempt = -1;
-    while (!signal.aborted) {
+    while (end === undefined && !signal.aborted) {
       const { error, upMs } = await this.#stream(sink, signal);
       const wasUp = upMs !== undefined;
       if (signal.aborted) break;
+      if (error.code === "FRAMEWORK_REMOVED" && this.#storedId !== undefined) {
+        this.#storedId = undefined;
+        continue;
+      }
       if (!error.retryable && !(await this.#isOwnDuplicate(error, upMs, signal))) {
         end = error;
         break;
@@ -108,6 +122,16 @@ export class Connection {
     const gone = end ?? new SchedulerError("NOT_SUBSCRIBED", "the subscription has ended");
     for (const waiter of this.#waiters) waiter.reject(gone);
     return end;
+  }
+
+  async #loadId(): Promise<SchedulerError | undefined> {
+    try {
+      this.#storedId = await this.#options.storedId?.();
+      return undefined;
+    } catch (error) {
+      if (SchedulerError.is(error)) return error;
+      throw error;
+    }
   }
 
   /**
@@ -184,7 +208,10 @@ export class Connection {
       const post = {
         path: PATH,
         name: "mesos.v1.scheduler.Call",
-        message: { ...call, framework_id: { value: live.frameworkId } },
+        message: withWireIds("mesos.v1.scheduler.Call", {
+          ...call,
+          framework_id: live.frameworkId,
+        }),
         headers: { [STREAM_ID_HEADER]: live.streamId },
       } as const;
       await (live.batches ?? this.#options.client).post(post, options);
@@ -287,6 +314,7 @@ export class Connection {
     const frameworkId = event.framework_id.value as FrameworkId;
     const live = { ...stream, frameworkId };
     this.#frameworkId = frameworkId;
+    this.#storedId = undefined;
     this.#wasSubscribed = true;
     this.#live = live;
     for (const waiter of this.#waiters) waiter.resolve(live);
@@ -305,9 +333,10 @@ export class Connection {
       const post = {
         path: PATH,
         name: "mesos.v1.scheduler.Call",
-        message: this.#options.subscribeCall(this.#frameworkId),
+        message: this.#options.subscribeCall(this.#frameworkId ?? this.#storedId),
         headers: { Accept: "application/json" },
       } as const;
+      this.#tookOver = post.message.framework_id !== undefined;
       const response = await client.open(post, abort.signal);
       const streamId = response.headers.get(STREAM_ID_HEADER);
       // Ids become branded where they come from the wire.

@@ -38,6 +38,8 @@ export type SchedulerErrorCode =
   | "STREAM_ENDED"
   /** The response violates the protocol. */
   | "PROTOCOL"
+  /** The scheduler's `store` failed to load or save; `cause` has its error. */
+  | "STORE_FAILED"
   /** The caller's signal was aborted. */
   | "ABORTED";
 

@@ -47,6 +47,7 @@ export {
 } from "./delay-scheduling.ts";
 export { SchedulerError, type SchedulerErrorCode } from "./error.ts";
 export type { SchedulerEvent, SchedulerEventType } from "./event.ts";
+export { fileStore } from "./file-store.ts";
 export { longLived } from "./long-lived.ts";
 export type { CallOptions } from "./master-client.ts";
 export { Operator, type OperatorOptions } from "./operator.ts";
@@ -61,7 +62,14 @@ export { type FunnelStep, type RejectionReason, Rejections } from "./placement/r
 export { type Site, siteOf } from "./placement/site.ts";
 export { Spread } from "./placement/spread.ts";
 export { chooseVictims } from "./placement/victims.ts";
+export type { PlainIds } from "./plain-ids.ts";
 export type { PortForward } from "./port-forward.ts";
+export type {
+  EventIds,
+  ReceivedEvent,
+  ReceivedInverseOffer,
+  ReceivedOffer,
+} from "./received-event.ts";
 export {
   cpusOf,
   memOf,
@@ -74,12 +82,16 @@ export {
   type Wanted,
 } from "./resources.ts";
 export { type FollowOptions, followFile, outputPath } from "./sandbox.ts";
-export {
-  type Handlers,
-  Scheduler,
-  type TaskToLaunch,
-} from "./scheduler.ts";
+export { Scheduler } from "./scheduler.ts";
+export type { NewTask, OfferOrId, TaskToLaunch } from "./scheduler-calls.ts";
 export { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler-options.ts";
+export type { Handlers } from "./session.ts";
+export {
+  memoryStore,
+  type SchedulerStore,
+  type StoredFramework,
+  type StoredTask,
+} from "./store.ts";
 export { TaskLedger } from "./task-ledger.ts";
 export {
   type FoundOutput,

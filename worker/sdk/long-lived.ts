@@ -1,5 +1,7 @@
 /** Defaults for a framework whose tasks should outlive its scheduler. */
 import type * as mesos from "../protocol/v1/mesos.ts";
+import type { PlainIds } from "./plain-ids.ts";
+import { wireFramework } from "./scheduler-calls.ts";
 
 const WEEK_SECONDS = 7 * 86_400;
 
@@ -17,9 +19,9 @@ const CAPABILITIES = [
  * instead of LOST, because it may return. Without these settings, tasks are killed when their
  * scheduler disconnects. Fields that you set are kept.
  */
-export function longLived(framework: mesos.FrameworkInfo): mesos.FrameworkInfo {
+export function longLived(framework: PlainIds<mesos.FrameworkInfo>): mesos.FrameworkInfo {
   const { failover_timeout = WEEK_SECONDS, capabilities = CAPABILITIES } = framework;
-  const info = { ...framework, failover_timeout, capabilities };
+  const info = { ...wireFramework(framework), failover_timeout, capabilities };
   if (!capabilities.some(({ type }) => type === "MULTI_ROLE")) return info;
   // With MULTI_ROLE the master has no default role, and a framework without roles gets no offers.
   const { role = "*", roles = [role], ...rest } = info;

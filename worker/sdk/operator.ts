@@ -18,6 +18,7 @@ import { SchedulerError } from "./error.ts";
 import { Hooks } from "./hooks.ts";
 import { Jobs } from "./jobs.ts";
 import { type CallOptions, failure, MasterClient } from "./master-client.ts";
+import { type PlainIds, withWireIds } from "./plain-ids.ts";
 import { PortForward } from "./port-forward.ts";
 import { inputBursts } from "./process-input.ts";
 import { processOutput } from "./process-stream.ts";
@@ -117,12 +118,12 @@ export class Operator extends UntypedCalls {
   }
 
   /** Sends a read call of the Mesos operator API, such as GET_AGENTS, and returns the response. */
-  ask(call: master.Call, options: CallOptions = {}): Promise<master.Response> {
+  ask(call: PlainIds<master.Call>, options: CallOptions = {}): Promise<master.Response> {
     return this.#client.ask(operatorCall(call), options);
   }
 
   /** Sends a Mesos operator call such as UPDATE_QUOTA, and resolves once it has taken effect. */
-  change(call: master.Call, options: CallOptions = {}): Promise<void> {
+  change(call: PlainIds<master.Call>, options: CallOptions = {}): Promise<void> {
     return this.#client.post(operatorCall(call), options);
   }
 
@@ -177,7 +178,11 @@ export class Operator extends UntypedCalls {
   }
 
   /** Sends a call of the Mesos agent API to an agent, through the master. */
-  askAgent(agentId: string, call: agent.Call, options: CallOptions = {}): Promise<agent.Response> {
+  askAgent(
+    agentId: string,
+    call: PlainIds<agent.Call>,
+    options: CallOptions = {},
+  ): Promise<agent.Response> {
     return this.#client.ask(agentCall(agentId, call), options);
   }
 
@@ -201,7 +206,7 @@ export class Operator extends UntypedCalls {
   /** Like `askAgent`, but returns the raw HTTP response. It has no timeout; use `signal`. */
   openAgentAnswer(
     agentId: string,
-    call: agent.Call,
+    call: PlainIds<agent.Call>,
     { accept, signal }: { readonly accept: string; readonly signal: AbortSignal },
   ): Promise<Response> {
     return this.#client.open({ ...agentCall(agentId, call), headers: { Accept: accept } }, signal);
@@ -214,7 +219,7 @@ export class Operator extends UntypedCalls {
    */
   async openAgentStream(
     agentId: string,
-    call: agent.Call,
+    call: PlainIds<agent.Call>,
     signal: AbortSignal,
   ): Promise<AsyncGenerator<agent.ProcessIO, void>> {
     const headers = { Accept: "application/recordio", "Message-Accept": "application/x-protobuf" };
@@ -230,7 +235,7 @@ export class Operator extends UntypedCalls {
    */
   async sendAgentInput(
     agentId: string,
-    input: AsyncIterable<agent.CallAttachContainerInput>,
+    input: AsyncIterable<PlainIds<agent.CallAttachContainerInput>>,
     signal: AbortSignal,
   ): Promise<void> {
     const headers = {
@@ -297,12 +302,14 @@ export function agentPath(agentId: string): string {
   return `/agent/${encodeURIComponent(agentId)}/api/v1`;
 }
 
-export function operatorCall(message: master.Call) {
+export function operatorCall(call: PlainIds<master.Call>) {
+  const message = withWireIds("mesos.v1.master.Call", call);
   const answer = "mesos.v1.master.Response";
   return { path: "/api/v1", name: "mesos.v1.master.Call", message, answer } as const;
 }
 
-function agentCall(agentId: string, message: agent.Call) {
+function agentCall(agentId: string, call: PlainIds<agent.Call>) {
+  const message = withWireIds("mesos.v1.agent.Call", call);
   const answer = "mesos.v1.agent.Response";
   return { path: agentPath(agentId), name: "mesos.v1.agent.Call", message, answer } as const;
 }

@@ -6,6 +6,7 @@ import type * as agent from "../protocol/v1/agent.ts";
 import { encodeProtobuf } from "../protocol/wire/protobuf.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
 import { Bursts, bodyOf } from "./bursts.ts";
+import { type PlainIds, withWireIds } from "./plain-ids.ts";
 
 type Part = agent.CallAttachContainerInput;
 
@@ -13,14 +14,15 @@ const PIECE_BYTES = 64 * 1024;
 
 /** Ends early if `signal` aborts. If `input` throws, so does this, after the earlier parts. */
 export async function* inputBursts(
-  input: AsyncIterable<Part>,
+  input: AsyncIterable<PlainIds<Part>>,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>, void> {
   const bursts = new Bursts();
   const stop = (): void => bursts.end();
   let head: Uint8Array | undefined;
   const fill = async (): Promise<void> => {
-    for await (const part of input) {
+    for await (const given of input) {
+      const part = withWireIds("mesos.v1.agent.Call.AttachContainerInput", given);
       if (head === undefined) head = recordOf(part);
       else {
         for (const piece of piecesOf(part)) {

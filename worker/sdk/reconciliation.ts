@@ -84,6 +84,11 @@ export class Reconciliation {
     return true;
   }
 
+  /** Records the tasks of an earlier run, for the next round. */
+  restore(tasks: readonly { readonly taskId: string; readonly agentId?: string }[]): void {
+    for (const { taskId, agentId } of tasks) this.#tasks.add(taskId, agentId);
+  }
+
   /** Records an ACCEPT before it is sent: from then on, its tasks and operations may exist. */
   accepting(operations: readonly mesos.OfferOperation[]): void {
     for (const task of tasksOf(operations))
@@ -150,7 +155,7 @@ export class Reconciliation {
   }
 }
 
-function tasksOf(operations: readonly mesos.OfferOperation[]): readonly mesos.TaskInfo[] {
+export function tasksOf(operations: readonly mesos.OfferOperation[]): readonly mesos.TaskInfo[] {
   return operations.flatMap(({ launch, launch_group }) => [
     ...(launch?.task_infos ?? []),
     ...(launch_group?.task_group.tasks ?? []),

@@ -5,6 +5,7 @@ import type * as wire from "../protocol/v1/scheduler.ts";
 import type { BackOffOptions } from "../std/back-off.ts";
 import type { ClockOptions } from "./clock.ts";
 import type { AccessOptions } from "./credentials.ts";
+import type { SchedulerStore } from "./store.ts";
 import { RECONCILE_BACK_OFF } from "./task-ledger.ts";
 import type { Transport } from "./transport.ts";
 
@@ -20,7 +21,7 @@ export const SCHEDULER_DEFAULTS = {
 } as const;
 
 /** The options of a `Scheduler`. `SCHEDULER_DEFAULTS` has the default values. */
-export interface SchedulerOptions extends AccessOptions, ClockOptions {
+export interface SchedulerOptions<Metadata = unknown> extends AccessOptions, ClockOptions {
   /** The master's URL. For a named cluster, include its path: "https://host/c/blue". */
   readonly master: string;
   /**
@@ -28,6 +29,11 @@ export interface SchedulerOptions extends AccessOptions, ClockOptions {
    * and its tasks, for example after the scheduler restarts.
    */
   readonly framework: mesos.FrameworkInfo;
+  /**
+   * Keeps the framework's ID and its tasks, so that a restarted scheduler resumes the same framework
+   * and reconciles them. The tasks survive only for `framework.failover_timeout`; see `longLived`.
+   */
+  readonly store?: SchedulerStore<Metadata>;
   /** Limits offers to matching agents, for each role. Change it with `updateFramework`. */
   readonly offerConstraints?: wire.OfferConstraints;
   /** Sends the HTTP requests. Default: `httpTransport()`. */

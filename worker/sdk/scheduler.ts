@@ -1,13 +1,6 @@
 /**
  * A framework's side of the v1 scheduler API, on web standards only.
  *
- *     const scheduler = new Scheduler({ master: "http://127.0.0.1:5050", framework: { user: "", name: "mine" } });
- *     for await (const event of scheduler.subscribe()) {
- *       if (event.type === "OFFERS") for (const offer of event.offers) await
- *       scheduler.launch(offer, tasksFor(offer));
- *       if (event.type === "UPDATE") console.log(event.status.task_id.value, event.status.state);
- *     }
- *
  * What it does by itself:
  * 1. Subscribes again when the stream is lost, with jittered back-off, the same framework id,
  *    suppressed roles, constraints and claims; a DISCONNECTED event says so. Offers that were
@@ -22,6 +15,7 @@
  *    over a lost stream. An ACCEPT is never repeated: it rejects, and reconciliation reports what
  *    became of its tasks.
  * 5. Sends concurrent calls in shared requests, if the master takes them.
+ * 6. With a store, records its ID and its tasks, and resumes with them after a restart.
  *
  * Everything that fails does so with a `SchedulerError`.
  */
@@ -29,36 +23,29 @@
 import type { FrameworkId } from "../protocol/ids.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
+import { Acknowledgements } from "./acknowledgements.ts";
 import { type ClaimOptions, Claims, type ResourceClaim } from "./claims.ts";
 import { type Clock, timingOf } from "./clock.ts";
 import { Connection } from "./connection.ts";
-import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
-import type { SchedulerEvent, SchedulerEventType } from "./event.ts";
-import { Inbox } from "./inbox.ts";
-import { RecentUpdates } from "./ledger.ts";
+import type { SchedulerEvent } from "./event.ts";
+import { FrameworkRecord } from "./framework-record.ts";
 import { type CallOptions, MasterClient } from "./master-client.ts";
-import { Reconciliation } from "./reconciliation.ts";
+import { type PlainIds, withWireIds } from "./plain-ids.ts";
+import { type ReceivedEvent, withPlainIds } from "./received-event.ts";
+import { Reconciliation, tasksOf } from "./reconciliation.ts";
+import {
+  declineCall,
+  isList,
+  launchCall,
+  type NewTask,
+  type OfferOrId,
+  wireFramework,
+} from "./scheduler-calls.ts";
 import { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler-options.ts";
+import { type Handlers, handle, Session } from "./session.ts";
+import type { StoredTask } from "./store.ts";
 import { httpTransport } from "./transport.ts";
-
-/** Reading the stream pauses once this many events are queued. */
-const INBOX_LIMIT = 1_000;
-/** The most acknowledgements in flight at once. */
-const ACKNOWLEDGEMENTS_MAX = { alone: 16, inBatches: 1_000 };
-
-/** A task for `Scheduler.launch`: a `TaskInfo` without `agent_id`, which comes from the offer. */
-export type TaskToLaunch = Omit<mesos.TaskInfo, "agent_id">;
-
-/** The event handlers for `Scheduler.run`, by event type. Each is optional. */
-export type Handlers = {
-  readonly [T in SchedulerEventType]?: (event: SchedulerEvent<T>) => void | Promise<void>;
-};
-
-interface Session {
-  readonly abort: AbortController;
-  readonly inbox: Inbox<SchedulerEvent>;
-}
 
 /**
  * The client for writing a framework: it receives resource offers from the master, launches tasks
@@ -67,40 +54,43 @@ interface Session {
  * It reconnects after a lost connection, asks the master for the state of its tasks afterwards
  * (reconciliation), and acknowledges status updates. Methods reject with a `SchedulerError`.
  */
-export class Scheduler {
+export class Scheduler<Metadata = unknown> {
   /** The `clock` option, or the real time. Use it for your own timers, so tests control them. */
   readonly clock: Clock;
-  readonly #options: Required<Omit<SchedulerOptions, "offerConstraints" | keyof AccessOptions>> &
-    AccessOptions;
+  readonly #options: Pick<SchedulerOptions, "acknowledge">;
   readonly #client: MasterClient;
   readonly #connection: Connection;
   readonly #reconciliation: Reconciliation;
   readonly #claims: Claims;
-  readonly #updates = new RecentUpdates();
+  readonly #record: FrameworkRecord<Metadata> | undefined;
   readonly #suppressedRoles = new Set<string>();
-  readonly #acknowledging = new Set<Promise<void>>();
+  readonly #background = new Acknowledgements();
   #framework: mesos.FrameworkInfo;
   #offerConstraints: wire.OfferConstraints | undefined;
   #session: Session | undefined;
   #tearingDown = false;
-  /** A refused acknowledgement or claim, thrown when the caller asks for the next event. */
-  #backgroundError: SchedulerError | undefined;
 
   /** Creates a scheduler. It connects when you call `subscribe` or `run`. */
-  constructor(options: SchedulerOptions) {
+  constructor(
+    options: Omit<SchedulerOptions<Metadata>, "framework"> &
+      PlainIds<Pick<SchedulerOptions, "framework">>,
+  ) {
     const transport = options.transport ?? httpTransport();
-    this.#options = { ...SCHEDULER_DEFAULTS, ...options, ...timingOf(options), transport };
-    this.clock = this.#options.clock;
-    this.#framework = options.framework;
+    const all = { ...SCHEDULER_DEFAULTS, ...options, ...timingOf(options), transport };
+    this.#options = all;
+    this.clock = all.clock;
+    this.#record = options.store && new FrameworkRecord(options.store);
+    this.#framework = wireFramework(options.framework);
     this.#offerConstraints = options.offerConstraints;
-    this.#client = new MasterClient(this.#options);
+    this.#client = new MasterClient(all);
     this.#connection = new Connection({
-      ...this.#options,
+      ...all,
       client: this.#client,
+      ...(this.#record && { storedId: this.#restore.bind(this, this.#record) }),
       subscribeCall: (frameworkId) => this.#subscribeCall(frameworkId),
     });
     this.#claims = new Claims(this.#connection);
-    const { reconcileBackOff: backOff, random, reportsReconciled: findsEnd } = this.#options;
+    const { reconcileBackOff: backOff, random, reportsReconciled: findsEnd } = all;
     this.#reconciliation = new Reconciliation({
       connection: this.#connection,
       backOff,
@@ -111,8 +101,8 @@ export class Scheduler {
   }
 
   /**
-   * The framework's ID, available after the first SUBSCRIBED event. Store it, and pass it as
-   * `framework.id` after a restart to keep the framework's tasks.
+   * The framework's ID, available after the first SUBSCRIBED event. To keep the framework's tasks
+   * across a restart, use the `store` option, or pass this ID as `framework.id`.
    */
   get frameworkId(): FrameworkId | undefined {
     return this.#connection.frameworkId;
@@ -135,18 +125,18 @@ export class Scheduler {
    * Throws a `SchedulerError` if reconnecting cannot help. Leaving the loop disconnects without
    * removing the framework, and does not acknowledge the update that was being handled.
    */
-  async *subscribe(options: CallOptions = {}): AsyncGenerator<SchedulerEvent, void> {
+  async *subscribe(options: CallOptions = {}): AsyncGenerator<ReceivedEvent, void> {
     if (this.#session !== undefined) {
       throw new SchedulerError(
         "INVALID_CALL",
         "this scheduler is already subscribed: call subscribe() or run() only once",
       );
     }
-    const session = { abort: new AbortController(), inbox: new Inbox<SchedulerEvent>(INBOX_LIMIT) };
+    const session = new Session();
     this.#session = session;
     this.#tearingDown = false;
-    this.#updates.forgetDelivered();
-    const stop = (): void => end(session);
+    this.#background.restart();
+    const stop = (): void => session.end();
     if (options.signal?.aborted) stop();
     options.signal?.addEventListener("abort", stop, { once: true });
     const pump = this.#pump(session);
@@ -154,14 +144,19 @@ export class Scheduler {
       for (;;) {
         const event = await session.inbox.take();
         if (event === undefined) return;
-        yield event;
+        if (this.#record) {
+          await this.#record.delivering(event);
+          if (session.signal.aborted) return;
+        }
+        yield withPlainIds(event);
         await this.#finished(event);
       }
     } finally {
       options.signal?.removeEventListener("abort", stop);
       stop();
       await pump;
-      await Promise.allSettled(this.#acknowledging);
+      await this.#background.settled();
+      await this.#record?.settled();
       this.#session = undefined;
     }
   }
@@ -172,42 +167,66 @@ export class Scheduler {
   }
 
   /**
+   * Returns the tasks in the `store`, even before `subscribe`: those that may be running, and those
+   * with `metadata` that have ended. A task's end is stored before its UPDATE event is delivered.
+   */
+  async storedTasks(): Promise<StoredTask<Metadata>[]> {
+    return this.#requireRecord().tasks();
+  }
+
+  /** Removes a task that has ended from the `store`. Needed only for tasks with `metadata`. */
+  async forgetTask(taskId: string): Promise<void> {
+    await this.#requireRecord().forget(taskId);
+  }
+
+  /**
    * Accepts an offer and launches tasks on it. The offer's unused resources are declined, and are
    * not offered to this framework again for `filters.refuse_seconds`.
    */
   launch(
     offer: mesos.Offer,
-    tasks: readonly TaskToLaunch[],
+    tasks: readonly NewTask<Metadata>[],
     options: CallOptions & { readonly filters?: mesos.Filters } = {},
   ): Promise<void> {
-    const task_infos = tasks.map((task) => ({ ...task, agent_id: offer.agent_id }));
+    const { accept, metadata } = launchCall(offer, tasks);
     const { filters, ...callOptions } = options;
-    const operations = [{ type: "LAUNCH", launch: { task_infos } }] as const;
-    const accept = { offer_ids: [offer.id], operations, ...(filters && { filters }) };
-    return this.accept(accept, callOptions);
+    return this.accept({ ...accept, ...(filters && { filters }) }, { ...callOptions, metadata });
   }
 
   /**
    * Accepts offers with any operations, such as launching tasks or reserving resources. The call is
    * never retried. If it fails with a `retryable` error, UPDATE events report whether the tasks
-   * were launched.
+   * were launched. `metadata` has the values to keep in the `store`, by task ID.
    */
-  async accept(accept: wire.CallAccept, options: CallOptions = {}): Promise<void> {
-    this.#reconciliation.accepting(accept.operations ?? []);
+  async accept(
+    call: PlainIds<wire.CallAccept>,
+    options: CallOptions & { readonly metadata?: Readonly<Record<string, Metadata>> } = {},
+  ): Promise<void> {
+    const accept = withWireIds("mesos.v1.scheduler.Call.Accept", call);
+    const { operations = [] } = accept;
+    const tasks = tasksOf(operations);
+    if (this.#record && this.frameworkId !== undefined && tasks.length > 0) {
+      await this.#record.launching(this.frameworkId, tasks, options.metadata);
+    }
+    this.#reconciliation.accepting(operations);
     try {
       await this.#connection.once({ type: "ACCEPT", accept }, options);
     } catch (error) {
       // On a stream that is still up nothing else would ask; a new stream asks about all tasks.
-      this.#reconciliation.askFor(accept.operations ?? []);
+      this.#reconciliation.askFor(operations);
       throw error;
     }
   }
 
   /**
-   * Declines offers. Also succeeds while disconnected, because the master has then already
-   * withdrawn the offers.
+   * Declines one or more offers. Also succeeds while disconnected, because the master has then
+   * already withdrawn the offers.
    */
-  decline(decline: wire.CallDecline, options: CallOptions = {}): Promise<void> {
+  decline(
+    offers: OfferOrId | readonly OfferOrId[] | PlainIds<wire.CallDecline>,
+    options: CallOptions & { readonly filters?: mesos.Filters } = {},
+  ): Promise<void> {
+    const decline = declineCall(offers, options.filters);
     return this.#connection.whileLive({ type: "DECLINE", decline }, options);
   }
 
@@ -238,17 +257,22 @@ export class Scheduler {
   }
 
   /** Kills a task. Resolves when the master accepts the call; an UPDATE event reports the exit. */
-  kill(kill: wire.CallKill, options: CallOptions = {}): Promise<void> {
+  kill(task: string | PlainIds<wire.CallKill>, options: CallOptions = {}): Promise<void> {
+    const kill = typeof task === "string" ? { task_id: task } : task;
     return this.#connection.repeated({ type: "KILL", kill }, options);
   }
 
   /** Shuts down a custom executor and all of its tasks. */
-  shutdown(shutdown: wire.CallShutdown, options: CallOptions = {}): Promise<void> {
+  shutdown(shutdown: PlainIds<wire.CallShutdown>, options: CallOptions = {}): Promise<void> {
     return this.#connection.repeated({ type: "SHUTDOWN", shutdown }, options);
   }
 
   /** Requests the current state of `tasks` (default: all), which arrives as UPDATE events. */
-  reconcile(reconcile: wire.CallReconcile = {}, options: CallOptions = {}): Promise<void> {
+  reconcile(
+    tasks: readonly string[] | PlainIds<wire.CallReconcile> = {},
+    options: CallOptions = {},
+  ): Promise<void> {
+    const reconcile = isList(tasks) ? { tasks: tasks.map((task_id) => ({ task_id })) } : tasks;
     return this.#connection.repeated({ type: "RECONCILE", reconcile }, options);
   }
 
@@ -257,7 +281,7 @@ export class Scheduler {
    * arrive as UPDATE_OPERATION_STATUS events.
    */
   reconcileOperations(
-    reconcile_operations: wire.CallReconcileOperations = {},
+    reconcile_operations: PlainIds<wire.CallReconcileOperations> = {},
     options: CallOptions = {},
   ): Promise<void> {
     const call = { type: "RECONCILE_OPERATIONS", reconcile_operations } as const;
@@ -265,7 +289,7 @@ export class Scheduler {
   }
 
   /** Sends data to a custom executor. Delivery is not guaranteed or confirmed. */
-  message(message: wire.CallMessage, options: CallOptions = {}): Promise<void> {
+  message(message: PlainIds<wire.CallMessage>, options: CallOptions = {}): Promise<void> {
     return this.#connection.once({ type: "MESSAGE", message }, options);
   }
 
@@ -274,12 +298,12 @@ export class Scheduler {
    * `offerConstraints` to keep the current constraints, or pass `{}` to remove them.
    */
   async updateFramework(
-    framework: mesos.FrameworkInfo,
+    framework: PlainIds<mesos.FrameworkInfo>,
     options: CallOptions & { readonly offerConstraints?: wire.OfferConstraints } = {},
   ): Promise<void> {
     const { offerConstraints = this.#offerConstraints, ...callOptions } = options;
     const id = this.frameworkId;
-    const framework_info = { ...framework, ...(id && { id: { value: id } }) };
+    const framework_info = { ...wireFramework(framework), ...(id && { id: { value: id } }) };
     const update_framework = { framework_info, ...this.#offerSettings(offerConstraints) };
     await this.#connection.repeated({ type: "UPDATE_FRAMEWORK", update_framework }, callOptions);
     this.#framework = framework_info;
@@ -290,7 +314,7 @@ export class Scheduler {
    * Confirms that a task's status update was handled, so that the next one is delivered. Needed
    * only with `acknowledge: "EXPLICIT"`. Does nothing for a status without a `uuid`.
    */
-  async acknowledge(status: mesos.TaskStatus, options: CallOptions = {}): Promise<void> {
+  async acknowledge(status: PlainIds<mesos.TaskStatus>, options: CallOptions = {}): Promise<void> {
     const { uuid, agent_id, task_id } = status;
     if (uuid === undefined || agent_id === undefined) return;
     const acknowledge = { uuid, agent_id, task_id };
@@ -299,7 +323,7 @@ export class Scheduler {
 
   /** Like `acknowledge`, for the status update of an operation. */
   async acknowledgeOperation(
-    status: mesos.OperationStatus,
+    status: PlainIds<mesos.OperationStatus>,
     options: CallOptions = {},
   ): Promise<void> {
     const { uuid, operation_id, agent_id, resource_provider_id } = status;
@@ -315,26 +339,46 @@ export class Scheduler {
   }
 
   /** Sends any call of the Mesos scheduler API once, without retries. */
-  send(call: Omit<wire.Call, "framework_id">, options: CallOptions = {}): Promise<void> {
+  send(call: PlainIds<Omit<wire.Call, "framework_id">>, options: CallOptions = {}): Promise<void> {
+    if (this.#record && call.type === "ACCEPT" && call.accept)
+      return this.accept(call.accept, options);
     return this.#connection.once(call, options);
   }
 
-  /** Removes the framework permanently and kills its tasks. `subscribe` or `run` then returns. */
+  /**
+   * Removes the framework permanently, kills its tasks, and empties the `store`. `subscribe` or
+   * `run` then returns.
+   */
   async teardown(options: CallOptions = {}): Promise<void> {
     this.#tearingDown = true;
     try {
       // A terminal update that is acknowledged leaves its task in the history as it ended.
-      await Promise.allSettled(this.#acknowledging);
+      await this.#background.settled();
       await this.#connection.repeated({ type: "TEARDOWN" }, options);
     } catch (error) {
-      if (SchedulerError.is(error, "FRAMEWORK_REMOVED")) return;
-      this.#tearingDown = false;
-      throw error;
+      this.#tearingDown = SchedulerError.is(error, "FRAMEWORK_REMOVED");
+      if (!this.#tearingDown) throw error;
+      return this.#record?.tornDown();
     }
-    if (this.#session !== undefined) end(this.#session);
+    this.#session?.end();
+    await this.#record?.tornDown();
   }
 
-  #subscribeCall(frameworkId: FrameworkId | undefined): wire.Call {
+  #requireRecord(): FrameworkRecord<Metadata> {
+    if (this.#record !== undefined) return this.#record;
+    throw new SchedulerError("INVALID_CALL", "this scheduler has no store: set the `store` option");
+  }
+
+  /** Returns the ID to resume with, unless the author has set one. */
+  async #restore(record: FrameworkRecord<Metadata>): Promise<string | undefined> {
+    const isFirst = this.frameworkId === undefined;
+    const ownId = isFirst ? this.#framework.id?.value : undefined;
+    const { frameworkId, unsettled } = await record.open(ownId);
+    this.#reconciliation.restore(unsettled);
+    return isFirst && ownId === undefined ? frameworkId : undefined;
+  }
+
+  #subscribeCall(frameworkId: string | undefined): wire.Call {
     const id = frameworkId === undefined ? this.#framework.id : { value: frameworkId };
     const framework_info = { ...this.#framework, ...(id && { id }) };
     return {
@@ -360,22 +404,23 @@ export class Scheduler {
   }
 
   /** Fills the inbox. Never rejects: the inbox carries the end and its reason. */
-  async #pump({ inbox, abort }: Session): Promise<void> {
+  async #pump(session: Session): Promise<void> {
+    const { inbox } = session;
     const error = await this.#connection.run(
       {
         event: async (event) => {
-          if (this.#arrived(event, { inbox, abort })) inbox.put(event);
+          if (this.#arrived(event, session)) inbox.put(event);
           if (this.#reconciliation.takeEnd()) inbox.put({ type: "RECONCILED" });
           await inbox.room();
         },
         lost: (error, retryMs) => {
           this.#reconciliation.stop();
-          inbox.discard((event) => STREAM_SCOPED.has(event.type));
+          session.streamLost();
           if (this.#tearingDown) return;
           inbox.put({ type: "DISCONNECTED", error, retry_in_ms: Math.round(retryMs) });
         },
       },
-      abort.signal,
+      session.signal,
     );
     this.#reconciliation.stop();
     const wanted = this.#tearingDown && error?.code === "FRAMEWORK_REMOVED";
@@ -383,16 +428,16 @@ export class Scheduler {
   }
 
   /** Records an event, and returns whether to deliver it. */
-  #arrived(event: SchedulerEvent, { inbox, abort }: Session): boolean {
+  #arrived(event: SchedulerEvent, session: Session): boolean {
     switch (event.type) {
       case "SUBSCRIBED": {
-        const takesOver = !event.resumed && this.#framework.id !== undefined;
-        this.#reconciliation.start(takesOver, abort.signal);
-        this.#inBackground(() => this.#claims.repeat(() => this.#roles()));
+        const takesOver = !event.resumed && this.#connection.tookOver;
+        this.#reconciliation.start(takesOver, session.signal);
+        this.#background.inBackground(() => this.#claims.repeat(() => this.#roles()));
         return true;
       }
       case "RESCIND":
-        return !withdrawWaiting(inbox, event.offer_id.value, this.#claims);
+        return !session.withdraw(event.offer_id.value, this.#claims);
       case "UPDATE":
         if (!this.#reconciliation.taskUpdated(event.status)) return false;
         return this.#isNew(event.status.uuid, () => this.acknowledge(event.status));
@@ -407,79 +452,20 @@ export class Scheduler {
   }
 
   #isNew(uuid: Uint8Array | undefined, acknowledge: () => Promise<void>): boolean {
-    if (uuid === undefined || this.#options.acknowledge === "EXPLICIT") return true;
-    const arrival = this.#updates.arrival(uuid);
-    if (arrival === "HANDLED") this.#inBackground(acknowledge);
-    return arrival === "NEW";
+    return this.#options.acknowledge === "EXPLICIT" || this.#background.isNew(uuid, acknowledge);
   }
 
   /** The author asked for the next event, so this one is done. */
   async #finished(event: SchedulerEvent): Promise<void> {
+    if (this.#record && event.type === "UPDATE") await this.#record.handled(event.status);
     if (this.#options.acknowledge === "AUTOMATIC") {
       if (event.type === "UPDATE") {
-        this.#handled(event.status.uuid, () => this.acknowledge(event.status));
+        this.#background.handled(event.status.uuid, () => this.acknowledge(event.status));
       } else if (event.type === "UPDATE_OPERATION_STATUS") {
         const { status } = event;
-        this.#handled(status.uuid?.value, () => this.acknowledgeOperation(status));
+        this.#background.handled(status.uuid?.value, () => this.acknowledgeOperation(status));
       }
     }
-    const most = ACKNOWLEDGEMENTS_MAX[this.#connection.sendsBatches ? "inBatches" : "alone"];
-    while (this.#acknowledging.size >= most) {
-      await Promise.race(this.#acknowledging);
-    }
-    if (this.#backgroundError !== undefined) throw this.#backgroundError;
+    await this.#background.room(this.#connection);
   }
-
-  #handled(uuid: Uint8Array | undefined, acknowledge: () => Promise<void>): void {
-    if (uuid === undefined) return;
-    this.#updates.handled(uuid);
-    this.#inBackground(acknowledge);
-  }
-
-  /** Not awaited. A lost acknowledgement is sent again when its update is repeated. */
-  #inBackground(send: () => Promise<void>): void {
-    const sent = send()
-      .catch((error: unknown) => {
-        if (!SchedulerError.is(error)) throw error;
-        if (!error.retryable) this.#backgroundError = error;
-      })
-      .finally(() => this.#acknowledging.delete(sent));
-    this.#acknowledging.add(sent);
-  }
-}
-
-/** Removes an offer from the inbox. Returns false if it was not queued. */
-function withdrawWaiting(inbox: Inbox<SchedulerEvent>, offerId: string, claims: Claims): boolean {
-  let found = false;
-  inbox.amend((event) => {
-    if (event.type !== "OFFERS") return event;
-    const offers = event.offers.filter((it) => it.id.value !== offerId || claims.isCounted(it));
-    if (offers.length === event.offers.length) return event;
-    found = true;
-    return offers.length === 0 ? undefined : { ...event, offers };
-  });
-  return found;
-}
-
-/** Events about offers, which are void once their stream is lost. */
-const STREAM_SCOPED: ReadonlySet<SchedulerEventType> = new Set<SchedulerEventType>([
-  "OFFERS",
-  "RESCIND",
-  "INVERSE_OFFERS",
-  "RESCIND_INVERSE_OFFER",
-  "HEARTBEAT",
-]);
-
-function end(session: Session): void {
-  session.abort.abort();
-  session.inbox.end();
-  session.inbox.discard(() => true);
-}
-
-/** Calls the handler of the event's own type, if there is one. */
-async function handle<T extends SchedulerEventType>(
-  handlers: { readonly [K in T]?: (event: SchedulerEvent<K>) => void | Promise<void> },
-  event: SchedulerEvent<T>,
-): Promise<void> {
-  await handlers[event.type]?.(event);
 }

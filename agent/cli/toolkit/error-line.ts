@@ -19,6 +19,7 @@ const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
   HEARTBEAT_LOST: "check whether the master, or a proxy in front of it, has stopped responding",
   STREAM_ENDED: "check whether a proxy in front of the master closes long-running responses",
   PROTOCOL: "check that --master is the URL of a Rimrock or Mesos cluster",
+  STORE_FAILED: "",
   ABORTED: "",
 };
 
