@@ -3,7 +3,7 @@
  *
  * Invariants:
  * 1. A change is flushed to the disk before its promise resolves.
- * 2. A crash can tear only the last line. Loading ignores it, and the next change replaces the file.
+ * 2. A crash can tear only the last line. Loading ignores it; the next change replaces the file.
  * 3. The file is replaced only by renaming a complete, flushed file. Loading writes nothing.
  */
 import { isObject } from "../protocol/wire/descriptor.ts";

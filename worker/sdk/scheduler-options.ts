@@ -30,7 +30,7 @@ export interface SchedulerOptions<Metadata = unknown> extends AccessOptions, Clo
    */
   readonly framework: mesos.FrameworkInfo;
   /**
-   * Keeps the framework's ID and its tasks, so that a restarted scheduler resumes the same framework
+   * Keeps the framework's ID and tasks, so that a restarted scheduler resumes the same framework
    * and reconciles them. The tasks survive only for `framework.failover_timeout`; see `longLived`.
    */
   readonly store?: SchedulerStore<Metadata>;
