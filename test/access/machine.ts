@@ -15,13 +15,13 @@ import {
 } from "../../agent/shell/link/socket-transport.ts";
 import { TokenPoster } from "../../agent/shell/link/token-poster.ts";
 import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../agent/shell/ports.ts";
+import { wireIn } from "../../agent/testing/hosts/sockets.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type { CreateToken } from "../../worker/protocol/rimrock/operator.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import type { TestDeployment } from "../control-plane/deployment.ts";
-import { wireIn } from "../control-plane/sockets.ts";
 
 export class Machine {
   hostname = "rack1-07";

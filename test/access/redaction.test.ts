@@ -1,10 +1,10 @@
 /** Puts a marker wherever a secret can be, and searches all that the master logs and answers. */
 import { expect, test } from "vitest";
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { masterCalls } from "../../worker/api/master-calls.ts";
 import { listedPaths } from "../../worker/api/master-endpoints.ts";
 import { redacted } from "../../worker/durable/redaction.ts";
 import { withoutUriPasswords } from "../../worker/protocol/secrets.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
 import {
   addAgent,
   addFramework,

@@ -2,10 +2,12 @@
  * What `--dns` adds to the bill: the same cluster runs with and without it, with the production
  * control plane and agents on virtual time. Objects sleep after ten idle seconds.
  */
+
 import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
 import { listPrice, MESSAGES_PER_REQUEST, MONTH_MS } from "../../worker/protocol/billing.ts";
 import { assert } from "../../worker/std/assert.ts";
+import { checkedStore } from "../control-plane/checked-store.ts";
 import { app, type DnsCluster, dnsCluster } from "../frameworks/reach/dns-cluster.ts";
 import { counts, priced } from "./cost.ts";
 import type { Benchmark, Measured } from "./figure.ts";
@@ -72,7 +74,7 @@ async function measure(scenario: Scenario): Promise<Measured> {
 }
 
 async function count({ nodes, link, run }: Scenario, options: { hasDns: boolean }) {
-  const cluster = await dnsCluster({ storeBounds: STORE_BOUNDS });
+  const cluster = await dnsCluster({ openStore: checkedStore(STORE_BOUNDS) });
   for (let at = 0; at < nodes; at++) {
     cluster.addNode(link, options);
     await cluster.advance(25);

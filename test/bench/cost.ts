@@ -2,16 +2,18 @@
  * Counts what the platform bills, with the production master, relay and agents on virtual time.
  * docs/guides/costs.md explains the result.
  */
+
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
+import { rpc } from "../../agent/testing/hosts/network.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
 import { type BilledUsage, listPrice, MONTH_MS } from "../../worker/protocol/billing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { assert } from "../../worker/std/assert.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
+import { checkedStore } from "../control-plane/checked-store.ts";
 import { clusterLink } from "../simulator/agent-link.ts";
 import { AgentNode } from "../simulator/agent-node.ts";
 import { FrameworkClient } from "../simulator/framework-client.ts";
-import { rpc } from "../simulator/network.ts";
 import { faultKinds, optionsOf } from "../simulator/options.ts";
 import { World } from "../simulator/world.ts";
 import type { Benchmark, Measured } from "./figure.ts";
@@ -82,7 +84,7 @@ class CountedCluster {
   readonly #world = new World(optionsOf(1, { long: false }, faultKinds), { checked: false });
   readonly #plane = new ControlPlane({
     clock: this.#world.clock,
-    storeBounds: STORE_BOUNDS,
+    openStore: checkedStore(STORE_BOUNDS),
     observeMaster: () => (outcome) => this.#world.truth.masterDid(outcome),
     network: (call) => {
       this.#rpcsBetweenObjects++;

@@ -2,7 +2,10 @@
  * What the platform bills for an open cluster in a steady state, time awake included. The
  * production hosts and agents run on virtual time, and objects sleep after ten idle seconds.
  */
+
 import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
+import { rpc } from "../../agent/testing/hosts/network.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
 import {
@@ -12,10 +15,9 @@ import {
   MONTH_MS,
 } from "../../worker/protocol/billing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
+import { checkedStore } from "../control-plane/checked-store.ts";
 import { clusterLink } from "../simulator/agent-link.ts";
 import { AgentNode } from "../simulator/agent-node.ts";
-import { rpc } from "../simulator/network.ts";
 import { faultKinds, optionsOf } from "../simulator/options.ts";
 import { World } from "../simulator/world.ts";
 
@@ -37,7 +39,7 @@ export class SteadyCluster {
     const { world } = this;
     this.plane = new ControlPlane({
       clock: world.clock,
-      storeBounds: STORE_BOUNDS,
+      openStore: checkedStore(STORE_BOUNDS),
       settings,
       network: (call) => {
         this.callsBetweenObjects++;

@@ -3,6 +3,7 @@
  * back.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { Disk } from "../../agent/testing/hosts/disk.ts";
 import { agentInfo } from "../../worker/core/facts/agent.ts";
 import {
   checkInvariants,
@@ -21,7 +22,6 @@ import { asConfigured } from "../../worker/resources/conversion.ts";
 import { parseResources } from "../../worker/resources/parse.ts";
 import { formatResources } from "../../worker/resources/text.ts";
 import type { Row } from "../../worker/std/table.ts";
-import type { Disk } from "../support/disk.ts";
 
 interface Checked {
   readonly input: Input;

@@ -1,4 +1,8 @@
 /** Deployments in memory: the production edge in front of a directory and its clusters. */
+
+import { Clock } from "../../agent/testing/hosts/clock.ts";
+import { ControlPlane, type ControlPlaneOptions } from "../../agent/testing/hosts/control-plane.ts";
+import { memoryValues } from "../../agent/testing/hosts/values.ts";
 import { type Realm, realms } from "../../worker/api/realms.ts";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
@@ -9,9 +13,6 @@ import { directoryPort } from "../../worker/objects/stubs.ts";
 import type { Cluster, DirectoryPort } from "../../worker/ports/ports.ts";
 import type { CreatedToken, CreateToken } from "../../worker/protocol/rimrock/operator.ts";
 import { prng } from "../../worker/std/prng.ts";
-import { Clock } from "../simulator/clock.ts";
-import { ControlPlane, type ControlPlaneOptions } from "./control-plane.ts";
-import { memoryValues } from "./values.ts";
 
 const version = "1.12.0";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { Disk } from "../../agent/testing/hosts/disk.ts";
 import { ColdStore, type ColdView, ViewLost } from "../../worker/core/state/cold.ts";
-import { Disk } from "../support/disk.ts";
 
 /** A store of texts whose steps are written at once. */
 function texts(): { readonly store: ColdStore; step(change: () => void): void } {

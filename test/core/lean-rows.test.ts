@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
+import { MemoryCells } from "../../agent/testing/hosts/cells.ts";
 import { packStatuses, statusTexts } from "../../worker/core/state/kept-statuses.ts";
 import { whatIf } from "../../worker/core/what-if.ts";
 import { BusyMaster } from "../bench/scale/busy-master.ts";
-import { MemoryCells } from "../control-plane/cells.ts";
 import { fc } from "../support/search.ts";
 
 const pieces = ['"value":"', '"timestamp":', '"', "\\", ",", "}", "0", "12", "$&", "é", "\t", "\n"];

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
+import { Clock } from "../../agent/testing/hosts/clock.ts";
 import type { StoredLedger } from "../../worker/objects/ledger.ts";
 import { Meter } from "../../worker/objects/meter.ts";
 import type { Cause } from "../../worker/ports/meter.ts";
 import { billedUsage, listPrice } from "../../worker/protocol/billing.ts";
 import { type Runtime, systemRuntime } from "../../worker/runtime/runtime.ts";
 import { prng } from "../../worker/std/prng.ts";
-import { Clock } from "../simulator/clock.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,4 +1,6 @@
 /** The in-memory control plane with every rule checked after every turn. */
+
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { overcommitted } from "../../worker/core/invariants.ts";
 import type { Outcome } from "../../worker/core/master.ts";
 import type { Input } from "../../worker/core/state/input.ts";
@@ -8,7 +10,6 @@ import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
 import { stackOf } from "../../worker/runtime/runtime.ts";
 import type { Change } from "../../worker/std/table.ts";
 import { brokenRule, unequalDisk } from "../control-plane/checks.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
 import { unsendable } from "./sendable.ts";
 
 /** A row may be as long as the request that brought it, escaped once more. */

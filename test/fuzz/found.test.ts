@@ -1,10 +1,10 @@
 /** What the fuzzer found, one test each, so that it stays fixed whatever the seeds are. */
 import { expect, test } from "vitest";
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import { EXECUTOR_INFO_BYTES, TASK_INFO_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
 import { openApp } from "../control-plane/deployment.ts";
 import { MasterHost } from "../support/master-host.ts";
 

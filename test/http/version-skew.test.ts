@@ -1,9 +1,9 @@
 /** Rimrock's calls to masters of each release. `compat/rolling-deploy` runs the real first one. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { MasterHost } from "../../worker/durable/master-host.ts";
 import { clusterOf } from "../../worker/objects/stubs.ts";
 import { ObjectOlder, ObjectUnreached } from "../../worker/ports/ports.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
 import { openApp, TestDeployment } from "../control-plane/deployment.ts";
 
 const RELEASES = {

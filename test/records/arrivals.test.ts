@@ -1,6 +1,8 @@
 /** Calls that reach the master together share a commit, but not their fate. */
+
 import { expect, test, vi } from "vitest";
-import { ControlPlane, type ControlPlaneOptions } from "../control-plane/control-plane.ts";
+import { ControlPlane, type ControlPlaneOptions } from "../../agent/testing/hosts/control-plane.ts";
+import { faultyStore } from "../control-plane/checked-store.ts";
 import { openApp } from "../control-plane/deployment.ts";
 
 async function start(options: ControlPlaneOptions = {}) {
@@ -77,7 +79,7 @@ test("the calls of a commit that cannot be written are tried alone, and count on
   const fails: boolean[] = [];
   const failsWrite = () => fails.shift() ?? false;
   const storeFaults = { failsWrite, syncMs: () => 5, survivors: () => 0, onDurable: () => {} };
-  const { plane, weigh, stored } = await start({ storeFaults });
+  const { plane, weigh, stored } = await start({ openStore: faultyStore(storeFaults) });
   // The first call, three saves and their commit, the new life, "before", "poison".
   fails.push(false, false, false, false, true, false, false, true);
   const answers = Promise.all(ROLES.map(weigh));

@@ -1,8 +1,8 @@
 /** The event log against a plain list, with any batches, restarts and bounds. */
 
 import { expect, test } from "vitest";
+import { MemoryStore } from "../../agent/testing/hosts/store.ts";
 import { EventLog, eventIn, type TimedEvent } from "../../worker/durable/store/event-log.ts";
-import { MemoryStore } from "../control-plane/store.ts";
 import { fc, searched } from "../support/search.ts";
 
 const NOTHING_NEEDED = Number.POSITIVE_INFINITY;

@@ -1,9 +1,9 @@
 /** A master whose isolate is not the edge's counts calls in its own memory budget. */
 import { afterEach, expect, test, vi } from "vitest";
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import type { Principal } from "../../worker/core/state/input.ts";
 import type { Applied, MasterPort } from "../../worker/ports/ports.ts";
 import { MemoryBudget } from "../../worker/runtime/memory.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
 
 const principal: Principal = { reserved: { lane: "LARGE", bytes: 40_000_000, isolate: "edge" } };
 const call = { type: "REVIVE", framework_id: { value: "unknown" } } as const;

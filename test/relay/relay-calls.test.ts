@@ -1,10 +1,10 @@
 /** The master's calls to its relays. */
 import { expect, test } from "vitest";
+import { Clock } from "../../agent/testing/hosts/clock.ts";
 import type { MasterCall } from "../../worker/core/relay/exchange.ts";
 import { RelayCalls } from "../../worker/durable/relay-calls.ts";
 import type { AgentId, RelayId, SessionId } from "../../worker/protocol/ids.ts";
 import { systemRuntime } from "../../worker/runtime/runtime.ts";
-import { Clock } from "../simulator/clock.ts";
 
 test("long commands that wait for a relay go in several calls, each short enough to arrive", async () => {
   const calls: MasterCall[] = [];

@@ -1,5 +1,6 @@
 /** What only sockets have: sleep, a lifetime, frames, and the way back to polls. */
 import { expect, test, vi } from "vitest";
+import { wireIn } from "../../agent/testing/hosts/sockets.ts";
 import {
   AGENTS_PER_SOCKET,
   FRAME_BYTES,
@@ -10,7 +11,6 @@ import {
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { Machine } from "../access/machine.ts";
-import { wireIn } from "../control-plane/sockets.ts";
 import { linked } from "./linked.ts";
 
 const PATH = "/agent-link/v1/relay/relay-1/socket";

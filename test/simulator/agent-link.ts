@@ -2,6 +2,8 @@
 import { totalResources } from "../../agent/core/operations.ts";
 import { failed } from "../../agent/shell/link/session.ts";
 import type { LinkAnswer } from "../../agent/shell/ports.ts";
+import type { ControlPlane as MemoryPlane } from "../../agent/testing/hosts/control-plane.ts";
+import { wireIn } from "../../agent/testing/hosts/sockets.ts";
 import { isInService } from "../../worker/core/facts/agent.ts";
 import type * as ports from "../../worker/ports/ports.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
@@ -9,8 +11,6 @@ import { equals } from "../../worker/resources/algebra.ts";
 import { parseResources } from "../../worker/resources/parse.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok } from "../../worker/std/result.ts";
-import type { ControlPlane as MemoryPlane } from "../control-plane/control-plane.ts";
-import { wireIn } from "../control-plane/sockets.ts";
 import type { ControlPlane } from "./agent-node.ts";
 
 export function clusterLink(plane: MemoryPlane): ControlPlane {

@@ -1,19 +1,19 @@
 /** The in-memory control plane with the simulator's faults, checks, trace and audit. */
 
+import { smallBounds } from "../../agent/testing/hosts/cells.ts";
+import { ControlPlane, type ControlPlaneOptions } from "../../agent/testing/hosts/control-plane.ts";
+import { rpc } from "../../agent/testing/hosts/network.ts";
 import { overcommitted } from "../../worker/core/invariants.ts";
 import type { Outcome } from "../../worker/core/master.ts";
 import type { Input } from "../../worker/core/state/input.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import { shortId } from "../../worker/protocol/ids.ts";
-import { smallBounds } from "../control-plane/cells.ts";
+import { faultyStore, type StoreFaults } from "../control-plane/checked-store.ts";
 import { brokenRestart, brokenRule, unequalDisk } from "../control-plane/checks.ts";
-import { ControlPlane, type ControlPlaneOptions } from "../control-plane/control-plane.ts";
-import type { StoreFaults } from "../control-plane/store.ts";
 import { auditAllocation } from "../support/audit-allocation.ts";
 import { effectText } from "../support/effects-text.ts";
 import { OperatorReader } from "../support/operator-reader.ts";
 import { inputText, relayInputText } from "./input-text.ts";
-import { rpc } from "./network.ts";
 import { Violation, type World } from "./world.ts";
 
 export class FaultyPlane extends ControlPlane {
@@ -36,8 +36,10 @@ export class FaultyPlane extends ControlPlane {
       clock,
       random: world.dice("turn"),
       settings: { ...offers, minFailoverTimeoutMs, ...(isNarrow && { outflow }) },
-      storeBounds: smallBounds(2_000),
-      storeFaults: storeFaults(world, () => this.#failsWrite()),
+      openStore: faultyStore(
+        storeFaults(world, () => this.#failsWrite()),
+        smallBounds(2_000),
+      ),
       textFaults: {
         failsWrite: () => world.fault("builtInWriteFailed"),
         syncMs: () => syncMs(world),

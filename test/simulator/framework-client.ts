@@ -4,11 +4,11 @@
  * else is its script's.
  */
 
+import { request } from "../../agent/testing/hosts/network.ts";
 import type { Applied, MasterPort } from "../../worker/ports/ports.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { EventStream } from "./event-stream.ts";
-import { request } from "./network.ts";
 import type { World } from "./world.ts";
 
 const CALL_TIMEOUT_MS = 20_000;

@@ -1,15 +1,17 @@
 /** The random simulations have too few tasks for a teardown in portions. */
+
 import { expect, test } from "vitest";
 import { linkModes } from "../../agent/shell/link/socket-transport.ts";
+import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
+import { rpc } from "../../agent/testing/hosts/network.ts";
 import { checkInvariants } from "../../worker/core/invariants.ts";
 import { REMOVED_RUNS_PER_TURN as PORTION } from "../../worker/core/state/constants.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
+import { faultyStore } from "../control-plane/checked-store.ts";
 import { leftOver, unequalDisk } from "../control-plane/checks.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
 import { clusterLink } from "./agent-link.ts";
 import { AgentNode, agentInfo } from "./agent-node.ts";
 import { FrameworkClient } from "./framework-client.ts";
-import { rpc } from "./network.ts";
 import { faultKinds, optionsOf } from "./options.ts";
 import { World } from "./world.ts";
 
@@ -25,13 +27,13 @@ test("a teardown ends every container although the master crashes at each portio
   const plane: ControlPlane = new ControlPlane({
     clock,
     network: (call) => rpc(world, call),
-    storeFaults: {
+    openStore: faultyStore({
       failsWrite: () => false,
       syncMs: () => 1,
       // In turn, a portion reaches the disk without its effects, and is lost whole.
       survivors: (pending) => (leftAtCrashes.length % 2 === 1 ? pending : 0),
       onDurable: (writes) => truth.masterDid(writes),
-    },
+    }),
     observeMaster: (state) => {
       const before = state.tables.task.size;
       return () => {

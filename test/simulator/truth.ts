@@ -5,6 +5,7 @@
  */
 
 import type { UpdateRow as AgentUpdateRow } from "../../agent/core/rows.ts";
+import { type ContainerEnd, runKey } from "../../agent/testing/hosts/witness.ts";
 import type { Outcome } from "../../worker/core/master.ts";
 import type {
   AgentRow,
@@ -18,11 +19,6 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import type { Change } from "../../worker/std/table.ts";
 import { OWN_EXECUTOR } from "./operation-script.ts";
-
-export type ContainerEnd =
-  | { readonly type: "EXITED"; readonly code: number }
-  | { readonly type: "KILLED" }
-  | { readonly type: "LAUNCH_FAILED" };
 
 /** One run of a task, by the number of the command that launched it. */
 export interface Run {
@@ -262,10 +258,6 @@ export class Truth {
       completed: false,
     });
   }
-}
-
-export function runKey(runNumber: number, taskId: string): string {
-  return `${runNumber}/${taskId}`;
 }
 
 function name({ taskId, run }: Run): string {

@@ -1,11 +1,6 @@
-/**
- * What all parts of a simulation share: time, dice, trace, audit, and the truth they are held
- * against. Every kind of decision has dice of its own, so that leaving one fault out changes as
- * little as possible of the rest.
- */
-import { type Prng, prng } from "../../worker/std/prng.ts";
+/** What all parts of a simulation share: faults, trace, audit, and the truth to check against. */
+import { Environment } from "../../agent/testing/hosts/environment.ts";
 import { Audit } from "./audit.ts";
-import { Clock } from "./clock.ts";
 import type { FaultKind, Options } from "./options.ts";
 import { Truth } from "./truth.ts";
 
@@ -33,9 +28,8 @@ export interface Finished {
   readonly quietAfterMs: number;
 }
 
-export class World {
+export class World extends Environment {
   readonly options: Options;
-  readonly clock = new Clock();
   readonly startMs: number;
   readonly audit = new Audit();
   readonly truth = new Truth();
@@ -45,7 +39,6 @@ export class World {
   faultsOn = true;
   /** Those that the checker of jobs has judged. */
   dueTimes = 0;
-  readonly #dice = new Map<string, Prng>();
   readonly #lines: TraceLine[] = [];
   #line = 0;
   #intents = 0;
@@ -57,6 +50,7 @@ export class World {
       onTrace,
     }: { readonly checked: boolean; readonly onTrace?: ((line: TraceLine) => void) | undefined },
   ) {
+    super(options.seed);
     this.options = options;
     this.startMs = options.startMs ?? this.clock.nowMs;
     this.clock.nowMs = this.startMs;
@@ -64,37 +58,19 @@ export class World {
     this.onTrace = onTrace;
   }
 
-  /** The dice of one kind of decision. */
-  dice(name: string): Prng {
-    let dice = this.#dice.get(name);
-    if (dice === undefined) {
-      let seed = this.options.seed;
-      for (let at = 0; at < name.length; at++) {
-        seed = Math.imul(seed ^ name.charCodeAt(at), 0x85ebca6b) ^ (seed >>> 13);
-      }
-      dice = prng(seed);
-      this.#dice.set(name, dice);
-    }
-    return dice;
-  }
-
   fault(kind: FaultKind): boolean {
     const rate = this.options.faults[kind];
     return rate > 0 && this.faultsOn && this.dice(kind).next() < rate;
   }
 
-  /** Whole ms in [from, to]. */
-  between(name: string, from: number, to: number): number {
-    return from + this.dice(name).below(to - from + 1);
-  }
-
-  pick<T>(name: string, choices: readonly T[]): T {
-    return choices[this.dice(name).below(choices.length)] as T;
-  }
-
   /** How long a message is on its way: some milliseconds, or seconds. */
   delayMs(name: string): number {
     return this.fault("slow") ? this.between(name, 20, 3_000) : this.between(name, 1, 4);
+  }
+
+  /** The wall clock jumps by an hour all the time. */
+  wallMs(): number {
+    return this.clock.nowMs + this.between("wall", -1, 1) * 3_600_000;
   }
 
   /** Throws the first rule that did not hold, as far as can be seen from outside. */

@@ -4,6 +4,7 @@
  * plane, but without its streams, relays and timers, which would supply inputs of their own.
  */
 import { expect } from "vitest";
+import { MemoryStore } from "../../agent/testing/hosts/store.ts";
 import { overcommitted } from "../../worker/core/invariants.ts";
 import { nextDueMs, type Outcome } from "../../worker/core/master.ts";
 import type { Counters } from "../../worker/core/state/counters.ts";
@@ -13,7 +14,6 @@ import type { MasterState } from "../../worker/core/state/state.ts";
 import { Life, type LifePorts } from "../../worker/durable/life.ts";
 import { systemRuntime } from "../../worker/runtime/runtime.ts";
 import { brokenRule } from "../control-plane/checks.ts";
-import { MemoryStore } from "../control-plane/store.ts";
 import { auditAllocation } from "./audit-allocation.ts";
 import { expectDeclaredErrors } from "./declared-errors.ts";
 

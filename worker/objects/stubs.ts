@@ -276,7 +276,7 @@ function frameworkPort(stubs: Stubs, name: BuiltInName): FrameworkPort {
       body.set(head);
       body.set(rest, head.length);
       const isCounted = rest.length > UNCOUNTED_BYTES;
-      const headers: HeadersInit = isCounted
+      const headers: Record<string, string> = isCounted
         ? { [COUNTED_IN_HEADER]: systemRuntime.memory.isolate }
         : {};
       // A redirect is meant for the client; the stub would follow it into the object.

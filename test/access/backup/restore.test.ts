@@ -1,6 +1,6 @@
 /** Restores on a fake of the platform's two calls, with every step failing in turn. */
 import { afterEach, expect, test, vi } from "vitest";
-import { MemoryStore } from "../../control-plane/store.ts";
+import { MemoryStore } from "../../../agent/testing/hosts/store.ts";
 import { Scene } from "./scene.ts";
 
 afterEach(() => void vi.restoreAllMocks());

@@ -1,9 +1,11 @@
 /** An administrator with a deployment, and frameworks and agents that need no credentials. */
+
 import { join } from "node:path";
 import { expect } from "vitest";
+import { smallBounds } from "../../../agent/testing/hosts/cells.ts";
 import { checkInvariants } from "../../../worker/core/invariants.ts";
 import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
-import { smallBounds } from "../../control-plane/cells.ts";
+import { checkedStore } from "../../control-plane/checked-store.ts";
 import { TestDeployment } from "../../control-plane/deployment.ts";
 import { SITE, User } from "../user.ts";
 
@@ -23,7 +25,7 @@ export class Scene extends User {
 
   static async start(): Promise<Scene> {
     const scene = new Scene(await TestDeployment.start({ openRealms: ["agents", "frameworks"] }));
-    scene.site.planeOptions = { storeBounds: smallBounds(300) };
+    scene.site.planeOptions = { openStore: checkedStore(smallBounds(300)) };
     await scene.json(`login ${SITE}`, { input: scene.site.admin });
     return scene;
   }

@@ -1,11 +1,12 @@
 /** Teams that subscribe, launch and reserve until the master refuses them. */
+
+import { MemoryCells } from "../../../agent/testing/hosts/cells.ts";
 import type { Holdings, TotalName } from "../../../worker/api/totals.ts";
 import type { AgentRow } from "../../../worker/core/state/rows.ts";
 import type { CellTable } from "../../../worker/durable/store/cells.ts";
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../../worker/std/assert.ts";
-import { MemoryCells } from "../../control-plane/cells.ts";
 import { times } from "../../frameworks/limits/teams.ts";
 import { BusyMaster } from "../scale/busy-master.ts";
 import { type Stored, writeDisk } from "./disk-file.ts";

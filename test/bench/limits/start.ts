@@ -1,5 +1,6 @@
 /** `start OBJECT DISK`: starts the object's production code, and prints its heap in MB. */
 import { openSync } from "node:fs";
+import { MemoryTexts } from "../../../agent/testing/hosts/texts.ts";
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import type { CellTable } from "../../../worker/durable/store/cells.ts";
 import type { BuiltIn } from "../../../worker/frameworks/built-in.ts";
@@ -8,7 +9,6 @@ import { Life } from "../../../worker/frameworks/host/life.ts";
 import { Store } from "../../../worker/frameworks/host/store.ts";
 import { builtIns } from "../../../worker/frameworks/index.ts";
 import { systemRuntime } from "../../../worker/runtime/runtime.ts";
-import { MemoryTexts } from "../../control-plane/texts.ts";
 import { collector, megabytes } from "../heap.ts";
 import { BusyMaster } from "../scale/busy-master.ts";
 import { FileCells } from "../scale/file-cells.ts";

@@ -1,5 +1,6 @@
 /** Frameworks on the production SDK, connected to a cluster on virtual time. */
 import { setMaxListeners } from "node:events";
+import type { Clock } from "../../../agent/testing/hosts/clock.ts";
 import {
   inProcessTransport,
   isTerminal,
@@ -11,7 +12,6 @@ import {
 } from "../../../worker/sdk/index.ts";
 import { assert, defined } from "../../../worker/std/assert.ts";
 import { startCluster } from "../../frameworks/support/cluster.ts";
-import type { Clock } from "../../simulator/clock.ts";
 import { VirtualCluster } from "../sharing/virtual.ts";
 
 export const SEEDS = [1, 2, 3];

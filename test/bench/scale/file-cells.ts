@@ -1,7 +1,7 @@
 /** Cells whose texts are in a file, so that the heap holds what it would above SQLite. */
 import { readSync, writeSync } from "node:fs";
+import { MemoryCells } from "../../../agent/testing/hosts/cells.ts";
 import type { Cells, CellTable, Entry } from "../../../worker/durable/store/cells.ts";
-import { MemoryCells } from "../../control-plane/cells.ts";
 
 export class FileCells implements Cells {
   /** The offset and length of each text. */

@@ -1,9 +1,9 @@
 /** `array-replay INPUTS`: steps the core of runs through recorded inputs, and prints its heap. */
 import { openSync, readSync, writeSync } from "node:fs";
 import { deserialize } from "node:v8";
+import { MemoryTexts } from "../../../agent/testing/hosts/texts.ts";
 import { Store } from "../../../worker/frameworks/host/store.ts";
 import { runsCore } from "../../../worker/frameworks/runs/core/core.ts";
-import { MemoryTexts } from "../../control-plane/texts.ts";
 import { collector, megabytes } from "../heap.ts";
 
 const MEASURED_EVERY_BYTES = 2 * 1024 ** 2;

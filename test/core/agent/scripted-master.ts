@@ -8,13 +8,13 @@
  */
 import type { AgentState } from "../../../agent/core/state.ts";
 import type { LinkAnswer } from "../../../agent/shell/ports.ts";
+import type { Answering } from "../../../agent/testing/hosts/network.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { assert, defined } from "../../../worker/std/assert.ts";
 import { ok } from "../../../worker/std/result.ts";
 import { AgentNode, type ControlPlane } from "../../simulator/agent-node.ts";
-import type { Answering } from "../../simulator/network.ts";
 import type { World } from "../../simulator/world.ts";
 import { AGENT_ID, facts, task, volume } from "./bench.ts";
 

@@ -3,6 +3,7 @@
  * that the reference makes of the same rows.
  */
 
+import { Disk } from "../../../agent/testing/hosts/disk.ts";
 import { allocationOf } from "../../../worker/core/allocator/allocation.ts";
 import { loadState } from "../../../worker/core/load.ts";
 import { nextDueMs, step } from "../../../worker/core/master.ts";
@@ -11,7 +12,6 @@ import { defaultSettings } from "../../../worker/core/state/settings.ts";
 import type { MasterState } from "../../../worker/core/state/state.ts";
 import type { AgentId } from "../../../worker/protocol/ids.ts";
 import { equals } from "../../../worker/resources/algebra.ts";
-import { Disk } from "../../support/disk.ts";
 import { allocateByHand, type Given, type Order, type Snapshot, snapshotOf } from "./reference.ts";
 import { inOrder, Turns } from "./reference-order.ts";
 

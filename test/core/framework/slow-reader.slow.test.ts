@@ -1,5 +1,6 @@
 /** A framework that reads slowly hears everything it is owed, and others notice nothing. */
 import { expect, test } from "vitest";
+import { Disk } from "../../../agent/testing/hosts/disk.ts";
 import { createState } from "../../../worker/core/load.ts";
 import { nextDueMs, step } from "../../../worker/core/master.ts";
 import type { Input } from "../../../worker/core/state/input.ts";
@@ -7,7 +8,6 @@ import { defaultOutflowLimits, weightOf } from "../../../worker/core/state/outfl
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
-import { Disk } from "../../support/disk.ts";
 import { searched } from "../../support/search.ts";
 
 /** A search goes up to the most that a framework is promised. */

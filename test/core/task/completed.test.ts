@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { Disk } from "../../../agent/testing/hosts/disk.ts";
 import { createState } from "../../../worker/core/load.ts";
 import { COMPLETED_TASKS_PER_FRAMEWORK_MAX } from "../../../worker/core/state/constants.ts";
 import type { MasterState } from "../../../worker/core/state/state.ts";
@@ -8,7 +9,6 @@ import {
   keepCompleted,
   ringOf,
 } from "../../../worker/core/task/complete.ts";
-import { Disk } from "../../support/disk.ts";
 
 const ring = ringOf(100);
 

@@ -1,10 +1,10 @@
 /** Built-in frameworks through export, import and restore. */
 import { expect, test } from "vitest";
+import { MemoryTexts } from "../../../agent/testing/hosts/texts.ts";
 import { linesOf } from "../../../worker/backup/lines.ts";
 import { exportStore } from "../../../worker/frameworks/host/export.ts";
 import { importStaged, stageLine } from "../../../worker/frameworks/host/import.ts";
 import { Store } from "../../../worker/frameworks/host/store.ts";
-import { MemoryTexts } from "../../control-plane/texts.ts";
 import { exported, importInto } from "../support/backup.ts";
 import { startKeeper } from "./keeper.ts";
 

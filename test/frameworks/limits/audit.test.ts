@@ -1,10 +1,10 @@
 /** Commands to services, jobs and runs in the audit log. */
 import { expect, test } from "vitest";
+import { MemoryTexts } from "../../../agent/testing/hosts/texts.ts";
 import { AUDIT_ENTRIES_MAX } from "../../../worker/core/state/constants.ts";
 import { Announcements } from "../../../worker/frameworks/host/announcements.ts";
 import { Store } from "../../../worker/frameworks/host/store.ts";
 import type { AuditEntry } from "../../../worker/protocol/rimrock/operator.ts";
-import { MemoryTexts } from "../../control-plane/texts.ts";
 import { World } from "../../scenarios/world.ts";
 import { startTeams, times } from "./teams.ts";
 

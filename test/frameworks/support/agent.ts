@@ -2,10 +2,10 @@
 
 import { gaugesIn } from "../../../agent/core/gauges.ts";
 import { agentCapabilities } from "../../../agent/core/registration.ts";
+import type { ControlPlane } from "../../../agent/testing/hosts/control-plane.ts";
 import type { AgentId, RelayId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
-import type { ControlPlane } from "../../control-plane/control-plane.ts";
 import { type Launch, TestTask } from "./task.ts";
 
 const RETRY_MS = 100;

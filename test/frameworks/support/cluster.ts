@@ -4,6 +4,10 @@
  * a second at the soonest, so a second launch on the same agent may need `advance(1_000)`.
  */
 
+import type {
+  ControlPlane,
+  ControlPlaneOptions,
+} from "../../../agent/testing/hosts/control-plane.ts";
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { realms } from "../../../worker/api/realms.ts";
 import type { MasterSettings } from "../../../worker/core/state/settings.ts";
@@ -14,7 +18,6 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { renderResources } from "../../../worker/resources/render.ts";
 import { parseAttributesText, parseResourcesText } from "../../../worker/resources/text.ts";
 import { assert } from "../../../worker/std/assert.ts";
-import type { ControlPlane, ControlPlaneOptions } from "../../control-plane/control-plane.ts";
 import { TestDeployment } from "../../control-plane/deployment.ts";
 import { TestAgent } from "./agent.ts";
 import type { TestTask } from "./task.ts";

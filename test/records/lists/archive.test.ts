@@ -1,5 +1,6 @@
 /** The history that stays in the master object. */
 import { expect, test } from "vitest";
+import { Disk } from "../../../agent/testing/hosts/disk.ts";
 import {
   type Catalog,
   packOf,
@@ -7,7 +8,6 @@ import {
   shelve,
   shelves,
 } from "../../../worker/durable/records/archive/shelves.ts";
-import { Disk } from "../../support/disk.ts";
 import { numbered, Yard } from "./yard.ts";
 
 const ALL = "sort=id&limit=1000&fields=id";

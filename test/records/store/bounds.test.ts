@@ -1,9 +1,9 @@
 /** What the log store writes, keeps and reads at a start. */
 import { expect, test } from "vitest";
+import { MemoryCells, smallBounds } from "../../../agent/testing/hosts/cells.ts";
 import type { ColdChange } from "../../../worker/core/state/cold.ts";
 import { STORE_BOUNDS } from "../../../worker/durable/store/bounds.ts";
 import { LogStore } from "../../../worker/durable/store/log-store.ts";
-import { MemoryCells, smallBounds } from "../../control-plane/cells.ts";
 
 const small = smallBounds(100);
 const body = (number: number, after?: string): ColdChange => ({ table: "taskBody", number, after });

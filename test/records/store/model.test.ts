@@ -1,10 +1,10 @@
 /** The log store against a plain map. Each write fails once, and a crash follows each commit. */
 import { strictEqual, throws } from "node:assert";
 import { expect, test } from "vitest";
+import { MemoryCells, smallBounds } from "../../../agent/testing/hosts/cells.ts";
 import { LogStore } from "../../../worker/durable/store/log-store.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { type Prng, prng } from "../../../worker/std/prng.ts";
-import { MemoryCells, smallBounds } from "../../control-plane/cells.ts";
 import { seeds } from "../../support/search.ts";
 
 const TABLES = ["event", "role", "taskBody"] as const;

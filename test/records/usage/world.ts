@@ -1,5 +1,6 @@
 /** A master that takes only the turns that a test or a follower asks for, so days pass quickly. */
 import { randomUUID } from "node:crypto";
+import { MemoryStore } from "../../../agent/testing/hosts/store.ts";
 import { holdsResources } from "../../../worker/core/facts/task.ts";
 import type { Input } from "../../../worker/core/state/input.ts";
 import type { AgentRow, OfferRow, TaskRow } from "../../../worker/core/state/rows.ts";
@@ -10,7 +11,6 @@ import { eventIn, type LogBounds } from "../../../worker/durable/store/event-log
 import { quantitiesOf } from "../../../worker/resources/quantities.ts";
 import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { infoOf, registration, scalar } from "../../access/walk/lab.ts";
-import { MemoryStore } from "../../control-plane/store.ts";
 
 export const START_MS = Date.parse("2026-03-01T10:30Z");
 

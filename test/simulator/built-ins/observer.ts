@@ -1,11 +1,12 @@
 /** Watches the steps of one built-in framework, and evicts its object. */
+
+import type { Instance } from "../../../agent/testing/hosts/object.ts";
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import type { Core, Kinds } from "../../../worker/frameworks/core/contract.ts";
 import type { FrameworkPorts } from "../../../worker/frameworks/host/framework-host.ts";
 import { Store } from "../../../worker/frameworks/host/store.ts";
 import { builtIns } from "../../../worker/frameworks/index.ts";
 import { Table } from "../../../worker/std/table.ts";
-import type { Instance } from "../../control-plane/object.ts";
 import type { FaultyPlane } from "../faulty-plane.ts";
 import { Violation, type World } from "../world.ts";
 import { stepText } from "./step-text.ts";

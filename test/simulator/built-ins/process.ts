@@ -1,9 +1,9 @@
 /** A task's process on a simulated machine. Its command is its `Behaviour` as JSON. */
 import type { CheckResult } from "../../../agent/core/check-plan.ts";
+import type { Clock } from "../../../agent/testing/hosts/clock.ts";
+import type { TaskProgram } from "../../../agent/testing/hosts/programs.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type { AgentNode } from "../agent-node.ts";
-import type { Clock } from "../clock.ts";
-import type { TaskProgram } from "../task-program.ts";
 
 export interface Behaviour {
   /** The built-in framework that launches it. */

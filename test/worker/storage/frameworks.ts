@@ -2,10 +2,10 @@
 import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
+import { MemoryTexts } from "../../../agent/testing/hosts/texts.ts";
 import { SqlTexts } from "../../../worker/frameworks/host/sql-texts.ts";
 import type { Env } from "../../../worker/objects/env.ts";
 import type { Run } from "../../../worker/protocol/runs.ts";
-import { MemoryTexts } from "../../control-plane/texts.ts";
 import { post, request, TestAgent } from "../cluster.ts";
 
 afterEach(reset);

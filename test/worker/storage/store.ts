@@ -4,6 +4,7 @@ import { env } from "cloudflare:workers";
 import { drizzle } from "drizzle-orm/durable-sqlite";
 import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import { afterEach, expect, test } from "vitest";
+import { smallBounds } from "../../../agent/testing/hosts/cells.ts";
 import migrations from "../../../migrations/master/migrations.js";
 import { agentInfo, infoTexts } from "../../../worker/core/facts/agent.ts";
 import type { RoleRow } from "../../../worker/core/state/rows.ts";
@@ -11,7 +12,6 @@ import { STORE_BOUNDS } from "../../../worker/durable/store/bounds.ts";
 import { LongTexts } from "../../../worker/durable/store/long-texts.ts";
 import { Store } from "../../../worker/durable/store/store.ts";
 import type { Change } from "../../../worker/std/table.ts";
-import { smallBounds } from "../../control-plane/cells.ts";
 import { failNextTransaction } from "../store-faults.ts";
 
 afterEach(reset);

@@ -1,5 +1,6 @@
 /** The bare core, because these states are too large to check after every step. */
 import { expect, test, vi } from "vitest";
+import { MemoryTexts } from "../../../../agent/testing/hosts/texts.ts";
 import type { Input } from "../../../../worker/frameworks/core/contract.ts";
 import { Store } from "../../../../worker/frameworks/host/store.ts";
 import { jobsCore } from "../../../../worker/frameworks/jobs/core/core.ts";
@@ -7,7 +8,6 @@ import type { JobsKinds } from "../../../../worker/frameworks/jobs/core/kinds.ts
 import { CROWDED_WAIT_MS, LIVE_MAX } from "../../../../worker/frameworks/jobs/core/limits.ts";
 import { JOB_DEFAULTS } from "../../../../worker/frameworks/jobs/model/job-schema.ts";
 import type { Job } from "../../../../worker/protocol/jobs/job.ts";
-import { MemoryTexts } from "../../../control-plane/texts.ts";
 import { at } from "./scene.ts";
 
 const schedule = { cron: "* * * * * *" };

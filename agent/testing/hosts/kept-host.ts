@@ -1,8 +1,8 @@
 /** The master's host behind its keeper, as in the master's object, and a fake of time travel. */
-import { Keeper, type KeeperPorts } from "../../worker/durable/backup/keeper.ts";
-import type { MasterHost } from "../../worker/durable/master-host.ts";
-import { defined } from "../../worker/std/assert.ts";
-import type { Disk } from "../support/disk.ts";
+import { Keeper, type KeeperPorts } from "../../../worker/durable/backup/keeper.ts";
+import type { MasterHost } from "../../../worker/durable/master-host.ts";
+import { defined } from "../../../worker/std/assert.ts";
+import type { Disk } from "./disk.ts";
 
 /** The casts stand for the object's methods, each of which forwards to one of the two. */
 export function keptHost(host: MasterHost, ports: KeeperPorts): MasterHost {

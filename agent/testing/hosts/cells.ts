@@ -1,7 +1,7 @@
 /** The disk below the log store, in memory. */
 
-import type { StoreBounds } from "../../worker/durable/store/bounds.ts";
-import type { Cells, CellTable, Entry } from "../../worker/durable/store/cells.ts";
+import type { StoreBounds } from "../../../worker/durable/store/bounds.ts";
+import type { Cells, CellTable, Entry } from "../../../worker/durable/store/cells.ts";
 
 export type CellWrite = readonly [table: CellTable, number: number, text: string | undefined];
 

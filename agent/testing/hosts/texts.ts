@@ -1,10 +1,10 @@
 /** The disk of a built-in framework in memory. */
 
-import type { KeyRange } from "../../worker/frameworks/core/contract.ts";
-import type { Texts } from "../../worker/frameworks/host/texts.ts";
-import type { Clock } from "../simulator/clock.ts";
+import type { KeyRange } from "../../../worker/frameworks/core/contract.ts";
+import type { Texts } from "../../../worker/frameworks/host/texts.ts";
+import type { Clock } from "./clock.ts";
 
-/** As in `StoreFaults`. */
+/** Whether a transaction fails, how long it takes, and how many pending ones survive a reset. */
 export interface TextFaults {
   failsWrite(): boolean;
   syncMs(): number;

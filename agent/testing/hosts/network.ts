@@ -1,5 +1,5 @@
 /** HTTP requests and calls between objects, as bad as the faults have it. */
-import type { World } from "./world.ts";
+import type { Environment } from "./environment.ts";
 
 /** The side that serves: it answers once, or its connection breaks. */
 export interface Answering<A> {
@@ -17,7 +17,10 @@ interface Request<A> {
 }
 
 /** One HTTP request. Without faults it is served once and answered. */
-export function request<A>(world: World, { timeoutMs, isCut, serve, done }: Request<A>): void {
+export function request<A>(
+  world: Environment,
+  { timeoutMs, isCut, serve, done }: Request<A>,
+): void {
   const { clock } = world;
   let open = true;
   const finish = (answer: A | undefined): void => {
@@ -49,7 +52,7 @@ export function request<A>(world: World, { timeoutMs, isCut, serve, done }: Requ
 }
 
 /** One call between two objects. If it fails, it may or may not have been carried out. */
-export function rpc<A>(world: World, call: () => Promise<A>): Promise<A> {
+export function rpc<A>(world: Environment, call: () => Promise<A>): Promise<A> {
   const fails = world.fault("rpcFailed");
   const arrives = !fails || world.dice("rpc").below(2) === 0;
   const travel = (then: () => void) => world.clock.after(world.delayMs("rpc"), then);

@@ -1,90 +1,27 @@
-/** The master's store in memory. */
+/** The master's production store, checked against the plain one in memory. */
 
 import { deepStrictEqual } from "node:assert";
+import type { CellWrite } from "../../agent/testing/hosts/cells.ts";
+import type { Clock } from "../../agent/testing/hosts/clock.ts";
+import type { Disk, Writes } from "../../agent/testing/hosts/disk.ts";
+import { MemoryStore, type OpenStore } from "../../agent/testing/hosts/store.ts";
 import type { ColdReader } from "../../worker/core/state/cold.ts";
 import type { ColdTableName } from "../../worker/core/state/cold-tables.ts";
 import type { Rows, TableName } from "../../worker/core/state/rows.ts";
-import type { WholeStore } from "../../worker/durable/backup/records.ts";
-import type { StoreBounds } from "../../worker/durable/store/bounds.ts";
+import { STORE_BOUNDS, type StoreBounds } from "../../worker/durable/store/bounds.ts";
 import { LogStore } from "../../worker/durable/store/log-store.ts";
 import type { Row } from "../../worker/std/table.ts";
-import type { Clock } from "../simulator/clock.ts";
-import { Disk, type Writes } from "../support/disk.ts";
-import type { CellWrite } from "./cells.ts";
-import { memoryValues } from "./values.ts";
 
-/** Every write is durable at once. */
-export class MemoryStore implements WholeStore {
-  readonly disk: Disk;
-  readonly sizeBytes = 0;
-  /** Whether the latest turn changed anything that is stored. */
-  wrote = false;
+export function checkedStore(bounds: StoreBounds): OpenStore {
+  return (durable) => new CheckedStore(durable, bounds);
+}
 
-  constructor(disk = new Disk()) {
-    this.disk = disk;
-  }
-
-  get cold() {
-    return this.disk.cold;
-  }
-
-  get rowsWritten(): number {
-    return this.disk.rowsWritten;
-  }
-
-  async migrate(): Promise<void> {}
-
-  stream() {
-    return this.load();
-  }
-
-  load() {
-    return this.disk.rows();
-  }
-
-  span(table: ColdTableName) {
-    return this.disk.span(table);
-  }
-
-  save(changes: Writes["changes"], coldChanges: Writes["coldChanges"]): void {
-    this.wrote = this.disk.write({ changes, coldChanges });
-  }
-
-  together<T>(run: () => T): T {
-    return run();
-  }
-
-  async sync(): Promise<void> {}
-
-  get values() {
-    return memoryValues(this.disk.values);
-  }
-
-  transaction(run: () => void): void {
-    const before = this.disk.copy();
-    try {
-      run();
-    } catch (error) {
-      this.disk.become(before);
-      throw error;
-    }
-  }
-
-  scan<T extends TableName>(table: T): Iterable<Rows[T]> {
-    return this.disk.rows()[table] ?? [];
-  }
-
-  count(table: TableName): number {
-    return [...this.scan(table)].length;
-  }
-
-  clear(table: TableName | ColdTableName): void {
-    this.disk.clear(table);
-  }
+export function faultyStore(faults: StoreFaults, bounds = STORE_BOUNDS): OpenStore {
+  return (durable, clock) => new FaultyStore(durable, bounds, clock, faults);
 }
 
 /** The production store with the plain one as its model: a read throws unless both agree. */
-export class CheckedStore extends MemoryStore {
+class CheckedStore extends MemoryStore {
   readonly #bounds: StoreBounds;
   readonly #stores = new WeakMap<Disk["cells"], LogStore>();
 
@@ -170,7 +107,8 @@ interface Commit {
 }
 
 /** One instance's view of the durable disk: its commits arrive there late, in order, or never. */
-export class FaultyStore extends CheckedStore {
+class FaultyStore extends CheckedStore {
+  override readonly commitsTakeTime = true;
   readonly #durable: Disk;
   readonly #clock: Clock;
   readonly #faults: StoreFaults;
@@ -214,10 +152,10 @@ export class FaultyStore extends CheckedStore {
     return this.#synced;
   }
 
-  /** The instance has ended. */
-  lose(): void {
+  override survivor(): Disk {
     this.#isLost = true;
     this.#makeDurable(this.#faults.survivors(this.#pending.length));
+    return this.#durable;
   }
 
   #fails(): boolean {

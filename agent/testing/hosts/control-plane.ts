@@ -2,35 +2,36 @@
  * A whole control plane in memory: the production hosts of master and relays behind the production
  * ports, on virtual time. The same options give the same run.
  *
- * `openApp(plane.cluster)` puts the edge in front of it, and `plane.clock.runUntil` lets time
- * pass. That call throws once a host has thrown or logged an error.
+ * `plane.clock.runUntil` lets time pass, and throws once a host has thrown or logged an error.
  */
 
-import type { BuiltInName } from "../../worker/api/built-ins.ts";
-import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
-import type { MasterState } from "../../worker/core/state/state.ts";
-import type { LivesPorts } from "../../worker/durable/backup/lives.ts";
-import type { LifePorts } from "../../worker/durable/life.ts";
-import { MasterHost, type MasterPorts } from "../../worker/durable/master-host.ts";
-import { STORE_BOUNDS, type StoreBounds } from "../../worker/durable/store/bounds.ts";
-import { FrameworkHost, type FrameworkPorts } from "../../worker/frameworks/host/framework-host.ts";
-import { builtIns } from "../../worker/frameworks/index.ts";
-import { masterAccessOf } from "../../worker/objects/master-access.ts";
-import { clusterOf, type Stubs } from "../../worker/objects/stubs.ts";
-import { CLUSTER_DELETED } from "../../worker/ports/backup.ts";
-import type { Cluster } from "../../worker/ports/ports.ts";
-import type { RelayId } from "../../worker/protocol/ids.ts";
-import { RelayHost, type RelayPorts } from "../../worker/relay/relay-host.ts";
-import type { ObjectPorts } from "../../worker/runtime/runtime.ts";
-import { defined } from "../../worker/std/assert.ts";
-import { type Prng, prng } from "../../worker/std/prng.ts";
-import { uuid } from "../../worker/std/uuid.ts";
-import { Clock } from "../simulator/clock.ts";
-import { Disk } from "../support/disk.ts";
+import type { BuiltInName } from "../../../worker/api/built-ins.ts";
+import { defaultSettings, type MasterSettings } from "../../../worker/core/state/settings.ts";
+import type { MasterState } from "../../../worker/core/state/state.ts";
+import type { LivesPorts } from "../../../worker/durable/backup/lives.ts";
+import type { LifePorts } from "../../../worker/durable/life.ts";
+import { MasterHost, type MasterPorts } from "../../../worker/durable/master-host.ts";
+import {
+  FrameworkHost,
+  type FrameworkPorts,
+} from "../../../worker/frameworks/host/framework-host.ts";
+import { builtIns } from "../../../worker/frameworks/index.ts";
+import { masterAccessOf } from "../../../worker/objects/master-access.ts";
+import { clusterOf, type Stubs } from "../../../worker/objects/stubs.ts";
+import { CLUSTER_DELETED } from "../../../worker/ports/backup.ts";
+import type { Cluster } from "../../../worker/ports/ports.ts";
+import type { RelayId } from "../../../worker/protocol/ids.ts";
+import { RelayHost, type RelayPorts } from "../../../worker/relay/relay-host.ts";
+import type { ObjectPorts } from "../../../worker/runtime/runtime.ts";
+import { defined } from "../../../worker/std/assert.ts";
+import { type Prng, prng } from "../../../worker/std/prng.ts";
+import { uuid } from "../../../worker/std/uuid.ts";
+import { Clock } from "./clock.ts";
+import { Disk } from "./disk.ts";
 import { FakeRecovery, keptHost } from "./kept-host.ts";
 import { type Instance, MemoryObject, type ObjectOptions } from "./object.ts";
 import { MemorySockets } from "./sockets.ts";
-import { CheckedStore, FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
+import { MemoryStore, type OpenStore } from "./store.ts";
 import { MemoryTexts, type TextFaults } from "./texts.ts";
 
 export interface ControlPlaneOptions {
@@ -42,16 +43,14 @@ export interface ControlPlaneOptions {
   readonly random?: Prng;
   readonly settings?: Partial<MasterSettings>;
   /** Absent: every write succeeds and is durable at once. */
-  readonly storeFaults?: StoreFaults;
-  /** With these or with faults, the production store runs beside its model. */
-  readonly storeBounds?: StoreBounds | undefined;
+  readonly openStore?: OpenStore | undefined;
   /** Carries a call between master and relay. Absent: it arrives at once. */
   readonly network?: <T>(call: () => Promise<T>) => Promise<T>;
   /** Carries a call to or from a built-in framework. Absent: `network` does. */
   readonly frameworkNetwork?: ControlPlaneOptions["network"];
   /** Replaces built-in frameworks. */
   readonly builtIns?: Partial<typeof builtIns>;
-  /** Like `storeFaults`, for built-in frameworks. */
+  /** Absent: every write of a built-in framework succeeds and is durable at once. */
   readonly textFaults?: TextFaults;
   readonly observeFramework?: (name: BuiltInName, instance: Instance) => FrameworkPorts["observe"];
   readonly observeMaster?: LifePorts["observe"];
@@ -138,12 +137,16 @@ export class ControlPlane {
 
   #createMaster(objectPorts: ObjectPorts, instance: Instance) {
     this.#durable = this.recovery.nextSession();
-    const store = this.#openStore(instance);
+    const store =
+      this.#options.openStore?.(this.#durable, this.clock) ?? new MemoryStore(this.#durable);
+    instance.onEnd.add(() => {
+      this.#durable = store.survivor();
+    });
     this.store = store;
     const ports: MasterPorts = {
       // Only where a commit takes time do the callers let time pass.
       pause: async (durationMs) => {
-        if (this.#options.storeFaults !== undefined)
+        if (store.commitsTakeTime)
           await new Promise<void>((resolve) => objectPorts.runtime.after(durationMs, resolve));
       },
       ...objectPorts,
@@ -181,27 +184,6 @@ export class ControlPlane {
         deleteAll: async () => store.disk.become(new Disk()),
       });
     return { host: kept ?? host, sync: () => store.sync() };
-  }
-
-  #openStore(instance: Instance): MemoryStore {
-    const { storeFaults, storeBounds } = this.#options;
-    if (storeFaults === undefined) {
-      // Promises of an ended instance still run: keep their writes from its successor.
-      instance.onEnd.add(() => {
-        this.#durable = this.#durable.copy();
-      });
-      return storeBounds
-        ? new CheckedStore(this.#durable, storeBounds)
-        : new MemoryStore(this.#durable);
-    }
-    const store = new FaultyStore(
-      this.#durable,
-      storeBounds ?? STORE_BOUNDS,
-      this.clock,
-      storeFaults,
-    );
-    instance.onEnd.add(() => store.lose());
-    return store;
   }
 
   #newRelay(relayId: RelayId): MemoryObject<RelayHost> {

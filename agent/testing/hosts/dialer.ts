@@ -1,9 +1,10 @@
 /** WebSockets, as bad as the faults have it. Frames keep their order; a loss ends the socket. */
-import { noAnswer, OPEN_TIMEOUT_MS, type Wire } from "../../agent/shell/link/socket.ts";
-import type { Dialer } from "../../agent/shell/link/socket-transport.ts";
-import { err, ok } from "../../worker/std/result.ts";
+
+import { err, ok } from "../../../worker/std/result.ts";
+import { noAnswer, OPEN_TIMEOUT_MS, type Wire } from "../../shell/link/socket.ts";
+import type { Dialer } from "../../shell/link/socket-transport.ts";
+import type { Environment } from "./environment.ts";
 import { request } from "./network.ts";
-import type { World } from "./world.ts";
 
 interface Ends {
   accept(path: string): Promise<Wire>;
@@ -12,7 +13,7 @@ interface Ends {
   isAlive(): boolean;
 }
 
-export function faultyDialer(world: World, ends: Ends): Dialer {
+export function faultyDialer(world: Environment, ends: Ends): Dialer {
   const { isCut, isAlive } = ends;
   const ask = <T>(serve: () => Promise<T>) =>
     new Promise<T | ReturnType<typeof noAnswer>>((resolve) => {
@@ -35,7 +36,7 @@ export function faultyDialer(world: World, ends: Ends): Dialer {
   };
 }
 
-function faultyWire(world: World, wire: Wire, { isCut, isAlive }: Ends): Wire {
+function faultyWire(world: Environment, wire: Wire, { isCut, isAlive }: Ends): Wire {
   const { clock } = world;
   const lastMs = { there: 0, back: 0 };
   let isBroken = false;

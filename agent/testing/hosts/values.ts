@@ -1,4 +1,4 @@
-import type { Values } from "../../worker/ports/backup.ts";
+import type { Values } from "../../../worker/ports/backup.ts";
 
 /** An object's `storage.kv` on a map. As there, the caller names the type of a value. */
 export function memoryValues(map = new Map<string, unknown>()): Values {

@@ -7,26 +7,27 @@
  * executor holds; 4. an executor starts once; 5. an update is acknowledged to an executor only if
  * its run is on disk.
  */
+
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { assert, defined, unreachable } from "../../../worker/std/assert.ts";
+import type { Change } from "../../../worker/std/table.ts";
 import type {
   ContainerId,
   ContainerTermination,
   RecoveredContainer,
-} from "../../agent/containerizer/containerizer.ts";
-import { WATCHDOG_DELAY_MS } from "../../agent/core/container-spec.ts";
-import type { Effect, Launch } from "../../agent/core/effect.ts";
-import { milliseconds } from "../../agent/core/facts.ts";
-import type { Input } from "../../agent/core/input.ts";
-import { containersToRecover, NO_TRACE } from "../../agent/core/recovery.ts";
-import { isLive, type RunRow, type StoredRows, tableNames } from "../../agent/core/rows.ts";
-import { type AgentState, save } from "../../agent/core/state.ts";
-import type { LocalEffect } from "../../agent/shell/host.ts";
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { assert, defined, unreachable } from "../../worker/std/assert.ts";
-import type { Change } from "../../worker/std/table.ts";
-import { ExecutorProgram, tasksOf } from "./executor-program.ts";
-import { scriptedProgram, type TaskProgram } from "./task-program.ts";
-import { runKey } from "./truth.ts";
-import type { World } from "./world.ts";
+} from "../../containerizer/containerizer.ts";
+import { WATCHDOG_DELAY_MS } from "../../core/container-spec.ts";
+import type { Effect, Launch } from "../../core/effect.ts";
+import { milliseconds } from "../../core/facts.ts";
+import type { Input } from "../../core/input.ts";
+import { containersToRecover, NO_TRACE } from "../../core/recovery.ts";
+import { isLive, type RunRow, type StoredRows, tableNames } from "../../core/rows.ts";
+import { type AgentState, save } from "../../core/state.ts";
+import type { LocalEffect } from "../../shell/host.ts";
+import type { Environment } from "./environment.ts";
+import { type ExecutorProgram, tasksOf } from "./executor.ts";
+import type { Programs, StartProgram, TaskProgram } from "./programs.ts";
+import { runKey, type Witness } from "./witness.ts";
 
 /** The agent's process, as the machine sees it. */
 interface Agent {
@@ -34,13 +35,19 @@ interface Agent {
   readonly submit: (input: Input) => void;
 }
 
-/** Holds either a task (`run`, as in `Truth`) or a custom executor. */
+/** Holds either a task (`run` is its `runKey`) or a custom executor. */
 interface Container {
   readonly task?: TaskProgram & { readonly run: string };
   readonly program?: ExecutorProgram;
   termination?: ContainerTermination;
   /** The agent waits for the container's end only once it knows of its start. */
   isWatched?: boolean;
+}
+
+export interface MachineOptions {
+  readonly name: string;
+  readonly programs: Programs;
+  readonly witness?: Witness | undefined;
 }
 
 const PID = 4711;
@@ -53,11 +60,15 @@ export class Machine {
   /** Every custom executor that ever ran here. */
   readonly programs: ExecutorProgram[] = [];
   onTaskStart: ((task: mesos.TaskInfo) => void) | undefined;
-  startProgram = scriptedProgram;
-  readonly #world: World;
+  startProgram: StartProgram;
+  readonly #programs: Programs;
+  readonly #witness: Witness | undefined;
+  readonly #world: Environment;
   readonly #name: string;
   readonly #containers = new Map<ContainerId, Container>();
   readonly #fetching = new Set<ContainerId>();
+  /** Cancels each launch that is being prepared. */
+  readonly #preparing = new Map<ContainerId, () => void>();
   readonly #removals: Input[] = [];
   /** Rows as JSON, by table and key. */
   readonly #disk = new Map<string, Map<string, string>>(
@@ -66,7 +77,10 @@ export class Machine {
   #agent: Agent | undefined;
   #obstacle: string | undefined;
 
-  constructor(world: World, name: string) {
+  constructor(world: Environment, { name, programs, witness }: MachineOptions) {
+    this.startProgram = programs.task;
+    this.#programs = programs;
+    this.#witness = witness;
     this.#world = world;
     this.#name = name;
   }
@@ -81,13 +95,15 @@ export class Machine {
     for (const id of this.#containers.keys()) if (!known.includes(id)) this.#remove(id);
     this.#agent = agent;
     agent.submit({ type: "RECOVERED", containers: known.map((id) => this.#recover(id)) });
-    if (this.#obstacle !== undefined) this.#obstruct(this.#obstacle);
+    if (this.#obstacle !== undefined) this.obstruct(this.#obstacle);
     for (const { program } of this.#containers.values()) program?.connect(agent.submit);
   }
 
   detach(): void {
     this.#agent = undefined;
     this.#fetching.clear();
+    for (const cancel of this.#preparing.values()) cancel();
+    this.#preparing.clear();
     this.#removals.length = 0;
     for (const { program } of this.#containers.values()) program?.connect(undefined);
   }
@@ -99,14 +115,19 @@ export class Machine {
       this.#end(id, { kind: "LOST", message: "the machine restarted" });
   }
 
-  /** Once a second while faults occur. */
-  tick(): void {
-    const world = this.#world;
-    for (const { program } of this.#containers.values()) program?.tick();
-    if (world.fault("agentStopped")) this.#agent?.submit({ type: "SHUTDOWN", reason: "SIGNAL" });
-    if (this.#obstacle !== undefined || !world.fault("agentObstructed")) return;
-    this.#obstruct("its disk is full");
-    world.clock.after(world.between("obstacle", 1_000, 60_000), () => this.#obstruct(undefined));
+  /** The custom executors that have a container. */
+  executors(): ExecutorProgram[] {
+    return [...this.#containers.values()].flatMap(({ program }) => program ?? []);
+  }
+
+  /** Why the machine can start nothing, if that is so. */
+  get obstacle(): string | undefined {
+    return this.#obstacle;
+  }
+
+  /** Sends SIGTERM to the agent's process. */
+  stopAgent(): void {
+    this.#agent?.submit({ type: "SHUTDOWN", reason: "SIGNAL" });
   }
 
   commit(changes: readonly Change[]): void {
@@ -115,8 +136,7 @@ export class Machine {
       else this.#table(table).set(key, JSON.stringify(after));
       if (table === "run" && after !== undefined) this.#checkEnd(after as RunRow);
     }
-    this.#world.truth.agentDid(changes);
-    this.#world.checkTruth();
+    this.#witness?.committed(changes);
   }
 
   rows(): StoredRows {
@@ -142,13 +162,14 @@ export class Machine {
       case "CANCEL_FETCH":
         return this.#fetching.delete(effect.containerId);
       case "LAUNCH":
-        return this.#launch(effect);
+        return this.#prepare(effect);
       case "TERMINATE": {
         const task = this.#containers.get(effect.containerId)?.task;
         task?.signalled?.();
         return task && clock.after(task.termMs, () => this.#end(effect.containerId, TERMINATED));
       }
       case "DESTROY":
+        this.#abortPreparation(effect.containerId);
         return clock.after(1, () => this.#end(effect.containerId, KILLED));
       case "REMOVE":
         return this.#remove(effect.containerId);
@@ -162,15 +183,7 @@ export class Machine {
         return this.#later(() => this.#reportRemovals());
       case "CHECK": {
         const { containerId, kind } = effect;
-        // As a `busy` command: busy, idle or a failure.
-        const codes = this.#world.faultsOn ? [0, 0, 1, 1, 1, 1, 1, 2] : [1];
-        const value = effect.gauge && this.#world.pick("gauge", codes);
-        const measured = value === undefined ? undefined : ({ kind: "NUMBER", value } as const);
-        const result = measured ??
-          this.#containers.get(containerId)?.task?.check?.() ?? {
-            kind: "EXIT_CODE",
-            code: this.#world.dice("check").below(2),
-          };
+        const result = this.#programs.check(effect, this.#containers.get(containerId)?.task);
         return this.#later(({ submit }) =>
           submit({ type: "CHECK_DONE", containerId, kind, result }),
         );
@@ -207,7 +220,7 @@ export class Machine {
     assert(!isHeld || !run.status?.includes("SOURCE_AGENT"), `its executor ends ${run.taskId}`);
   }
 
-  #obstruct(obstacle: string | undefined): void {
+  obstruct(obstacle: string | undefined): void {
     this.#obstacle = obstacle;
     this.#agent?.submit({ type: "LAUNCH_OBSTACLE", obstacle });
   }
@@ -222,7 +235,7 @@ export class Machine {
 
   #fetch({ containerId, custom }: Launch): void {
     const run = custom ? undefined : keyOf(this.#storedRun(containerId));
-    assert(!this.#world.truth.runs.get(run ?? "")?.started, `${run} is fetched before it starts`);
+    if (run !== undefined) this.#witness?.fetching(run);
     this.#fetching.add(containerId);
     this.#later(({ submit }) => {
       if (!this.#fetching.delete(containerId) || this.#fails(containerId, run)) return;
@@ -230,19 +243,35 @@ export class Machine {
     });
   }
 
+  #prepare(launch: Launch): void {
+    const { containerId } = launch;
+    const cancel = this.#programs.prepare?.(launch, (message) => {
+      this.#preparing.delete(containerId);
+      if (message === undefined) this.#launch(launch);
+      else this.#agent?.submit({ type: "LAUNCH_FAILED", containerId, message });
+    });
+    if (cancel === undefined) this.#launch(launch);
+    else this.#preparing.set(containerId, cancel);
+  }
+
+  #abortPreparation(containerId: ContainerId): void {
+    this.#preparing.get(containerId)?.();
+    if (!this.#preparing.delete(containerId)) return;
+    const message = "the container was destroyed while it was starting";
+    this.#agent?.submit({ type: "LAUNCH_FAILED", containerId, message });
+  }
+
   /** A crash during a launch leaves either no container, or one that the agent has not seen. */
-  #launch({ containerId, task, custom }: Launch): void {
+  #launch(launch: Launch): void {
+    const { containerId, task, custom } = launch;
     const row = custom ? undefined : this.#storedRun(containerId);
     assert(row?.status === undefined, "a run has no status before its launch");
     const run = row && keyOf(row);
-    if (run !== undefined) this.#world.truth.launched(run);
-    this.#world.checkTruth();
+    if (run !== undefined) this.#witness?.launched(run);
     this.#later(({ submit }) => {
       if (this.#fails(containerId, run)) return;
       assert(!this.#containers.has(containerId), "a container starts once");
-      const container = run
-        ? this.#startTask(containerId, run, task)
-        : this.#startExecutor(containerId);
+      const container = run ? this.#startTask(launch, run) : this.#startExecutor(launch);
       this.#containers.set(containerId, container);
       this.#startWatchdog(containerId, task);
       this.#later(() => {
@@ -267,28 +296,29 @@ export class Machine {
 
   #fails(containerId: ContainerId, run: string | undefined): boolean {
     if (!this.#world.fault("launchFailed")) return false;
-    if (run !== undefined) this.#world.truth.containerEnded(run, { type: "LAUNCH_FAILED" });
+    if (run !== undefined) this.#witness?.ended(run, { type: "LAUNCH_FAILED" });
     this.#agent?.submit({ type: "LAUNCH_FAILED", containerId, message: "no more processes" });
     return true;
   }
 
-  #startTask(id: ContainerId, run: string, task: mesos.TaskInfo): Container {
+  #startTask(launch: Launch, run: string): Container {
+    const { containerId: id, task } = launch;
     const world = this.#world;
     const command = task.command?.value ?? "";
     const exit = (code: number) => this.#end(id, { kind: "EXITED", code, waitStatus: code << 8 });
-    const program = this.startProgram(task, exit);
+    const program = this.startProgram(task, exit, launch);
     const { runMs, code, intent } = program;
-    world.truth.containerStarted(run, intent);
-    world.checkTruth();
+    this.#witness?.started(run, intent);
     world.trace(this.#name, () => `container of run ${run} starts: ${command}`);
     this.onTaskStart?.(task);
     if (runMs !== undefined) world.clock.after(runMs, () => exit(code));
     return { task: { ...program, run } };
   }
 
-  #startExecutor(id: ContainerId): Container {
+  #startExecutor(launch: Launch): Container {
+    const id = launch.containerId;
     const exit = (): void => this.#end(id, { kind: "EXITED", code: 0, waitStatus: 0 });
-    const program = new ExecutorProgram(this.#world, id, exit);
+    const program = this.#programs.executor(launch, exit);
     this.programs.push(program);
     program.connect(this.#agent?.submit);
     return { program };
@@ -331,12 +361,15 @@ export class Machine {
     const container = this.#containers.get(id);
     if (container === undefined || container.termination !== undefined) return;
     container.termination = termination;
-    container.program?.stop();
-    container.task?.ended?.(termination.kind === "EXITED" ? termination.code : undefined);
+    container.program?.stop(termination);
+    container.task?.ended?.(
+      termination.kind === "EXITED" ? termination.code : undefined,
+      termination,
+    );
     const run = container.task?.run;
     if (run !== undefined) {
       const exited = termination.kind === "EXITED";
-      this.#world.truth.containerEnded(
+      this.#witness?.ended(
         run,
         exited ? { type: "EXITED", code: termination.code } : { type: "KILLED" },
       );

@@ -1,13 +1,13 @@
 /** What a store holds, in tests: rows and cold texts, as durable as the test wants. */
 
-import type { Outcome } from "../../worker/core/master.ts";
-import type { ColdReader } from "../../worker/core/state/cold.ts";
-import type { ColdTableName } from "../../worker/core/state/cold-tables.ts";
-import { durable, type TableName } from "../../worker/core/state/rows.ts";
-import type { StoredRows } from "../../worker/core/state/state.ts";
-import { tableNames } from "../../worker/core/state/tables.ts";
-import type { Row } from "../../worker/std/table.ts";
-import { MemoryCells } from "../control-plane/cells.ts";
+import type { Outcome } from "../../../worker/core/master.ts";
+import type { ColdReader } from "../../../worker/core/state/cold.ts";
+import type { ColdTableName } from "../../../worker/core/state/cold-tables.ts";
+import { durable, type TableName } from "../../../worker/core/state/rows.ts";
+import type { StoredRows } from "../../../worker/core/state/state.ts";
+import { tableNames } from "../../../worker/core/state/tables.ts";
+import type { Row } from "../../../worker/std/table.ts";
+import { MemoryCells } from "./cells.ts";
 
 /** A row as it comes back from a store. Rows never change, so one copy of each will do. */
 const copies = new WeakMap<Row, Row>();
@@ -18,7 +18,7 @@ export class Disk {
   readonly #rows = new Map<string, Row>();
   readonly #cold = new Map<string, string>();
   readonly values = new Map<string, unknown>();
-  /** The same rows and texts as the log store keeps them, if a `CheckedStore` writes. */
+  /** The same rows and texts as the log store keeps them, if one writes beside the plain store. */
   cells = new MemoryCells();
   rowsWritten = 0;
 
@@ -79,7 +79,8 @@ export class Disk {
       .filter((name) => name.startsWith(`${table}/`))
       .map((name) => Number(name.slice(table.length + 1)))
       .sort((a, b) => a - b);
-    return numbers.length === 0 ? undefined : { first: numbers[0], last: numbers.at(-1) };
+    const [first, last] = [numbers[0], numbers.at(-1)];
+    return first === undefined || last === undefined ? undefined : { first, last };
   }
 
   clear(table: TableName | ColdTableName): void {

@@ -1,11 +1,11 @@
 /** A relay's hibernating WebSockets, in memory. They survive its sleep, and no other end. */
 import { serialize } from "node:v8";
-import type { Wire } from "../../agent/shell/link/socket.ts";
-import { PING, PONG } from "../../worker/protocol/link/frames.ts";
-import type { Attachment, PlatformSocket } from "../../worker/relay/agent-socket.ts";
-import type { RelayHost } from "../../worker/relay/relay-host.ts";
-import type { SocketPorts } from "../../worker/relay/sockets.ts";
-import type { Clock } from "../simulator/clock.ts";
+import { PING, PONG } from "../../../worker/protocol/link/frames.ts";
+import type { Attachment, PlatformSocket } from "../../../worker/relay/agent-socket.ts";
+import type { RelayHost } from "../../../worker/relay/relay-host.ts";
+import type { SocketPorts } from "../../../worker/relay/sockets.ts";
+import type { Wire } from "../../shell/link/socket.ts";
+import type { Clock } from "./clock.ts";
 import type { Instance, MemoryObject } from "./object.ts";
 
 /** Node makes no response with status 101, so this header names the socket. */

@@ -7,10 +7,10 @@
  * 4. A replaced instance gets no new calls, and runs on until it writes.
  * 5. An instance may sleep while it has no timer and no open call, in or out. Else it is billed.
  */
-import type { Counts } from "../../worker/ports/meter.ts";
-import { MemoryBudget } from "../../worker/runtime/memory.ts";
-import type { ObjectPorts, Runtime } from "../../worker/runtime/runtime.ts";
-import type { Clock, Timer } from "../simulator/clock.ts";
+import type { Counts } from "../../../worker/ports/meter.ts";
+import { MemoryBudget } from "../../../worker/runtime/memory.ts";
+import type { ObjectPorts, Runtime } from "../../../worker/runtime/runtime.ts";
+import type { Clock, Timer } from "./clock.ts";
 
 interface Host {
   start(): Promise<void>;
