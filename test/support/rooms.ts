@@ -276,6 +276,29 @@ export const mayImport = {
     "agent/cluster-check",
     "agent/bin",
   ],
+  "agent/testing/hosts": [
+    "worker/std",
+    "worker/protocol",
+    "worker/api",
+    "worker/runtime",
+    "worker/core",
+    "worker/ports",
+    "worker/durable",
+    "worker/relay",
+    "worker/frameworks",
+    "worker/objects",
+    "agent/containerizer",
+    "agent/core",
+    "agent/shell",
+    "agent/endpoints",
+  ],
+  "agent/testing": [
+    "worker/std",
+    "worker/protocol",
+    "worker/sdk",
+    "agent/cli/toolkit",
+    "agent/cli/commands",
+  ],
 } as const;
 export type Room = keyof typeof mayImport;
 export const rooms = Object.keys(mayImport) as Room[];
