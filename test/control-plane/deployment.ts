@@ -2,15 +2,13 @@
 
 import { Clock } from "../../agent/testing/hosts/clock.ts";
 import { ControlPlane, type ControlPlaneOptions } from "../../agent/testing/hosts/control-plane.ts";
-import { memoryValues } from "../../agent/testing/hosts/values.ts";
+import { memoryDirectory } from "../../agent/testing/hosts/directory.ts";
 import { type Realm, realms } from "../../worker/api/realms.ts";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
-import { Directory } from "../../worker/directory/directory.ts";
 import { type AppOptions, createApp } from "../../worker/http/app.ts";
-import { directoryPort } from "../../worker/objects/stubs.ts";
-import type { Cluster, DirectoryPort } from "../../worker/ports/ports.ts";
+import type { Cluster } from "../../worker/ports/ports.ts";
 import type { CreatedToken, CreateToken } from "../../worker/protocol/rimrock/operator.ts";
 import { prng } from "../../worker/std/prng.ts";
 
@@ -20,15 +18,6 @@ const version = "1.12.0";
 export function openApp(cluster: Cluster, options: Partial<AppOptions> = {}) {
   const deployment = { directory: memoryDirectory(), cluster: () => cluster };
   return createApp(deployment, { secrets: [], openRealms: realms, version, ...options });
-}
-
-function memoryDirectory(onCall = () => {}): DirectoryPort {
-  const directory = new Directory(memoryValues());
-  return directoryPort(() => {
-    onCall();
-    // The port awaits each result, as it would that of a stub.
-    return directory as unknown as DirectoryPort;
-  });
 }
 
 export interface Sent {

@@ -38,6 +38,8 @@ export interface Visit<K extends Kinds> {
   readonly operator: Operator;
   frameworkId(): string | undefined;
   nowMs(): number;
+  /** Lets the object do other work, such as starting a scheduled run, during a long response. */
+  giveWay(): Promise<void>;
   /** For reading only, and only until the next `await`. */
   state(): K["state"];
   /** Takes a step. The object holds its answers back until the step is durable. */

@@ -23,8 +23,9 @@ import {
 } from "../ports/ports.ts";
 import type { ProbeObjects } from "../ports/probe.ts";
 import { type BuildFacts, versionFacts } from "../protocol/build-facts.ts";
+import type { writeLog } from "../runtime/log.ts";
 import { Reservation } from "../runtime/reservation.ts";
-import { stackOf, systemRuntime } from "../runtime/runtime.ts";
+import { type Runtime, stackOf, systemRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import type { Bucket } from "./bucket.ts";
 import {
@@ -86,6 +87,10 @@ export interface AppOptions extends EntranceOptions {
   readonly assets?: Assets | undefined;
   readonly probeObjects?: ProbeObjects | undefined;
   readonly database?: HistoryDatabase | undefined;
+  /** The request IDs, memory budget and its timers. Default: the platform's. */
+  readonly runtime?: Runtime;
+  /** Default: the console. */
+  readonly log?: typeof writeLog;
 }
 
 export function createApp(deployment: Deployment, options: AppOptions): Hono<EdgeEnv> {
@@ -93,15 +98,17 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   const entrance = new Entrance(deployment, options);
   const disk = { isFull: false };
   const tickets = new Tickets();
+  const { runtime = systemRuntime } = options;
   app.use(async (context, next) => {
     if (options.frontDoorKey !== undefined) tickets.note(context.req.raw.headers);
     context.set("disk", disk);
-    beginTrace(context);
+    beginTrace(context, runtime);
+    context.set("log", options.log);
     context.set("database", options.database);
     context.set("bucket", options.bucket);
     const metered = deployment.meter?.(context.req.raw);
     context.set("metered", metered);
-    const reservation = new Reservation(systemRuntime);
+    const reservation = new Reservation(runtime);
     context.set("reservation", reservation);
     try {
       await next();

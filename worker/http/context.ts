@@ -14,6 +14,7 @@ import { REQUEST_BYTES } from "../protocol/limits.ts";
 import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
 import { REQUEST_ID_HEADER, type Traced } from "../protocol/trace.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
+import type { writeLog } from "../runtime/log.ts";
 import { readRequestBody } from "../runtime/request-body.ts";
 import type { Reservation } from "../runtime/reservation.ts";
 import type { Authenticator } from "./authenticator.ts";
@@ -22,6 +23,8 @@ import type { Bucket } from "./bucket.ts";
 export interface EdgeEnv {
   readonly Variables: {
     trace: Traced & { readonly requestId: string };
+    /** Undefined: the console. */
+    log: typeof writeLog | undefined;
     principal: Principal;
     cluster: Cluster;
     /** The cluster's entry in the directory. */

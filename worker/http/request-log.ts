@@ -2,20 +2,21 @@
 
 import { parseTraceparent, traceFields } from "../protocol/trace.ts";
 import { type LogLevel, writeLog } from "../runtime/log.ts";
+import { type Runtime, systemRuntime } from "../runtime/runtime.ts";
 import type { EdgeAnswer, EdgeContext } from "./context.ts";
 
 /** The id is always ours: a caller could otherwise file its lines under another's request. */
-export function beginTrace(context: EdgeContext): void {
+export function beginTrace(context: EdgeContext, runtime: Runtime = systemRuntime): void {
   const traceparent = parseTraceparent(context.req.raw.headers.get("traceparent"));
-  context.set("trace", { requestId: crypto.randomUUID(), ...(traceparent && { traceparent }) });
+  context.set("trace", { requestId: runtime.uuid(), ...(traceparent && { traceparent }) });
 }
 
 /** Omits the query, which may be secret. */
 export function logRequest(context: EdgeContext, level: LogLevel, message: string): void {
   const { method, path } = context.req;
   // A request can fail before the entrance has found its cluster and its caller.
-  const { entry, principal }: Partial<EdgeContext["var"]> = context.var;
-  writeLog(level, message, {
+  const { entry, principal, log = writeLog }: Partial<EdgeContext["var"]> = context.var;
+  log(level, message, {
     component: "edge",
     cluster_id: entry?.id,
     method,

@@ -94,7 +94,7 @@ export abstract class MemoryAgent {
 
   cutOff(forMs: number): void {
     this.#cutUntilMs = this.#world.clock.nowMs + forMs;
-    this.#world.trace(this.name, () => `is cut off for ${forMs} ms`);
+    this.#world.trace(this.name, () => `is cut off ${spanText(forMs)}`);
   }
 
   /** With an infinite time the machine never comes back. */
@@ -252,8 +252,12 @@ export abstract class MemoryAgent {
     if (this.#process !== process) return;
     this.#process = undefined;
     this.machine.detach();
-    this.#world.trace(this.name, () => `${why}, for ${downMs} ms`);
+    this.#world.trace(this.name, () => `${why}, ${spanText(downMs)}`);
     if (this.#nextStart !== undefined) this.#nextStart.cancelled = true;
     this.#nextStart = this.#world.clock.after(downMs, () => this.#start());
   }
+}
+
+function spanText(ms: number): string {
+  return Number.isFinite(ms) ? `for ${ms} ms` : "until further notice";
 }

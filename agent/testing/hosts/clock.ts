@@ -66,6 +66,28 @@ export class Clock {
     this.nowMs = endMs;
   }
 
+  /** When the next action is due. Infinite if there is none. */
+  get nextMs(): number {
+    while (this.#heap[0]?.cancelled) this.#pop();
+    return this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Runs one action if it is due now. For a caller that moves `nowMs` itself. */
+  runDue(): boolean {
+    if (this.nextMs > this.nowMs) return false;
+    const first = this.#heap[0];
+    this.#pop();
+    first?.action();
+    return true;
+  }
+
+  /** Returns what `fail` was given, and forgets it. */
+  takeFailure(): { readonly thrown: unknown } | undefined {
+    const failure = this.#failure;
+    this.#failure = undefined;
+    return failure;
+  }
+
   /** Node runs a tick that a microtask has queued only when no microtask is left. */
   #drain(): Promise<void> {
     return new Promise((resolve, reject) => {

@@ -277,7 +277,7 @@ export class Machine {
       this.#later(() => {
         // The real shell removes a volume synchronously, so no later start is reported first.
         this.#reportRemovals();
-        submit({ type: "CONTAINER_STARTED", containerId, pid: PID });
+        submit({ type: "CONTAINER_STARTED", containerId, pid: PID, ...container.task?.addresses });
         container.isWatched = true;
         this.#reportEnd(containerId, container);
       });
@@ -346,7 +346,8 @@ export class Machine {
     if (container === undefined) return { containerId, state: "ENDED", termination: NO_TRACE };
     container.isWatched = true;
     const { termination, program } = container;
-    if (termination === undefined) return { containerId, state: "RUNNING", pid: PID };
+    if (termination === undefined)
+      return { containerId, state: "RUNNING", pid: PID, ...container.task?.addresses };
     const lost = { kind: "LOST", message: "its exit status is unknown" } as const;
     const isLost = program !== undefined && this.#world.dice("executor").below(2) === 0;
     return { containerId, state: "ENDED", termination: isLost ? lost : termination };

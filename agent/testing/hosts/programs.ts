@@ -1,6 +1,6 @@
 /** What runs inside the containers of a simulated machine. */
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
-import type { ContainerTermination } from "../../containerizer/containerizer.ts";
+import type { ContainerTermination, Launched } from "../../containerizer/containerizer.ts";
 import type { CheckResult } from "../../core/check-plan.ts";
 import type { Effect, Launch } from "../../core/effect.ts";
 import type { ExecutorProgram } from "./executor.ts";
@@ -13,6 +13,8 @@ export interface TaskProgram {
   readonly termMs: number;
   /** For the witness: no two containers may start with the same one. */
   readonly intent: number | string;
+  /** Its addresses, if it has a network of its own. */
+  readonly addresses?: Omit<Launched, "pid"> | undefined;
   check?(effect: CheckEffect): CheckResult;
   signalled?(): void;
   ended?(exitCode: number | undefined, termination: ContainerTermination): void;

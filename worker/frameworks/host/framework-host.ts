@@ -200,6 +200,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
       operator: new Operator({ master: clusterUrl, transport }),
       frameworkId: () => this.#loaded().frameworkId,
       nowMs: () => runtime.nowMs(),
+      giveWay: () => new Promise((resolve) => runtime.after(0, resolve)),
       state: () => this.#loaded().state,
       command: (command) => this.#use((life) => life.apply({ type: "COMMAND", caller, command })),
       stream: (first, textOf, onEnd = () => {}) =>

@@ -51,8 +51,3 @@ export function runIn(
   const given = parametersOf(asking, { name: anyText, due });
   return { job: jobNamed(asking.env, given.name), dueMs: given.due };
 }
-
-/** Lets the object handle due times during a long answer. */
-export function giveWay(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 0));
-}

@@ -12,7 +12,7 @@ import { Explainer } from "../../fit/explainer.ts";
 import { parametersOf } from "../../route.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
 import { isTroubled, type JobRow } from "../core/rows.ts";
-import { type Asking, giveWay, type JobsVisit } from "./asking.ts";
+import type { Asking, JobsVisit } from "./asking.ts";
 import { explainJob } from "./explain.ts";
 import { stateOf } from "./shapes.ts";
 
@@ -41,7 +41,7 @@ export async function list(asking: Asking<"GET /jobs">): Promise<JobPage> {
   let batch = readBatch(visit, { ...filter, cursor: isCounted ? undefined : filter.cursor });
   // A cursor is a name, so a page can end only at a job that the caller sees.
   while (batch.jobs.length === 0 && batch.next !== undefined) {
-    await giveWay();
+    await visit.giveWay();
     batch = readBatch(visit, { ...filter, cursor: batch.next });
   }
   const states: { [S in JobState]?: number } = {};

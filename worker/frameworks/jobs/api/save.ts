@@ -16,7 +16,7 @@ import { saveProblem } from "../core/save-rules.ts";
 import { findJob } from "../core/selectors.ts";
 import { parseJob, parseSchedule } from "../model/definition.ts";
 import { previewOf } from "../model/preview.ts";
-import { type Asking, giveWay, type JobsVisit } from "./asking.ts";
+import type { Asking, JobsVisit } from "./asking.ts";
 import { misfitsOf } from "./misfits.ts";
 import { whenInWords } from "./shapes.ts";
 
@@ -109,7 +109,7 @@ async function withPreviews(
   for (const { schedule } of jobs) {
     const times = previews.length < FULL_PREVIEWS ? undefined : 1;
     previews.push(schedule && previewOf(schedule, nowMs, times));
-    if (previews.length % PREVIEWS_AT_ONCE === 0) await giveWay();
+    if (previews.length % PREVIEWS_AT_ONCE === 0) await visit.giveWay();
   }
   return shown.map((job, at) => ({ ...job, preview: previews[at] }));
 }

@@ -30,7 +30,7 @@ export async function* scan<Item>(
     yield (last < 0 ? jobs : jobs.slice(0, last + 1)).flatMap((row) => itemsOf(state, row));
     after = jobs[last]?.name ?? next;
     if (after === undefined) return;
-    await new Promise((resolve) => setTimeout(resolve, 0));
+    await visit.giveWay();
   }
 }
 

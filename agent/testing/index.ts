@@ -1,0 +1,13 @@
+/** The entry `rimrock/testing`: clusters for the tests of frameworks, services and jobs. */
+
+export type { Duration } from "./arguments.ts";
+export type { LaunchedTask, RanTask, TaskBehavior, TestTask } from "./tasks.ts";
+export type { AgentOptions, TestAgent } from "./test-agent.ts";
+export {
+  type MasterOptions,
+  TestCluster,
+  type TestClusterOptions,
+  type TestConnection,
+  type TestMaster,
+  type WaitOptions,
+} from "./test-cluster.ts";

@@ -1,0 +1,59 @@
+/** The surroundings of a `TestCluster`: an instant and reliable network, and the trace. */
+import type { Outcome } from "../../worker/core/master.ts";
+import type { Input } from "../../worker/core/state/input.ts";
+import type { AgentRow, FrameworkRow, TaskRow } from "../../worker/core/state/rows.ts";
+import { shortId } from "../../worker/protocol/ids.ts";
+import type { Change } from "../../worker/std/table.ts";
+import { Environment } from "./hosts/environment.ts";
+
+export class TestWorld extends Environment {
+  readonly lines: string[] = [];
+  readonly startMs: number;
+
+  constructor(seed: number, startMs: number) {
+    super(seed);
+    this.startMs = startMs;
+    this.clock.nowMs = startMs;
+  }
+
+  /** Faults happen only where the test asks for them. */
+  fault(): boolean {
+    return false;
+  }
+
+  /** A call outside any wait can then end, although no time passes. */
+  delayMs(): number {
+    return 0;
+  }
+
+  wallMs(): number {
+    return this.clock.nowMs;
+  }
+
+  trace(who: string, text: () => string): void {
+    const seconds = ((this.clock.nowMs - this.startMs) / 1_000).toFixed(3);
+    this.lines.push(`${seconds.padStart(9)}  ${who.padEnd(9)} ${text()}`);
+  }
+
+  /** Traces the calls of schedulers, and what they would call a change of state. */
+  traceTurn(input: Input, { changes }: Outcome): void {
+    const lines = changes.flatMap((change) => changeText(change) ?? []);
+    if (input.type === "SCHEDULER_CALL") lines.unshift(`receives ${input.call.type}`);
+    for (const line of lines) this.trace("master", () => line);
+  }
+}
+
+/** A `Change` does not know the type of its table's rows; hence the casts. */
+function changeText({ table, before, after }: Change): string | undefined {
+  if (after === undefined) return undefined;
+  if (table === "task") {
+    const { id, state } = after as TaskRow;
+    return (before as TaskRow | undefined)?.state === state ? undefined : `task ${id} is ${state}`;
+  }
+  if (table !== "agent" && table !== "framework") return undefined;
+  type Connected = AgentRow | FrameworkRow;
+  const row = after as Connected;
+  const { state } = row.connection;
+  if ((before as Connected | undefined)?.connection.state === state) return undefined;
+  return `${table} ${"hostname" in row ? row.hostname : shortId(row.id)} is ${state}`;
+}

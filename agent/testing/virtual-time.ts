@@ -1,0 +1,358 @@
+/**
+ * Drives a cluster's clock beside real promises.
+ *
+ * 1. What is due now always runs, one action at a time, each with all the promises that it settles.
+ * 2. The test's requests enter, and its conditions are checked, only when nothing else is due.
+ * 3. Time moves only while the test waits, and not while the edge or the test does real work.
+ */
+import type { Clock as ClientClock } from "../../worker/sdk/clock.ts";
+import type { Transport } from "../../worker/sdk/transport.ts";
+import { badArgument } from "./arguments.ts";
+import type { Clock, Timer } from "./hosts/clock.ts";
+import { afterIo, afterPromises, RealWork, realMs, realPause } from "./real-work.ts";
+
+export const DEFAULT_LIMIT_MS = 15 * 60_000;
+
+/** More than this at one virtual instant is a loop. */
+const AT_ONE_INSTANT = { actions: 250_000, requests: 5_000 } as const;
+/** An async condition makes requests, so a long wait checks it less often. */
+const CHECK_GAP = { share: 0.02, maxMs: 1_000 } as const;
+/** In real time: for the edge or an async condition, and for real work at the end of a wait. */
+const STUCK_MS = 30_000;
+const GRACE_MS = 1_000;
+/** A call outside any wait that has been open this long in real time needs virtual time. */
+const STRANDED_MS = 200;
+/** After a failed call, the SDK tries again within this time. */
+const RETRY_WITHIN_MS = 20_000;
+
+interface Wait {
+  readonly condition: () => unknown;
+  readonly startMs: number;
+  /** Whether it is an error to reach the limit. */
+  readonly canFail: boolean;
+  limitMs: number;
+  /** The condition is not checked before this time. */
+  checkMs: number;
+  /** Whether anything has happened since the last check. */
+  isStale: boolean;
+  /** An async check that is under way, and the client timers that were set during it. */
+  checking?: { readonly sinceRealMs: number; readonly timers: Timer[] } | undefined;
+  /** Set at the limit. */
+  grace?: { readonly endsRealMs: number; readonly requests: number } | undefined;
+  resolve(isMet: boolean): void;
+  reject(error: unknown): void;
+}
+
+export class VirtualTime {
+  /** For the SDK and the test's own timers. */
+  readonly clientClock: ClientClock = {
+    now: () => this.#clock.nowMs,
+    after: (ms, callback) => this.#clientTimer(ms, callback),
+  };
+  /** Whether the edge is in the middle of real work, such as WebCrypto. */
+  isEdgeBusy = (): boolean => false;
+  readonly #clock: Clock;
+  readonly #realWork = new RealWork();
+  readonly #waits = new Set<Wait>();
+  readonly #requests: (() => void)[] = [];
+  readonly #stopped = new AbortController();
+  /** Calls that began outside any wait, and have had no response. */
+  readonly #plainCalls = new Set<object>();
+  #counts = { actions: 0, requests: 0 };
+  #allRequests = 0;
+  #failure: { readonly thrown: unknown } | undefined;
+  #isRunning = false;
+  #isWatching = false;
+  #rescue: { retryByMs: number } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Aborts when the cluster closes or cannot go on. */
+  get stopped(): AbortSignal {
+    return this.#stopped.signal;
+  }
+
+  /** Resolves with whether the condition came to hold within the time. */
+  until(condition: () => unknown, withinMs: number): Promise<boolean> {
+    return this.#wait(condition, withinMs, { canFail: true });
+  }
+
+  async advance(ms: number): Promise<void> {
+    await this.#wait(() => false, ms, { canFail: false });
+  }
+
+  /** Makes the current or next wait throw. */
+  fail(thrown: unknown): void {
+    this.#clock.fail(thrown);
+    this.run();
+  }
+
+  /** Resolves when it is the turn of a request from the test. */
+  turn(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#requests.push(resolve);
+      this.run();
+    });
+  }
+
+  /** The same transport, whose calls end even if the test awaits them outside any wait. */
+  watched(transport: Transport): Transport {
+    return {
+      send: async (request, signal) => {
+        const call = {};
+        const rescue = this.#rescue;
+        if (this.#waits.size === (rescue ? 1 : 0)) this.#plainCalls.add(call);
+        this.run();
+        let hasFailed = true;
+        try {
+          const response = await transport.send(request, signal);
+          hasFailed = response.status >= 500;
+          return response;
+        } finally {
+          if (this.#plainCalls.delete(call) && this.#rescue !== undefined)
+            this.#rescue.retryByMs = this.#clock.nowMs + (hasFailed ? RETRY_WITHIN_MS : 0);
+        }
+      },
+    };
+  }
+
+  /** Ends all waits. Returns an error that no wait has thrown yet, if there is one. */
+  stop(reason: Error): { readonly thrown: unknown } | undefined {
+    this.#stopped.abort(reason);
+    for (const wait of this.#waits) wait.reject(reason);
+    const failure = this.#failure ?? this.#clock.takeFailure();
+    this.#failure = undefined;
+    return failure;
+  }
+
+  /** Runs what is due now, in the background. */
+  run(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    void this.#loop();
+  }
+
+  #wait(condition: () => unknown, ms: number, { canFail }: Pick<Wait, "canFail">) {
+    return new Promise<boolean>((resolve, reject) => {
+      this.stopped.throwIfAborted();
+      const startMs = this.#clock.nowMs;
+      const wait: Wait = {
+        ...{ condition, canFail, startMs, limitMs: startMs + ms, checkMs: startMs, isStale: true },
+        resolve: (isMet) => this.#waits.delete(wait) && resolve(isMet),
+        reject: (error) => this.#waits.delete(wait) && reject(error),
+      };
+      // From here on, the test decides how much time passes.
+      this.#plainCalls.clear();
+      if (this.#rescue !== undefined) this.#rescue.retryByMs = 0;
+      this.#waits.add(wait);
+      this.run();
+    });
+  }
+
+  #clientTimer(ms: number, callback: () => void): () => void {
+    if (typeof ms !== "number" || Number.isNaN(ms))
+      throw badArgument("The delay of clock.after", "a number of milliseconds", ms);
+    const timer = this.#clock.after(ms, () => {
+      timer.cancelled = true;
+      const result: unknown = callback();
+      if (result instanceof Promise) result.catch((thrown) => this.fail(thrown));
+    });
+    for (const { checking } of this.#waits) checking?.timers.push(timer);
+    if (ms <= 0) this.run();
+    return () => {
+      timer.cancelled = true;
+    };
+  }
+
+  async #loop(): Promise<void> {
+    await undefined;
+    for (let hasDoneIo = false; !this.stopped.aborted; ) {
+      await afterPromises();
+      if (this.isEdgeBusy()) await this.#awaitEdge();
+      if (this.stopped.aborted) break;
+      this.#deliverFailure();
+      if (this.#runOne()) {
+        hasDoneIo = false;
+        // Lets the test runner's own timeout fire.
+        if (this.#counts.actions % 1_000 === 0) await afterIo();
+      } else if (this.#waits.size === 0) break;
+      else if (this.#checkConditions()) continue;
+      else if (!hasDoneIo) {
+        await afterIo();
+        hasDoneIo = true;
+      } else if (!this.#moveOn()) {
+        await realPause();
+        for (const wait of this.#waits) wait.isStale ||= wait.checkMs === wait.startMs;
+      }
+    }
+    this.#isRunning = false;
+    if (this.#plainCalls.size > 0) void this.#rescueStranded();
+  }
+
+  async #awaitEdge(): Promise<void> {
+    const sinceMs = realMs();
+    await afterIo();
+    while (this.isEdgeBusy() && !this.stopped.aborted) {
+      if (realMs() - sinceMs > STUCK_MS)
+        this.#halt("A request has been stuck for 30 s of real time. Does its body ever end?");
+      await realPause();
+    }
+  }
+
+  #deliverFailure(): void {
+    const latest = this.#clock.takeFailure();
+    this.#failure ??= latest;
+    if (this.#failure === undefined || this.#waits.size === (this.#rescue ? 1 : 0)) return;
+    for (const wait of this.#waits) wait.reject(this.#failure.thrown);
+    this.#failure = undefined;
+  }
+
+  #runOne(): boolean {
+    const counts = this.#counts;
+    try {
+      if (!this.#clock.runDue()) {
+        const enter = this.#requests.shift();
+        if (enter === undefined) return false;
+        counts.requests++;
+        this.#allRequests++;
+        enter();
+      }
+    } catch (thrown) {
+      this.#clock.fail(thrown);
+    }
+    for (const wait of this.#waits) wait.isStale = true;
+    if (++counts.actions > AT_ONE_INSTANT.actions || counts.requests > AT_ONE_INSTANT.requests)
+      this.#halt(
+        `Busy loop: ${counts.requests} requests and ${counts.actions - counts.requests} timers ` +
+          "ran while no virtual time passed. Wait with cluster.until() instead of polling, and " +
+          "put a delay between retries with connection.clock.after().",
+      );
+    return true;
+  }
+
+  #halt(message: string): void {
+    const error = new Error(message);
+    // Without a wait, `close` throws it.
+    const unseen = this.#waits.size === 0 ? { thrown: error } : undefined;
+    this.#failure = this.stop(error) ?? unseen;
+  }
+
+  /** Returns whether it has called one. */
+  #checkConditions(): boolean {
+    const { nowMs } = this.#clock;
+    for (const wait of this.#waits) {
+      if (!wait.isStale || wait.checking || nowMs < Math.min(wait.checkMs, wait.limitMs)) continue;
+      wait.isStale = false;
+      this.#check(wait);
+      return true;
+    }
+    return false;
+  }
+
+  #check(wait: Wait): void {
+    wait.checking = { sinceRealMs: realMs(), timers: [] };
+    const judge = (value: unknown): void => {
+      wait.checking = undefined;
+      // Its own requests are no reason to check again.
+      wait.isStale = false;
+      if (value) wait.resolve(true);
+    };
+    try {
+      const value = wait.condition();
+      if (!isThenable(value)) {
+        judge(value);
+        return;
+      }
+      const { nowMs } = this.#clock;
+      const gapMs = Math.min((nowMs - wait.startMs) * CHECK_GAP.share, CHECK_GAP.maxMs);
+      wait.checkMs = nowMs + Math.floor(gapMs) + 1;
+      value.then(judge, wait.reject);
+    } catch (thrown) {
+      wait.reject(thrown);
+    }
+  }
+
+  /** Ends a wait or moves the clock. False: real work comes first. */
+  #moveOn(): boolean {
+    const clock = this.#clock;
+    if (this.#realWork.holdsTime()) return false;
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const wait of this.#waits) {
+      if (wait.checking === undefined && clock.nowMs >= wait.limitMs) return this.#expire(wait);
+      nextMs = Math.min(nextMs, this.#wantedMs(wait));
+    }
+    if (nextMs === Number.POSITIVE_INFINITY) return false;
+    clock.nowMs = Math.min(nextMs, clock.nextMs);
+    this.#counts = { actions: 0, requests: 0 };
+    for (const wait of this.#waits) wait.isStale = true;
+    return true;
+  }
+
+  /** How far the wait would let time move. Infinite: it needs none. */
+  #wantedMs(wait: Wait): number {
+    const { checking, checkMs, limitMs } = wait;
+    const { nowMs } = this.#clock;
+    if (checking === undefined)
+      return wait.isStale && checkMs > nowMs ? Math.min(checkMs, limitMs) : limitMs;
+    // A call of the SDK has a timer until it ends. Without one, the check awaits something real.
+    if (checking.timers.some(({ cancelled }) => !cancelled)) {
+      if (nowMs < limitMs) return limitMs;
+      wait.resolve(false);
+    } else if (
+      realMs() - checking.sinceRealMs > (this.#realWork.isPossible ? STUCK_MS : GRACE_MS) &&
+      this.#waits.size === 1
+    ) {
+      // It may await an event of the cluster after all.
+      if (nowMs < limitMs) return limitMs;
+      wait.resolve(false);
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  /** Node does not tell whether the test awaits a reply on a socket, so that gets a last chance. */
+  #expire(wait: Wait): boolean {
+    const requests = this.#allRequests;
+    if (wait.canFail && this.#realWork.isPossible) {
+      wait.grace ??= { endsRealMs: realMs() + GRACE_MS, requests };
+      if (realMs() < wait.grace.endsRealMs) {
+        if (requests === wait.grace.requests) return false;
+        // The test's code was held up, and has gone on.
+        wait.limitMs += wait.limitMs - wait.startMs;
+        wait.grace = { endsRealMs: 0, requests };
+        return true;
+      }
+    }
+    wait.resolve(false);
+    return true;
+  }
+
+  /** Lets time pass for a call whose request was lost or delayed, and for its retries. */
+  async #rescueStranded(): Promise<void> {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    for (let calls = [...this.#plainCalls]; calls.length > 0; calls = [...this.#plainCalls]) {
+      const sinceMs = realMs();
+      const isOpen = () => !this.stopped.aborted && calls.some((it) => this.#plainCalls.has(it));
+      while (isOpen() && realMs() - sinceMs < STRANDED_MS) await realPause(5);
+      if (this.stopped.aborted) break;
+      if (!isOpen()) continue;
+      const rescue = { retryByMs: 0 };
+      const isOver = () => this.#plainCalls.size === 0 && this.#clock.nowMs >= rescue.retryByMs;
+      const stranded = [...this.#plainCalls];
+      const waiting = this.#wait(isOver, DEFAULT_LIMIT_MS, { canFail: false });
+      for (const call of stranded) this.#plainCalls.add(call);
+      this.#rescue = rescue;
+      // A wait of the test has thrown the same error, or the cluster has closed.
+      await waiting.catch(() => {});
+      this.#rescue = undefined;
+      this.#plainCalls.clear();
+    }
+    this.#isWatching = false;
+  }
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as PromiseLike<unknown> | undefined)?.then === "function";
+}
