@@ -283,6 +283,7 @@ export const mayImport = {
     "worker/runtime",
     "worker/core",
     "worker/ports",
+    "worker/directory",
     "worker/durable",
     "worker/relay",
     "worker/frameworks",
@@ -295,9 +296,20 @@ export const mayImport = {
   "agent/testing": [
     "worker/std",
     "worker/protocol",
+    "worker/resources",
+    "worker/api",
+    "worker/runtime",
+    "worker/auth",
     "worker/sdk",
+    "worker/core",
+    "worker/ports",
+    "worker/http",
+    "agent/containerizer",
+    "agent/core",
+    "agent/shell",
     "agent/cli/toolkit",
     "agent/cli/commands",
+    "agent/testing/hosts",
   ],
 } as const;
 export type Room = keyof typeof mayImport;
