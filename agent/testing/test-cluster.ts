@@ -310,39 +310,15 @@ export class TestCluster {
 const QUIET_STEP_MS = 5_000;
 
 function edgeTransport(edge: TestEdge, time: VirtualTime): Transport {
-  const inner = inProcessTransport(async (request) => {
+  const closable = inProcessTransport(async (request) => {
     await time.turn();
     return await edge.fetch(request);
   });
-  const open = new Set<AbortController>();
-  const { stopped } = time;
-  stopped.addEventListener("abort", () => {
-    for (const request of open) request.abort(stopped.reason);
+  return inProcessTransport((request) => {
+    const { origin } = new URL(request.url);
+    if (origin === MASTER_URL) return closable.send(request, time.stopped);
+    throw new TypeError(`A TestCluster's transport reaches only ${MASTER_URL}, not ${origin}.`);
   });
-  return {
-    async send(request, signal) {
-      stopped.throwIfAborted();
-      signal.throwIfAborted();
-      const { origin } = new URL(request.url);
-      if (origin !== MASTER_URL)
-        throw new TypeError(`A TestCluster's transport reaches only ${MASTER_URL}, not ${origin}.`);
-      const both = new AbortController();
-      open.add(both);
-      const abort = (): void => {
-        open.delete(both);
-        both.abort(signal.reason);
-        // The master notices that its client has gone.
-        time.run();
-      };
-      signal.addEventListener("abort", abort, { once: true });
-      const response = await inner.send(request, both.signal);
-      if (response.body === null) {
-        open.delete(both);
-        signal.removeEventListener("abort", abort);
-      }
-      return response;
-    },
-  };
 }
 
 function limitOf(method: string, options: WaitOptions, defaultMs: number): number {

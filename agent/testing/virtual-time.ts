@@ -5,10 +5,12 @@
  * 2. The test's requests enter, and its conditions are checked, only when nothing else is due.
  * 3. Time moves only while the test waits, and not while the edge or the test does real work.
  */
+import { setMaxListeners } from "node:events";
 import type { Clock as ClientClock } from "../../worker/sdk/clock.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
 import { badArgument } from "./arguments.ts";
 import type { Clock, Timer } from "./hosts/clock.ts";
+import { OpenCalls } from "./open-calls.ts";
 import { afterIo, afterPromises, RealWork, realMs, realPause } from "./real-work.ts";
 
 export const DEFAULT_LIMIT_MS = 15 * 60_000;
@@ -20,10 +22,8 @@ const CHECK_GAP = { share: 0.02, maxMs: 1_000 } as const;
 /** In real time: for the edge or an async condition, and for real work at the end of a wait. */
 const STUCK_MS = 30_000;
 const GRACE_MS = 1_000;
-/** A call outside any wait that has been open this long in real time needs virtual time. */
-const STRANDED_MS = 200;
-/** After a failed call, the SDK tries again within this time. */
-const RETRY_WITHIN_MS = 20_000;
+/** In real time: a test that does nothing for so long, outside any wait, awaits an open call. */
+const STRANDED_MS = { idle: 200, withRealWork: 2_000 } as const;
 
 interface Wait {
   readonly condition: () => unknown;
@@ -35,6 +35,7 @@ interface Wait {
   checkMs: number;
   /** Whether anything has happened since the last check. */
   isStale: boolean;
+  isAsync?: true;
   /** An async check that is under way, and the client timers that were set during it. */
   checking?: { readonly sinceRealMs: number; readonly timers: Timer[] } | undefined;
   /** Set at the limit. */
@@ -56,17 +57,21 @@ export class VirtualTime {
   readonly #waits = new Set<Wait>();
   readonly #requests: (() => void)[] = [];
   readonly #stopped = new AbortController();
-  /** Calls that began outside any wait, and have had no response. */
-  readonly #plainCalls = new Set<object>();
+  readonly #calls = new OpenCalls(() => this.run());
   #counts = { actions: 0, requests: 0 };
   #allRequests = 0;
   #failure: { readonly thrown: unknown } | undefined;
   #isRunning = false;
   #isWatching = false;
-  #rescue: { retryByMs: number } | undefined;
+  /** Counts the test's waits. */
+  #round = 0;
+  /** Whether one of the waits is not the test's, but that of `#rescueStranded`. */
+  #isRescuing = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    clock.onDueNow = () => this.run();
+    setMaxListeners(0, this.stopped);
   }
 
   /** Aborts when the cluster closes or cannot go on. */
@@ -92,6 +97,7 @@ export class VirtualTime {
   /** Resolves when it is the turn of a request from the test. */
   turn(): Promise<void> {
     return new Promise((resolve) => {
+      if (this.stopped.aborted) return;
       this.#requests.push(resolve);
       this.run();
     });
@@ -99,23 +105,7 @@ export class VirtualTime {
 
   /** The same transport, whose calls end even if the test awaits them outside any wait. */
   watched(transport: Transport): Transport {
-    return {
-      send: async (request, signal) => {
-        const call = {};
-        const rescue = this.#rescue;
-        if (this.#waits.size === (rescue ? 1 : 0)) this.#plainCalls.add(call);
-        this.run();
-        let hasFailed = true;
-        try {
-          const response = await transport.send(request, signal);
-          hasFailed = response.status >= 500;
-          return response;
-        } finally {
-          if (this.#plainCalls.delete(call) && this.#rescue !== undefined)
-            this.#rescue.retryByMs = this.#clock.nowMs + (hasFailed ? RETRY_WITHIN_MS : 0);
-        }
-      },
-    };
+    return this.#calls.watched(transport);
   }
 
   /** Ends all waits. Returns an error that no wait has thrown yet, if there is one. */
@@ -129,7 +119,7 @@ export class VirtualTime {
 
   /** Runs what is due now, in the background. */
   run(): void {
-    if (this.#isRunning) return;
+    if (this.#isRunning || this.stopped.aborted) return;
     this.#isRunning = true;
     void this.#loop();
   }
@@ -143,9 +133,8 @@ export class VirtualTime {
         resolve: (isMet) => this.#waits.delete(wait) && resolve(isMet),
         reject: (error) => this.#waits.delete(wait) && reject(error),
       };
-      // From here on, the test decides how much time passes.
-      this.#plainCalls.clear();
-      if (this.#rescue !== undefined) this.#rescue.retryByMs = 0;
+      this.#round++;
+      for (const other of this.#waits) other.isStale = true;
       this.#waits.add(wait);
       this.run();
     });
@@ -160,7 +149,7 @@ export class VirtualTime {
       if (result instanceof Promise) result.catch((thrown) => this.fail(thrown));
     });
     for (const { checking } of this.#waits) checking?.timers.push(timer);
-    if (ms <= 0) this.run();
+    this.#calls.timerSet(timer);
     return () => {
       timer.cancelled = true;
     };
@@ -178,17 +167,21 @@ export class VirtualTime {
         // Lets the test runner's own timeout fire.
         if (this.#counts.actions % 1_000 === 0) await afterIo();
       } else if (this.#waits.size === 0) break;
-      else if (this.#checkConditions()) continue;
       else if (!hasDoneIo) {
         await afterIo();
         hasDoneIo = true;
-      } else if (!this.#moveOn()) {
+      } else if (!this.#checkConditions() && !this.#moveOn()) {
         await realPause();
-        for (const wait of this.#waits) wait.isStale ||= wait.checkMs === wait.startMs;
+        // An async condition would disturb the cluster, as often as the real work happens to take.
+        for (const wait of this.#waits) wait.isStale ||= !wait.isAsync || wait.grace !== undefined;
       }
     }
     this.#isRunning = false;
-    if (this.#plainCalls.size > 0) void this.#rescueStranded();
+    void this.#rescueStranded();
+  }
+
+  get #testWaits(): number {
+    return this.#waits.size - Number(this.#isRescuing);
   }
 
   async #awaitEdge(): Promise<void> {
@@ -204,13 +197,14 @@ export class VirtualTime {
   #deliverFailure(): void {
     const latest = this.#clock.takeFailure();
     this.#failure ??= latest;
-    if (this.#failure === undefined || this.#waits.size === (this.#rescue ? 1 : 0)) return;
+    if (this.#failure === undefined || this.#testWaits <= 0) return;
     for (const wait of this.#waits) wait.reject(this.#failure.thrown);
     this.#failure = undefined;
   }
 
   #runOne(): boolean {
     const counts = this.#counts;
+    this.#calls.nextAction();
     try {
       if (!this.#clock.runDue()) {
         const enter = this.#requests.shift();
@@ -235,7 +229,7 @@ export class VirtualTime {
   #halt(message: string): void {
     const error = new Error(message);
     // Without a wait, `close` throws it.
-    const unseen = this.#waits.size === 0 ? { thrown: error } : undefined;
+    const unseen = this.#testWaits <= 0 ? { thrown: error } : undefined;
     this.#failure = this.stop(error) ?? unseen;
   }
 
@@ -265,6 +259,7 @@ export class VirtualTime {
         judge(value);
         return;
       }
+      wait.isAsync = true;
       const { nowMs } = this.#clock;
       const gapMs = Math.min((nowMs - wait.startMs) * CHECK_GAP.share, CHECK_GAP.maxMs);
       wait.checkMs = nowMs + Math.floor(gapMs) + 1;
@@ -296,18 +291,14 @@ export class VirtualTime {
     const { nowMs } = this.#clock;
     if (checking === undefined)
       return wait.isStale && checkMs > nowMs ? Math.min(checkMs, limitMs) : limitMs;
-    // A call of the SDK has a timer until it ends. Without one, the check awaits something real.
-    if (checking.timers.some(({ cancelled }) => !cancelled)) {
-      if (nowMs < limitMs) return limitMs;
-      wait.resolve(false);
-    } else if (
-      realMs() - checking.sinceRealMs > (this.#realWork.isPossible ? STUCK_MS : GRACE_MS) &&
-      this.#waits.size === 1
-    ) {
-      // It may await an event of the cluster after all.
-      if (nowMs < limitMs) return limitMs;
-      wait.resolve(false);
-    }
+    // A call of the SDK has a timer until it ends. Without one, the check awaits something real,
+    // or, if that takes too long, an event of the cluster after all.
+    const patienceMs = this.#realWork.isPossible ? STUCK_MS : GRACE_MS;
+    const needsTime =
+      checking.timers.some(({ cancelled }) => !cancelled) ||
+      realMs() - checking.sinceRealMs > patienceMs;
+    if (needsTime && nowMs < limitMs) return limitMs;
+    if (needsTime) wait.resolve(false);
     return Number.POSITIVE_INFINITY;
   }
 
@@ -330,26 +321,29 @@ export class VirtualTime {
 
   /** Lets time pass for a call whose request was lost or delayed, and for its retries. */
   async #rescueStranded(): Promise<void> {
-    if (this.#isWatching) return;
+    const isStranded = () => !this.stopped.aborted && this.#waits.size === 0 && this.#calls.exist;
+    if (this.#isWatching || !isStranded()) return;
     this.#isWatching = true;
-    for (let calls = [...this.#plainCalls]; calls.length > 0; calls = [...this.#plainCalls]) {
-      const sinceMs = realMs();
-      const isOpen = () => !this.stopped.aborted && calls.some((it) => this.#plainCalls.has(it));
-      while (isOpen() && realMs() - sinceMs < STRANDED_MS) await realPause(5);
-      if (this.stopped.aborted) break;
-      if (!isOpen()) continue;
-      const rescue = { retryByMs: 0 };
-      const isOver = () => this.#plainCalls.size === 0 && this.#clock.nowMs >= rescue.retryByMs;
-      const stranded = [...this.#plainCalls];
-      const waiting = this.#wait(isOver, DEFAULT_LIMIT_MS, { canFail: false });
-      for (const call of stranded) this.#plainCalls.add(call);
-      this.#rescue = rescue;
-      // A wait of the test has thrown the same error, or the cluster has closed.
-      await waiting.catch(() => {});
-      this.#rescue = undefined;
-      this.#plainCalls.clear();
+    let since = { round: this.#round, realMs: realMs() };
+    while (isStranded()) {
+      if (since.round !== this.#round) since = { round: this.#round, realMs: realMs() };
+      const patienceMs = STRANDED_MS[this.#realWork.isPossible ? "withRealWork" : "idle"];
+      if (realMs() - since.realMs > patienceMs) await this.#rescue();
+      else await realPause(5);
     }
     this.#isWatching = false;
+  }
+
+  async #rescue(): Promise<void> {
+    const round = this.#round + 1;
+    const isOver = (): boolean => this.#round !== round || !this.#calls.exist;
+    this.#isRescuing = true;
+    // If it rejects, a wait of the test does too, or the cluster has closed.
+    const hasEnded = await this.#wait(isOver, DEFAULT_LIMIT_MS, { canFail: false }).catch(
+      () => true,
+    );
+    this.#isRescuing = false;
+    if (!hasEnded) this.#calls.forget();
   }
 }
 

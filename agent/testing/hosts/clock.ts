@@ -16,6 +16,8 @@ interface Entry extends Timer {
 export class Clock {
   /** ms since 1970. */
   nowMs = 1_000_000_000_000;
+  /** Runs when an action is scheduled for the present moment. */
+  onDueNow: (() => void) | undefined;
   #heap: Entry[] = [];
   #order = 0;
   #failure: { readonly thrown: unknown } | undefined;
@@ -38,6 +40,7 @@ export class Clock {
       heap[parent] = entry;
       at = parent;
     }
+    if (due === this.nowMs) this.onDueNow?.();
     return entry;
   }
 
