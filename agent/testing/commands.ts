@@ -8,6 +8,12 @@ import { shellLine } from "../../worker/std/shell-words.ts";
 /** A file or directory, as a path or a `file:` URL, or what such a file would contain. */
 export type Definitions = string | URL | object;
 
+/**
+ * What follows `rimrock` on a command line: one text with a shell's quotes, or a list of words, in
+ * which a `file:` URL stands for its path.
+ */
+export type CommandLine = string | readonly (string | URL)[];
+
 /** The options of `cli`. */
 export interface CliOptions {
   /** The command's standard input, such as the value for `secret set`. Default: empty. */
@@ -35,10 +41,10 @@ export async function applyDefinitions(target: CommandTarget, source: Definition
 /** Resolves with the standard output. Rejects with the output if the exit code is not 0. */
 export async function runCommand(
   { connection: { master, transport, ...timing }, wait = (promise) => promise }: CommandTarget,
-  line: string | readonly string[],
+  line: CommandLine,
   { input = "" }: CliOptions = {},
 ): Promise<string> {
-  const words = typeof line === "string" ? splitWords(line) : line;
+  const words = typeof line === "string" ? splitWords(line) : line.map(wordOf);
   const argv = words[0] === "rimrock" ? words.slice(1) : words;
   const shown = shellLine(["rimrock", ...argv]);
   // Tests of frameworks run no commands, and need not load them.
@@ -60,6 +66,10 @@ export async function runCommand(
   if (exitCode === 0) return stdout;
   const message = `${shown} exited with code ${exitCode}:\n${stdout}${stderr}`.trimEnd();
   throw Object.assign(new Error(message), { exitCode });
+}
+
+function wordOf(word: string | URL): string {
+  return word instanceof URL ? fileURLToPath(word) : String(word);
 }
 
 /** Understands a shell's quotes and backslashes, but expands nothing. */

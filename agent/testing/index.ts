@@ -1,6 +1,7 @@
 /** The entry `rimrock/testing`: clusters for the tests of frameworks, services and jobs. */
 
 export type { Duration } from "./arguments.ts";
+export type { CliOptions, CommandLine, Definitions } from "./commands.ts";
 export type { LaunchedTask, RanTask, TaskBehavior, TestTask } from "./tasks.ts";
 export type { AgentOptions, TestAgent } from "./test-agent.ts";
 export {

@@ -7,6 +7,14 @@ import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport, type Transport } from "../../worker/sdk/transport.ts";
 import { formatSpan } from "../../worker/std/readable.ts";
 import { badArgument, checkFields, choices, type Duration, durationMs } from "./arguments.ts";
+import {
+  applyDefinitions,
+  type CliOptions,
+  type CommandLine,
+  type CommandTarget,
+  type Definitions,
+  runCommand,
+} from "./commands.ts";
 import { ControlPlane } from "./hosts/control-plane.ts";
 import { memoryDirectory } from "./hosts/directory.ts";
 import { CALM_MS, unfinished } from "./quiet.ts";
@@ -87,6 +95,8 @@ export interface TestMaster {
 export class TestCluster {
   /** Connects a `Scheduler` or an `Operator` to this cluster. */
   readonly connection: TestConnection;
+  /** A client for services, jobs, runs and the rest. Injected faults do not affect its calls. */
+  readonly operator: Operator;
   /** Controls the master. */
   readonly master: TestMaster = { restart: (downtime) => this.#restartMaster(downtime) };
   readonly #world: TestWorld;
@@ -95,6 +105,7 @@ export class TestCluster {
   readonly #tasks = new Tasks();
   readonly #agents = new Map<string, SimulatedAgent>();
   readonly #context: AgentContext;
+  readonly #administrator: TestConnection;
 
   constructor(options: TestClusterOptions = {}) {
     checkFields("The argument of TestCluster", options, ["agents", "seed", "now", "master"]);
@@ -128,7 +139,9 @@ export class TestCluster {
       random: () => world.dice("client").next(),
     };
     const random = () => world.dice("operator").next();
-    const operator = new Operator({ ...base, transport: time.watched(direct), random });
+    this.#administrator = { ...base, transport: time.watched(direct), random };
+    const operator = new Operator(this.#administrator);
+    this.operator = operator;
     const change = (action: () => void) => this.#change(action);
     this.#context = { world, link: edge.link(), tasks: this.#tasks, operator, change };
     for (const [name, agent] of agentsOf(agents)) this.addAgent(name, agent);
@@ -170,18 +183,8 @@ export class TestCluster {
         "a promise (see also until() and advance())",
         promise,
       );
-    let isSettled = false;
-    const settle = (): void => {
-      isSettled = true;
-    };
-    promise.then(settle, settle);
     const withinMs = limitOf("wait", options, DEFAULT_LIMIT_MS);
-    if (await this.#time.until(() => isSettled, withinMs)) return await promise;
-    throw new Error(
-      await this.#report(
-        `The promise did not settle within ${formatSpan(withinMs)} of virtual time.`,
-      ),
-    );
+    return await this.#settle(promise, withinMs, "The promise did not settle");
   }
 
   /**
@@ -218,6 +221,21 @@ export class TestCluster {
         ),
       );
     }
+  }
+
+  /** Applies service and job definitions, as `rimrock apply` does. It does not wait for them. */
+  apply(definitions: Definitions): Promise<void> {
+    return applyDefinitions(this.#commandTarget(DEFAULT_LIMIT_MS), definitions);
+  }
+
+  /**
+   * Runs a `rimrock` command, such as "quota set batch --limit cpus=4", and resolves with its
+   * standard output. Virtual time passes while it waits. Rejects unless its exit code is 0.
+   */
+  async cli(command: CommandLine, options: CliOptions & WaitOptions = {}): Promise<string> {
+    checkFields("The options of cli()", options, ["input", "within"]);
+    const withinMs = limitOf("cli", { within: options.within }, DEFAULT_LIMIT_MS);
+    return await runCommand(this.#commandTarget(withinMs), command, options);
   }
 
   /** The agent with this name. */
@@ -295,15 +313,42 @@ export class TestCluster {
     });
   }
 
+  async #settle<T>(promise: PromiseLike<T>, withinMs: number, failure: string): Promise<T> {
+    let isSettled = false;
+    const settle = (): void => {
+      isSettled = true;
+    };
+    promise.then(settle, settle);
+    if (await this.#time.until(() => isSettled, withinMs)) return await promise;
+    throw new Error(
+      await this.#report(`${failure} within ${formatSpan(withinMs)} of virtual time.`),
+    );
+  }
+
+  #commandTarget(withinMs: number): CommandTarget {
+    return {
+      connection: this.#administrator,
+      wait: (ended, line) => this.#settle(ended, withinMs, `"${line}" did not end`),
+    };
+  }
+
   /** The message of every wait that has run out of time. */
   async #report(headline: string): Promise<string> {
     const trace = lastLines("Trace", this.#world.lines);
+    const { clock, startMs } = this.#world;
+    const elapsed = formatSpan(clock.nowMs - startMs);
+    const time = `Virtual time: ${new Date(clock.nowMs).toISOString()}, ${elapsed} after the start`;
     let state: string | undefined;
     void describeCluster(this.#context.operator).then((text) => {
       state = text;
     });
-    await this.#time.until(() => state !== undefined, DEFAULT_LIMIT_MS);
-    return [headline, state, trace].join("\n\n");
+    // A later failure must not replace the first.
+    await this.#time
+      .until(() => state !== undefined, DEFAULT_LIMIT_MS)
+      .catch((error: unknown) => {
+        state = `The state is unknown, because of another failure: ${String(error)}`;
+      });
+    return [headline, "", time, state, trace].join("\n");
   }
 }
 
