@@ -144,7 +144,9 @@ test("quiet brings agents and master back, and lets work run to its end", async 
   cluster.agent(agent).cut();
   cluster.agent(agent === "a1" ? "a2" : "a1").kill();
   cluster.master.restart("1d");
-  await expect(cluster.quiet({ within: "1min" })).rejects.toThrow(/not quiet within 1 min/);
+  await expect(cluster.quiet({ within: "1min" })).rejects.toThrow(
+    /not quiet within 60 s.*t1 has not exited/,
+  );
   await cluster.quiet();
   expect([app.status("t1")?.state, app.subscriptions]).toEqual(["TASK_FINISHED", 2]);
 });

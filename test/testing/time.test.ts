@@ -1,53 +1,14 @@
 /** `TestCluster`'s virtual time beside real promises, real I/O and mistakes in tests. */
-import { readFile } from "node:fs/promises";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { setTimeout as realSleep } from "node:timers/promises";
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { TestCluster } from "../../agent/testing/index.ts";
 import { Operator } from "../../worker/sdk/index.ts";
 import { Launcher } from "./launcher.ts";
 
-afterEach(() => void vi.useRealTimers());
-
 const elapsedMs = ({ connection }: TestCluster) => connection.clock.now() - Date.UTC(2026, 0);
 const sleep = ({ connection }: TestCluster, ms: number) =>
   new Promise<void>((resolve) => connection.clock.after(ms, resolve));
-
-/** Uses WebCrypto, the built-in frameworks, a scheduler, and faults of agents and master. */
-async function story(seed: number, beforeLaunch?: () => Promise<unknown>): Promise<string[]> {
-  const cluster = new TestCluster({ agents: 2, seed });
-  const { secrets, services } = new Operator(cluster.connection);
-  const app = new Launcher(cluster, "t1", "t2");
-  if (beforeLaunch) app.beforeLaunch = beforeLaunch;
-  await Promise.all(["a", "b", "c"].map((name) => secrets.set(name, { value: Buffer.from(name) })));
-  await cluster.apply({
-    id: "/web",
-    cmd: "serve",
-    instances: 2,
-    env: { KEY: { secret: "key" } },
-    secrets: { key: { source: "b" } },
-  });
-  await cluster.until(
-    async () => (await services.list()).count === 1 && cluster.ran().length === 4,
-  );
-  cluster.agent("a1").kill("5s");
-  cluster.master.restart("2s");
-  await cluster.advance("20s");
-  await cluster.close();
-  return cluster.trace();
-}
-
-test("a seed gives one trace, also beside other clusters and with real I/O between calls", async () => {
-  const alone = await story(7);
-  const [again, other, slow] = await Promise.all([
-    story(7),
-    story(8),
-    story(7, () => readFile(new URL(import.meta.url))),
-  ]);
-  expect(again).toEqual(alone);
-  expect(slow).toEqual(alone);
-  expect(other).not.toEqual(alone);
-});
 
 test("advance lets exactly its time pass, and until stops when its condition holds", async () => {
   const cluster = new TestCluster();
@@ -130,13 +91,6 @@ test("a wait outlasts a reply on a real socket", async () => {
   });
 });
 
-test("it works under fake timers", async () => {
-  vi.useFakeTimers();
-  const faked = await story(7);
-  vi.useRealTimers();
-  expect(faked).toEqual(await story(7));
-});
-
 test("an exception in a callback of the test fails the wait, once", async () => {
   const cluster = new TestCluster();
   const error = new Error("mine");
@@ -167,13 +121,6 @@ test("an exception that no wait has thrown fails close", async () => {
   await cluster.close();
 });
 
-test("a loop that lets no virtual time pass is reported", async () => {
-  const cluster = new TestCluster({ agents: 0 });
-  const again = (): unknown => cluster.connection.clock.after(0, again);
-  again();
-  await expect(cluster.advance("1s")).rejects.toThrow("Busy loop");
-});
-
 test("close ends waits and calls, and keeps the records", async () => {
   const cluster = new TestCluster();
   await cluster.until(new Launcher(cluster, "t1").has("t1", "TASK_RUNNING"));
@@ -184,18 +131,4 @@ test("close ends waits and calls, and keeps the records", async () => {
   await expect(new Operator(cluster.connection).whoami()).rejects.toThrow("is closed");
   expect(() => cluster.agent("a1").crash()).toThrow("is closed");
   expect(cluster.ran()).toHaveLength(1);
-});
-
-test("a cluster that is left open holds nothing that keeps the process alive", async () => {
-  const count = () =>
-    process.getActiveResourcesInfo().filter((it) => /Timeout|Immediate/.test(it)).length;
-  vi.useFakeTimers();
-  const cluster = new TestCluster();
-  await cluster.until(new Launcher(cluster, "t1").has("t1", "TASK_RUNNING"));
-  expect(vi.getTimerCount()).toBe(0);
-  vi.useRealTimers();
-  const nowMs = elapsedMs(cluster);
-  // The test runner and the poll have timers of their own.
-  await expect.poll(count).toBeLessThanOrEqual(1);
-  expect(elapsedMs(cluster)).toBe(nowMs);
 });

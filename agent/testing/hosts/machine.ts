@@ -136,6 +136,7 @@ export class Machine {
       else this.#table(table).set(key, JSON.stringify(after));
       if (table === "run" && after !== undefined) this.#checkEnd(after as RunRow);
     }
+    this.#abortCancelled();
     this.#witness?.committed(changes);
   }
 
@@ -169,7 +170,6 @@ export class Machine {
         return task && clock.after(task.termMs, () => this.#end(effect.containerId, TERMINATED));
       }
       case "DESTROY":
-        this.#abortPreparation(effect.containerId);
         return clock.after(1, () => this.#end(effect.containerId, KILLED));
       case "REMOVE":
         return this.#remove(effect.containerId);
@@ -252,13 +252,17 @@ export class Machine {
     });
     if (cancel === undefined) this.#launch(launch);
     else this.#preparing.set(containerId, cancel);
+    this.#abortCancelled();
   }
 
-  #abortPreparation(containerId: ContainerId): void {
-    this.#preparing.get(containerId)?.();
-    if (!this.#preparing.delete(containerId)) return;
-    const message = "the container was destroyed while it was starting";
-    this.#agent?.submit({ type: "LAUNCH_FAILED", containerId, message });
+  /** A kill interrupts a preparation, as it does a download or an image pull. */
+  #abortCancelled(): void {
+    for (const [containerId, cancel] of this.#preparing) {
+      if (this.#agent?.state.run.get(containerId)?.stage.state !== "LAUNCH_CANCELLED") continue;
+      cancel();
+      this.#preparing.delete(containerId);
+      this.#agent.submit({ type: "LAUNCH_FAILED", containerId, message: "it was cancelled" });
+    }
   }
 
   /** A crash during a launch leaves either no container, or one that the agent has not seen. */
