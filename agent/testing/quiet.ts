@@ -17,8 +17,9 @@ interface Scene {
 /** What is still under way, as a clause. A task that runs until it is killed is not. */
 export function unfinished({ master, agents, tasks, oldOffers }: Scene): string | undefined {
   const { tables } = master;
-  for (const { name, id = "", state, hasLeft } of agents) {
+  for (const { name, id = "", state, hasLeft, endDrain } of agents) {
     if (hasLeft) continue;
+    if (endDrain !== undefined) return `agent ${name} has not been reactivated`;
     if (state === undefined || tables.agent.get(id)?.connection.state !== "CONNECTED")
       return `agent ${name} is not connected`;
     if (state.link.state === "UNREGISTERED") return `agent ${name} has not registered`;

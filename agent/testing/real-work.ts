@@ -6,7 +6,7 @@
 import * as timers from "node:timers";
 
 // Fake timers replace the globals, and the module's exports as well.
-const { setImmediate, setTimeout } = timers;
+const { clearInterval, setImmediate, setInterval, setTimeout } = timers;
 const { nextTick } = process;
 
 /** How long virtual time stands still for each kind of work, in real time. */
@@ -35,6 +35,16 @@ export function afterIo(): Promise<void> {
 export function realPause(ms = 1): Promise<void> {
   ownTimers++;
   return new Promise<void>((resolve) => setTimeout(resolve, ms)).then(() => void ownTimers--);
+}
+
+/** A timer that does not hold virtual time up. Call the result once to end it. */
+export function realInterval(ms: number, action: () => void): () => void {
+  ownTimers++;
+  const timer = setInterval(action, ms);
+  return () => {
+    ownTimers--;
+    clearInterval(timer);
+  };
 }
 
 export class RealWork {

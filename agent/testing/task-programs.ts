@@ -13,7 +13,14 @@ import { SecretValues } from "../shell/secrets/secret-values.ts";
 import type { Environment } from "./hosts/environment.ts";
 import { ExecutorProgram, type ExecutorTask } from "./hosts/executor.ts";
 import type { CheckEffect, Programs, TaskProgram } from "./hosts/programs.ts";
-import { type LaunchedTask, planOf, type TaskPlan, type TaskProcess, type Tasks } from "./tasks.ts";
+import {
+  type LaunchedTask,
+  planOf,
+  type TaskPlan,
+  type TaskProcess,
+  type Tasks,
+  withFault,
+} from "./tasks.ts";
 
 const SECRETS_RETRY_MS = 1_000;
 /** Mesos' default, for a task of a custom executor without a kill policy. */
@@ -125,7 +132,8 @@ export class TaskPrograms implements Programs {
     };
     this.#tasks.changedMs = this.world.clock.nowMs;
     try {
-      return { task, plan: planOf(this.#tasks.decide(task)) };
+      const plan = planOf(this.#tasks.decide(task));
+      return { task, plan: withFault(plan, this.#tasks.faultOf(task.id)) };
     } catch (thrown) {
       this.world.clock.fail(thrown);
       return { task, plan: planOf() };

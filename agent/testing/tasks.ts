@@ -1,6 +1,7 @@
 /** What the tasks of a `TestCluster` do, and the record of those that ran. */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { badArgument, checkFields, choices, type Duration, durationMs } from "./arguments.ts";
+import type { Effect } from "./faults/rules.ts";
 
 /** A task as it arrives on a machine. */
 export interface LaunchedTask {
@@ -97,6 +98,13 @@ export function planOf(behavior: TaskBehavior = {}): TaskPlan {
   };
 }
 
+/** The plan with an injected fault. */
+export function withFault(plan: TaskPlan, fault: Effect | undefined): TaskPlan {
+  if (fault?.type === "slowTask") return { ...plan, startMs: plan.startMs + fault.ms };
+  if (fault?.type !== "failTask" || (plan.runMs ?? NEVER) < fault.ms) return plan;
+  return { ...plan, runMs: fault.ms, code: 1 };
+}
+
 export function exitCode(what: string, code = 0): number {
   if (Number.isInteger(code) && code >= 0 && code <= 255) return code;
   throw badArgument(what, "an exit code from 0 to 255", code);
@@ -115,6 +123,7 @@ export interface TaskProcess {
 /** The tasks on all machines of a cluster. */
 export class Tasks {
   decide: (task: LaunchedTask) => TaskBehavior | undefined = () => undefined;
+  faultOf: (taskId: string) => Effect | undefined = () => undefined;
   /** In the order of their starts. */
   readonly processes: TaskProcess[] = [];
   readonly running = new Set<TaskProcess>();

@@ -52,11 +52,15 @@ export interface TestAgent {
   kill(downtime?: Duration): void;
   /** Starts the agent now if it is down, and otherwise replaces its process. */
   restart(): void;
-  /** Starts to move its work elsewhere, as `rimrock agent drain` does. */
-  drain(options?: { readonly deadline?: Duration }): Promise<void>;
+  /**
+   * Starts to move its work elsewhere, as `rimrock agent drain` does. With `duration`, it is
+   * reactivated after that time, or by `quiet`.
+   */
+  drain(options?: { readonly deadline?: Duration; readonly duration?: Duration }): Promise<void>;
 }
 
 const DEFAULT_RESOURCES = "cpus:4;mem:8192;disk:102400;ports:[31000-32000]";
+const REACTIVATE_RETRY_MS = 5_000;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 export interface AgentContext {
@@ -65,6 +69,8 @@ export interface AgentContext {
   readonly tasks: Tasks;
   /** Without faults. */
   readonly operator: Operator;
+  /** Whether the master knows the agent, and has drained or deactivated it. */
+  isOutOfService(agentId: string): boolean;
   /** Makes a change to the cluster, unless that has closed. */
   change(action: () => void): void;
 }
@@ -73,6 +79,8 @@ export class SimulatedAgent extends MemoryAgent {
   /** The master has shut it down for good. */
   hasLeft = false;
   readonly handle: TestAgent;
+  /** Set while it is drained for a time. Calling it ends the drain. */
+  endDrain: (() => void) | undefined;
   #lastId: string | undefined;
 
   constructor(context: AgentContext, name: string, number: number, given: string | AgentOptions) {
@@ -99,8 +107,9 @@ export class SimulatedAgent extends MemoryAgent {
     this.handle = this.#handle(context);
   }
 
-  /** Ends a cut or an outage now. */
+  /** Ends a cut, an outage or a temporary drain now. */
   bringBack(): void {
+    this.endDrain?.();
     if (this.isCut()) this.cutOff(0);
     if (this.state === undefined && !this.hasLeft) this.restart("starts again", 0);
   }
@@ -117,7 +126,28 @@ export class SimulatedAgent extends MemoryAgent {
     void callPort(session, callId).reply(piece);
   }
 
-  #handle({ change, operator }: AgentContext): TestAgent {
+  #reactivateAfter(ms: number, agentId: string, { operator, isOutOfService }: AgentContext): void {
+    const reactivate_agent = { agent_id: { value: agentId } };
+    const end = (): void => {
+      cancel();
+      if (this.endDrain !== end) return;
+      const done = (): void => {
+        if (this.endDrain === end) this.endDrain = undefined;
+      };
+      // The master refuses until the last task has exited, and may be down.
+      const retry = (): void => {
+        if (!isOutOfService(agentId)) return done();
+        cancel();
+        cancel = operator.clock.after(REACTIVATE_RETRY_MS, end);
+      };
+      operator.change({ type: "REACTIVATE_AGENT", reactivate_agent }).then(done, retry);
+    };
+    let cancel = operator.clock.after(ms, end);
+    this.endDrain = end;
+  }
+
+  #handle(context: AgentContext): TestAgent {
+    const { change, operator } = context;
     const ms = (what: string, duration: Duration | undefined): number =>
       duration === undefined ? FOREVER : durationMs(what, duration);
     const id = (): string => {
@@ -143,11 +173,14 @@ export class SimulatedAgent extends MemoryAgent {
       kill: (downtime) => act(() => this.losePower(ms("The argument of kill()", downtime))),
       restart: () => act(() => this.restart("restarts", 0)),
       drain: async (options = {}) => {
-        checkFields("The argument of drain()", options, ["deadline"]);
+        checkFields("The argument of drain()", options, ["deadline", "duration"]);
+        const forMs = ms('"duration" in drain()', options.duration);
         const deadlineMs = ms('"deadline" in drain()', options.deadline);
         // The agent registers before the master serves any request of the test.
         if (this.id === undefined) await operator.whoami();
         const deadline = deadlineMs < FOREVER && { deadline_seconds: deadlineMs / 1_000 };
+        this.endDrain = undefined;
+        if (forMs < FOREVER) this.#reactivateAfter(forMs, id(), context);
         await operator.drainAgent({ agent_id: id(), ...deadline });
       },
     };

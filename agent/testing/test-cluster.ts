@@ -1,5 +1,6 @@
 /** A whole cluster in this process, on virtual time. */
 import { isPolicyName, policies } from "../../worker/core/allocator/policies/index.ts";
+import { isInService, machineOf } from "../../worker/core/facts/agent.ts";
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
 import { DEFAULT_CLUSTER } from "../../worker/protocol/deployment.ts";
 import type { Clock } from "../../worker/sdk/clock.ts";
@@ -15,6 +16,8 @@ import {
   type Definitions,
   runCommand,
 } from "./commands.ts";
+import { type AgentFault, Faults } from "./faults/faults.ts";
+import { attachFaults, FaultInjector, faultsOf } from "./faults/injector.ts";
 import { ControlPlane } from "./hosts/control-plane.ts";
 import { memoryDirectory } from "./hosts/directory.ts";
 import { CALM_MS, unfinished } from "./quiet.ts";
@@ -92,7 +95,7 @@ export interface TestMaster {
  * machines. It opens no port and replaces no global. Virtual time passes in `until`, `advance`,
  * `wait` and `quiet`, and elsewhere only for a call that cannot end without it.
  */
-export class TestCluster {
+export class TestCluster extends FaultInjector {
   /** Connects a `Scheduler` or an `Operator` to this cluster. */
   readonly connection: TestConnection;
   /** A client for services, jobs, runs and the rest. Injected faults do not affect its calls. */
@@ -108,6 +111,7 @@ export class TestCluster {
   readonly #administrator: TestConnection;
 
   constructor(options: TestClusterOptions = {}) {
+    super();
     checkFields("The argument of TestCluster", options, ["agents", "seed", "now", "master"]);
     const { agents = 1, seed = 1, now = "2026-01-01T00:00:00Z" } = options;
     if (!Number.isSafeInteger(seed)) throw badArgument('"seed"', "an integer", seed);
@@ -135,7 +139,7 @@ export class TestCluster {
     const base = { master: MASTER_URL, clock: time.clientClock };
     this.connection = {
       ...base,
-      transport: time.watched(direct),
+      transport: time.watched(this.#addFaults(direct)),
       random: () => world.dice("client").next(),
     };
     const random = () => world.dice("operator").next();
@@ -143,7 +147,10 @@ export class TestCluster {
     const operator = new Operator(this.#administrator);
     this.operator = operator;
     const change = (action: () => void) => this.#change(action);
-    this.#context = { world, link: edge.link(), tasks: this.#tasks, operator, change };
+    const isOutOfService = (id: string) =>
+      (this.#plane.state.tables.agent.get(id)?.service.state ?? "ACTIVE") !== "ACTIVE";
+    const link = edge.link();
+    this.#context = { world, link, tasks: this.#tasks, operator, change, isOutOfService };
     for (const [name, agent] of agentsOf(agents)) this.addAgent(name, agent);
   }
 
@@ -198,6 +205,7 @@ export class TestCluster {
     const tasks = this.#tasks;
     this.#change(() => {
       this.#world.trace("test", () => "faults stop");
+      faultsOf(this).stop();
       for (const agent of this.#agents.values()) agent.bringBack();
       plane.master.downUntilMs = 0;
     });
@@ -205,12 +213,13 @@ export class TestCluster {
     const oldOffers = [...plane.state.tables.offer.values()].map(({ id }) => id);
     const endMs = clock.nowMs + withinMs;
     for (let busyMs = clock.nowMs; ; await this.#time.advance(QUIET_STEP_MS)) {
-      const left = unfinished({
+      const work = unfinished({
         master: plane.state,
         agents: this.#agents.values(),
         tasks,
         oldOffers,
       });
+      const left = faultsOf(this).transport.isDelaying ? "a call or event is delayed" : work;
       busyMs = left === undefined ? Math.max(busyMs, tasks.changedMs) : clock.nowMs;
       if (clock.nowMs >= busyMs + CALM_MS) return;
       if (busyMs <= endMs) continue;
@@ -285,6 +294,7 @@ export class TestCluster {
 
   /** Ends all waits and connections. Throws an error of the cluster that no wait has thrown. */
   async close(): Promise<void> {
+    faultsOf(this).close();
     const failure = this.#time.stop(new Error("The test cluster is closed."));
     if (failure !== undefined) throw failure.thrown;
   }
@@ -298,6 +308,30 @@ export class TestCluster {
     this.#time.stopped.throwIfAborted();
     action();
     this.#time.run();
+  }
+
+  #addFaults(transport: Transport): Transport {
+    const faults = new Faults({
+      clock: this.#time.clientClock,
+      transport,
+      agentsFor: (fault) => this.#agentsFor(fault),
+      trace: (line) => this.#world.trace("fault", () => line),
+      fail: (error) => this.#time.fail(error),
+    });
+    this.#tasks.faultOf = (taskId) => faults.forTask(taskId);
+    return attachFaults(this, faults).transport;
+  }
+
+  #agentsFor(fault: AgentFault): string[] {
+    const plane = this.#plane;
+    const canSuffer = (agent: SimulatedAgent): boolean => {
+      if (agent.id === undefined) return false;
+      if (fault !== "drain") return fault !== "cut" || !agent.isCut();
+      const row = plane.state.tables.agent.get(agent.id);
+      const isMasterUp = this.#world.clock.nowMs > plane.master.downUntilMs;
+      return isMasterUp && row !== undefined && isInService(row) && !machineOf(plane.state, row);
+    };
+    return [...this.#agents.values()].filter(canSuffer).map(({ name }) => name);
   }
 
   #restartMaster(downtime: Duration = "0s"): void {
@@ -338,6 +372,7 @@ export class TestCluster {
     const { clock, startMs } = this.#world;
     const elapsed = formatSpan(clock.nowMs - startMs);
     const time = `Virtual time: ${new Date(clock.nowMs).toISOString()}, ${elapsed} after the start`;
+    const unfired = faultsOf(this).unfiredLines();
     let state: string | undefined;
     void describeCluster(this.#context.operator).then((text) => {
       state = text;
@@ -348,7 +383,7 @@ export class TestCluster {
       .catch((error: unknown) => {
         state = `The state is unknown, because of another failure: ${String(error)}`;
       });
-    return [headline, "", time, state, trace].join("\n");
+    return [headline, "", time, state, ...unfired, trace].join("\n");
   }
 }
 
