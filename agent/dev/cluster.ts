@@ -5,12 +5,12 @@
 
 import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { statfsSync } from "node:fs";
 import { createServer } from "node:net";
-import { availableParallelism, hostname, totalmem } from "node:os";
-import { join } from "node:path";
+import { hostname } from "node:os";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isWhollyOpen, type Realm } from "../../worker/api/realms.ts";
+import { isWhollyOpen } from "../../worker/api/realms.ts";
+import { rootSecretNames } from "../../worker/protocol/deployment.ts";
 import { OUTPUT_VARIABLES } from "../../worker/protocol/task-output.ts";
 import type { Secret } from "../../worker/std/secret.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
@@ -20,6 +20,8 @@ import { parseTrustedProxies } from "../proxy/trusted-proxies.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import { bridgeHistory } from "./history-bridge.ts";
+import { LOCAL_HOST, type LocalAgents, localAgentArguments } from "./local-agent.ts";
+import { type PortBlocks, reservePortBlocks } from "./port-blocks.ts";
 import type { FromFrontDoor, ToFrontDoor } from "./proxy-process.ts";
 import { takeRootSecrets, writeAdminToken } from "./root-secret.ts";
 import {
@@ -28,25 +30,28 @@ import {
   superviseProcess,
   type Ward,
 } from "./supervised-process.ts";
+import {
+  createTemporaryFolder,
+  logTails,
+  removeAbandonedFolders,
+  removeTemporaryFolder,
+} from "./temporary-folder.ts";
 
-export interface ClusterOptions {
+export interface ClusterOptions extends LocalAgents {
   /** 0: any free one. */
   readonly port: number;
   /** The front door's address; this machine only when absent. */
   readonly host?: string;
-  /** The port of the first agent's router; 0: the previous or any free one. Absent: no router. */
-  readonly router?: number | "DEFAULT" | undefined;
-  readonly agents: number;
   readonly dataDir: string;
-  readonly containerizer: string;
-  /** What each agent offers; its share of the machine when absent. `mem`: MB. */
-  readonly cpus?: number;
-  readonly mem?: number;
+  /**
+   * The cluster shares no port or storage with others, and `dataDir`, a `temporaryFolderPath()`,
+   * exists only while it runs.
+   */
+  readonly isTemporary?: boolean;
   /** Imitates the limits, latencies and interruptions of Cloudflare. */
   readonly strict?: boolean;
   /** The addresses or networks of reverse proxies, whose forwarding headers count. */
   readonly trustedProxies?: readonly string[];
-  readonly openRealms: readonly Realm[];
   /**
    * Runs with the control plane's inner URL, before the front door lets any caller in. Returns a
    * join token if the agents need one.
@@ -58,6 +63,8 @@ export interface ClusterOptions {
 
 export interface Cluster {
   readonly url: string;
+  /** Resolves when an agent first exits with an error. It is restarted all the same. */
+  readonly agentFailed: Promise<void>;
   /** Ends everything, tasks included, within 2 s. Releasing container networks may take longer. */
   stop(): Promise<void>;
 }
@@ -75,15 +82,24 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     const forms = "an IP address, or a network such as 10.0.0.0/8";
     throw new Error(`--trusted-proxy takes ${forms}, not "${proxies.error}"`);
   }
-  const folder = await openDataFolder(options.dataDir);
-  const cluster = new LocalCluster(options, folder);
+  const { dataDir, isTemporary, report } = options;
+  if (isTemporary) {
+    for (const name of [...LASTING_VARIABLES, ...rootSecretNames(Object.keys(process.env))])
+      delete process.env[name];
+    await removeAbandonedFolders(dirname(dataDir), report);
+    createTemporaryFolder(dataDir);
+  }
+  let cluster: SupervisedCluster | undefined;
   try {
+    cluster = new SupervisedCluster(options, await openDataFolder(dataDir));
     await cluster.start();
+    return cluster;
   } catch (error) {
-    await cluster.stop();
+    if (isTemporary) for (const line of logTails(dataDir)) report(line);
+    if (cluster) await cluster.stop();
+    else if (isTemporary) await removeTemporaryFolder(dataDir, report);
     throw error;
   }
-  return cluster;
 }
 
 /**
@@ -116,12 +132,24 @@ const GIVEN_VARIABLES = [
   "RIMROCK_MAX_AGENT_PING_TIMEOUTS",
 ];
 
+/** A temporary cluster ignores these: they name the storage and addresses of a lasting one. */
+const LASTING_VARIABLES = [
+  ...ADDRESS_VARIABLES,
+  "DATABASE_URL",
+  ...OUTPUT_VARIABLES,
+  "RIMROCK_OUTPUT_KEY",
+  "RIMROCK_AGENT_CONFIG",
+  "RIMROCK_AGENT_JOIN",
+  "RIMROCK_AGENT_DNS",
+  "RIMROCK_AGENT_ROUTER",
+];
+
 function givenVariables(environment: NodeJS.ProcessEnv): Readonly<Record<string, string>> {
   const given = GIVEN_VARIABLES.map((name) => [name, environment[name] ?? ""] as const);
   return Object.fromEntries(given.filter(([, value]) => value !== ""));
 }
 
-class LocalCluster implements Cluster {
+class SupervisedCluster implements Cluster {
   readonly #options: ClusterOptions;
   readonly #folder: DataFolder;
   url = "";
@@ -134,6 +162,11 @@ class LocalCluster implements Cluster {
   #frontDoor: SupervisedProcess | undefined;
   #frontDoorChild: ChildProcess | undefined;
   #agents: { readonly process: SupervisedProcess; readonly sweep: readonly string[] }[] = [];
+  #portBlocks: PortBlocks | undefined;
+  #onAgentFailed = (): void => {};
+  readonly agentFailed = new Promise<void>((resolve) => {
+    this.#onAgentFailed = resolve;
+  });
   #isPrepared = false;
   #stopping = false;
 
@@ -147,6 +180,7 @@ class LocalCluster implements Cluster {
     this.#port = port;
     await checkPort(host, port, "--port");
     if (typeof router === "number") await checkPort(LOCAL_HOST, router, "--router");
+    if (this.#options.isTemporary) this.#portBlocks = await reservePortBlocks(this.#options.agents);
     const { RIMROCK_OUTPUT_KEY = "" } = process.env;
     // Neither agents nor their tasks may inherit it.
     delete process.env.RIMROCK_OUTPUT_KEY;
@@ -186,9 +220,13 @@ class LocalCluster implements Cluster {
         if (!endedItself) await runSweep(sweep);
       }),
     );
+    this.#sendToFrontDoor({ kind: "DISMISSED" });
     await Promise.all([this.#frontDoor?.stop(FRONT_DOOR_GRACE_MS), this.#controlPlane?.stop()]);
     this.#bridge?.close();
     this.#folder.release();
+    const { isTemporary, dataDir, report } = this.#options;
+    if (isTemporary) await removeTemporaryFolder(dataDir, report);
+    this.#portBlocks?.release();
   }
 
   async #startControlPlane(
@@ -204,6 +242,7 @@ class LocalCluster implements Cluster {
         strictScript: this.#options.strict ? join(BUNDLES, "strict-worker.mjs") : undefined,
         agentScript: join(BUNDLES, "rimrock-agent.mjs"),
         folder: this.#folder.controlPlane,
+        scratchFolder: this.#options.isTemporary ? this.#folder.controlPlane : undefined,
         variables: {
           RIMROCK_HOSTNAME: address.hostname,
           RIMROCK_IP: address.ip,
@@ -226,7 +265,7 @@ class LocalCluster implements Cluster {
       this.#publishProcesses();
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
-      throw new Error(`the control plane did not start (${why}): see ${logFile}`);
+      throw new Error(`the control plane did not start (${why})${this.#seeLog(logFile)}`);
     }
   }
 
@@ -245,6 +284,7 @@ class LocalCluster implements Cluster {
         argv: [
           join(BUNDLES, "front-door.mjs"),
           ...(this.#options.strict ? ["--strict"] : []),
+          ...(this.#options.isTemporary ? [`--temporary=${this.#options.dataDir}`] : []),
           ...(this.#options.trustedProxies ?? []).map((text) => `--trusted-proxy=${text}`),
         ],
         lifeline: "IPC",
@@ -256,7 +296,7 @@ class LocalCluster implements Cluster {
           child.on("message", (message) => onMessage(message as FromFrontDoor));
           child.once("exit", (code, signal) => {
             const why = signal ?? `exit code ${code}`;
-            reject(new Error(`the local proxy did not start (${why}): see ${logFile}`));
+            reject(new Error(`the local proxy did not start (${why})${this.#seeLog(logFile)}`));
           });
           this.#sendToFrontDoor({ kind: "LISTEN", host, port: this.#port });
           this.#publishUpstream();
@@ -270,9 +310,10 @@ class LocalCluster implements Cluster {
   #startAgent(number: number, joinToken: Secret | undefined): void {
     const workDirectory = this.#folder.agent(number);
     const name = `agent-${number}`;
+    const own = { workDirectory, number, ports: this.#portBlocks?.agents[number - 1] };
     const argv = [
       join(BUNDLES, "rimrock-agent.mjs"),
-      ...localAgentArguments({ ...this.#options, masterUrl: this.url, workDirectory, number }),
+      ...localAgentArguments({ ...this.#options, masterUrl: this.url, ...own }),
     ];
     const process = superviseProcess({
       name,
@@ -283,12 +324,20 @@ class LocalCluster implements Cluster {
       logFile: this.#folder.logFile(name),
       report: this.#options.report,
       onStart: (child) => {
-        child.once("exit", () => this.#publishProcesses());
+        child.once("exit", (code) => {
+          if (code) this.#onAgentFailed();
+          this.#publishProcesses();
+        });
         this.#publishProcesses();
       },
     });
     this.#agents.push({ process, sweep: argv });
     this.#publishProcesses();
+  }
+
+  /** A temporary cluster's logs are reported instead, because they are about to be removed. */
+  #seeLog(logFile: string): string {
+    return this.#options.isTemporary ? "" : `: see ${logFile}`;
   }
 
   #publishUpstream(): void {
@@ -341,64 +390,6 @@ function listenError(host: string, port: number, errno: string, flag: string): E
       : `cannot listen on ${host}:${port} (${errno}): choose another address with ${flags}`,
   );
 }
-
-/**
- * Local agents share one machine, so each offers its own part of the processors, memory, disk and
- * ports.
- */
-type LocalAgentOptions = Pick<
-  ClusterOptions,
-  "containerizer" | "agents" | "cpus" | "mem" | "openRealms" | "router"
-> & {
-  readonly masterUrl: string;
-  readonly workDirectory: string;
-  /** From 1 to `agents`. */
-  readonly number: number;
-};
-
-const BYTES_PER_MB = 1024 * 1024;
-/** What Mesos leaves to the machine itself. */
-const MEM_KEPT_MB = 1024;
-const DISK_KEPT_MB = 5 * 1024;
-const FIRST_PORT = 31_000;
-const LAST_PORT = 32_000;
-
-export function localAgentArguments(options: LocalAgentOptions): string[] {
-  const { masterUrl, workDirectory, containerizer, router, number } = options;
-  const routerAddress = router === "DEFAULT" ? LOCAL_HOST : `${LOCAL_HOST}:${router}`;
-  return [
-    ...["--master", masterUrl],
-    ...["--work-dir", workDirectory],
-    ...["--containerizer", containerizer],
-    ...["--resources", resourcesText(options)],
-    // An agent's own port must not be a way around the master's credentials.
-    ...(isWhollyOpen(options.openRealms) ? ["--insecure-local"] : []),
-    ...(router !== undefined && number === 1
-      ? ["--router", routerAddress, "--router-local-names"]
-      : []),
-    "--die-with-parent",
-  ];
-}
-
-/** In Mesos' resource text, such as "cpus:1;mem:7000;disk:9000;ports:[31000-31499]". */
-export function resourcesText(options: LocalAgentOptions): string {
-  const { number, agents, workDirectory } = options;
-  const cpus =
-    options.cpus ?? Math.max(0.1, Math.floor((10 * availableParallelism()) / agents) / 10);
-  const mem = options.mem ?? share(totalmem() / BYTES_PER_MB, MEM_KEPT_MB, agents);
-  const { bavail, bsize } = statfsSync(workDirectory);
-  const disk = share((bavail * bsize) / BYTES_PER_MB, DISK_KEPT_MB, agents);
-  const ports = Math.floor((LAST_PORT - FIRST_PORT + 1) / agents);
-  const first = FIRST_PORT + (number - 1) * ports;
-  return `cpus:${cpus};mem:${mem};disk:${disk};ports:[${first}-${first + ports - 1}]`;
-}
-
-/** One agent's part of what is left when the machine keeps `kept`, or half if there is little. */
-function share(total: number, kept: number, agents: number): number {
-  return Math.max(1, Math.floor(Math.max(total - kept, total / 2) / agents));
-}
-
-const LOCAL_HOST = "127.0.0.1";
 
 interface ClusterAddress {
   /** For processes on this machine. */

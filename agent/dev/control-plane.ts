@@ -39,6 +39,8 @@ export interface ControlPlaneOptions {
   readonly agentScript: string;
   /** Where its state lives. */
   readonly folder: string;
+  /** Where Miniflare puts its scratch files, which it leaves behind when it is killed. */
+  readonly scratchFolder?: string | undefined;
   /** The Worker's variables, such as `RIMROCK_PORT`. */
   readonly variables: Readonly<Record<string, string>>;
   readonly logFile: string;
@@ -125,7 +127,8 @@ class MiniflareControlPlane implements ControlPlane {
     try {
       const settings = this.#settings();
       if (this.#miniflare === undefined) {
-        this.#miniflare = keepingSignals(() => new this.#module.Miniflare(settings));
+        const make = () => keepingSignals(() => new this.#module.Miniflare(settings));
+        this.#miniflare = withTmpdir(this.#options.scratchFolder, make);
         await this.#miniflare.ready;
         await this.#checkConfiguration(this.#miniflare);
       } else {
@@ -245,6 +248,19 @@ exec '${workerd.replaceAll("'", "'\\''")}' "$@"
 `;
   writeFileSync(path, script, { mode: 0o755 });
   return path;
+}
+
+/** Miniflare has no option for the place of its scratch files. */
+function withTmpdir<T>(folder: string | undefined, make: () => T): T {
+  if (folder === undefined) return make();
+  const before = process.env.TMPDIR;
+  process.env.TMPDIR = folder;
+  try {
+    return make();
+  } finally {
+    if (before === undefined) delete process.env.TMPDIR;
+    else process.env.TMPDIR = before;
+  }
 }
 
 /** Runs `make` and removes its SIGINT and SIGTERM listeners, which would end the process. */

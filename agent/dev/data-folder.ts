@@ -77,7 +77,7 @@ export async function openDataFolder(given: string): Promise<DataFolder> {
       process.stderr.write(`cannot write ${processFile} (${errnoOf(error)})\n`);
     }
   };
-  await endLeftovers(processFile);
+  await endLeftovers(path);
   writeProcesses([]);
   return {
     controlPlane: join(path, "control-plane"),
@@ -132,10 +132,13 @@ async function takeLock(folder: string, processFile: string): Promise<Server> {
   });
 }
 
-async function endLeftovers(processFile: string): Promise<void> {
-  const leftovers = readProcesses(processFile)?.children.filter(isAlive) ?? [];
+/** Waits for the children of the folder's last supervisor, and kills those that do not end. */
+export async function endLeftovers(folder: string): Promise<void> {
+  const children = readProcesses(join(folder, "processes.json"))?.children ?? [];
+  const leftovers = children.filter((child) => child.pid !== process.pid && isAlive(child));
   if (await untilEnded(leftovers, LEFTOVERS_END_MS)) return;
   for (const leftover of leftovers) killNow(leftover);
+  await untilEnded(leftovers, LEFTOVERS_END_MS);
 }
 
 function readProcesses(processFile: string): ProcessList | undefined {

@@ -7,6 +7,7 @@ import { StrictNetwork } from "../proxy/strict.ts";
 import { parseTrustedProxies } from "../proxy/trusted-proxies.ts";
 import { createUpstream } from "../proxy/upstream.ts";
 import { cleanUpWard, type Ward } from "./supervised-process.ts";
+import { removeTemporaryFolder } from "./temporary-folder.ts";
 
 /** Messages between the supervisor and this process, over Node's IPC channel. */
 export type ToFrontDoor =
@@ -15,7 +16,9 @@ export type ToFrontDoor =
   /** workerd's loopback port, and the key to the Worker's front-door route. */
   | { readonly kind: "UPSTREAM"; readonly port: number; readonly key: string }
   /** The processes to clean up if the supervisor dies. Replaces the previous list. */
-  | { readonly kind: "WARDS"; readonly wards: readonly Ward[] };
+  | { readonly kind: "WARDS"; readonly wards: readonly Ward[] }
+  /** The supervisor is stopping this process, and will remove a temporary folder itself. */
+  | { readonly kind: "DISMISSED" };
 
 export type FromFrontDoor =
   | { readonly kind: "LISTENING"; readonly port: number }
@@ -49,6 +52,8 @@ const server = createFrontDoor({
   lingerMs: 30_000,
 });
 let wards: readonly Ward[] = [];
+/** An argument, because the supervisor may die before this process reads any message. */
+let temporaryFolder = process.argv.flatMap((word) => /^--temporary=(.*)/s.exec(word)?.[1] ?? [])[0];
 
 server.on("listening", () => {
   // A server that listens on TCP has an AddressInfo.
@@ -58,6 +63,8 @@ server.on("listening", () => {
 server.on("error", (error: NodeJS.ErrnoException) => {
   send({ kind: "FAILED", errno: error.code ?? error.message });
   process.exitCode = 1;
+  // The supervisor lives, and may start this process again.
+  temporaryFolder = undefined;
   process.disconnect();
 });
 
@@ -75,17 +82,25 @@ process.on("message", (message) => {
     case "WARDS":
       wards = order.wards;
       return;
+    case "DISMISSED":
+      temporaryFolder = undefined;
+      return;
     default:
       unreachable(order);
   }
 });
 
-process.on("disconnect", () => {
+if (process.connected) process.on("disconnect", leave);
+else void leave();
+
+async function leave(): Promise<void> {
   upstream.close();
   server.close();
   server.closeAllConnections();
-  void Promise.all(wards.map(cleanUpWard)).then(() => process.exit());
-});
+  await Promise.all(wards.map(cleanUpWard));
+  if (temporaryFolder !== undefined) await removeTemporaryFolder(temporaryFolder, console.error);
+  process.exit();
+}
 
 function send(message: FromFrontDoor): void {
   process.send?.(message);

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { localAgentArguments, resourcesText } from "../../agent/dev/cluster.ts";
+import { localAgentArguments, resourcesText } from "../../agent/dev/local-agent.ts";
 import { createRestartPolicy, type Death } from "../../agent/dev/restart.ts";
 import { parseResourcesText } from "../../worker/resources/text.ts";
 import { endEverything, newFolder } from "./harness.ts";

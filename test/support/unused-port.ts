@@ -7,7 +7,7 @@ const given = new Set<number>();
 /** A port that stays free for a while: below those that agents offer and the kernel hands out. */
 export async function unusedPort(): Promise<number> {
   for (;;) {
-    const port = randomInt(11_000, 31_000);
+    const port = randomInt(11_000, 20_000);
     if (given.has(port)) continue;
     given.add(port);
     const server = createServer().listen(port, "127.0.0.1");

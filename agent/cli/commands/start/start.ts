@@ -13,9 +13,10 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { Cluster, ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
-import { type CommandContext, defineCommand, failUsage } from "../../toolkit/command.ts";
+import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { plainResources, scalarIn } from "../../toolkit/print.ts";
 import { administratorAt, hasOtherLogin, planAccess, reportAccess } from "./access.ts";
+import { watchCaller, watchParent } from "./parent.ts";
 import { accessFlags, respellMesosSwitch } from "./realms.ts";
 
 const DEFAULT_PORT = 5050;
@@ -24,7 +25,9 @@ const MAX_PORT = 65_535;
 const MAX_AGENTS = 64;
 const AGENTS_JOIN_MS = 10_000;
 const ASK_EVERY_MS = 50;
-const WATCH_NPM_MS = 500;
+/** A program waits for the cluster, maybe on a machine that is busy with other tests. */
+const TEMPORARY_JOIN_MS = 60_000;
+const DEFAULT_DATA = ".rimrock";
 
 export const start = defineCommand({
   name: "start",
@@ -32,6 +35,10 @@ export const start = defineCommand({
   description: `Runs in the foreground. Ctrl-C stops the cluster and its tasks. The cluster's state is kept in
 the --data directory, and the next start resumes from it. The administrator token is in the file
 admin-token in that directory.
+
+With --temporary, the cluster is for one test run. It uses a temporary directory and free ports,
+and prints one line of JSON with its "url" once all agents have joined. When it is stopped, or the
+program that started it ends, it removes its tasks and files. See docs/guides/testing-locally.md.
 
 The first agent runs an HTTP router on 127.0.0.1, at which each service with a TCP port gets a URL
 such as http://web.localhost:${DEFAULT_ROUTER_PORT}. See docs/guides/urls.md.
@@ -47,10 +54,9 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
     port: {
       kind: "integer",
       placeholder: "N",
-      help: "port to listen on; 0 picks a free port",
+      help: `port to listen on; 0 picks a free port (default: ${DEFAULT_PORT}, or 0 with --temporary)`,
       minimum: 0,
       maximum: MAX_PORT,
-      fallback: DEFAULT_PORT,
     },
     host: {
       kind: "text",
@@ -74,8 +80,11 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
     data: {
       kind: "text",
       placeholder: "DIR",
-      help: "directory for the cluster's state",
-      fallback: ".rimrock",
+      help: `directory for the cluster's state (default: ${DEFAULT_DATA})`,
+    },
+    temporary: {
+      kind: "switch",
+      help: "keep nothing, print the address as JSON, and end with the parent process",
     },
     containerizer: {
       kind: "text",
@@ -105,13 +114,24 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
   examples: [
     "rimrock start",
     "rimrock start --agents 4 --cpus 1 --mem 512 --port 0",
+    "rimrock start --port 0 --temporary",
     "rimrock start --host 0.0.0.0 --credentials credentials.json --acls acls.json",
   ],
   isLocal: true,
-  run: async (values, context) => {
+  run: async (given, context) => {
+    const { temporary } = given;
+    if (temporary && given.data !== undefined)
+      failUsage("--temporary uses a directory of its own: remove --data, or set TMPDIR instead");
+    const interrupted = untilInterrupted(context, { temporary });
     // Loaded here, so that the other commands start sooner.
     const { mesosContainerizerKinds } = await import("../../../containerizer/index.ts");
     const { startCluster } = await import("../../../dev/cluster.ts");
+    const { temporaryFolderPath } = await import("../../../dev/temporary-folder.ts");
+    const values = {
+      ...given,
+      port: given.port ?? (temporary ? 0 : DEFAULT_PORT),
+      data: given.data ?? (temporary ? temporaryFolderPath() : DEFAULT_DATA),
+    };
     const kinds: readonly string[] = mesosContainerizerKinds;
     if (!kinds.includes(values.containerizer)) {
       context.terminal.err(
@@ -123,7 +143,6 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
     const access = planAccess(values, context);
     // Starting removes the credentials from this process's environment.
     const environment = { ...context.environment };
-    const interrupted = untilInterrupted(context);
     const starting = startCluster({
       ...values,
       router,
@@ -131,19 +150,21 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
       openRealms: access.open,
       prepare: access.prepare,
       dataDir: values.data,
+      isTemporary: temporary,
       report: (line) => context.terminal.err(`${line}\n`),
     });
-    const cluster = await Promise.race([starting, interrupted]);
-    // Children that have already started end with this process.
+    // Children that have already started end with this process, but a folder has to be removed.
+    const cluster = await (temporary ? starting : Promise.race([starting, interrupted]));
     if (cluster === undefined) return 0;
-    reportAccess(access, values.host, context);
-    if (values.strict) context.terminal.err(strictBanner(cluster.url));
-    await Promise.race([
-      announce(cluster, { ...values, open: access.open }, { ...context, environment }),
-      interrupted,
-    ]);
-    await interrupted;
-    await cluster.stop();
+    try {
+      reportAccess(access, values.host, context);
+      if (values.strict) context.terminal.err(strictBanner(cluster.url));
+      const facts = { ...values, open: access.open };
+      await Promise.race([announce(cluster, facts, { ...context, environment }), interrupted]);
+      await interrupted;
+    } finally {
+      await cluster.stop();
+    }
     return 0;
   },
 });
@@ -152,9 +173,11 @@ function routerChoice(values: {
   router?: string | undefined;
   port: number;
   agents: number;
+  temporary: boolean;
 }): ClusterOptions["router"] {
   const { router, port, agents } = values;
-  if (router === undefined) return port === 0 || port === DEFAULT_ROUTER_PORT ? 0 : "DEFAULT";
+  const wantsFreePort = values.temporary || port === 0 || port === DEFAULT_ROUTER_PORT;
+  if (router === undefined) return wantsFreePort ? 0 : "DEFAULT";
   if (router === "off") return undefined;
   if (!/^\d+$/.test(router) || Number(router) > MAX_PORT)
     failUsage(`--router takes a port from 0 to ${MAX_PORT}, or off, not "${router}"`);
@@ -164,8 +187,11 @@ function routerChoice(values: {
   return Number(router);
 }
 
-/** Resolves on the first Ctrl-C, or when npm exits: it does not forward every signal. */
-function untilInterrupted(context: CommandContext): Promise<void> {
+/** Resolves on the first Ctrl-C, or when the process that the cluster belongs to has ended. */
+function untilInterrupted(
+  context: CommandContext,
+  { temporary }: { temporary: boolean },
+): Promise<void> {
   const { environment, onInterrupt, onReaderGone } = context;
   return new Promise((resolve) => {
     let asked = false;
@@ -176,28 +202,45 @@ function untilInterrupted(context: CommandContext): Promise<void> {
       asked = true;
       resolve();
     });
-    if (environment.npm_command === undefined) return;
-    const parent = process.ppid;
-    setInterval(() => {
-      if (process.ppid !== parent) resolve();
-    }, WATCH_NPM_MS).unref();
+    if (temporary) watchCaller(resolve);
+    // npm does not forward every signal.
+    else if (environment.npm_command !== undefined) watchParent(resolve);
   });
 }
 
-async function announce(
-  { url }: Cluster,
-  { agents, data, open }: { agents: number; data: string; open: readonly Realm[] },
-  { terminal, json, environment }: CommandContext,
-): Promise<void> {
+interface Facts {
+  readonly agents: number;
+  readonly data: string;
+  readonly open: readonly Realm[];
+  readonly temporary: boolean;
+}
+
+async function announce(cluster: Cluster, facts: Facts, context: CommandContext): Promise<void> {
+  const { url } = cluster;
+  const { agents, data, open, temporary } = facts;
+  const { terminal, environment } = context;
+  const json = context.json || temporary;
   const operator = administratorAt(url, data);
   if (!json) terminal.out(`Rimrock runs at ${url}, with its data in ${data}\nWeb UI: ${url}/ui/\n`);
-  const joined = await waitForAgents(agents, () =>
+  const list = () =>
     activeAgents(operator).catch((error: unknown) => {
       // The control plane is restarting; ask again.
       if (SchedulerError.is(error)) return [];
       throw error;
-    }),
-  );
+    });
+  const joined = temporary
+    ? await Promise.race([
+        waitForAgents(agents, list, TEMPORARY_JOIN_MS),
+        cluster.agentFailed.then(list),
+      ])
+    : await waitForAgents(agents, list);
+  if (temporary && joined.length < agents) {
+    const { logTails } = await import("../../../dev/temporary-folder.ts");
+    for (const line of logTails(data)) terminal.err(`${line}\n`);
+    fail(
+      `${agents - joined.length} of ${agents} agents did not join the cluster; see their logs above`,
+    );
+  }
   const router = joined.find((agent) => agent.router?.hasLocalNames)?.router;
   if (json) {
     const listed = joined.map(({ id, resources }) => ({ id, resources }));
@@ -258,8 +301,12 @@ function nextSteps(url: string, open: readonly Realm[], tokenFile: string | unde
 }
 
 /** Waits until all agents have joined or time runs out, and returns those that joined. */
-export async function waitForAgents<T>(count: number, list: () => Promise<T[]>): Promise<T[]> {
-  const deadlineMs = performance.now() + AGENTS_JOIN_MS;
+export async function waitForAgents<T>(
+  count: number,
+  list: () => Promise<T[]>,
+  withinMs = AGENTS_JOIN_MS,
+): Promise<T[]> {
+  const deadlineMs = performance.now() + withinMs;
   for (;;) {
     const joined = await list();
     if (joined.length >= count || performance.now() > deadlineMs) return joined;

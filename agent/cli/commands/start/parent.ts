@@ -1,0 +1,36 @@
+/** Notices that the program which started this one has ended, however it ended. */
+
+import { readFileSync } from "node:fs";
+import { ignoreErrors } from "../../../containerizer/host/files.ts";
+import { readProcess } from "../../../containerizer/supervisor/process-table.ts";
+import { identifyProcess, isAlive } from "../../../dev/supervised-process.ts";
+
+const WATCH_MS = 200;
+
+/** Calls `listener`, possibly more than once, when the direct parent has ended. */
+export function watchParent(listener: () => void): void {
+  const parent = process.ppid;
+  setInterval(() => {
+    if (process.ppid !== parent) listener();
+  }, WATCH_MS).unref();
+}
+
+/** Also watches a program that started this one through npx, and Node's channel to a parent. */
+export function watchCaller(listener: () => void): void {
+  watchParent(listener);
+  const callers = npmAndItsCaller().flatMap((pid) => identifyProcess(pid) ?? []);
+  setInterval(() => {
+    // The channel also closes when only a worker thread of the parent ends.
+    if (process.connected === false || !callers.every(isAlive)) listener();
+  }, WATCH_MS).unref();
+}
+
+/** npm runs a command through `sh -c`, which some shells replace with the command. */
+function npmAndItsCaller(): number[] {
+  const commandOf = (pid: number): string =>
+    ignoreErrors(() => readFileSync(`/proc/${pid}/cmdline`, "utf8")) ?? "";
+  const parentOf = (pid: number): number => ignoreErrors(() => readProcess(pid))?.parentPid ?? 0;
+  const isShell = /^[^\0]*sh\0-c\0/.test(commandOf(process.ppid));
+  const npm = isShell ? parentOf(process.ppid) : process.ppid;
+  return commandOf(npm).startsWith("npm ") ? [npm, parentOf(npm)] : [];
+}
