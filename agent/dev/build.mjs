@@ -1,6 +1,7 @@
 /**
- * `npm run build`: dist/ for the npm package (every bundle, and the type declarations of the SDK),
- * and in dist/public what a deployment serves: the web UI, and the agent for machines to install.
+ * `npm run build`: dist/ for the npm package (every bundle, and the type declarations of the SDK
+ * and the test kit), and in dist/public what a deployment serves: the web UI, and the agent for
+ * machines to install.
  */
 import { execFileSync } from "node:child_process";
 import {
@@ -22,8 +23,8 @@ mkdirSync(`${dist}/public/agent`, { recursive: true });
 for (const name of readdirSync(dist)) {
   if (name !== "public" && name !== "java") rmSync(`${dist}/${name}`, { recursive: true });
 }
-await bundleInto(dist, { withSdk: true });
-execFileSync(`${root}/node_modules/.bin/tsc`, ["-p", "agent/dev/tsconfig.sdk-types.json"], {
+await bundleInto(dist, { withLibraries: true });
+execFileSync(`${root}/node_modules/.bin/tsc`, ["-p", "agent/dev/tsconfig.types.json"], {
   cwd: root,
   stdio: "inherit",
 });

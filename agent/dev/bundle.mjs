@@ -47,7 +47,18 @@ const IMPORT_WORKER_BUNDLE = {
       external: true,
     })),
 };
-const SDK_ENTRIES = { sdk: "worker/sdk/index.ts" };
+/** The test kit finds the command two folders above its own file, as it does in the sources. */
+const LIBRARY_ENTRIES = { sdk: "worker/sdk/index.ts", "testing/index": "agent/testing/index.ts" };
+/** One build, so that both share one copy of the SDK, which imports nothing of Node. */
+const LIBRARIES = {
+  entryPoints: LIBRARY_ENTRIES,
+  splitting: true,
+  chunkNames: "testing/[name]-[hash]",
+  platform: "neutral",
+  mainFields: ["module", "main"],
+  target: "es2022",
+  external: ["node:*", "esbuild", "yaml"],
+};
 
 /** What every bundle depends on without importing it. */
 const EXTRA_SOURCES = [
@@ -78,7 +89,7 @@ export async function bundleIntoCache() {
  * Writes every bundle of the npm package into `folder`; answers with the sources, relative to the
  * root.
  */
-export async function bundleInto(folder, { withSdk }) {
+export async function bundleInto(folder, { withLibraries }) {
   const { build, stop } = await import("esbuild");
   const common = {
     absWorkingDir: ROOT,
@@ -119,9 +130,7 @@ export async function bundleInto(folder, { withSdk }) {
     launcher,
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),
     build({ ...forWorkerd, entryPoints: STRICT_ENTRIES, plugins: [IMPORT_WORKER_BUNDLE] }),
-    ...(withSdk
-      ? [build({ ...common, entryPoints: SDK_ENTRIES, platform: "neutral", target: "es2022" })]
-      : []),
+    ...(withLibraries ? [build({ ...common, ...LIBRARIES })] : []),
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
@@ -134,7 +143,7 @@ async function buildIntoCache() {
   makeCacheFolder();
   const fresh = join(CACHE, `building-${process.pid}-${Date.now()}`);
   try {
-    const inputs = await bundleInto(fresh, { withSdk: false });
+    const inputs = await bundleInto(fresh, { withLibraries: false });
     const sources = [...EXTRA_SOURCES, ...inputs.filter((path) => !path.includes("node_modules/"))];
     const folder = join(CACHE, fingerprint(sources));
     try {

@@ -1,19 +1,64 @@
 import { getProgramFromFiles } from "typescript-json-schema";
-import { test } from "vitest";
+import { expect, test } from "vitest";
 import { COMPILER } from "../../worker/protocol/http/schemas.mjs";
 import { expectCurrent, table } from "./generated.ts";
 
-const ENTRY = "worker/sdk/index.ts";
+const [SDK, KIT] = ["worker/sdk/", "agent/testing/"];
+let program: ReturnType<typeof getProgramFromFiles>;
 
 test("the SDK reference has the current signature of every export", async () => {
-  const program = getProgramFromFiles([ENTRY], COMPILER);
+  const { classes, parts, values, types, data } = referenceOf(SDK);
+  await expectCurrent(
+    "reference/sdk.md",
+    [
+      "# SDK reference",
+      `This page lists what \`rimrock/sdk\` exports. [Writing a framework](../guides/frameworks.md) shows how to install
+and use it. Start with [Scheduler](#scheduler) to run tasks, or [Operator](#operator) to manage a cluster.`,
+      "## Classes",
+      ...classes,
+      "## Their base classes and properties",
+      ...parts,
+      "## Functions and constants",
+      ...values,
+      "## Types",
+      ...types,
+      "## Types of messages and definitions",
+      table(["export", "meaning"], data),
+    ].join("\n\n"),
+  );
+});
+
+test("the test kit's reference has the current signature of every export", async () => {
+  const { classes, parts, values, types, data } = referenceOf(KIT);
+  expect(data, "Types of other modules belong into rimrock/sdk").toEqual([]);
+  await expectCurrent(
+    "reference/testing.md",
+    [
+      "# Test kit reference",
+      `This page lists what \`rimrock/testing\` exports. [Testing your framework](../guides/testing.md) and
+[Testing on a real local cluster](../guides/testing-locally.md) show how to use it. Other types are in the
+[SDK reference](sdk.md).`,
+      "## Classes",
+      ...classes,
+      ...parts,
+      "## Functions",
+      ...values,
+      "## Types",
+      ...types,
+    ].join("\n\n"),
+  );
+});
+
+/** The sections about the exports of a module's index.ts. */
+function referenceOf(folder: string) {
+  program ??= getProgramFromFiles([`${SDK}index.ts`, `${KIT}index.ts`], COMPILER);
   const checker = program.getTypeChecker();
   const commentOf = (symbol) =>
     symbol
       .getDocumentationComment(checker)
       .map(({ text }) => text)
       .join("");
-  const isInSdk = (node) => node.getSourceFile().fileName.includes("worker/sdk/");
+  const isInModule = (node) => node.getSourceFile().fileName.includes(folder);
   const isClass = (node) => /^(export )?class /.test(node.getText());
   const isHidden = (node) => /^(private |protected |(\w+ )*\*?#)/.test(node.getText());
 
@@ -31,7 +76,7 @@ test("the SDK reference has the current signature of every export", async () => 
     const bases = (node.heritageClauses ?? []).flatMap(({ types }) => types);
     for (const member of [...bases, ...members]) {
       const [owner] = checker.getTypeAtLocation(member).symbol?.declarations ?? [];
-      if (owner && isInSdk(owner) && isClass(owner)) reached.set(owner.name.text, owner.symbol);
+      if (owner && isInModule(owner) && isClass(owner)) reached.set(owner.name.text, owner.symbol);
     }
     const lines = members.flatMap((member) => [
       ...(member.jsDoc ?? []).map((comment) => `  ${comment.getText()}`),
@@ -50,12 +95,12 @@ test("the SDK reference has the current signature of every export", async () => 
   }
 
   const exported = checker
-    .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(ENTRY)))
+    .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(`${folder}index.ts`)))
     .map((alias) => [alias.name, checker.getAliasedSymbol(alias)])
     .sort(([a], [b]) => a.localeCompare(b, "en"));
   const kindOf = ([, { declarations, valueDeclaration }]) => {
     const [node] = declarations;
-    if (node.fileName || !(valueDeclaration || isInSdk(node))) return "data";
+    if (node.fileName || !(valueDeclaration || isInModule(node))) return "data";
     if (isClass(node)) return "class";
     return valueDeclaration ? "value" : "type";
   };
@@ -70,22 +115,6 @@ test("the SDK reference has the current signature of every export", async () => 
     const members = isNamespace ? checker.getExportsOfModule(symbol).map((each) => each.name) : [];
     return [`\`${name}\``, isNamespace ? `Namespace: ${members.join(", ")}` : commentOf(symbol)];
   });
-  await expectCurrent(
-    "reference/sdk.md",
-    [
-      "# SDK reference",
-      `This page lists what \`rimrock/sdk\` exports. [Writing a framework](../guides/frameworks.md) shows how to install
-and use it. Start with [Scheduler](#scheduler) to run tasks, or [Operator](#operator) to manage a cluster.`,
-      "## Classes",
-      ...classes,
-      "## Their base classes and properties",
-      ...parts,
-      "## Functions and constants",
-      ...ofKind("value").map(sectionOf),
-      "## Types",
-      ...ofKind("type").map(sectionOf),
-      "## Types of messages and definitions",
-      table(["export", "meaning"], data),
-    ].join("\n\n"),
-  );
-});
+  const [values, types] = [ofKind("value").map(sectionOf), ofKind("type").map(sectionOf)];
+  return { classes, parts, values, types, data };
+}

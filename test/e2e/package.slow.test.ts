@@ -14,6 +14,7 @@ import {
   textOf,
   until,
 } from "./harness.ts";
+import { expectWorkingTestKit } from "./package-test-kit.ts";
 import { strictControl } from "./strict.ts";
 
 afterEach(endEverything);
@@ -48,7 +49,7 @@ async function serve(
   return url;
 }
 
-test("the npm package, in an empty folder: start, run, the SDK, the strict mode and the docs' links", async () => {
+test("the npm package, in an empty folder: start, run, the SDK, the test kit, the strict mode and the docs' links", async () => {
   const folder = newFolder();
   // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
   const cwd = repository();
@@ -72,6 +73,7 @@ test("the npm package, in an empty folder: start, run, the SDK, the strict mode 
   const framework = startProcess(process.execPath, ["framework.mjs"], { cwd: folder });
   await succeed(framework);
   expect(framework.out[0]).toBe("SUBSCRIBED");
+  await expectWorkingTestKit(folder);
 
   const strictUrl = await serve(
     [join(folder, "node_modules/.bin/rimrock")],
