@@ -13,8 +13,10 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { bundleInto } from "./bundle.mjs";
+import { keepPublicTypes } from "./public-types.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const dist = `${root}dist`;
@@ -28,6 +30,8 @@ execFileSync(`${root}/node_modules/.bin/tsc`, ["-p", "agent/dev/tsconfig.types.j
   cwd: root,
   stdio: "inherit",
 });
+const { exports } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
+keepPublicTypes(join(dist, "types"), Object.values(exports).map(({ types }) => join(root, types)));
 
 rmSync(`${dist}/public/ui`, { recursive: true, force: true });
 cpSync(`${dist}/ui`, `${dist}/public/ui`, { recursive: true });

@@ -56,7 +56,13 @@ export class LocalCluster {
    * output if it cannot start.
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
-    checkFields("The argument of LocalCluster.start()", options, ["agents", "cpus", "mem", "env", "within"]);
+    checkFields("The argument of LocalCluster.start()", options, [
+      "agents",
+      "cpus",
+      "mem",
+      "env",
+      "within",
+    ]);
     const { agents = 1, cpus = 4, mem = 4_096, env = {}, within = "2min" } = options;
     const withinMs = durationMs('"within"', within);
     const flags = Object.entries({ agents, cpus, mem }).map(([name, value]) => {

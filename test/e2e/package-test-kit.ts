@@ -50,5 +50,7 @@ export async function expectWorkingTestKit(folder: string): Promise<void> {
     "confined.mjs",
   );
   expect(out).toContain("PROMISE");
-  expect(out.filter((type) => /TCP|UDP|PIPESERVER|PIPECONNECT|PROCESS|DNS|ADDRINFO/.test(type))).toEqual([]);
+  expect(
+    out.filter((type) => /TCP|UDP|PIPESERVER|PIPECONNECT|PROCESS|DNS|ADDRINFO/.test(type)),
+  ).toEqual([]);
 }

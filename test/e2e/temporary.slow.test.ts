@@ -36,7 +36,9 @@ async function ready(started: TestProcess) {
 /** The task ignores SIGTERM, and has a child without its variables and a read-only directory. */
 async function runStubbornTask(url: string): Promise<void> {
   const cmd = "trap '' TERM; mkdir -p a/b; chmod 500 a; env -i sleep 9876 & wait";
-  await new Operator({ master: url }).services.deploy([{ id: "stubborn", cmd, cpus: 0.1, mem: 32 }]);
+  await new Operator({ master: url }).services.deploy([
+    { id: "stubborn", cmd, cpus: 0.1, mem: 32 },
+  ]);
   const runs = () => runningProcesses().some(({ command }) => command === "sleep 9876");
   await until(runs, { what: () => "the task runs" });
 }

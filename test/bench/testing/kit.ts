@@ -42,7 +42,9 @@ export const testingSpeed: Benchmark = {
       ...KINDS.map((kind) => figure(`a one-task test on ${kind}`, "ms", warm[kind])),
       figure("LocalCluster ÷ TestCluster", "times", ratio(warm), { atLeast: 30 }),
       figure("importing rimrock/testing", "ms", imports),
-      ...KINDS.map((kind) => figure(`a process's first test on ${kind}, with the import`, "ms", cold[kind])),
+      ...KINDS.map((kind) =>
+        figure(`a process's first test on ${kind}, with the import`, "ms", cold[kind]),
+      ),
       figure("LocalCluster ÷ TestCluster, first test", "times", ratio(cold)),
     ];
   },
@@ -70,7 +72,12 @@ export const testingSeeds: Benchmark = {
   },
 };
 
-function figure(name: string, unit: Figure["unit"], samples: number[], budget?: Figure["budget"]): Measured {
+function figure(
+  name: string,
+  unit: Figure["unit"],
+  samples: number[],
+  budget?: Figure["budget"],
+): Measured {
   return { figure: { name, unit, budget }, samples };
 }
 

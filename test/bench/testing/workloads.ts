@@ -46,7 +46,11 @@ export async function traceHashes(): Promise<{ hash: string; lines: number }[]> 
 function launchTasks(connection: TestCluster["connection"], names: readonly string[]) {
   const framework = { name: "bench", user: "", failover_timeout: 3_600 };
   const scheduler = new Scheduler({ ...connection, framework });
-  const queue = names.map((name) => ({ name, task_id: { value: name }, command: { value: "true" } }));
+  const queue = names.map((name) => ({
+    name,
+    task_id: { value: name },
+    command: { value: "true" },
+  }));
   const states = new Map<string, string>();
   // A fault may fail a call. This framework does not try again.
   const ignoreFault = (error: unknown): void => assert(SchedulerError.is(error), String(error));
