@@ -31,7 +31,10 @@ execFileSync(`${root}/node_modules/.bin/tsc`, ["-p", "agent/dev/tsconfig.types.j
   stdio: "inherit",
 });
 const { exports } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
-keepPublicTypes(join(dist, "types"), Object.values(exports).map(({ types }) => join(root, types)));
+keepPublicTypes(
+  join(dist, "types"),
+  Object.values(exports).map(({ types }) => join(root, types)),
+);
 
 rmSync(`${dist}/public/ui`, { recursive: true, force: true });
 cpSync(`${dist}/ui`, `${dist}/public/ui`, { recursive: true });
