@@ -1,13 +1,13 @@
+import { readdirSync } from "node:fs";
 import { getProgramFromFiles } from "typescript-json-schema";
 import { expect, test } from "vitest";
 import { COMPILER } from "../../worker/protocol/http/schemas.mjs";
 import { expectCurrent, table } from "./generated.ts";
 
 const [SDK, KIT] = ["worker/sdk/", "agent/testing/"];
-let program: ReturnType<typeof getProgramFromFiles>;
 
 test("the SDK reference has the current signature of every export", async () => {
-  const { classes, parts, values, types, data } = referenceOf(SDK);
+  const { classes, parts, values, types, data } = referenceOf(SDK, getProgramFromFiles([`${SDK}index.ts`], COMPILER));
   await expectCurrent(
     "reference/sdk.md",
     [
@@ -29,7 +29,12 @@ and use it. Start with [Scheduler](#scheduler) to run tasks, or [Operator](#oper
 });
 
 test("the test kit's reference has the current signature of every export", async () => {
-  const { classes, parts, values, types, data } = referenceOf(KIT);
+  // Following the kit's imports would load the whole master and agent.
+  const files = readdirSync(KIT, { recursive: true, encoding: "utf8" })
+    .filter((path) => path.endsWith(".ts") && !path.startsWith("hosts/"))
+    .map((path) => `${KIT}${path}`);
+  const program = getProgramFromFiles(files, { ...COMPILER, noResolve: true, noLib: true });
+  const { classes, parts, values, types, data } = referenceOf(KIT, program);
   expect(data, "Types of other modules belong into rimrock/sdk").toEqual([]);
   await expectCurrent(
     "reference/testing.md",
@@ -50,8 +55,7 @@ test("the test kit's reference has the current signature of every export", async
 });
 
 /** The sections about the exports of a module's index.ts. */
-function referenceOf(folder: string) {
-  program ??= getProgramFromFiles([`${SDK}index.ts`, `${KIT}index.ts`], COMPILER);
+function referenceOf(folder: string, program: ReturnType<typeof getProgramFromFiles>) {
   const checker = program.getTypeChecker();
   const commentOf = (symbol) =>
     symbol

@@ -81,7 +81,7 @@ function figure(
   return { figure: { name, unit, budget }, samples };
 }
 
-/** Returns a function that runs probe.ts in a new process, with the kit bundled as in the package. */
+/** Returns a function that runs probe.ts in a new process. The kit is bundled. */
 async function buildProbe() {
   await build({
     entryPoints: { "testing-probe": join(ROOT, "test/bench/testing/probe.ts") },
