@@ -1,5 +1,6 @@
 /** A real cluster for a test: `rimrock start --temporary`, behind the API of `TestCluster`. */
 
+import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Clock, sleep, systemClock } from "../../worker/sdk/clock.ts";
@@ -9,7 +10,14 @@ import { abortable, httpTransport, type Transport } from "../../worker/sdk/trans
 import { formatSpan } from "../../worker/std/readable.ts";
 import { badArgument, checkFields, type Duration, durationMs } from "./arguments.ts";
 import { type ClusterAddress, ClusterProcess } from "./cluster-process.ts";
-import { applyDefinitions, type CliOptions, type Definitions, runCommand } from "./commands.ts";
+import {
+  applyDefinitions,
+  type CliOptions,
+  type CommandLine,
+  type CommandTarget,
+  type Definitions,
+  runCommand,
+} from "./commands.ts";
 import { conditionText, describeCluster, lastLines } from "./report.ts";
 import type { TestConnection, WaitOptions } from "./test-cluster.ts";
 
@@ -77,6 +85,8 @@ export class LocalCluster {
 
   private constructor(started: ClusterProcess, { url, data, router }: ClusterAddress) {
     const { signal } = this.#ended;
+    // Each wait listens to it.
+    setMaxListeners(0, signal);
     const transport = untilEnded(httpTransport(), signal);
     const token = readFileSync(join(data, "admin-token"), "utf8").trim();
     this.#process = started;
@@ -86,10 +96,9 @@ export class LocalCluster {
     this.connection = { master: url, transport, clock: this.#clock, random: Math.random };
     this.#administrator = {
       ...this.connection,
-      clock: systemClock,
       transport: withAccess(transport, { master: url, credentials: { token } }),
     };
-    this.operator = new Operator(this.#administrator);
+    this.operator = new Operator({ ...this.#administrator, clock: systemClock });
     void started.ended.then((how) =>
       this.#ended.abort(new Error(`The LocalCluster has ended: ${started.describe(how)}`)),
     );
@@ -97,45 +106,37 @@ export class LocalCluster {
 
   /**
    * Waits until `condition` returns a truthy value, and resolves with it. After `within` (default:
-   * "30s"), rejects with the state of the cluster and the reasons why work is pending.
+   * "1min"), rejects with the state of the cluster and the reasons why work is pending.
    */
   async until<T>(condition: () => T, options: WaitOptions = {}): Promise<NonNullable<Awaited<T>>> {
     if (typeof condition !== "function")
       throw badArgument("The condition of until()", "a function", condition);
     checkFields("The options of until()", options, ["within"]);
-    const withinMs = durationMs('"within"', options.within ?? "30s");
-    const late = new AbortController();
-    const cancel = systemClock.after(withinMs, () => late.abort());
-    const over = AbortSignal.any([late.signal, this.#ended.signal]);
-    try {
-      while (!over.aborted) {
-        const value = await abortable(Promise.resolve(condition()), over);
+    const poll = async (over: AbortSignal): Promise<NonNullable<Awaited<T>>> => {
+      for (;;) {
+        const value = await condition();
         if (value) return value;
         await sleep(systemClock, ASK_EVERY_MS, over);
+        over.throwIfAborted();
       }
-    } catch (error) {
-      if (!over.aborted) throw error;
-    } finally {
-      cancel();
-    }
-    this.#ended.signal.throwIfAborted();
-    const { output } = this.#process;
-    const report = [
-      `The condition did not hold within ${formatSpan(withinMs)}:\n${conditionText(condition)}`,
-      await describeCluster(this.operator),
-      ...(output.length > 0 ? [lastLines("Output", output)] : []),
-    ];
-    throw new Error(report.join("\n\n"));
+    };
+    const headline = (limit: string) =>
+      `The condition did not hold within ${limit}:\n${conditionText(condition)}`;
+    return await this.#wait(limitOf(options), poll, headline);
   }
 
-  /** Applies service and job definitions, as `rimrock apply` does. */
+  /** Applies service and job definitions, as `rimrock apply` does. It does not wait for them. */
   apply(definitions: Definitions): Promise<void> {
-    return applyDefinitions({ connection: this.#administrator }, definitions);
+    return applyDefinitions(this.#commandTarget(limitOf({})), definitions);
   }
 
-  /** Runs a `rimrock` command, such as "service scale web 3", and resolves with its output. */
-  cli(command: string | readonly string[], options?: CliOptions): Promise<string> {
-    return runCommand({ connection: this.#administrator }, command, options);
+  /**
+   * Runs a `rimrock` command, such as "service scale web 3", and resolves with its standard output.
+   * Rejects unless it exits with code 0 before `within` (default: "1min").
+   */
+  async cli(command: CommandLine, options: CliOptions & WaitOptions = {}): Promise<string> {
+    checkFields("The options of cli()", options, ["input", "within"]);
+    return await runCommand(this.#commandTarget(limitOf(options)), command, options);
   }
 
   /**
@@ -152,6 +153,52 @@ export class LocalCluster {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+
+  #commandTarget(withinMs: number): CommandTarget {
+    return {
+      connection: this.#administrator,
+      wait: (promise, line) =>
+        this.#wait(
+          withinMs,
+          () => promise,
+          (limit) => `${line} did not end within ${limit}.`,
+        ),
+    };
+  }
+
+  /** Rejects when time runs out or the cluster ends, even if `work` never settles. */
+  async #wait<T>(
+    withinMs: number,
+    work: (over: AbortSignal) => Promise<T>,
+    headline: (limit: string) => string,
+  ): Promise<T> {
+    const ended = this.#ended.signal;
+    ended.throwIfAborted();
+    const over = new AbortController();
+    const abort = (): void => over.abort();
+    const cancel = systemClock.after(withinMs, abort);
+    ended.addEventListener("abort", abort);
+    try {
+      return await abortable(work(over.signal), over.signal);
+    } catch (error) {
+      if (!over.signal.aborted) throw error;
+    } finally {
+      cancel();
+      ended.removeEventListener("abort", abort);
+    }
+    ended.throwIfAborted();
+    const { output } = this.#process;
+    const report = [
+      headline(formatSpan(withinMs)),
+      await describeCluster(this.operator),
+      ...(output.length > 0 ? [lastLines("Output", output)] : []),
+    ];
+    throw new Error(report.join("\n\n"));
+  }
+}
+
+function limitOf({ within = "1min" }: WaitOptions): number {
+  return durationMs('"within"', within);
 }
 
 /** Real time, with timers that cannot keep the test's process alive after the cluster is closed. */
