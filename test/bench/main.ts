@@ -51,6 +51,7 @@ import { simulatedGangs } from "./sharing/simulated-gangs.ts";
 import { strictRestarts } from "./strict-restarts.ts";
 import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
+import { testingSeeds, testingSpeed } from "./testing/kit.ts";
 import { ui } from "./ui.ts";
 import { why } from "./why.ts";
 
@@ -64,6 +65,8 @@ const benchmarks: readonly Benchmark[] = [
   agent,
   restart,
   supervisor,
+  testingSpeed,
+  testingSeeds,
   auth,
   declines,
   reads,
