@@ -6,6 +6,9 @@
 import type { Transport } from "../../worker/sdk/transport.ts";
 import type { Timer } from "./hosts/clock.ts";
 
+/** Twice the longest default pause of the SDK. */
+const PAUSE_MS_MAX = 30_000;
+
 export class OpenCalls {
   readonly #requests = new Set<Request>();
   #pauses: Timer[] = [];
@@ -23,8 +26,8 @@ export class OpenCalls {
   }
 
   /** A timer that has fired must be marked as cancelled. */
-  timerSet(timer: Timer): void {
-    this.#latest.timers.push(timer);
+  timerSet(timer: Timer, ms: number): void {
+    if (ms <= PAUSE_MS_MAX) this.#latest.timers.push(timer);
   }
 
   nextAction(): void {
@@ -46,7 +49,7 @@ export class OpenCalls {
         this.#onChange();
         try {
           const response = await transport.send(request, signal);
-          if (!response.ok) this.#failed();
+          if (response.status >= 500 || response.status === 429) this.#failed();
           return response.headers.has("Mesos-Stream-Id") ? this.#watchedStream(response) : response;
         } catch (error) {
           this.#failed();

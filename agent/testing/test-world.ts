@@ -38,7 +38,10 @@ export class TestWorld extends Environment {
   /** Traces the calls of schedulers, and what they would call a change of state. */
   traceTurn(input: Input, { changes }: Outcome): void {
     const lines = changes.flatMap((change) => changeText(change) ?? []);
-    if (input.type === "SCHEDULER_CALL") lines.unshift(`receives ${input.call.type}`);
+    if (input.type === "SCHEDULER_CALL") {
+      const { type, kill, acknowledge } = input.call;
+      lines.unshift(`receives ${type} ${(kill ?? acknowledge)?.task_id.value ?? ""}`.trimEnd());
+    }
     for (const line of lines) this.trace("master", () => line);
   }
 }

@@ -22,6 +22,7 @@ const CHECK_GAP = { share: 0.02, maxMs: 1_000 } as const;
 /** In real time: for the edge or an async condition, and for real work at the end of a wait. */
 const STUCK_MS = 30_000;
 const GRACE_MS = 1_000;
+const SHORT_GRACE_MS = 20;
 /** In real time: a test that does nothing for so long, outside any wait, awaits an open call. */
 const STRANDED_MS = { idle: 200, withRealWork: 2_000 } as const;
 
@@ -39,7 +40,7 @@ interface Wait {
   /** An async check that is under way, and the client timers that were set during it. */
   checking?: { readonly sinceRealMs: number; readonly timers: Timer[] } | undefined;
   /** Set at the limit. */
-  grace?: { readonly endsRealMs: number; readonly requests: number } | undefined;
+  grace?: { readonly endsRealMs: number; readonly requests: number } | "OVER";
   resolve(isMet: boolean): void;
   reject(error: unknown): void;
 }
@@ -59,7 +60,7 @@ export class VirtualTime {
   readonly #stopped = new AbortController();
   readonly #calls = new OpenCalls(() => this.run());
   #counts = { actions: 0, requests: 0 };
-  #allRequests = 0;
+  #clientRequests = 0;
   #failure: { readonly thrown: unknown } | undefined;
   #isRunning = false;
   #isWatching = false;
@@ -149,7 +150,7 @@ export class VirtualTime {
       if (result instanceof Promise) result.catch((thrown) => this.fail(thrown));
     });
     for (const { checking } of this.#waits) checking?.timers.push(timer);
-    this.#calls.timerSet(timer);
+    this.#calls.timerSet(timer, ms);
     return () => {
       timer.cancelled = true;
     };
@@ -173,7 +174,7 @@ export class VirtualTime {
       } else if (!this.#checkConditions() && !this.#moveOn()) {
         await realPause();
         // An async condition would disturb the cluster, as often as the real work happens to take.
-        for (const wait of this.#waits) wait.isStale ||= !wait.isAsync || wait.grace !== undefined;
+        for (const wait of this.#waits) wait.isStale ||= !wait.isAsync;
       }
     }
     this.#isRunning = false;
@@ -210,7 +211,7 @@ export class VirtualTime {
         const enter = this.#requests.shift();
         if (enter === undefined) return false;
         counts.requests++;
-        this.#allRequests++;
+        this.#clientRequests++;
         enter();
       }
     } catch (thrown) {
@@ -302,20 +303,21 @@ export class VirtualTime {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Node does not tell whether the test awaits a reply on a socket, so that gets a last chance. */
+  /** Node does not tell whether the test awaits a socket or WebCrypto, so it gets a last chance. */
   #expire(wait: Wait): boolean {
-    const requests = this.#allRequests;
-    if (wait.canFail && this.#realWork.isPossible) {
-      wait.grace ??= { endsRealMs: realMs() + GRACE_MS, requests };
-      if (realMs() < wait.grace.endsRealMs) {
-        if (requests === wait.grace.requests) return false;
-        // The test's code was held up, and has gone on.
-        wait.limitMs += wait.limitMs - wait.startMs;
-        wait.grace = { endsRealMs: 0, requests };
-        return true;
-      }
+    const requests = this.#clientRequests;
+    if (wait.canFail && wait.grace !== "OVER") {
+      const graceMs = this.#realWork.isPossible ? GRACE_MS : SHORT_GRACE_MS;
+      wait.grace ??= { endsRealMs: realMs() + graceMs, requests };
+      const hasGoneOn = requests > wait.grace.requests;
+      if (!hasGoneOn && realMs() < wait.grace.endsRealMs) return false;
+      // The time has passed while the test's code was held up, so it does not count.
+      if (hasGoneOn) wait.limitMs += wait.limitMs - wait.startMs;
+      wait.grace = "OVER";
+      wait.isStale = true;
+    } else {
+      wait.resolve(false);
     }
-    wait.resolve(false);
     return true;
   }
 

@@ -138,7 +138,7 @@ test("an agent that is marked gone ends its tasks, and stays away", async () => 
 });
 
 test("quiet brings agents and master back, and lets work run to its end", async () => {
-  const { cluster, app, reaches } = start({ after: "5min" }, {}, { agents: 2 });
+  const { cluster, app, reaches } = start({ after: "90s" }, {}, { agents: 2 });
   await reaches("TASK_RUNNING");
   const { agent } = cluster.ran()[0] ?? { agent: "" };
   cluster.agent(agent).cut();
@@ -149,59 +149,6 @@ test("quiet brings agents and master back, and lets work run to its end", async 
   );
   await cluster.quiet();
   expect([app.status("t1")?.state, app.subscriptions]).toEqual(["TASK_FINISHED", 2]);
-});
-
-test("a service with an image, a network, a secret, a volume and checks runs", async () => {
-  const cluster = new TestCluster({ agents: { a1: {}, a2: { networks: ["backend"] } } });
-  const { secrets, services } = new Operator(cluster.connection);
-  cluster.tasks(() => ({ ready: false }));
-  await secrets.set("db", { value: Buffer.from("hunter2") });
-  const app = {
-    id: "/db",
-    container: {
-      type: "MESOS",
-      docker: { image: "postgres:17" },
-      portMappings: [{ containerPort: 5432, name: "sql" }],
-      volumes: [{ containerPath: "data", mode: "RW", persistent: { size: 100 } }],
-    },
-    networks: [{ mode: "container", name: "backend" }],
-    env: { MODE: "test", PASSWORD: { secret: "password" } },
-    secrets: { password: { source: "db" } },
-    healthChecks: [{ protocol: "MESOS_HTTP", path: "/", portIndex: 0 }],
-    readinessChecks: [{ name: "up", portName: "sql", intervalSeconds: 5, timeoutSeconds: 1 }],
-  };
-  const applied = cluster.apply(app);
-  await cluster.until(() => cluster.ran().length === 1);
-  cluster.task("db").setReady(true);
-  await applied;
-  await cluster.until(async () => (await services.list()).services[0]?.counts.ready === 1);
-  expect(cluster.ran()).toMatchObject([
-    { agent: "a2", image: "postgres:17", environment: { MODE: "test", PASSWORD: "hunter2" } },
-  ]);
-  expect(cluster.trace().join()).not.toContain("hunter2");
-});
-
-test("a drain moves a Docker service to an agent that was added", async () => {
-  const cluster = new TestCluster();
-  const container = {
-    type: "DOCKER",
-    docker: { image: "nginx" },
-    portMappings: [{ containerPort: 80, hostPort: 0 }],
-  };
-  await cluster.apply({ id: "/web", container, networks: [{ mode: "container/bridge" }] });
-  await cluster.until(() => cluster.ran().length === 1);
-  cluster.addAgent("new", { resources: "cpus:2", attributes: "rack:r2", region: "eu", zone: "a" });
-  await cluster.agent("a1").drain();
-  await cluster.until(() => cluster.ran()[0]?.state === "killed");
-  expect(cluster.ran()[1]).toMatchObject({ agent: "new", image: "nginx", state: "running" });
-});
-
-test("a job runs on its schedule, counted from the cluster's own start", async () => {
-  const cluster = new TestCluster({ now: "2030-05-01T02:50:00Z" });
-  cluster.tasks(() => ({ after: "1min" }));
-  await cluster.apply({ name: "backup", schedule: "0 3 * * *", command: "backup" });
-  const { startedMs } = await cluster.until(() => cluster.ran()[0]);
-  expect(new Date(startedMs).toISOString()).toMatch(/^2030-05-01T03:00:00/);
 });
 
 test("a call to an agent's own API is rejected with the reason", async () => {

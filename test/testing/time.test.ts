@@ -41,6 +41,10 @@ test("a wait that runs out of time fails at its limit, which is 15 minutes by de
   await expect(cluster.until(() => false)).rejects.toThrow(/within 15 min.*\(\) => false.*Agents/s);
   expect(elapsedMs(cluster)).toBe(900_000);
   await expect(cluster.wait(sleep(cluster, 1_001), { within: "1s" })).rejects.toThrow("within 1 s");
+  await expect(
+    cluster.until(() => cluster.operator.whoami().then(() => false), { within: "1s" }),
+  ).rejects.toThrow();
+  expect(elapsedMs(cluster)).toBe(902_000);
   const late = () => sleep(cluster, 5_000).then(() => true);
   await expect(cluster.until(late, { within: "1s" })).rejects.toThrow("within 1 s");
 });

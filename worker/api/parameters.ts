@@ -12,7 +12,7 @@ export interface Parameter<T> {
   /** Continues "give ...". */
   readonly wanted: string;
   /** Gets each occurrence of the parameter. Undefined: invalid. */
-  parse(texts: readonly string[]): T | undefined;
+  parse(texts: readonly string[], nowMs: number): T | undefined;
 }
 
 export type ParameterValues<Table> = {
@@ -37,6 +37,7 @@ export type TableOf<R extends RouteName, Table> = Table & {
 export function readParameters<Table extends Record<string, Parameter<unknown>>>(
   { req }: { readonly req: { queries(): Record<string, string[]> } },
   table: Table,
+  nowMs = Date.now(),
 ): Checked<ParameterValues<Table>> {
   const known = Object.keys(table);
   const values: Record<string, unknown> = {};
@@ -45,7 +46,7 @@ export function readParameters<Table extends Record<string, Parameter<unknown>>>
     if (!parameter) return err(edgeErrors.PARAMETER_UNKNOWN(name, known, nearest(name, known)));
     const texts = given.filter((text) => text !== "");
     if (texts.length === 0) continue;
-    values[name] = parameter.parse(texts);
+    values[name] = parameter.parse(texts, nowMs);
     if (values[name] === undefined)
       return err(
         requestErrors.PARAMETER_INVALID(name, {
@@ -58,10 +59,13 @@ export function readParameters<Table extends Record<string, Parameter<unknown>>>
   return ok(values as ParameterValues<Table>);
 }
 
-export function single<T>(wanted: string, parse: (text: string) => T | undefined): Parameter<T> {
+export function single<T>(
+  wanted: string,
+  parse: (text: string, nowMs: number) => T | undefined,
+): Parameter<T> {
   return {
     wanted,
-    parse: ([text = "", ...others]) => (others.length > 0 ? undefined : parse(text)),
+    parse: ([text = "", ...others], nowMs) => (others.length > 0 ? undefined : parse(text, nowMs)),
   };
 }
 
@@ -69,10 +73,10 @@ export function single<T>(wanted: string, parse: (text: string) => T | undefined
 export function listOf<T>(item: Parameter<T>): Parameter<readonly T[]> {
   return {
     wanted: `${item.wanted}; separate multiple values with commas`,
-    parse: (texts) => {
+    parse: (texts, nowMs) => {
       const items = texts
         .flatMap((text) => text.split(","))
-        .map((text) => item.parse([text.trim()]));
+        .map((text) => item.parse([text.trim()], nowMs));
       return items.every((value) => value !== undefined) ? items : undefined;
     },
   };
@@ -97,7 +101,7 @@ export const truth = single("true or false", (text) =>
 );
 
 /** In milliseconds since 1970. */
-export const moment = single(MOMENT_FORM, (text) => parseMomentMs(text, Date.now()));
+export const moment = single(MOMENT_FORM, (text, nowMs) => parseMomentMs(text, nowMs));
 
 export const DEFAULT_PAGE_SIZE = 100;
 export const pageSize = wholeNumber({ min: 1, max: 1_000 });

@@ -23,6 +23,8 @@ import type { Bucket } from "./bucket.ts";
 export interface EdgeEnv {
   readonly Variables: {
     trace: Traced & { readonly requestId: string };
+    /** When the request arrived. */
+    nowMs: number;
     /** Undefined: the console. */
     log: typeof writeLog | undefined;
     principal: Principal;

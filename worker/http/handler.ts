@@ -91,7 +91,7 @@ export function readQuery<R extends EdgeRoute, Table extends Record<string, Para
   context: ContextOf<R>,
   table: TableOf<R, Table>,
 ): Checked<ParameterValues<Table>> {
-  return readParameters<Table>(context, table);
+  return readParameters<Table>(context, table, context.var.nowMs);
 }
 
 /** The path's last parameter. It may be empty or contain slashes: see `addEndpoint`. */

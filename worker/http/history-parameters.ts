@@ -38,14 +38,15 @@ export function readHistoryQuery(
   context: EdgeContext,
   kind: HistoryKind,
 ): Checked<HistoryQuery & Partial<Pick<HistoryReach, "source">>> {
-  const given = readParameters(context, {
+  const table = {
     ...filtersOf(kind),
     since: moment,
     until: moment,
     limit: pageSize,
     cursor: single("the 'next' value from the previous page", parsePlace),
     source: oneOf(historySources),
-  });
+  };
+  const given = readParameters(context, table, context.var.nowMs);
   if (!given.ok) return given;
   const { since, until, limit = DEFAULT_PAGE_SIZE, cursor, source, ...filters } = given.value;
   const { state: states, label: labels, ...others } = filters;

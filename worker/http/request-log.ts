@@ -8,6 +8,7 @@ import type { EdgeAnswer, EdgeContext } from "./context.ts";
 /** The id is always ours: a caller could otherwise file its lines under another's request. */
 export function beginTrace(context: EdgeContext, runtime: Runtime = systemRuntime): void {
   const traceparent = parseTraceparent(context.req.raw.headers.get("traceparent"));
+  context.set("nowMs", runtime.nowMs());
   context.set("trace", { requestId: runtime.uuid(), ...(traceparent && { traceparent }) });
 }
 

@@ -138,7 +138,9 @@ async function readNewHook(context: EdgeContext): Promise<Checked<rimrock.NewHoo
   return err(hookErrors.HOOK_INVALID({ problem }));
 }
 
-const truthInAnyCase = single("one of true, false", (text) => truth.parse([text.toLowerCase()]));
+const truthInAnyCase = single("one of true, false", (text, nowMs) =>
+  truth.parse([text.toLowerCase()], nowMs),
+);
 
 async function enable(
   context: ContextOf<"POST /hooks/:name/enable">,

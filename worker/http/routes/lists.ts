@@ -67,7 +67,7 @@ function listRoute<K extends ListKind>(
   // The search of tasks has every parameter; `listParameters` drops those that the others lack.
   const parameters: TableOf<"GET /tasks/search", typeof table> = table;
   return async (context) => {
-    const given = readParameters<typeof table>(context, parameters);
+    const given = readParameters<typeof table>(context, parameters, context.var.nowMs);
     if (!given.ok) return given.error;
     const {
       since: sinceMs,
