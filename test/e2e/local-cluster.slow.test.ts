@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { LocalCluster } from "rimrock/testing";
 import { afterEach, expect, onTestFinished, test } from "vitest";
+import { LocalCluster } from "../../agent/testing/local-cluster.ts";
 import { requirement } from "../support/require.ts";
 import {
   endEverything,
@@ -27,7 +27,7 @@ test("a LocalCluster runs real commands, explains a failed wait, and is gone aft
   const file = join(newFolder(), "written");
   await cluster.apply([
     { id: "writer", cmd: `echo real > ${file}; sleep 1000`, cpus: 0.1 },
-    { id: "huge", cmd: "sleep 1000", cpus: 64 },
+    { id: "huge", cmd: "sleep 1000", cpus: 1.5, instances: 2 },
   ]);
   const read = () => existsSync(file) && readFileSync(file, "utf8");
   expect(await cluster.until(read, { within: "1min" })).toBe("real\n");
