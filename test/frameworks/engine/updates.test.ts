@@ -179,6 +179,14 @@ test("a service whose step has not begun heals with its old definition", async (
   expect(engine.why("/shop/web")).toBe("Waiting for /shop/db to be deployed first.");
 });
 
+test("a service whose step is over does not claim to wait for its turn", async () => {
+  const engine = await startEngine();
+  await engine.deployFile(shop("db", "slow"));
+  expect(engine.why("/shop/db")).toBe(
+    "Its own step is done; the deployment is still waiting for /shop/web.",
+  );
+});
+
 test("a group's old version brings deleted services back, and removes later ones", async () => {
   const engine = await startEngine();
   const other = { id: "/shop", apps: [{ id: "mail", cmd: "mail" }] };

@@ -20,7 +20,11 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const lock = lockOf(state, serviceId);
   if (lock !== undefined && target?.rollout === undefined) {
     const ids = pendingTargets(state, lock.id).map(({ id }) => id);
-    return `Waiting for ${ids.slice(0, 3).join(", ")}${ids.length > 3 ? " and other services" : ""} to be deployed first.`;
+    const others = `${ids.slice(0, 3).join(", ")}${ids.length > 3 ? " and other services" : ""}`;
+    const later = lock.steps.slice(lock.step + 1);
+    return later.some((step) => step.some(({ id }) => id === serviceId))
+      ? `Waiting for ${others} to be deployed first.`
+      : `Its own step is done; the deployment is still waiting for ${others}.`;
   }
   if (target === undefined) return undefined;
   if (target.backoff?.isCrashLoop) return crashLoopText(target);
