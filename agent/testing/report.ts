@@ -17,7 +17,15 @@ import { errorText } from "../cli/toolkit/error-line.ts";
 import { alignColumns, printable } from "../cli/toolkit/print.ts";
 import { reasonLines } from "../cli/toolkit/reasons.ts";
 
-const SHOWN = { agents: 4, frameworks: 3, reasons: 2, pending: 3, faults: 3, trace: 8 } as const;
+const SHOWN = {
+  agents: 4,
+  frameworks: 3,
+  reasons: 2,
+  pending: 3,
+  tasks: 5,
+  faults: 3,
+  trace: 8,
+} as const;
 const LINE_LENGTH_MAX = 240;
 const CONDITION_LINES_MAX = 5;
 /** A master that is up responds at once. */
@@ -109,13 +117,23 @@ const PARTS: Readonly<Record<string, (reader: Reader) => Promise<Lines>>> = {
   },
   Tasks: async ({ get }) => {
     const query = { state: ["faulty"], sort: "-since", limit: SHOWN.faults } as const;
-    const { tasks, states, count } = await searchList(get, "tasks", query);
+    const [{ tasks, states, count }, live] = await Promise.all([
+      searchList(get, "tasks", query),
+      searchList(get, "tasks", { state: ["live"], sort: "name", limit: SHOWN.tasks }),
+    ]);
+    const names = live.tasks.map(({ name, agent }) => `${name} on ${agent.hostname ?? agent.id}`);
+    const active = [...names, ...more(live.count - names.length, "task")].join(", ");
     const rows = tasks.map(({ name, state, agent, status }) => [
       name,
       state === "TASK_RUNNING" ? "unhealthy" : stateText(state),
       `on ${agent.hostname ?? agent.id}: ${status?.message ?? status?.reason ?? "no message"}`,
     ]);
-    return [tally(states), ...alignColumns(rows), ...more(count - rows.length, "such task")];
+    return [
+      tally(states),
+      ...(active ? [`active: ${active}`] : []),
+      ...alignColumns(rows),
+      ...more(count - rows.length, "such task"),
+    ];
   },
   Services: async ({ get }) => {
     if (!(await hasBuiltIn(get, SERVICES_FRAMEWORK))) return [];

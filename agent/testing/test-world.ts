@@ -36,11 +36,16 @@ export class TestWorld extends Environment {
   }
 
   /** Traces the calls of schedulers, and what they would call a change of state. */
-  traceTurn(input: Input, { changes }: Outcome): void {
+  traceTurn(input: Input, { changes, effects }: Outcome): void {
     const lines = changes.flatMap((change) => changeText(change) ?? []);
     if (input.type === "SCHEDULER_CALL") {
       const { type, kill, acknowledge } = input.call;
       lines.unshift(`receives ${type} ${(kill ?? acknowledge)?.task_id.value ?? ""}`.trimEnd());
+    }
+    // A rejected subscription leaves nothing else behind.
+    for (const effect of effects) {
+      if (effect.type === "SEND_EVENT" && effect.event.error !== undefined)
+        lines.push(`sends ERROR: ${effect.event.error.message}`);
     }
     for (const line of lines) this.trace("master", () => line);
   }
