@@ -52,10 +52,23 @@ export class RealWork {
   readonly #before = { ...activeWork(), request: 0 };
   readonly #ignored = new Set<Kind>(["socket"]);
   #sinceMs: number | undefined;
+  #awaitsTimer = false;
+
+  /** The test's code has gone on. */
+  progressed(): void {
+    this.#awaitsTimer = false;
+  }
 
   /** Whether virtual time should stand still a little longer. */
   holdsTime(): boolean {
-    const kinds = this.#pending().filter((kind) => !this.#ignored.has(kind));
+    let pending = this.#pending();
+    if (this.#awaitsTimer && !pending.includes("timer") && this.#before.timer > 0) {
+      // A timer has ended without effect, so it was an older one, such as the test runner's.
+      this.#before.timer--;
+      pending = this.#pending();
+    }
+    const kinds = pending.filter((kind) => !this.#ignored.has(kind));
+    this.#awaitsTimer = kinds.includes("timer");
     if (kinds.length === 0) {
       this.#sinceMs = undefined;
       return false;

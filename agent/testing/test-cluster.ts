@@ -156,7 +156,8 @@ export class TestCluster extends FaultInjector {
 
   /**
    * Lets virtual time pass until `condition` returns a truthy value, which becomes the result. The
-   * condition may be async. Rejects with the cluster's state if the time runs out.
+   * condition is checked whenever something has happened; if it is async, up to 5 s later. Rejects
+   * with the cluster's state if the time runs out.
    */
   async until<T>(condition: () => T, options: WaitOptions = {}): Promise<NonNullable<Awaited<T>>> {
     if (typeof condition !== "function")

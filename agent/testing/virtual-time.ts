@@ -18,11 +18,11 @@ export const DEFAULT_LIMIT_MS = 15 * 60_000;
 /** More than this at one virtual instant is a loop. */
 const AT_ONE_INSTANT = { actions: 250_000, requests: 5_000 } as const;
 /** An async condition makes requests, so a long wait checks it less often. */
-const CHECK_GAP = { share: 0.02, maxMs: 1_000 } as const;
+const CHECK_GAP = { shareOfElapsed: 0.05, shareOfLimit: 0.005, maxMs: 5_000 } as const;
 /** In real time: for the edge or an async condition, and for real work at the end of a wait. */
 const STUCK_MS = 30_000;
 const GRACE_MS = 1_000;
-const SHORT_GRACE_MS = 20;
+const SHORT_GRACE_MS = 100;
 /** In real time: a test that does nothing for so long, outside any wait, awaits an open call. */
 const STRANDED_MS = { idle: 200, withRealWork: 2_000 } as const;
 
@@ -135,6 +135,7 @@ export class VirtualTime {
         reject: (error) => this.#waits.delete(wait) && reject(error),
       };
       this.#round++;
+      this.#realWork.progressed();
       for (const other of this.#waits) other.isStale = true;
       this.#waits.add(wait);
       this.run();
@@ -217,6 +218,7 @@ export class VirtualTime {
     } catch (thrown) {
       this.#clock.fail(thrown);
     }
+    this.#realWork.progressed();
     for (const wait of this.#waits) wait.isStale = true;
     if (++counts.actions > AT_ONE_INSTANT.actions || counts.requests > AT_ONE_INSTANT.requests)
       this.#halt(
@@ -250,6 +252,7 @@ export class VirtualTime {
     wait.checking = { sinceRealMs: realMs(), timers: [] };
     const judge = (value: unknown): void => {
       wait.checking = undefined;
+      if (value || wait.isAsync) this.#realWork.progressed();
       // Its own requests are no reason to check again.
       wait.isStale = false;
       if (value) wait.resolve(true);
@@ -262,7 +265,11 @@ export class VirtualTime {
       }
       wait.isAsync = true;
       const { nowMs } = this.#clock;
-      const gapMs = Math.min((nowMs - wait.startMs) * CHECK_GAP.share, CHECK_GAP.maxMs);
+      const gapMs = Math.min(
+        (nowMs - wait.startMs) * CHECK_GAP.shareOfElapsed,
+        (wait.limitMs - wait.startMs) * CHECK_GAP.shareOfLimit,
+        CHECK_GAP.maxMs,
+      );
       wait.checkMs = nowMs + Math.floor(gapMs) + 1;
       value.then(judge, wait.reject);
     } catch (thrown) {

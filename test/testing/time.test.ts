@@ -80,6 +80,12 @@ test("virtual time stands still while the test's code awaits a real timer", asyn
   await cluster.until(app.has("t1", "TASK_RUNNING"), { within: "5s" });
 });
 
+test("an older real timer that ends meanwhile is not mistaken for the awaited one", async () => {
+  setTimeout(() => {}, 5);
+  const cluster = new TestCluster({ agents: 0 });
+  await cluster.wait(realSleep(60), { within: "1s" });
+});
+
 test("a wait outlasts a reply on a real socket", async () => {
   const server = createServer((socket) =>
     socket.on("data", () => setTimeout(() => socket.end("!"), 20).unref()),

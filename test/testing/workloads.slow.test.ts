@@ -59,7 +59,7 @@ test("a relative time in a query counts from the virtual present", async () => {
   const cluster = new TestCluster();
   await cluster.advance("10min");
   const count = async (since: string) =>
-    (await cluster.operator.records.read("GET /events", { since })).events.length;
+    (await cluster.operator.records.read("GET /events/search", { since })).events.length;
   expect(await count("11m")).toBeGreaterThan(0);
   expect(await count("9m")).toBe(0);
 });
@@ -76,6 +76,7 @@ test("services and jobs go on through restarts of the master and outages of all 
       await cluster.advance("50s");
     }
   }
+  await cluster.advance("3min");
   await cluster.quiet();
   const running = cluster.ran().filter(({ state }) => state === "running");
   expect(running.map(({ command }) => command)).toEqual(["serve", "serve", "serve"]);
