@@ -1,27 +1,33 @@
 import { expect, test } from "vitest";
+import type { TestCluster } from "../../agent/testing/index.ts";
 import { ClaimOffers, fitsOffer, taskTerms } from "../../worker/sdk/claim-offers.ts";
 import type { ResourceClaim } from "../../worker/sdk/claims.ts";
-import { anOffer, FakeMaster } from "./fake-master.ts";
-import { gate, start } from "./start-scheduler.ts";
+import { Scheduler } from "../../worker/sdk/scheduler.ts";
+import { anOffer } from "./scripted-master.ts";
+import { FRAMEWORK, gate, newCluster, subscribed as subscribedTo } from "./start-scheduler.ts";
 
 const JOB: ResourceClaim = { id: "job-7", role: "lab", count: 4, resources: { cpus: 8 } };
 
-async function subscribed() {
-  const master = new FakeMaster();
-  const started = start(master, { framework: { user: "", name: "t", roles: ["lab", "web"] } });
-  await master.until(() => started.seen("SUBSCRIBED").length === 1);
-  const sent = () => master.callsOf("REQUEST").map((call) => call.request?.rimrock);
-  return { master, sent, ...started };
+async function subscribed(cluster?: TestCluster) {
+  const started = await subscribedTo({ framework: inRoles("lab", "web") }, cluster);
+  const sent = () => started.proxy.callsOf("REQUEST").map((call) => call.request?.rimrock);
+  return { sent, ...started };
+}
+
+function inRoles(...roles: string[]) {
+  return { ...FRAMEWORK, roles, capabilities: [{ type: "MULTI_ROLE" }] } as const;
 }
 
 test("claims go out in order, and omitted settings keep their values", async () => {
-  const { scheduler, sent } = await subscribed();
+  const { cluster, scheduler, sent } = await subscribed();
   const gang = { ...JOB, perAgent: 1, together: true, avoidedAgents: ["A9"], limitSeconds: 60 };
   const budgets = [{ key: "web", keep: 2 }];
-  await Promise.all([
-    scheduler.claim([gang], { budgets, backfillRoles: ["lab"], wantsNotice: true }),
-    scheduler.claim([], { wantsNotice: false }),
-  ]);
+  await cluster.wait(
+    Promise.all([
+      scheduler.claim([gang], { budgets, backfillRoles: ["lab"], wantsNotice: true }),
+      scheduler.claim([], { wantsNotice: false }),
+    ]),
+  );
   const wire = { ...JOB, per_agent: 1, together: true, avoided_agents: ["A9"], limit_seconds: 60 };
   expect(sent()).toEqual([
     { claims: [wire], budgets, backfill_roles: ["lab"], wants_notice: true },
@@ -30,22 +36,22 @@ test("claims go out in order, and omitted settings keep their values", async () 
 });
 
 test("a reconnection repeats the last list that the master took, for the current roles", async () => {
-  const { master, scheduler, sent } = await subscribed();
-  await scheduler.claim([JOB, { ...JOB, id: "shop", role: "web" }]);
-  master.refusals.push({ type: "REQUEST", answer: () => new Response("no", { status: 400 }) });
-  await expect(scheduler.claim([{ ...JOB, id: "bad" }])).rejects.toThrow("no");
-  await scheduler.updateFramework({ user: "", name: "t", roles: ["lab"] });
+  const { cluster, scheduler, sent } = await subscribed();
+  await cluster.wait(scheduler.claim([JOB, { ...JOB, id: "shop", role: "web" }]));
+  const refused = scheduler.claim([{ ...JOB, id: "bad", role: "other" }]);
+  await expect(cluster.wait(refused)).rejects.toThrow("other");
+  await cluster.wait(scheduler.updateFramework(inRoles("lab")));
   const before = sent().length;
-  master.cut();
-  await master.until(() => sent().length > before);
+  cluster.breakStream();
+  await cluster.until(() => sent().length > before);
   expect(sent().at(-1)).toEqual({ claims: [JOB] });
 });
 
 test("a scheduler that never claims sends no REQUEST", async () => {
-  const { master, scheduler, sent, seen } = await subscribed();
-  master.cut();
-  await master.until(() => seen("SUBSCRIBED").length === 2);
-  await scheduler.revive();
+  const { cluster, scheduler, sent, seen } = await subscribed();
+  cluster.breakStream();
+  await cluster.until(() => seen("SUBSCRIBED").length === 2);
+  await cluster.wait(scheduler.revive());
   expect(sent()).toEqual([]);
 });
 
@@ -59,9 +65,9 @@ test.each<[readonly ResourceClaim[], string]>([
   [[{ ...JOB, resources: {} }], "'resources' needs an amount above 0"],
   [[{ ...JOB, agents: ["A1"], avoidedAgents: ["A1"] }], "agent A1 is in both"],
 ])("an invalid claim is rejected before it is sent (%#)", async (claims, message) => {
-  const { scheduler, sent } = await subscribed();
+  // Without a subscription, a list that passes the checks would fail with NOT_SUBSCRIBED.
+  const scheduler = new Scheduler({ master: "http://master.test", framework: FRAMEWORK });
   await expect(scheduler.claim(claims)).rejects.toThrow(message);
-  expect(sent()).toEqual([]);
 });
 
 const part = (id: string) => anOffer(id, { rimrock_terms: { claim_id: "job-7", claim_offers: 3 } });
@@ -99,17 +105,23 @@ test("a withdrawn offer releases the rest of its delivery, and a reconnection fo
 });
 
 test("an offer that is withdrawn while the scheduler is busy still completes its delivery", async () => {
-  const { master, scheduler, run, events, seen } = await subscribed();
-  await scheduler.claim([JOB]);
+  const size = "cpus:8;mem:64";
+  const agents = { a1: size, a2: size, a3: size };
+  const { cluster, scheduler, run, events, seen } = await subscribed(newCluster({ agents }));
+  await cluster.advance("5s");
   const busy = gate();
   run.onEvent = () => busy.opened;
-  master.offer(part("O1"));
-  await master.until(() => seen("OFFERS").length === 1);
-  master.offer(part("O2"), part("O3"));
-  master.send({ type: "RESCIND", rescind: { offer_id: { value: "O2" } } });
-  await scheduler.revive();
+  const ordinary = seen("OFFERS").flatMap(({ offers }) => offers);
+  await cluster.wait(scheduler.reconcile(["keeps the handler busy"]));
+  await cluster.wait(scheduler.suppress({ roles: ["web"] }));
+  await cluster.wait(scheduler.decline(ordinary, { filters: { refuse_seconds: 3_600 } }));
+  await cluster.wait(scheduler.claim([{ ...JOB, count: 3 }]));
+  await cluster.advance("10s");
+  const mark_agent_gone = { agent_id: ordinary[0].agentId };
+  await cluster.wait(cluster.operator.change({ type: "MARK_AGENT_GONE", mark_agent_gone }));
+  await cluster.advance("1s");
   busy.open();
-  await master.until(() => seen("RESCIND").length === 1);
+  await cluster.until(() => seen("RESCIND").length > 0);
   const offers = new ClaimOffers();
   expect(events.flatMap((event) => offers.collect(event).deliveries)).toHaveLength(1);
 });

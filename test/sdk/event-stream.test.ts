@@ -5,7 +5,7 @@ import { encodeRecord } from "../../worker/protocol/wire/record-io.ts";
 import { systemClock } from "../../worker/sdk/clock.ts";
 import type { Decoded } from "../../worker/sdk/event.ts";
 import { eventStream } from "../../worker/sdk/event-stream.ts";
-import { anOffer, aUuid } from "./fake-master.ts";
+import { anOffer, aUuid } from "./scripted-master.ts";
 
 const EVENTS: readonly wire.Event[] = [
   { type: "SUBSCRIBED", subscribed: { framework_id: { value: "F1" } } },

@@ -9,7 +9,7 @@ import {
   takeResources,
 } from "../../worker/sdk/resources.ts";
 import { fc } from "../support/search.ts";
-import { anOffer } from "./fake-master.ts";
+import { anOffer } from "./scripted-master.ts";
 
 const reserved = (name: string, value: number): mesos.Resource => ({
   ...scalar(name, value),

@@ -3,7 +3,7 @@ import { SchedulerError } from "../../worker/sdk/error.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { type FollowOptions, followFile, outputPath } from "../../worker/sdk/sandbox.ts";
 import { FakeFiles } from "./fake-files.ts";
-import { MASTER_URL } from "./fake-master.ts";
+import { MASTER_URL } from "./scripted-master.ts";
 import { gate } from "./start-scheduler.ts";
 
 const PATH = outputPath("F1", "t1", "stdout");

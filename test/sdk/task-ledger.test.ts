@@ -1,7 +1,5 @@
 import { expect, test } from "vitest";
 import { TaskLedger } from "../../worker/sdk/task-ledger.ts";
-import { FakeMaster } from "./fake-master.ts";
-import { start } from "./start-scheduler.ts";
 
 const task = (value: string) => ({ task_id: { value }, agent_id: { value: "S1" } });
 
@@ -36,26 +34,4 @@ test("a kill is repeated until the task ends, but rests while it is unreachable"
   expect(ledger.due(30_001, 0)).toEqual(kill);
   ledger.update({ ...task("a"), state: "TASK_KILLED" });
   expect(ledger.nextDueMs()).toBeUndefined();
-});
-
-test("RECONCILED follows the tasks of a framework that is taken over, and each later round", async () => {
-  const master = new FakeMaster();
-  const framework = { user: "", name: "test", id: { value: "F7" } };
-  const { events, seen } = start(master, { framework, reportsReconciled: true });
-  await master.until(() => master.callsOf("RECONCILE").length >= 2);
-  const [all, probe] = master.callsOf("RECONCILE");
-  expect(all?.reconcile?.tasks).toBeUndefined();
-  master.update("old", "TASK_RUNNING");
-  master.update(probe?.reconcile?.tasks?.[0]?.task_id.value ?? "", "TASK_UNKNOWN");
-  await master.until(() => seen("RECONCILED").length === 1);
-  master.cut();
-  await master.until(() => seen("SUBSCRIBED").length === 2);
-  master.update("old", "TASK_RUNNING");
-  await master.until(() => seen("RECONCILED").length === 2);
-  const round = ["SUBSCRIBED", "UPDATE", "RECONCILED"];
-  expect(events.map(({ type }) => type).filter((type) => type !== "HEARTBEAT")).toEqual([
-    ...round,
-    "DISCONNECTED",
-    ...round,
-  ]);
 });

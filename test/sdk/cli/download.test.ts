@@ -19,7 +19,7 @@ import {
 import { fileNameText } from "../../../worker/protocol/file-name.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
-import { MASTER_URL } from "../fake-master.ts";
+import { MASTER_URL } from "../scripted-master.ts";
 
 const folder = (): string => mkdtempSync(join(tmpdir(), "rimrock-get-"));
 

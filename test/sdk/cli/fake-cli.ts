@@ -1,9 +1,10 @@
-/** The command line on a fake master with files: what it wrote, and its exit code. */
+/** The command line on a scripted master with files: what it wrote, and its exit code. */
 
 import { commands } from "../../../agent/cli/commands/index.ts";
 import { runCli } from "../../../agent/cli/toolkit/cli.ts";
+import type { Transport } from "../../../worker/sdk/transport.ts";
 import { FakeFiles } from "../fake-files.ts";
-import { FakeMaster, MASTER_URL } from "../fake-master.ts";
+import { MASTER_URL, ScriptedMaster } from "../scripted-master.ts";
 
 /** A keyboard that a test controls. */
 export class FakeKeyboard {
@@ -58,7 +59,9 @@ export class FakeKeyboard {
 }
 
 export class FakeCli {
-  readonly master = new FakeMaster();
+  readonly master = new ScriptedMaster();
+  /** Replace it to run commands against another master. */
+  transport: Transport = this.master.transport;
   readonly files = new FakeFiles();
   readonly keyboard = new FakeKeyboard();
   out = "";
@@ -87,7 +90,7 @@ export class FakeCli {
       },
       keyboard: this.keyboard,
       environment: { RIMROCK_MASTER: MASTER_URL },
-      transport: () => this.master.transport,
+      transport: () => this.transport,
       onReaderGone: () => {},
       onInterrupt: (listener) => {
         this.#listeners.add(listener);

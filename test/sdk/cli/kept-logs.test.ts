@@ -1,7 +1,7 @@
 /** `rimrock logs` for tasks that are long over, and `rimrock agent logs`. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { findOutput, inProcessTransport, Operator } from "../../../worker/sdk/index.ts";
-import { MASTER_URL } from "../fake-master.ts";
+import { MASTER_URL } from "../scripted-master.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 const task = {

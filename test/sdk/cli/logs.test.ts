@@ -5,7 +5,7 @@ import { findTail, lastLines, printLog } from "../../../agent/cli/toolkit/log-vi
 import { readPieces } from "../../../agent/cli/toolkit/read-pieces.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
-import { MASTER_URL } from "../fake-master.ts";
+import { MASTER_URL } from "../scripted-master.ts";
 
 function file(content: string) {
   const files = new FakeFiles();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { fitTasks } from "../../../agent/cli/commands/run/offer-fit.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
-import { anOffer } from "../fake-master.ts";
+import { anOffer } from "../scripted-master.ts";
 
 const attributes: mesos.Attribute[] = [
   { name: "rack", type: "TEXT", text: { value: "r1" } },

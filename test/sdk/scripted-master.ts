@@ -1,7 +1,6 @@
 /**
- * A master in this process, as far as a scheduler can see: it speaks RecordIO, gives stream ids and
- * checks them, remembers every call, and does what a test tells it (cut, fall silent, refuse, be
- * away).
+ * A peer that sends what a test tells it to, for what no `TestCluster` does: another release's
+ * events and responses, or updates in a chosen order. It checks nothing, and accepts every call.
  */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as wire from "../../worker/protocol/v1/scheduler.ts";
@@ -11,19 +10,10 @@ import { inProcessTransport, type RequestHandler } from "../../worker/sdk/transp
 
 export const MASTER_URL = "http://master.test:5050";
 
-export class FakeMaster {
+export class ScriptedMaster {
   readonly calls: wire.Call[] = [];
-  readonly streamIds: string[] = [];
-  /** How the bytes of a record are cut into chunks. */
-  cutChunks: (record: Uint8Array) => readonly Uint8Array[] = (record) => [record];
-  /**
-   * Answers that are given instead of the usual ones, first come first served, to calls of that
-   * type.
-   */
-  readonly refusals: { readonly type: wire.CallType; readonly answer: () => Response }[] = [];
   /** Set: nothing is reachable. */
   away = false;
-  heartbeatSeconds = 15;
   /** False: a subscription is answered with no event at all. */
   welcomes = true;
   /** Other requests than scheduler calls. */
@@ -31,7 +21,6 @@ export class FakeMaster {
   /** Called with every scheduler call after it was answered with 202. */
   onCall: (call: wire.Call) => void = () => {};
   #stream: ReadableStreamDefaultController<Uint8Array> | undefined;
-  #waiting: (() => void)[] = [];
 
   readonly transport = inProcessTransport(async (request) => {
     if (this.away) throw new TypeError("fetch failed", { cause: new Error("ECONNREFUSED") });
@@ -39,7 +28,7 @@ export class FakeMaster {
     if (!url.pathname.endsWith("/api/v1/scheduler")) return this.other(request);
     const call = decodeJson("mesos.v1.scheduler.Call", await request.text());
     if (!call.ok) return new Response(JSON.stringify(call.error), { status: 400 });
-    return this.#answer(call.value, request.headers.get("Mesos-Stream-Id"));
+    return this.#answer(call.value);
   });
 
   get connected(): boolean {
@@ -50,31 +39,19 @@ export class FakeMaster {
     return this.calls.filter((call) => call.type === type);
   }
 
-  /** Waits until `condition` holds; it is looked at after every call and every few ms. */
+  /** Polls `condition` in real time. */
   async until(condition: () => boolean): Promise<void> {
     const deadline = Date.now() + 5_000;
     while (!condition()) {
       if (Date.now() > deadline) throw new Error(`still not: ${condition}`);
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, 5);
-        this.#waiting.push(() => {
-          clearTimeout(timer);
-          resolve();
-        });
-      });
+      await new Promise((resolve) => setTimeout(resolve, 2));
     }
   }
 
   send(event: wire.Event): void {
-    const record = encodeRecord(
-      new TextEncoder().encode(encodeJson("mesos.v1.scheduler.Event", event)),
-    );
-    for (const chunk of this.cutChunks(record)) this.sendBytes(chunk);
-  }
-
-  sendBytes(bytes: Uint8Array): void {
     if (this.#stream === undefined) throw new Error("nobody is subscribed");
-    this.#stream.enqueue(bytes);
+    const text = encodeJson("mesos.v1.scheduler.Event", event);
+    this.#stream.enqueue(encodeRecord(new TextEncoder().encode(text)));
   }
 
   update(taskId: string, state: mesos.TaskState, more: Partial<mesos.TaskStatus> = {}): void {
@@ -92,52 +69,24 @@ export class FakeMaster {
     this.#stream = undefined;
   }
 
-  #answer(call: wire.Call, streamId: string | null): Response {
+  #answer(call: wire.Call): Response {
     this.calls.push(call);
-    const refused = this.refusals.findIndex(({ type }) => type === call.type);
-    try {
-      if (refused >= 0) {
-        const [refusal] = this.refusals.splice(refused, 1);
-        if (refusal !== undefined) return refusal.answer();
-      }
-      if (call.type === "SUBSCRIBE") return this.#subscribe(call, streamId);
-      if (call.framework_id === undefined) return new Response("no framework_id", { status: 400 });
-      if (this.#stream === undefined) {
-        return new Response("Framework is not subscribed", { status: 403 });
-      }
-      if (streamId !== this.streamIds.at(-1)) {
-        // As the edge says it: `describeCallError`.
-        const sentence = `The stream ${streamId} is not the one that framework F1 is subscribed with now.`;
-        return new Response(sentence, { status: 400 });
-      }
+    if (call.type === "SUBSCRIBE" || call.type === "TEARDOWN") this.cut();
+    if (call.type !== "SUBSCRIBE") {
       queueMicrotask(() => this.onCall(call));
-      if (call.type === "TEARDOWN") this.cut();
       return new Response(null, { status: 202 });
-    } finally {
-      for (const wake of this.#waiting.splice(0)) wake();
     }
-  }
-
-  #subscribe(call: wire.Call, streamId: string | null): Response {
-    if (streamId !== null) return new Response("SUBSCRIBE with a stream id", { status: 400 });
-    this.cut();
-    const id = `stream-${this.streamIds.length + 1}`;
-    this.streamIds.push(id);
     const body = new ReadableStream<Uint8Array>({
       start: (controller) => {
         this.#stream = controller;
       },
       cancel: () => {
-        if (this.streamIds.at(-1) === id) this.#stream = undefined;
+        this.#stream = undefined;
       },
     });
-    const framework_id = call.framework_id ?? { value: "F1" };
-    const heartbeat_interval_seconds = this.heartbeatSeconds;
-    if (this.welcomes) {
-      this.send({ type: "SUBSCRIBED", subscribed: { framework_id, heartbeat_interval_seconds } });
-      this.send({ type: "HEARTBEAT" });
-    }
-    return new Response(body, { headers: { "Mesos-Stream-Id": id } });
+    const subscribed = { framework_id: { value: "F1" } };
+    if (this.welcomes) this.send({ type: "SUBSCRIBED", subscribed });
+    return new Response(body, { headers: { "Mesos-Stream-Id": "S1" } });
   }
 }
 

@@ -1,0 +1,222 @@
+/** `rimrock run` with updates in a chosen order, and with a master that stops at a chosen moment. */
+import { fileURLToPath } from "node:url";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { outputPath } from "../../../worker/sdk/sandbox.ts";
+import { anOffer } from "../scripted-master.ts";
+import { FakeCli } from "./fake-cli.ts";
+
+// The end of every task's id in this file.
+beforeEach(() => {
+  vi.spyOn(crypto, "randomUUID").mockReturnValue("5e1f0000-0000-4000-8000-000000000000");
+});
+
+const stdout = (taskId: string) => outputPath("F1", taskId, "stdout");
+const stderr = (taskId: string) => outputPath("F1", taskId, "stderr");
+const exited = (code: number) => ({ message: `Command exited with status ${code}` });
+
+const launched = (cli: FakeCli): readonly mesos.TaskInfo[] =>
+  cli.master
+    .callsOf("ACCEPT")
+    .flatMap((call) => call.accept?.operations ?? [])
+    .flatMap((operation) => operation.launch?.task_infos ?? []);
+
+/** A task's whole life, with its output. */
+function live(cli: FakeCli, taskId: string, code: number, output = ""): void {
+  cli.files.write(stdout(taskId), output);
+  cli.files.write(stderr(taskId), "");
+  cli.master.update(taskId, "TASK_STARTING");
+  cli.master.update(taskId, "TASK_RUNNING");
+  cli.master.update(taskId, code === 0 ? "TASK_FINISHED" : "TASK_FAILED", exited(code));
+}
+
+/**
+ * Started, and offered one big agent. `exitCode` is wrapped, or awaiting this would wait for the
+ * end.
+ */
+async function running(...argv: readonly string[]) {
+  const cli = new FakeCli();
+  const done = { exitCode: cli.run("run", ...argv) };
+  await cli.master.until(() => cli.master.connected);
+  cli.master.offer(anOffer("O1"));
+  await cli.master.until(() => cli.master.callsOf("ACCEPT").length > 0);
+  return { cli, done };
+}
+
+test("what is written after the terminal state arrived is still shown", async () => {
+  const { cli, done } = await running("--", "true");
+  live(cli, "true-5e1f00", 0, "early\n");
+  cli.files.write(stdout("true-5e1f00"), "late\n");
+  await done.exitCode;
+  expect(cli.out).toBe("early\nlate\n");
+});
+
+test("once everything is launched, offers are suppressed and what still comes is declined", async () => {
+  const { cli, done } = await running("--", "true");
+  await cli.master.until(() => cli.master.callsOf("SUPPRESS").length === 1);
+  cli.master.offer(anOffer("O2"));
+  await cli.master.until(() => cli.master.callsOf("DECLINE").length === 1);
+  live(cli, "true-5e1f00", 0);
+  expect(await done.exitCode).toBe(0);
+  expect(cli.master.callsOf("ACCEPT")).toHaveLength(1);
+});
+
+test("a task that was dropped before it ran is launched again, but not after it ran", async () => {
+  const { cli, done } = await running("--", "true");
+  cli.master.update("true-5e1f00", "TASK_DROPPED", { reason: "REASON_INVALID_OFFERS" });
+  await cli.master.until(() => cli.master.callsOf("REVIVE").length === 1);
+  cli.master.offer(anOffer("O2"));
+  await cli.master.until(() => launched(cli).length === 2);
+  expect(launched(cli)[1]?.task_id.value).toBe("true-5e1f00.2");
+  // The first one turns up after all: two of them must not run.
+  cli.master.update("true-5e1f00", "TASK_RUNNING");
+  await cli.master.until(() => cli.master.callsOf("KILL").length === 1);
+  expect(cli.master.callsOf("KILL")[0]).toMatchObject({
+    kill: { task_id: { value: "true-5e1f00" } },
+  });
+  cli.files.write(stdout("true-5e1f00.2"), "");
+  cli.files.write(stderr("true-5e1f00.2"), "");
+  cli.master.update("true-5e1f00.2", "TASK_RUNNING");
+  cli.master.update("true-5e1f00.2", "TASK_GONE", { reason: "REASON_RECONCILIATION" });
+  expect(await done.exitCode).toBe(125);
+  expect(cli.err).toContain("true is TASK_GONE (REASON_RECONCILIATION)");
+});
+
+test.each(["TASK_UNKNOWN", "TASK_LOST"] as const)(
+  "a task that the master reconciles as %s may have run, and is not launched again",
+  async (state) => {
+    const { cli, done } = await running("--", "true");
+    const answer = { reason: "REASON_RECONCILIATION", source: "SOURCE_MASTER" } as const;
+    cli.master.update("true-5e1f00", "TASK_UNREACHABLE", answer);
+    cli.master.update("true-5e1f00", state, answer);
+    await cli.master.until(() => ["REVIVE", "TEARDOWN"].some((it) => cli.master.callsOf(it)[0]));
+    expect(cli.master.callsOf("REVIVE")).toEqual([]);
+    expect(await done.exitCode).toBe(125);
+    expect(cli.err).toContain(`true is ${state} (REASON_RECONCILIATION)`);
+  },
+);
+
+test("a launch that is always refused is given up", async () => {
+  const { cli, done } = await running("--", "true");
+  for (let launch = 1; launch < 5; launch++) {
+    cli.master.update(launched(cli).at(-1)?.task_id.value ?? "", "TASK_DROPPED");
+    await cli.master.until(() => cli.master.callsOf("REVIVE").length === launch);
+    cli.master.offer(anOffer(`O${launch + 1}`));
+    await cli.master.until(() => launched(cli).length === launch + 1);
+  }
+  cli.master.update("true-5e1f00.5", "TASK_DROPPED", { message: "no room" });
+  expect(await done.exitCode).toBe(125);
+  expect(cli.err).toContain("true is TASK_DROPPED (no room)");
+});
+
+describe("a run ends, whatever the cluster does:", () => {
+  // It waits up to 25 s for a master that is away: here a second of its time takes 20 ms.
+  let clock: NodeJS.Timeout | undefined;
+  beforeEach(() => {
+    clock = setInterval(() => void vi.advanceTimersByTimeAsync(250), 5);
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date", "performance"] });
+    vi.spyOn(AbortSignal, "timeout").mockImplementation((ms) => {
+      const aborting = new AbortController();
+      setTimeout(() => aborting.abort(new DOMException("timed out", "TimeoutError")), ms);
+      return aborting.signal;
+    });
+  });
+  afterEach(() => {
+    clearInterval(clock);
+    vi.useRealTimers();
+    vi.mocked(AbortSignal.timeout).mockRestore();
+  });
+
+  test("--timeout and a signal, with a task that gets no updates, or a master that went away", async () => {
+    const silent = await running("--timeout", "100ms", "--", "sleep", "9");
+    const away = await running("--", "sleep", "9");
+    away.cli.master.update("sleep-5e1f00", "TASK_RUNNING");
+    away.cli.master.away = true;
+    away.cli.master.cut();
+    away.cli.interrupt();
+    const exitCodes = [silent.done.exitCode, away.done.exitCode];
+    expect(await Promise.all(exitCodes)).toEqual([124, 130]);
+    expect(silent.cli.master.callsOf("KILL")).toHaveLength(1);
+    expect(silent.cli.master.callsOf("TEARDOWN")).toHaveLength(1);
+    expect(silent.cli.err).toContain("the master will kill the remaining tasks");
+    expect(away.cli.err).toContain(
+      "the master is not responding, so the tasks may still be running; the master will kill them, at the earliest 120 s after this command disconnects",
+    );
+  });
+
+  test("its output cannot be written while the task runs", async () => {
+    const { cli, done } = await running("--", "yes");
+    cli.outError = new Error("cannot write to standard output (ENOSPC)");
+    for (const path of [stdout("yes-5e1f00"), stderr("yes-5e1f00")]) cli.files.write(path, "y\n");
+    cli.master.update("yes-5e1f00", "TASK_RUNNING");
+    expect(await done.exitCode).toBe(1);
+    expect(cli.err).toContain("rimrock: cannot write to standard output (ENOSPC)\n");
+    expect(cli.master.callsOf("TEARDOWN")).toHaveLength(1);
+  });
+
+  test("a second signal leaves at once, with tasks that do not end and a master that does not answer", async () => {
+    const { cli, done } = await running("--", "sleep", "9");
+    cli.master.update("sleep-5e1f00", "TASK_RUNNING");
+    cli.interrupt();
+    await cli.master.until(() => cli.master.callsOf("KILL").length === 1);
+    cli.master.away = true;
+    cli.master.cut();
+    const startMs = Date.now();
+    cli.interrupt();
+    expect(await done.exitCode, cli.err).toBe(130);
+    expect(Date.now() - startMs).toBeLessThan(1_500);
+  });
+
+  test("a signal after --timeout leaves at once", async () => {
+    const { cli, done } = await running("--timeout", "10ms", "--", "sleep", "9");
+    await cli.master.until(() => cli.master.callsOf("KILL").length === 1);
+    const startMs = Date.now();
+    cli.interrupt();
+    expect(await done.exitCode).toBe(124);
+    expect(Date.now() - startMs).toBeLessThan(1_500);
+  });
+
+  test("--timeout, with a master that never answers", async () => {
+    const cli = new FakeCli();
+    cli.master.welcomes = false;
+    expect(await cli.run("run", "--timeout", "10ms", "--", "true")).toBe(124);
+  });
+
+  test("all tasks have ended, and the master goes before the teardown", async () => {
+    const { cli, done } = await running("--", "true");
+    cli.master.onCall = ({ type }) => {
+      if (type !== "ACKNOWLEDGE") return;
+      cli.master.away = true;
+      cli.master.cut();
+    };
+    const uuid = new Uint8Array(16);
+    for (const path of [stdout("true-5e1f00"), stderr("true-5e1f00")]) cli.files.write(path, "");
+    cli.master.update("true-5e1f00", "TASK_RUNNING");
+    cli.master.update("true-5e1f00", "TASK_FINISHED", { ...exited(0), uuid });
+    expect(await done.exitCode).toBe(0);
+  });
+});
+
+test("an agent that is too old to take files is named as the reason", async () => {
+  const { cli, done } = await running(
+    "--file",
+    `${fileURLToPath(import.meta.url)}:worker`,
+    "--",
+    "./worker",
+  );
+  cli.master.update("worker-5e1f00", "TASK_FAILED", {
+    message: "Failed to launch container: Failed to fetch 'data:,': the path is relative",
+  });
+  expect(await done.exitCode).toBe(125);
+  expect(cli.err).toContain("its agent is too old to support --file");
+});
+
+test("--timeout kills what still runs and exits with 124", async () => {
+  const { cli, done } = await running("--timeout", "0.1", "--", "sleep", "9");
+  await cli.master.until(() => cli.master.callsOf("KILL").length === 1);
+  cli.master.update("sleep-5e1f00", "TASK_KILLED", {
+    message: "Command terminated with signal Terminated",
+  });
+  expect(await done.exitCode).toBe(124);
+  expect(cli.err).toContain("timed out after 0.1 s; killing the tasks");
+});
