@@ -70,13 +70,8 @@ export function fileStore<Metadata = unknown>(path: string): SchedulerStore<Meta
       known = undefined;
       if (change === "CLEAR") return replace(node, file, empty());
       apply(contents, jsonCopy(change));
-      if (++contents.lines > 2 * contents.tasks.size + SPARE_LINES) {
-        await replace(node, file, contents);
-      } else {
-        // Without O_CREAT: a deleted file must not come back without its header.
-        const { O_WRONLY, O_APPEND } = node.fs.constants;
-        await flush(node, file, O_WRONLY | O_APPEND, `${JSON.stringify(change)}\n`);
-      }
+      const isLong = ++contents.lines > 2 * contents.tasks.size + SPARE_LINES;
+      if (isLong || !(await append(node, file, change))) await replace(node, file, contents);
       known = contents;
     });
   return {
@@ -143,6 +138,15 @@ function parsed<Metadata>(line: string): Change<Metadata> | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Returns false if the file is gone, because a new one needs the header and all contents. */
+async function append(node: Node, file: string, change: Change<unknown>): Promise<boolean> {
+  const { O_WRONLY, O_APPEND } = node.fs.constants;
+  return flush(node, file, O_WRONLY | O_APPEND, `${JSON.stringify(change)}\n`).then(
+    () => true,
+    (error) => (error.code === "ENOENT" ? false : Promise.reject(error)),
+  );
 }
 
 async function replace(node: Node, file: string, contents: Contents<unknown>): Promise<void> {
