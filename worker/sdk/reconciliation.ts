@@ -65,8 +65,8 @@ export class Reconciliation {
     session.addEventListener("abort", () => round.abort(), { once: true, signal: round.signal });
     this.#isAsking = false;
     this.#owesEnd = this.#options.findsEnd;
-    if (takesOver && this.#options.findsEnd) this.#tasks.add(PROBE_ID, undefined);
-    else if (takesOver) this.#ask(ALL_TASKS, round.signal);
+    // The probe stays in the ledger, so a stream that loses the answers leaves it to the next one.
+    if (takesOver) this.#tasks.add(PROBE_ID, undefined);
     this.#tasks.subscribed();
     this.#operations.askAll();
     this.#askUntilAnswered();

@@ -7,7 +7,7 @@
  *    withdrawn, or are of a lost stream, before the author's code saw them are thrown away.
  * 2. Then asks about every task and operation it believes alive (reconciliation), again with
  *    back-off until each is answered; the answers are ordinary events. A scheduler that starts with
- *    a framework id asks for all tasks once.
+ *    a framework id also asks for all tasks, until that is answered.
  * 3. Acknowledges updates of tasks and operations when the author's code has finished with them:
  *    when the next event is asked for. An update that comes again after that is acknowledged again
  *    and not delivered twice.
