@@ -1,4 +1,4 @@
-/** `rimrock run` with updates in a chosen order, and with a master that stops at a chosen moment. */
+/** `rimrock run` with updates in a chosen order, or a master that stops at a chosen moment. */
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";

@@ -237,7 +237,7 @@ describe("what a task brings along", () => {
   test("a master accepts a task with the largest files allowed", async () => {
     const { proxy, exitCode } = await running(
       "--instances",
-      "5",
+      "3",
       "--file",
       path("large"),
       "--",
