@@ -59,7 +59,7 @@ function launchTasks(connection: TestCluster["connection"], names: readonly stri
       if (event.type === "UPDATE") states.set(event.status.task_id.value, event.status.state);
       if (event.type !== "OFFERS") continue;
       for (const offer of event.offers) {
-        const fit = takeResources(offer.resources, { cpus: 0.1, mem: 32 });
+        const fit = takeResources(offer.resources ?? [], { cpus: 0.1, mem: 32 });
         const task = fit.ok && queue.pop();
         await (task
           ? scheduler.launch(offer, [{ ...task, resources: fit.taken }])

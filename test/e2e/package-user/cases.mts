@@ -17,7 +17,7 @@ async function runOneTask(cluster: TestCluster | LocalCluster): Promise<void> {
     for await (const event of scheduler.subscribe()) {
       if (event.type === "UPDATE") state = event.status.state;
       for (const offer of event.type === "OFFERS" ? event.offers : []) {
-        const fit = takeResources(offer.resources, { cpus: 0.1, mem: 32 });
+        const fit = takeResources(offer.resources ?? [], { cpus: 0.1, mem: 32 });
         const task = fit.ok && queue.pop();
         if (task) await scheduler.launch(offer, [{ ...task, resources: fit.taken }]);
       }
