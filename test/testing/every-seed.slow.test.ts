@@ -48,8 +48,8 @@ test("a correct framework passes, under every kind of fault", async () => {
   await everySeed(30, body, { ...options, faults: { failTask: true, slowTask: true } });
   expect(new Set(traces).size).toBe(30);
   const signs = ["lose ", "loseResponse", "delay", "repeat", "breaks", "failTask", "slowTask"];
-  for (const sign of [...signs, "cut off", "crashes", "loses power", "restarts after"])
-    expect(traces.join()).toContain(sign);
+  signs.push("cut off", "crashes", "loses power", "restarts after");
+  expect(signs.filter((sign) => !traces.join().includes(sign))).toEqual([]);
 });
 
 test("the printed lines reproduce a failure, and each of them is needed", async () => {

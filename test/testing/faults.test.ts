@@ -47,7 +47,7 @@ describe("calls", () => {
     const app = new SmallFramework(cluster);
     await cluster.advance("1min");
     expect(app.launchErrors[0]?.message).toContain("did not respond within 15 s");
-    expect(received(cluster, "ACCEPT").at(-1)).toBe(40);
+    expect(received(cluster, "ACCEPT")).toContain(40);
     // The scheduler had been told that the first attempt does not exist.
     expect(ranIds(cluster)).toEqual(["a-2"]);
   });

@@ -71,8 +71,8 @@ const EFFECTS: readonly Effect["type"][] = [
 /** On both sides of the 75 s after which the master gives an agent up. */
 const OUTAGES = ["1s", "5s", "20s", "1min", "100s", "2min", "3min", "10min"];
 /**
- * Below the SDK's time limit. No scheduler can defend itself against a call that arrives after it
- * has given up on it, such as a SUPPRESS that undoes a later REVIVE.
+ * Below the SDK's time limit. A scheduler has no defense against some calls that arrive after it
+ * has given up on them: a late SUBSCRIBE looks like another instance that takes over.
  */
 const CALL_DELAYS_MS = [50, 500, 2_000, 9_000];
 const DELAYS_MS = [50, 500, 2_000, 10_000, 30_000, 90_000];
@@ -187,7 +187,9 @@ function chooser(types: readonly Effect["type"][], random: Prng, steps: Step[]):
     const byCount = count(message, {});
     const [byTask] = tasks.map((task) => count(message, { task }));
     const [byState] = state ? tasks.map((task) => count(message, { task, state })) : [];
-    if (!mayHit || left === 0 || SPARED.includes(name) || random.next() >= rate) return undefined;
+    // A task has many messages, but starts only once.
+    const chance = name === "START" ? 0.25 + rate : rate;
+    if (!mayHit || left === 0 || SPARED.includes(name) || random.next() >= chance) return undefined;
     const possible = types.filter(
       (type) => canSuffer(message, type) && (type !== "repeat" || REPEATABLE.includes(name)),
     );
