@@ -136,9 +136,9 @@ export class SimulatedAgent extends MemoryAgent {
       };
       // The master refuses until the last task has exited, and may be down.
       const retry = (): void => {
-        if (!isOutOfService(agentId)) return done();
         cancel();
-        cancel = operator.clock.after(REACTIVATE_RETRY_MS, end);
+        if (isOutOfService(agentId)) cancel = operator.clock.after(REACTIVATE_RETRY_MS, end);
+        else done();
       };
       operator.change({ type: "REACTIVATE_AGENT", reactivate_agent }).then(done, retry);
     };

@@ -54,6 +54,8 @@ export interface TestClusterOptions {
   readonly master?: MasterOptions;
 }
 
+export const CLUSTER_OPTIONS = ["agents", "seed", "now", "master"];
+
 /** The settings of a `TestCluster`'s master. */
 export interface MasterOptions {
   /** The allocation policy. Default: "drf". */
@@ -112,7 +114,7 @@ export class TestCluster extends FaultInjector {
 
   constructor(options: TestClusterOptions = {}) {
     super();
-    checkFields("The argument of TestCluster", options, ["agents", "seed", "now", "master"]);
+    checkFields("The argument of TestCluster", options, CLUSTER_OPTIONS);
     const { agents = 1, seed = 1, now = "2026-01-01T00:00:00Z" } = options;
     if (!Number.isSafeInteger(seed)) throw badArgument('"seed"', "an integer", seed);
     const startMs = new Date(now).getTime();

@@ -4,7 +4,7 @@ import { SmallFramework, type SmallFrameworkOptions } from "./small-framework.ts
 
 type Body = (cluster: TestCluster) => Promise<void>;
 
-const options = { agents: 2 };
+const options = { agents: { "node-1": "cpus:2", b: { networks: ["n"] } }, now: new Date(2e12) };
 const jobs = ["a", "b"];
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -28,12 +28,13 @@ async function failureOf(body: Body, more: EverySeedOptions = {}): Promise<Error
   throw new Error("every seed has passed");
 }
 
-const linesOf = ({ message }: Error): string[] => message.match(/^ {2}(const )?cluster.*;$/gm) ?? [];
+const linesOf = ({ message }: Error): string[] =>
+  message.match(/^ {2}(const )?cluster.*;$/gm) ?? [];
 
 /** Pastes the lines into a plain test. */
 async function runPasted(lines: readonly string[], body: Body): Promise<void> {
-  const create = new Function("TestCluster", "options", `${lines.join("\n")}\nreturn cluster;`);
-  const cluster: TestCluster = create(TestCluster, options);
+  const create = new Function("TestCluster", `${lines.join("\n")}\nreturn cluster;`);
+  const cluster: TestCluster = create(TestCluster);
   await body(cluster).finally(() => cluster.close());
 }
 
@@ -159,6 +160,7 @@ test.each<[number, object, string]>([
   [1, { faults: { failtask: true } }, 'Did you mean "failTask"?'],
   [1, { faults: "cut" }, '"faults" must be like ["cut"]'],
   [1, { seed: 3 }, "set firstSeed or RIMROCK_TEST_SEED"],
+  [1, { firstseed: 3 }, 'Did you mean "firstSeed"?'],
   [1, { agent: 3 }, 'Did you mean "agents"?'],
 ])("everySeed(%j, test, %j) is an error", async (count, given, message) => {
   await expect(everySeed(count, () => {}, given)).rejects.toThrow(message);

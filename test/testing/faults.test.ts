@@ -180,7 +180,8 @@ test("faults see through protobuf, in batches and in streams", async () => {
 
   cluster.repeat("KILL", { task: "t2" });
   cluster.lose("UPDATE", { task: "t2", skip: 1 });
-  const kill = (value: string) => encode({ type: "KILL", framework_id, kill: { task_id: { value } } });
+  const kill = (value: string) =>
+    encode({ type: "KILL", framework_id, kill: { task_id: { value } } });
   const response = await post(joinRecords([kill("t1"), kill("t2")]), {
     "Content-Type": BATCH_TYPE,
     "Message-Content-Type": PROTOBUF,

@@ -73,7 +73,8 @@ export class SmallFramework {
       this.#running.set(id, job);
       const task = { name: job, task_id: { value: id }, resources: share.taken };
       await this.scheduler.launch(offer, [{ ...task, command: { value: job } }]).catch((error) => {
-        if (this.#options.throwsOnLaunch || !SchedulerError.is(error) || !error.retryable) throw error;
+        if (this.#options.throwsOnLaunch || !SchedulerError.is(error) || !error.retryable)
+          throw error;
         this.launchErrors.push(error);
       });
     }

@@ -26,15 +26,17 @@ export async function attempt(
   const cluster = new TestCluster(options);
   const faults = faultsOf(cluster);
   prepare(cluster);
+  let stall: Error | undefined;
   let stopWatching = (): void => {};
   let failure = await new Promise<Outcome["failure"]>((resolve) => {
     const fail = (error: unknown): void => resolve({ error });
-    faults.onFailure = fail;
     let [lastMs, ticks] = [0, 0];
     stopWatching = realInterval(STALL.tickMs, () => {
       ticks = faults.elapsedMs === lastMs ? ticks + 1 : 0;
       lastMs = faults.elapsedMs;
-      if (ticks === STALL.ticks) fail(stalled());
+      if (ticks < STALL.ticks) return;
+      stall = stalled();
+      fail(stall);
     });
     // Awaiting the test would put our callers into the stack of its errors, which must not vary.
     (async () => await test(cluster))().then(() => resolve(undefined), fail);
@@ -42,7 +44,8 @@ export async function attempt(
   stopWatching();
   const { elapsedMs } = faults;
   await cluster.close().catch((error: unknown) => {
-    failure ??= { error };
+    // A scheduler that has crashed is the reason why the test waits in vain.
+    if (failure === undefined || stall !== undefined) failure = { error };
   });
   return { failure, elapsedMs, trace: () => cluster.trace() };
 }

@@ -1,6 +1,6 @@
 import { formatCount, formatSpan } from "../../../worker/std/readable.ts";
-import { badArgument, choices, type Duration, durationMs } from "../arguments.ts";
-import type { TestCluster, TestClusterOptions } from "../test-cluster.ts";
+import { badArgument, checkFields, choices, type Duration, durationMs } from "../arguments.ts";
+import { CLUSTER_OPTIONS, type TestCluster, type TestClusterOptions } from "../test-cluster.ts";
 import { attempt } from "./attempt.ts";
 import { explain } from "./explain.ts";
 import { messageOf } from "./failure.ts";
@@ -56,6 +56,8 @@ export async function everySeed(
   if (typeof test !== "function") throw badArgument("The test of everySeed()", "a function", test);
   if ("seed" in clusterOptions)
     throw new TypeError(`everySeed: instead of seed, set firstSeed or ${SEED_VARIABLE}.`);
+  const fields = [...CLUSTER_OPTIONS, "faults", "firstSeed", "shrinkFor"];
+  checkFields("The options of everySeed()", options, fields);
   const seeds = seedsOf(count, firstSeed);
   const kinds = kindsOf(faults);
   const shrinkMs = durationMs('"shrinkFor"', shrinkFor);
@@ -76,7 +78,7 @@ export async function everySeed(
       });
     const paragraphs = [
       `Seed ${seed} fails after ${formatSpan(elapsedMs)} of virtual time: ${messageOf(error)}`,
-      await explain({ seed, error, steps, shrinkMs, replay }),
+      await explain({ options: { ...clusterOptions, seed }, error, steps, shrinkMs, replay }),
       `To run only this seed, set ${SEED_VARIABLE}=${seed}.`,
     ];
     throw new Error(paragraphs.join("\n\n"), { cause: error });

@@ -1,15 +1,18 @@
 /** Reduces a failed seed to the faults that matter, and says how to reproduce it. */
 import { formatCount } from "../../../worker/std/readable.ts";
 import { realMs } from "../real-work.ts";
+import type { TestClusterOptions } from "../test-cluster.ts";
 import type { Outcome } from "./attempt.ts";
 import { messageOf, signatureOf } from "./failure.ts";
+import { callText } from "./script.ts";
 import { shrink } from "./shrink.ts";
 import type { Step } from "./steps.ts";
 
 const RUNS_MAX = 300;
 
 export interface FailedSeed {
-  readonly seed: number;
+  /** With the seed. */
+  readonly options: TestClusterOptions;
   readonly error: unknown;
   /** The faults that happened. */
   readonly steps: readonly Step[];
@@ -24,7 +27,7 @@ const NOT_DETERMINISTIC =
   "and share no state between runs.";
 
 export async function explain(failed: FailedSeed): Promise<string> {
-  const { seed, replay } = failed;
+  const { options, replay } = failed;
   const untilMs = realMs() + failed.shrinkMs;
   const happened = formatCount(failed.steps.length, "fault");
   const reproduced = await reproduce(failed);
@@ -54,7 +57,7 @@ export async function explain(failed: FailedSeed): Promise<string> {
     return `The test is not deterministic: with the same seed and the same ${some}, it fails only sometimes. ${NOT_DETERMINISTIC}`;
   }
   const lines = [
-    `const cluster = new TestCluster({ ...options, seed: ${seed} });`,
+    `const cluster = ${callText("new TestCluster", options)};`,
     ...items.map(({ text }) => `${text};`),
   ];
   const intro =

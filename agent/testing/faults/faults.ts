@@ -47,8 +47,6 @@ export class Faults {
   /** The test's own faults, by name. */
   readonly defined = new Map<string, () => unknown>();
   chooser: Chooser | undefined;
-  /** Called with each error of background work. */
-  onFailure: (error: unknown) => void = () => {};
   readonly host: FaultsHost;
   readonly #entries: Entry[] = [];
   readonly #closed = new AbortController();
@@ -119,9 +117,7 @@ export class Faults {
   watch(work: (signal: AbortSignal) => unknown): void {
     const { signal } = this.#closed;
     void (async () => work(signal))().catch((error: unknown) => {
-      if (signal.aborted) return;
-      this.host.fail(error);
-      this.onFailure(error);
+      if (!signal.aborted) this.host.fail(error);
     });
   }
 

@@ -26,7 +26,7 @@ export function faultsOf(cluster: FaultInjector): Faults {
  * request or event suffers one fault at most: of two faults on the same name, the first hits the
  * next one and the second the one after. `quiet()` removes the faults that are still to come.
  */
-export abstract class FaultInjector {
+export class FaultInjector {
   /**
    * Loses a call or an event. A lost call fails like a reset connection, and the master never sees
    * it. A lost event breaks its event stream, because a connection cannot skip data.

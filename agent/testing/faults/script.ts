@@ -5,7 +5,8 @@ type Argument = string | number | object | undefined;
 
 /** For example `cluster.lose("KILL", { skip: 1 })`. Leaves out empty options. */
 export function callText(callee: string, ...args: readonly Argument[]): string {
-  return `${callee}(${args.map(argumentText).filter(Boolean).join(", ")})`;
+  const texts = args.filter((it) => it !== undefined).map(literal);
+  return `${callee}(${texts.filter((text) => text !== "{}").join(", ")})`;
 }
 
 export function ruleText({ effect, name, options }: Rule): string {
@@ -20,11 +21,12 @@ export function durationText(ms: number): string {
   return ms % 1_000 === 0 ? `${ms / 1_000}s` : `${ms}ms`;
 }
 
-function argumentText(value: Argument): string {
-  if (value === undefined) return "";
-  if (typeof value !== "object")
-    return typeof value === "string" ? JSON.stringify(value) : `${value}`;
-  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-  const text = fields.map(([key, field]) => `${key}: ${argumentText(field)}`).join(", ");
-  return text && `{ ${text} }`;
+function literal(value: unknown): string {
+  if (typeof value === "string" || value instanceof Date) return JSON.stringify(value);
+  if (typeof value !== "object" || value === null) return String(value);
+  if (Array.isArray(value)) return `[${value.map(literal).join(", ")}]`;
+  const fields = Object.entries(value)
+    .filter(([, field]) => field !== undefined)
+    .map(([key, field]) => `${/^[a-z]\w*$/i.test(key) ? key : literal(key)}: ${literal(field)}`);
+  return fields.length === 0 ? "{}" : `{ ${fields.join(", ")} }`;
 }
