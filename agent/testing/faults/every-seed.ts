@@ -15,8 +15,8 @@ const SEEDS_THAT_MEET_FAULTS = 20;
 export interface EverySeedOptions extends Omit<TestClusterOptions, "seed"> {
   /**
    * The kinds of faults. A list such as `["cut", "restartMaster"]` allows only those kinds. An
-   * object such as `{ failTask: true, kill: false }` changes the default, which is every kind except
-   * `failTask` and `slowTask`.
+   * object such as `{ failTask: true, kill: false }` changes the default, which is every kind
+   * except `failTask` and `slowTask`.
    */
   readonly faults?: readonly FaultKind[] | { readonly [K in FaultKind]?: boolean };
   /** The first of the consecutive seeds. Default: 1. */

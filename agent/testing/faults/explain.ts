@@ -22,21 +22,12 @@ export interface FailedSeed {
   replay(steps: readonly Step[]): Promise<Outcome>;
 }
 
-const NOT_DETERMINISTIC =
-  "Take all time and randomness from cluster.connection.clock and cluster.connection.random, " +
-  "and share no state between runs.";
-
 export async function explain(failed: FailedSeed): Promise<string> {
-  const { options, replay } = failed;
+  const { replay } = failed;
   const untilMs = realMs() + failed.shrinkMs;
-  const happened = formatCount(failed.steps.length, "fault");
   const reproduced = await reproduce(failed);
-  if (reproduced === undefined) {
-    return (
-      `The test is not deterministic: with the same seed and the same ${happened}, it did not ` +
-      `fail in the same way again. ${NOT_DETERMINISTIC}`
-    );
-  }
+  if (reproduced === undefined)
+    return notDeterministic("with the same seed and faults, it did not fail in the same way again");
   const isSame = ({ failure }: Outcome): boolean =>
     failure !== undefined && signatureOf(failure.error) === reproduced.signature;
   let runs = 0;
@@ -52,30 +43,39 @@ export async function explain(failed: FailedSeed): Promise<string> {
     ? { items: [], isMinimal: true }
     : await shrink(reproduced.steps, fails, mayGoOn);
   const verified = await replay(items);
-  if (!isSame(verified)) {
-    const some = formatCount(items.length, "fault");
-    return `The test is not deterministic: with the same seed and the same ${some}, it fails only sometimes. ${NOT_DETERMINISTIC}`;
-  }
-  const lines = [
-    `const cluster = ${callText("new TestCluster", options)};`,
-    ...items.map(({ text }) => `${text};`),
-  ];
-  const intro =
-    items.length === 0
-      ? "The test fails with no fault at all. To reproduce it, start a plain test with:"
-      : `${happened} happened, and ${items.length} ${items.length === 1 ? "is" : "are"} enough. To reproduce the failure, start a plain test with:`;
-  const message = messageOf(verified.failure?.error);
+  if (!isSame(verified))
+    return notDeterministic("with the same seed and faults, it fails only sometimes");
+  const message = firstLine(messageOf(verified.failure?.error));
   return [
-    `${intro}\n\n${lines.map((line) => `  ${line}`).join("\n")}`,
-    firstLine(message) !== firstLine(messageOf(failed.error)) &&
-      `It then fails with: ${firstLine(message)}`,
-    !isMinimal &&
-      `Shrinking reached its limit (shrinkFor, or ${RUNS_MAX} runs), so fewer faults may be enough.`,
+    reproduction(failed, items),
+    message !== firstLine(messageOf(failed.error)) && `It then fails with: ${message}`,
+    !isMinimal && `Fewer faults may be enough: shrinking reached shrinkFor or ${RUNS_MAX} runs.`,
     verified.trace().join("\n") !== last.trace().join("\n") &&
-      `The test is not deterministic: two runs with these lines differed, although both failed. ${NOT_DETERMINISTIC}`,
+      notDeterministic("two runs with these lines differed, although both failed"),
   ]
     .filter(Boolean)
     .join("\n\n");
+}
+
+function reproduction({ options, steps }: FailedSeed, needed: readonly Step[]): string {
+  const enough = `${needed.length} ${needed.length === 1 ? "is" : "are"} enough`;
+  const finding =
+    needed.length === 0
+      ? "The test fails with no fault at all."
+      : `${formatCount(steps.length, "fault")} happened, and ${enough}.`;
+  return [
+    `${finding} To reproduce the failure, start a plain test with:`,
+    "",
+    `  const cluster = ${callText("new TestCluster", options)};`,
+    ...needed.map(({ text }) => `  ${text};`),
+  ].join("\n");
+}
+
+function notDeterministic(evidence: string): string {
+  return (
+    `The test is not deterministic: ${evidence}. Take all time and randomness from ` +
+    "cluster.connection.clock and cluster.connection.random, and share no state between runs."
+  );
 }
 
 /** Replays all faults. If the tasks have other IDs now, it selects their messages by count. */

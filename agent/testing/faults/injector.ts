@@ -53,8 +53,8 @@ export class FaultInjector {
   }
 
   /**
-   * Delivers a call twice, as a proxy that retries would, or a status update, as the master may. The
-   * SDK filters out a repeated update unless you use `acknowledge: "EXPLICIT"`.
+   * Delivers a call twice, as a proxy that retries would, or a status update, as the master may.
+   * The SDK filters out a repeated update unless you use `acknowledge: "EXPLICIT"`.
    */
   repeat(name: CallName | "UPDATE" | "UPDATE_OPERATION_STATUS", options: FaultOptions = {}): Fault {
     return faultsOf(this).add({ effect: { type: "repeat" }, name, options });
