@@ -25,10 +25,9 @@ test("a LocalCluster runs real commands, explains a failed wait, and is gone aft
   const cluster = await LocalCluster.start({ cpus: 2, env: { TMPDIR, RIMROCK_OPEN: "no" } });
   onTestFinished(() => cluster.close());
   const file = join(newFolder(), "written");
-  await cluster.apply([
-    { id: "writer", cmd: `echo real > ${file}; sleep 1000`, cpus: 0.1 },
-    { id: "huge", cmd: "sleep 1000", cpus: 1.5, instances: 2 },
-  ]);
+  await cluster.apply({ id: "writer", cmd: `echo real > ${file}; sleep 1000`, cpus: 0.1 });
+  const input = JSON.stringify({ id: "huge", cmd: "sleep 1000", cpus: 64 });
+  await cluster.cli("apply --file=- --anyway", { input });
   const read = () => existsSync(file) && readFileSync(file, "utf8");
   expect(await cluster.until(read, { within: "1min" })).toBe("real\n");
   expect(await cluster.cli("service list")).toContain("writer");
