@@ -3,13 +3,10 @@ import { join } from "node:path";
 import { build, stop } from "esbuild";
 import { ROOT, rimrock, startProcess, succeed } from "../../e2e/harness.ts";
 import { type Benchmark, type Figure, type Measured, median, PLAIN_NODE } from "../figure.ts";
-import { type ClusterKind, testOneTask, traceHashes } from "./workloads.ts";
+import { type ClusterKind, traceHashes } from "./workloads.ts";
 
 const KINDS = ["TestCluster", "LocalCluster"] as const;
-const ROUNDS = 5;
-const COLD_ROUNDS = 3;
-/** A suite has many tests, so most run on warm code. */
-const TESTS_PER_ROUND = { TestCluster: 10, LocalCluster: 1 };
+const ROUNDS = 3;
 /** Two folders below the root, from where the kit finds the command. */
 const PROBE_FOLDER = join(ROOT, "node_modules/.rimrock");
 
@@ -19,22 +16,15 @@ export const testingSpeed: Benchmark = {
     // In a checkout, the first command bundles the sources.
     await succeed(rimrock(["--version"]));
     const probe = await buildProbe();
-    // The commands that `LocalCluster` starts inherit it.
-    Object.assign(process.env, PLAIN_NODE.env);
     const warm: Record<ClusterKind, number[]> = { TestCluster: [], LocalCluster: [] };
     const cold: Record<ClusterKind, number[]> = { TestCluster: [], LocalCluster: [] };
     const imports: number[] = [];
     for (let round = 0; round < ROUNDS; round++) {
       for (const kind of KINDS) {
-        for (let test = 0; test < TESTS_PER_ROUND[kind]; test++) {
-          const startMs = performance.now();
-          await testOneTask(kind);
-          warm[kind].push(performance.now() - startMs);
-        }
-        if (round >= COLD_ROUNDS) continue;
-        const { importMs, totalMs } = await probe(kind);
+        const { importMs, firstMs, laterMs } = await probe(kind);
         imports.push(importMs);
-        cold[kind].push(totalMs);
+        cold[kind].push(firstMs);
+        warm[kind].push(...laterMs);
       }
     }
     const ratio = (times: typeof warm) => [median(times.LocalCluster) / median(times.TestCluster)];
