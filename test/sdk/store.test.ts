@@ -211,6 +211,16 @@ test("a new store learns the tasks of the framework that is named, and refuses a
   });
 });
 
+test("a scheduler that was replaced stores no more launches", async () => {
+  const store = memoryStore();
+  const { cluster, failed, launch } = await subscribed({ store });
+  await cluster.advance("20s");
+  start(cluster, { store });
+  expect(await cluster.wait(failed)).toMatchObject({ code: "FAILED_OVER" });
+  await expect(launch("late")).rejects.toMatchObject({ code: "NOT_SUBSCRIBED" });
+  expect((await store.load()).tasks).toEqual([]);
+});
+
 test("stored tasks cannot be read without a store", async () => {
   const scheduler = new Scheduler({ master: "http://master.test", framework: FRAMEWORK });
   await expect(scheduler.storedTasks()).rejects.toThrow("set the `store` option");

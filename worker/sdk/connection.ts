@@ -88,6 +88,11 @@ export class Connection {
     return this.#tookOver;
   }
 
+  /** Whether `run` is keeping a stream open, or trying to. */
+  get running(): boolean {
+    return this.#running;
+  }
+
   get subscribed(): boolean {
     return this.#live !== undefined;
   }

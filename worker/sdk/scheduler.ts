@@ -205,8 +205,10 @@ export class Scheduler<Metadata = unknown> {
     const accept = withWireIds("mesos.v1.scheduler.Call.Accept", call);
     const { operations = [] } = accept;
     const tasks = tasksOf(operations);
-    if (this.#record && this.frameworkId !== undefined && tasks.length > 0) {
-      await this.#record.launching(this.frameworkId, tasks, options.metadata);
+    // After the subscription has ended, the store may belong to a successor.
+    const frameworkId = this.#connection.running ? this.frameworkId : undefined;
+    if (this.#record && frameworkId !== undefined && tasks.length > 0) {
+      await this.#record.launching(frameworkId, tasks, options.metadata);
     }
     this.#reconciliation.accepting(operations);
     try {
