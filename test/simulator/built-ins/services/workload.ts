@@ -92,6 +92,8 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
   async #staleCopy(): Promise<string | undefined> {
     const { client, fleet } = this.#stage;
     const page = await client.get<EndpointPage>("/services/endpoints", {});
+    // As a first lookup does, on the agents that waited for one.
+    for (const { endpoints } of fleet.agents) endpoints?.follow();
     for (const { name, endpoints } of fleet.agents) {
       for (const { id } of endpoints ? this.#shapes : []) {
         const served = page?.services.find((service) => service.id === id);
