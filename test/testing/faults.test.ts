@@ -14,7 +14,7 @@ function start(options?: TestClusterOptions): TestCluster {
 
 /** The seconds at which the master received calls of this type. */
 function received(cluster: TestCluster, type: string): number[] {
-  const lines = cluster.trace().filter((line) => line.endsWith(`receives ${type}`));
+  const lines = cluster.trace().filter((line) => `${line} `.includes(`receives ${type} `));
   return lines.map((line) => Math.floor(Number.parseFloat(line)));
 }
 
