@@ -78,7 +78,8 @@ export class ClusterProcess {
 
   async stop(): Promise<void> {
     this.#keepThisProcessAlive(true);
-    this.#child.kill("SIGTERM");
+    // After a second signal, the command exits without waiting for its cleanup.
+    if (!this.#child.killed) this.#child.kill("SIGTERM");
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), STOP_MS);
     await this.ended;
     clearTimeout(timer);
