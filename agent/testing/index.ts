@@ -9,6 +9,7 @@ export type { CallName, EventName } from "./faults/messages.ts";
 export type { FaultKind } from "./faults/random.ts";
 export type { FaultOptions } from "./faults/rules.ts";
 export { LocalCluster, type LocalClusterOptions } from "./local-cluster.ts";
+export type { TestProgram } from "./program.ts";
 export type { LaunchedTask, RanTask, TaskBehavior, TestTask } from "./tasks.ts";
 export type { AgentOptions, TestAgent } from "./test-agent.ts";
 export {

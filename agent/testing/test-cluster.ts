@@ -20,6 +20,7 @@ import { type AgentFault, Faults } from "./faults/faults.ts";
 import { attachFaults, FaultInjector, faultsOf } from "./faults/injector.ts";
 import { ControlPlane } from "./hosts/control-plane.ts";
 import { memoryDirectory } from "./hosts/directory.ts";
+import { startProgram, type TestProgram } from "./program.ts";
 import { CALM_MS, unfinished } from "./quiet.ts";
 import { conditionText, describeCluster, lastLines } from "./report.ts";
 import {
@@ -248,6 +249,21 @@ export class TestCluster extends FaultInjector {
     checkFields("The options of cli()", options, ["input", "within"]);
     const withinMs = limitOf("cli", { within: options.within }, DEFAULT_LIMIT_MS);
     return await runCommand(this.#commandTarget(withinMs), command, options);
+  }
+
+  /**
+   * Starts the program under test, such as your scheduler, as if in a process of its own. `main`
+   * must use only the connection that it is given. If it rejects, the current or next wait throws
+   * that error. `everySeed` restarts the program at random times, as the fault "restart NAME".
+   *
+   * @example cluster.program("queue", (connection) => new Queue({ ...connection, store }).run());
+   */
+  program<T>(name: string, main: (connection: TestConnection) => PromiseLike<T>): TestProgram<T> {
+    if (typeof main !== "function")
+      throw badArgument("The second argument of program()", "an async function", main);
+    this.defineFault(`restart ${name}`, () => program.restart());
+    const program = startProgram(this.connection, faultsOf(this), main);
+    return program;
   }
 
   /** The agent with this name. */
