@@ -55,6 +55,8 @@ interface LiveStream {
   readonly drain: AbortController;
   /** Absent unless the master has announced that it takes batches. */
   readonly batches: CallBatches | undefined;
+  /** A SUPPRESS got no response from the master, and may still arrive. */
+  isSuppressInDoubt?: boolean;
 }
 
 interface Waiter {
@@ -169,6 +171,8 @@ export class Connection {
    * For calls that may reach the master twice: waits for a stream, and repeats after a lost one.
    */
   async repeated(call: SchedulerCall, options: CallOptions): Promise<void> {
+    // Arriving after this call, it would stop the offers for good.
+    if (call.type === "REVIVE" && this.#live?.isSuppressInDoubt) this.replaceStream("SUPPRESS");
     for (let attempt = 0; ; attempt++) {
       const live = await this.#untilLive(options.signal);
       try {
@@ -203,6 +207,14 @@ export class Connection {
     }
   }
 
+  /** Subscribes again, so that the master rejects a call of the old stream that arrives late. */
+  replaceStream(late: wire.CallType): void {
+    const live = this.#live;
+    this.#live = undefined;
+    const message = `a call (${late}) got no response, and must not take effect later`;
+    live?.drain.abort(new SchedulerError("STREAM_ENDED", message));
+  }
+
   #retryMs({ retryAfterMs = 0 }: SchedulerError, attempt: number): number {
     const { backOff, random } = this.#options;
     return retryAfterMs + backOffMs(backOff, attempt, random());
@@ -222,6 +234,7 @@ export class Connection {
       await (live.batches ?? this.#options.client).post(post, options);
     } catch (cause) {
       const error = this.#live === live ? asOutage(cause) : ofLostStream(asOutage(cause));
+      if (call.type === "SUPPRESS" && mayStillArrive(error)) live.isSuppressInDoubt = true;
       // The master no longer knows our stream: it noticed the break before we did.
       const broken =
         SchedulerError.is(error, "NOT_SUBSCRIBED") || SchedulerError.is(error, "FRAMEWORK_UNKNOWN");
@@ -355,6 +368,11 @@ export class Connection {
       cancelTimer();
     }
   }
+}
+
+/** There was no response, or only that of a gateway which gave up waiting. */
+function mayStillArrive(error: unknown): boolean {
+  return SchedulerError.is(error) && [undefined, 502, 504, 524].includes(error.status);
 }
 
 /** The master has not seen a request that a proxy intercepted, as if it were unreachable. */

@@ -195,8 +195,9 @@ export class Scheduler<Metadata = unknown> {
 
   /**
    * Accepts offers with any operations, such as launching tasks or reserving resources. The call is
-   * never retried. If it fails with a `retryable` error, UPDATE events report whether the tasks
-   * were launched. `metadata` has the values to keep in the `store`, by task ID.
+   * never retried. If it fails with a `retryable` error, the offers are declined, and UPDATE events
+   * report whether the tasks were launched. `metadata` has the values to keep in the `store`, by
+   * task ID.
    */
   async accept(
     call: PlainIds<wire.CallAccept>,
@@ -214,8 +215,7 @@ export class Scheduler<Metadata = unknown> {
     try {
       await this.#connection.once({ type: "ACCEPT", accept }, options);
     } catch (error) {
-      // On a stream that is still up nothing else would ask; a new stream asks about all tasks.
-      this.#reconciliation.askFor(operations);
+      void this.#afterFailedAccept(accept, error);
       throw error;
     }
   }
@@ -364,6 +364,18 @@ export class Scheduler<Metadata = unknown> {
     }
     this.#session?.end();
     await this.#record?.tornDown();
+  }
+
+  async #afterFailedAccept(accept: wire.CallAccept, error: unknown): Promise<void> {
+    const { offer_ids = [], operations = [] } = accept;
+    const isInDoubt = SchedulerError.is(error) && (error.retryable || error.code === "ABORTED");
+    // The call may still arrive, and must then find its offers gone: its tasks are about to be
+    // reported as gone. If it was lost, the offers would be held until they time out.
+    if (isInDoubt && offer_ids.length > 0) {
+      await this.decline({ offer_ids }).catch(() => this.#connection.replaceStream("ACCEPT"));
+    }
+    // On a stream that is still up nothing else would ask; a new stream asks about all tasks.
+    this.#reconciliation.askFor(operations);
   }
 
   #requireRecord(): FrameworkRecord<Metadata> {
