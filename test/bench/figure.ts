@@ -20,6 +20,8 @@ export interface Figure {
     | "rows"
     | "processes"
     | "us"
+    | "seeds"
+    | "faults"
     | "times"
     | "%"
     | "$";

@@ -51,6 +51,7 @@ import { simulatedGangs } from "./sharing/simulated-gangs.ts";
 import { strictRestarts } from "./strict-restarts.ts";
 import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
+import { testingBugs } from "./testing/bugs.ts";
 import { testingSeeds, testingSpeed } from "./testing/kit.ts";
 import { ui } from "./ui.ts";
 import { why } from "./why.ts";
@@ -67,6 +68,7 @@ const benchmarks: readonly Benchmark[] = [
   supervisor,
   testingSpeed,
   testingSeeds,
+  testingBugs,
   auth,
   declines,
   reads,

@@ -1,5 +1,5 @@
 /** The work queues that need no compiler. `npm run workloads` tests all four under failures. */
-import { writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -31,7 +31,7 @@ async function expectRetries(program: string, script: string): Promise<void> {
   expect([await idle.ended, idle.out]).toEqual([0, []]);
 }
 
-test("the TypeScript work queue retries each line up to the limit", async () => {
+async function buildQueue(): Promise<string> {
   const outfile = join(newFolder(), "work-queue.mjs");
   await build({
     entryPoints: [join(ROOT, "docs/examples/queue-typescript/work-queue.ts")],
@@ -40,7 +40,32 @@ test("the TypeScript work queue retries each line up to the limit", async () => 
     format: "esm",
     outfile,
   });
-  await expectRetries(process.execPath, outfile);
+  return outfile;
+}
+
+test("the TypeScript work queue retries each line up to the limit", async () => {
+  await expectRetries(process.execPath, await buildQueue());
+});
+
+test("the TypeScript work queue continues after kill -9, unless a started line has changed", async () => {
+  const script = await buildQueue();
+  const cwd = newFolder();
+  const start = (items: string) => {
+    writeFileSync(join(cwd, "items"), items);
+    return startProcess(process.execPath, [script, "items"], { cwd, env: { RIMROCK_MASTER: url } });
+  };
+  const line = `echo ran >>"${cwd}/log"; until test -e "${cwd}/go"; do sleep 0.1; done`;
+  const first = start(line);
+  await expect.poll(() => existsSync(join(cwd, "log"))).toBe(true);
+  first.child.kill("SIGKILL");
+  await first.ended;
+  const changed = start("true");
+  expect(await changed.ended).toBe(2);
+  expect(textOf(changed)).toContain("line 1 has changed");
+  writeFileSync(join(cwd, "go"), "");
+  const second = start(line);
+  expect([await second.ended, second.out]).toEqual([0, ["line 1, attempt 1: succeeded"]]);
+  expect(readFileSync(join(cwd, "log"), "utf8")).toBe("ran\n");
 });
 
 test.skipIf(python.missing)(python.title("the Python work queue does the same"), () =>

@@ -7,7 +7,9 @@ import { build, type Plugin } from "esbuild";
 import { ROOT } from "../e2e/harness.ts";
 import type { PlantedBug } from "./queue-bugs.ts";
 
-export const EXAMPLE = join(ROOT, "docs/examples/queue-typescript");
+export const SEEDS_MAX = 200;
+export const FAULTS_MAX = 3;
+const EXAMPLE = join(ROOT, "docs/examples/queue-typescript");
 const WITHOUT_FAULTS = "no faults: ";
 const EVERY_SEED = "the guarantee holds";
 
@@ -68,9 +70,9 @@ export interface Hunt {
 }
 
 /** Throws if the bug is so plain that it takes no fault to find it. */
-export async function huntBug(bug: PlantedBug, seeds: number): Promise<Hunt> {
+export async function huntBug(bug: PlantedBug): Promise<Hunt> {
   const only = [WITHOUT_FAULTS, EVERY_SEED];
-  const { passed, failed, output } = await runQueueSuite({ seeds, bug, only });
+  const { passed, failed, output } = await runQueueSuite({ seeds: SEEDS_MAX, bug, only });
   const isPlain = (name: string): boolean => name.startsWith(WITHOUT_FAULTS);
   if (failed.some(isPlain) || !passed.some(isPlain))
     throw new Error(`with '${bug.name}', the tests without faults do not pass:\n${output}`);
