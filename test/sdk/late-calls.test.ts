@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../../agent/testing/index.ts";
 import { type mesos, Scheduler } from "../../worker/sdk/index.ts";
 
-async function connect(cluster: TestCluster) {
+async function connect(cluster: TestCluster, failover_timeout = 60) {
   const scheduler = new Scheduler({
     ...cluster.connection,
-    framework: { user: "", name: "late", failover_timeout: 60 },
+    framework: { user: "", name: "late", failover_timeout },
   });
   const offers: mesos.Offer[] = [];
   const states: mesos.TaskState[] = [];
@@ -73,4 +73,17 @@ test("a REVIVE keeps the stream if every SUPPRESS got a response", async () => {
   await cluster.wait(scheduler.revive());
   await cluster.advance("1min");
   expect(streams).toEqual([false]);
+});
+
+test("a framework that would be removed with its stream keeps the stream, and its tasks", async () => {
+  await using cluster = new TestCluster();
+  const { scheduler, launch, streams } = await connect(cluster, 0);
+  await launch();
+  cluster.lose("SUPPRESS");
+  await cluster.wait(scheduler.suppress());
+  await cluster.wait(scheduler.revive());
+  await cluster.advance("1min");
+  expect(streams).toEqual([false]);
+  const { get_tasks } = await cluster.wait(cluster.operator.ask({ type: "GET_TASKS" }));
+  expect(get_tasks?.tasks).toMatchObject([{ state: "TASK_RUNNING" }]);
 });

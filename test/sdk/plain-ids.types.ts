@@ -46,6 +46,8 @@ export async function wire(options: SchedulerOptions, task: TaskToLaunch, offer:
   await scheduler.decline({ offer_ids: [offer.id] });
   new ClaimOffers().collect({ type: "OFFERS", offers: [offer] });
   const UPDATE = ({ status }: SchedulerEvent<"UPDATE">) => scheduler.acknowledge(status);
-  await scheduler.run({ UPDATE } satisfies Handlers);
+  const handlers: Handlers = { UPDATE };
+  await scheduler.run(handlers);
+  await handlers.OFFERS?.({ type: "OFFERS", offers: [offer] });
   scheduler.subscribe() satisfies AsyncGenerator<SchedulerEvent, void>;
 }

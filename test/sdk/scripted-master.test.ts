@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Scheduler } from "../../worker/sdk/scheduler.ts";
 import { MASTER_URL, ScriptedMaster } from "./scripted-master.ts";
-import { FRAMEWORK, listen } from "./start-scheduler.ts";
+import { FRAMEWORK, gate, listen } from "./start-scheduler.ts";
 
 function scripted() {
   const master = new ScriptedMaster();
@@ -39,4 +39,25 @@ test("a scheduler that was replaced while suspended reads its stream when it res
   await vi.advanceTimersToNextTimerAsync();
   master.send({ type: "ERROR", error: { message: "Framework failed over" } });
   expect(await failed).toMatchObject({ code: "FAILED_OVER" });
+});
+
+test("a scheduler that is slow to read the states of all tasks does not ask for them again", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const master = new ScriptedMaster();
+  const framework = { ...FRAMEWORK, id: "F1" };
+  const { run } = listen(
+    new Scheduler({ master: MASTER_URL, framework, transport: master.transport }),
+  );
+  const slow = gate();
+  run.onEvent = () => slow.opened;
+  const asked = () => master.callsOf("RECONCILE").filter((call) => !call.reconcile?.tasks).length;
+  while (asked() < 1) await vi.advanceTimersByTimeAsync(0);
+  for (let at = 0; at < 1_100; at++) master.update(`t${at}`, "TASK_RUNNING");
+  await vi.advanceTimersByTimeAsync(30_000);
+  expect(asked()).toBe(1);
+  // The end of the answers has not come, so it asks again once it has caught up.
+  slow.open();
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(asked()).toBeGreaterThan(1);
 });

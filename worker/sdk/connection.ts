@@ -27,6 +27,8 @@ const STREAM_ID_HEADER = "Mesos-Stream-Id";
 
 /** How often a call is repeated on streams that are up; waiting for a stream does not count. */
 const REPEATS_MAX = 20;
+/** With a shorter failover timeout, closing a stream risks the framework and all of its tasks. */
+const REPLACE_FAILOVER_SECONDS_MIN = 60;
 
 export interface ConnectionOptions {
   readonly client: MasterClient;
@@ -37,6 +39,7 @@ export interface ConnectionOptions {
   readonly random: () => number;
   /** The SUBSCRIBE to send; `frameworkId` is undefined until the master has given one. */
   subscribeCall(frameworkId: string | undefined): wire.Call;
+  failoverSeconds(): number;
   /** The ID of an earlier run. If that framework has been removed, a new one is registered. */
   storedId?(): Promise<string | undefined>;
 }
@@ -209,6 +212,7 @@ export class Connection {
 
   /** Subscribes again, so that the master rejects a call of the old stream that arrives late. */
   replaceStream(late: wire.CallType): void {
+    if (this.#options.failoverSeconds() < REPLACE_FAILOVER_SECONDS_MIN) return;
     const live = this.#live;
     this.#live = undefined;
     const message = `a call (${late}) got no response, and must not take effect later`;

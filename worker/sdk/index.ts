@@ -85,7 +85,7 @@ export { type FollowOptions, followFile, outputPath } from "./sandbox.ts";
 export { Scheduler } from "./scheduler.ts";
 export type { NewTask, OfferOrId, TaskToLaunch } from "./scheduler-calls.ts";
 export { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler-options.ts";
-export type { Handlers } from "./session.ts";
+export type { Handlers, ReceivedHandlers } from "./session.ts";
 export {
   memoryStore,
   type SchedulerStore,

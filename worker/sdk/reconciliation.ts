@@ -19,6 +19,8 @@ interface ReconciliationOptions {
   readonly random: () => number;
   /** Whether `takeEnd` reports the end of each round. */
   readonly findsEnd: boolean;
+  /** Whether answers may be waiting unread. Asking again would only put more behind them. */
+  isBehind(): boolean;
 }
 
 type Question = Pick<wire.Call, "type" | "reconcile" | "reconcile_operations">;
@@ -129,7 +131,8 @@ export class Reconciliation {
         return;
       }
       for (const question of questions) await this.#ask(question, signal);
-      await sleep(clock, backOffMs(backOff, attempt, random()), signal);
+      do await sleep(clock, backOffMs(backOff, attempt, random()), signal);
+      while (!signal.aborted && this.#options.isBehind());
     }
   }
 

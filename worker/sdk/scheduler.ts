@@ -43,7 +43,7 @@ import {
   wireFramework,
 } from "./scheduler-calls.ts";
 import { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler-options.ts";
-import { type Handlers, handle, Session } from "./session.ts";
+import { handle, type ReceivedHandlers, Session } from "./session.ts";
 import type { StoredTask } from "./store.ts";
 import { httpTransport } from "./transport.ts";
 
@@ -88,6 +88,7 @@ export class Scheduler<Metadata = unknown> {
       client: this.#client,
       ...(this.#record && { storedId: this.#restore.bind(this, this.#record) }),
       subscribeCall: (frameworkId) => this.#subscribeCall(frameworkId),
+      failoverSeconds: () => this.#framework.failover_timeout ?? 0,
     });
     this.#claims = new Claims(this.#connection);
     const { reconcileBackOff: backOff, random, reportsReconciled: findsEnd } = all;
@@ -97,6 +98,7 @@ export class Scheduler<Metadata = unknown> {
       clock: this.clock,
       random,
       findsEnd,
+      isBehind: () => this.#session?.isBehind ?? false,
     });
   }
 
@@ -162,7 +164,7 @@ export class Scheduler<Metadata = unknown> {
   }
 
   /** Like `subscribe`, but calls a handler for each event. Handlers run one at a time. */
-  async run(handlers: Handlers, options: CallOptions = {}): Promise<void> {
+  async run(handlers: ReceivedHandlers, options: CallOptions = {}): Promise<void> {
     for await (const event of this.subscribe(options)) await handle(handlers, event);
   }
 

@@ -22,6 +22,11 @@ export class Session {
   readonly #abort = new AbortController();
   readonly signal = this.#abort.signal;
 
+  /** Whether the author's code is so far behind that reading the stream may have paused. */
+  get isBehind(): boolean {
+    return this.inbox.size >= INBOX_LIMIT / 2;
+  }
+
   /** Removes an offer from the inbox. Returns false if it was not queued. */
   withdraw(offerId: string, claims: Claims): boolean {
     let found = false;
@@ -47,12 +52,17 @@ export class Session {
 }
 
 /** The event handlers for `Scheduler.run`, by event type. Each is optional. */
-export type Handlers = {
+export type ReceivedHandlers = {
   readonly [T in SchedulerEventType]?: (event: ReceivedEvent<T>) => void | Promise<void>;
 };
 
+/** `ReceivedHandlers` that use no string IDs, so you can also call them with hand-made events. */
+export type Handlers = {
+  readonly [T in SchedulerEventType]?: (event: SchedulerEvent<T>) => void | Promise<void>;
+};
+
 /** Calls the handler of the event's own type, if there is one. */
-export async function handle(handlers: Handlers, event: ReceivedEvent): Promise<void> {
+export async function handle(handlers: ReceivedHandlers, event: ReceivedEvent): Promise<void> {
   // The compiler cannot see that the handler and the event have the same type.
   await handlers[event.type]?.(event as never);
 }
