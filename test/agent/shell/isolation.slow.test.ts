@@ -39,7 +39,7 @@ const scalar = (name: string, value: number): mesos.Resource => ({
 describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups containerizer"), () => {
   const start = (...more: string[]) => joined("--containerizer", "cgroups", ...more);
 
-  test("a task sees its volumes, and only its sandbox in the agent's folder", async () => {
+  test("a task sees its volumes, and only its own files in the agent's folder", async () => {
     const { master, workDirectory } = await start();
     const persistent: mesos.Resource = {
       ...scalar("disk", 8),
@@ -61,6 +61,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     const volume: mesos.Volume = { mode: "RO", container_path: "conf", host_path: machine };
     const command =
       `cat ${workDirectory}/api-token; ls -A ${workDirectory}/meta; ls -A ${workDirectory}; ` +
+      `ls ${workDirectory}/resolvers/*/resolv.conf; touch ${workDirectory}/resolvers/*/resolv.conf 2>&1; ` +
       "echo one >kept/file; echo two >/mnt/file; touch conf/no 2>&1; cat /proc/sys/kernel/hostname";
     master.run("t1", command, {
       resources: [scalar("cpus", 0.1), scalar("mem", 64), persistent, absolute],
@@ -68,7 +69,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     });
     await master.state("t1", "TASK_FINISHED");
     expect(stdoutOf(workDirectory, "t1")).toMatch(
-      /^slaves\nvolumes\n.*Read-only file system\ntask-host\n$/,
+      /^resolvers\nslaves\nvolumes\n\S+\/resolv.conf\n(.*Read-only file system\n){2}task-host\n$/,
     );
     const volumes = join(workDirectory, "volumes/roles/r");
     expect(readFileSync(join(volumes, "v/file"), "utf8")).toBe("one\n");
