@@ -7,7 +7,10 @@ import { expectCurrent, table } from "./generated.ts";
 const [SDK, KIT] = ["worker/sdk/", "agent/testing/"];
 
 test("the SDK reference has the current signature of every export", async () => {
-  const { classes, parts, values, types, data } = referenceOf(SDK, getProgramFromFiles([`${SDK}index.ts`], COMPILER));
+  const { classes, parts, values, types, data } = referenceOf(
+    SDK,
+    getProgramFromFiles([`${SDK}index.ts`], COMPILER),
+  );
   await expectCurrent(
     "reference/sdk.md",
     [
