@@ -41,7 +41,7 @@ export async function explain(failed: FailedSeed): Promise<string> {
   const mayGoOn = (): boolean => runs < RUNS_MAX && realMs() < untilMs;
   const { items, isMinimal } = (await fails([]))
     ? { items: [], isMinimal: true }
-    : await shrink(reproduced.steps, fails, mayGoOn);
+    : await shrink((await lastAlone(reproduced.steps, fails)) ?? reproduced.steps, fails, mayGoOn);
   const verified = await replay(items);
   if (!isSame(verified))
     return notDeterministic("with the same seed and faults, it fails only sometimes");
@@ -55,6 +55,19 @@ export async function explain(failed: FailedSeed): Promise<string> {
   ]
     .filter(Boolean)
     .join("\n\n");
+}
+
+/**
+ * The fault that ends a run often hits a retry, which exists only because of earlier faults, so
+ * none of those can be removed. Aimed at the first message of its name, it may be enough alone.
+ */
+async function lastAlone(
+  steps: readonly Step[],
+  fails: (steps: readonly Step[]) => Promise<boolean>,
+): Promise<readonly Step[] | undefined> {
+  const last = steps.at(-1);
+  if (last?.first === undefined || (await fails([last]))) return undefined;
+  return (await fails([last.first])) ? [last.first] : undefined;
 }
 
 function reproduction({ options, steps }: FailedSeed, needed: readonly Step[]): string {

@@ -11,10 +11,17 @@ export interface Step {
   apply(cluster: TestCluster): unknown;
   /** The same fault selected by count, for tests whose task IDs differ from run to run. */
   readonly counted?: Step;
+  /** The same fault on the first call or event of its name, if this one selects another. */
+  readonly first?: Step;
 }
 
 export function ruleStep(rule: Rule): Step {
-  return { text: ruleText(rule), apply: (cluster) => void faultsOf(cluster).add(rule) };
+  const selects = Object.keys(rule.options).length > 0;
+  return {
+    text: ruleText(rule),
+    apply: (cluster) => void faultsOf(cluster).add(rule),
+    ...(selects && { first: ruleStep({ ...rule, options: {} }) }),
+  };
 }
 
 export function timedStep(atMs: number, step: Step): Step {
