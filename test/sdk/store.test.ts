@@ -94,13 +94,14 @@ test("a task that was stored but never sent is reported as ended after a restart
   });
 });
 
-test("a task that was reported lost, and whose launch arrives late, counts as running again", async () => {
+test("a task that was reported lost, and whose agent returns, counts as running again", async () => {
   const { cluster, scheduler, launch, reported } = await subscribed({ store: memoryStore() });
-  cluster.delay("ACCEPT", "30s");
-  await expect(launch(KEPT)).rejects.toMatchObject({ code: "UNAVAILABLE" });
+  await launch(KEPT);
+  await reported("kept", "TASK_RUNNING");
+  cluster.agent("a1").cut("5min");
   await reported("kept", "TASK_LOST");
   expect(await scheduler.storedTasks()).toMatchObject([{ endState: "TASK_LOST" }]);
-  await reported("kept", "TASK_RUNNING");
+  await cluster.quiet();
   expect(await scheduler.storedTasks()).toEqual([
     { taskId: "kept", agentId: expect.any(String), metadata: { line: 1 } },
   ]);

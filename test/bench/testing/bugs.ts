@@ -1,4 +1,4 @@
-/** How soon `everySeed` finds bugs that are planted in the example queue, and how far it shrinks. */
+/** How soon `everySeed` finds bugs planted in the example queue, and how far it shrinks. */
 import { queueBugs } from "../../mutants/queue-bugs.ts";
 import { FAULTS_MAX, huntBug, SEEDS_MAX } from "../../mutants/queue-suite.ts";
 import type { Benchmark, Measured } from "../figure.ts";
