@@ -1,6 +1,6 @@
-import fc from "fast-check";
 import { expect, test } from "vitest";
 import { shrink } from "../../agent/testing/faults/shrink.ts";
+import { fc } from "../support/search.ts";
 
 const all = Array.from({ length: 40 }, (_, at) => at);
 const needs = (culprits: readonly number[]) => async (items: readonly number[]) =>
