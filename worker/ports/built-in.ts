@@ -86,6 +86,8 @@ export interface EndpointRead {
   readonly from: string;
   /** An agent needs the whole table. */
   readonly wantsAll: boolean;
+  /** How many of its agents follow them. Older relays do not say. */
+  readonly agents?: number | undefined;
 }
 
 export interface EndpointNews {

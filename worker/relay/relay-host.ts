@@ -380,7 +380,8 @@ export class RelayHost implements Served<RelayRpc> {
     wantsAll,
   }: RelayEffect & { type: "READ_ENDPOINTS" }): Promise<void> {
     const { runtime, readEndpoints } = this.#ports;
-    const asked = readEndpoints({ relayId: this.#name(), from, wantsAll });
+    const agents = [...this.#state.agents.values()].filter((it) => it.followsEndpoints).length;
+    const asked = readEndpoints({ relayId: this.#name(), from, wantsAll, agents });
     const news = await within(runtime, READ_TIMEOUT_MS, asked).catch(String);
     const isRead = typeof news === "object";
     if (!isRead && this.#state.endpoints.failures === 0)

@@ -1,6 +1,6 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { LinkMode } from "../../../agent/shell/link/socket-transport.ts";
-import { REPORTS_AT_ONCE } from "../../../worker/frameworks/host/endpoint-feed.ts";
+import { EndpointFeed, REPORTS_AT_ONCE } from "../../../worker/frameworks/host/endpoint-feed.ts";
 import { STEP_LENGTH } from "../../../worker/protocol/link/endpoint-log.ts";
 import { dnsLabelOf } from "../../../worker/protocol/services/endpoints.ts";
 import { ok } from "../../../worker/std/result.ts";
@@ -19,6 +19,16 @@ async function setUp(link: LinkMode = "socket") {
   await c.change("/services", app("/web", 2));
   await c.pass(30_000);
   return { c, node };
+}
+
+/** The same, but the relay claims so many agents that reports have their highest cost. */
+function setUpLarge() {
+  const { read } = EndpointFeed.prototype;
+  const spy = vi.spyOn(EndpointFeed.prototype, "read").mockImplementation(function (asked) {
+    return read.call(this, { ...asked, agents: 100 });
+  });
+  onTestFinished(() => spy.mockRestore());
+  return setUp();
 }
 
 async function targets(c: DnsCluster, node: AgentNode, label = "web") {
@@ -141,7 +151,7 @@ const faults: Record<string, (c: DnsCluster) => unknown> = {
 };
 
 test.each(Object.keys(faults))("a change that is still unreported survives %s", async (name) => {
-  const { c, node } = await setUp();
+  const { c, node } = await setUpLarge();
   await useUpBurst(c);
   await scale(c, 1);
   await c.advance(100);
@@ -153,7 +163,7 @@ test.each(Object.keys(faults))("a change that is still unreported survives %s", 
 });
 
 test("a change that was reported and undone just before a crash does not stay", async () => {
-  const { c, node } = await setUp();
+  const { c, node } = await setUpLarge();
   await useUpBurst(c);
   await c.change("/services", app("/db", 0));
   await c.advance(100);
@@ -208,8 +218,17 @@ test("a large table arrives in bounded messages, and is used only when it is who
   expect(Math.max(...lengths)).toBeLessThanOrEqual(STEP_LENGTH);
 });
 
-test("after a burst, changes share few messages, which carry only what has changed", async () => {
+test("with few agents, each of a long series of changes travels at once", async () => {
   const { c, node } = await setUp();
+  for (let n = 0; n < 30; n++) {
+    await c.change("/services", app(`/app${n}`, 0));
+    await c.advance(50);
+    expect(node.endpoints?.find(`app${n}`)).toMatchObject({ id: `/app${n}` });
+  }
+});
+
+test("after a burst, changes share few messages, which carry only what has changed", async () => {
+  const { c, node } = await setUpLarge();
   const taken = watch(node);
   for (let n = 0; n < 30; n++) {
     await c.change("/services", app(`/app${n}`, 0));

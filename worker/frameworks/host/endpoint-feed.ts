@@ -19,9 +19,12 @@ import type { ColdTable } from "../core/contract.ts";
 import { EndpointTable } from "./endpoint-table.ts";
 import type { Store } from "./store.ts";
 
-/** What an update with changes costs, and so the time between reports when the bucket is empty. */
+/** The most that an update with changes costs: the time between reports if the bucket is empty. */
 export const REPORT_DISTANCE_MS = 750;
-/** The bucket's size. A rolling update of five instances makes about this many changes. */
+/** A report makes each following agent poll again, so below 100 agents it costs less. */
+const COST_PER_AGENT_MS = 7.5;
+const COST_MIN_MS = 100;
+/** The bucket's size at the highest cost: about the changes of an update of five instances. */
 export const REPORTS_AT_ONCE = 12;
 const BURST_MS = (REPORTS_AT_ONCE - 1) * REPORT_DISTANCE_MS;
 /** An update also pays for the characters that it hashes, even if it finds no change. */
@@ -42,6 +45,8 @@ interface Note {
 }
 
 interface Follower {
+  /** Its agents that follow the endpoints. Infinite until it has said so. */
+  readonly agents: number;
   isOwed: boolean;
   isCalled: boolean;
   failures: number;
@@ -92,10 +97,10 @@ export class EndpointFeed<State> {
   }
 
   /** From now on the relay gets reports. */
-  read({ relayId, from, wantsAll }: EndpointRead): EndpointNews {
+  read({ relayId, from, wantsAll, agents }: EndpointRead): EndpointNews {
     const { table, log } = this.#opened();
     if (wantsAll) this.#update();
-    this.#relays.set(relayId, follower({ isOwed: false }));
+    this.#relays.set(relayId, follower({ isOwed: false, agents }));
     this.#save();
     return {
       version: table.version,
@@ -144,7 +149,13 @@ export class EndpointFeed<State> {
     const isChanged = steps.length > 0;
     if (isChanged) for (const relay of this.#relays.values()) relay.isOwed = true;
     const costMs = Math.floor(length / LENGTH_PER_MS);
-    return { isChanged, costMs: isChanged ? Math.max(costMs, REPORT_DISTANCE_MS) : costMs };
+    return { isChanged, costMs: isChanged ? Math.max(costMs, this.#reportCostMs()) : costMs };
+  }
+
+  #reportCostMs(): number {
+    const agents = [...this.#relays.values()].reduce((sum, relay) => sum + relay.agents, 0);
+    const costMs = Math.ceil(agents * COST_PER_AGENT_MS);
+    return Math.min(Math.max(costMs, COST_MIN_MS), REPORT_DISTANCE_MS);
   }
 
   #save(): void {
@@ -183,6 +194,9 @@ export class EndpointFeed<State> {
   }
 }
 
-function follower({ isOwed }: Pick<Follower, "isOwed">): Follower {
-  return { isOwed, isCalled: false, failures: 0, retryMs: 0 };
+function follower({
+  isOwed,
+  agents = Number.POSITIVE_INFINITY,
+}: Pick<Follower, "isOwed"> & Pick<EndpointRead, "agents">): Follower {
+  return { agents, isOwed, isCalled: false, failures: 0, retryMs: 0 };
 }
