@@ -159,7 +159,7 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
     try {
       reportAccess(access, values.host, context);
       if (values.strict) context.terminal.err(strictBanner(cluster.url));
-      const facts = { ...values, open: access.open };
+      const facts = { ...values, open: access.open, hasRouter: router !== undefined };
       await Promise.race([announce(cluster, facts, { ...context, environment }), interrupted]);
       await interrupted;
     } finally {
@@ -213,6 +213,7 @@ interface Facts {
   readonly data: string;
   readonly open: readonly Realm[];
   readonly temporary: boolean;
+  readonly hasRouter: boolean;
 }
 
 async function announce(cluster: Cluster, facts: Facts, context: CommandContext): Promise<void> {
@@ -228,12 +229,17 @@ async function announce(cluster: Cluster, facts: Facts, context: CommandContext)
       if (SchedulerError.is(error)) return [];
       throw error;
     });
+  type Joined = Awaited<ReturnType<typeof list>>;
+  const routerIn = (listed: Joined) => listed.find((it) => it.router?.hasLocalNames)?.router;
+  // After a restart, agents that were started by hand may be back before the router's agent.
+  const isComplete = (listed: Joined): boolean =>
+    agents === 0 || !facts.hasRouter || routerIn(listed) !== undefined;
   const joined = temporary
     ? await Promise.race([
-        waitForAgents(agents, list, TEMPORARY_JOIN_MS),
+        waitForAgents(agents, list, { withinMs: TEMPORARY_JOIN_MS }),
         cluster.agentFailed.then(list),
       ])
-    : await waitForAgents(agents, list);
+    : await waitForAgents(agents, list, { isComplete });
   if (temporary && joined.length < agents) {
     const { logTails } = await import("../../../dev/temporary-folder.ts");
     for (const line of logTails(data)) terminal.err(`${line}\n`);
@@ -241,7 +247,7 @@ async function announce(cluster: Cluster, facts: Facts, context: CommandContext)
       `${agents - joined.length} of ${agents} agents did not join the cluster; see their logs above`,
     );
   }
-  const router = joined.find((agent) => agent.router?.hasLocalNames)?.router;
+  const router = routerIn(joined);
   if (json) {
     const listed = joined.map(({ id, resources }) => ({ id, resources }));
     const routerUrl = router && `http://${router.ip}:${router.port}`;
@@ -304,12 +310,14 @@ function nextSteps(url: string, open: readonly Realm[], tokenFile: string | unde
 export async function waitForAgents<T>(
   count: number,
   list: () => Promise<T[]>,
-  withinMs = AGENTS_JOIN_MS,
+  options: { readonly withinMs?: number; readonly isComplete?: (joined: T[]) => boolean } = {},
 ): Promise<T[]> {
+  const { withinMs = AGENTS_JOIN_MS, isComplete = () => true } = options;
   const deadlineMs = performance.now() + withinMs;
   for (;;) {
     const joined = await list();
-    if (joined.length >= count || performance.now() > deadlineMs) return joined;
+    if ((joined.length >= count && isComplete(joined)) || performance.now() > deadlineMs)
+      return joined;
     await sleep(ASK_EVERY_MS);
   }
 }
