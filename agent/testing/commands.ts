@@ -25,6 +25,8 @@ export interface CommandTarget {
   readonly connection: ClockOptions & { readonly master: string; readonly transport: Transport };
   /** Lets virtual time pass until the command has ended. Omit it in real time. */
   wait?<T>(promise: Promise<T>, line: string): Promise<T>;
+  /** Lets the cluster finish what is due now. Omit it in real time. */
+  readonly settle?: () => Promise<void>;
 }
 
 /** Runs `rimrock apply`. */
@@ -40,15 +42,18 @@ export async function applyDefinitions(target: CommandTarget, source: Definition
 
 /** Resolves with the standard output. Rejects with the output if the exit code is not 0. */
 export async function runCommand(
-  { connection: { master, transport, ...timing }, wait = (promise) => promise }: CommandTarget,
+  { connection, wait = (promise) => promise, settle }: CommandTarget,
   line: CommandLine,
   { input = "" }: CliOptions = {},
 ): Promise<string> {
+  const { master, transport, ...timing } = connection;
   const words = typeof line === "string" ? splitWords(line) : line.map(wordOf);
   const argv = words[0] === "rimrock" ? words.slice(1) : words;
   const shown = shellLine(["rimrock", ...argv]);
   // Tests of frameworks run no commands, and need not load them.
   const { runInProcess } = await import("./command-line.ts");
+  // Only the first import takes real time, in which the cluster goes on. Every run must be alike.
+  await settle?.();
   let onRequest = (): void => {};
   const firstRequest = new Promise<void>((resolve) => {
     onRequest = resolve;

@@ -380,6 +380,7 @@ export class TestCluster extends FaultInjector {
 
   #commandTarget(withinMs: number): CommandTarget {
     return {
+      settle: () => this.advance("0s"),
       connection: this.#administrator,
       wait: (ended, line) => this.#settle(ended, withinMs, `"${line}" did not end`),
     };
