@@ -27,7 +27,13 @@ function expectSame(folder: string): void {
 }
 
 function sent(local: string): string[] {
-  const walk = { project: local, isNamed: () => false, refuse: expect.unreachable };
+  const walk = {
+    project: local,
+    isNamed: () => false,
+    alwaysIgnores: true,
+    follows: () => true,
+    refuse: expect.unreachable,
+  };
   return [...entriesAt({ local, name: "." }, walk)].map(({ name }) => name).sort();
 }
 
