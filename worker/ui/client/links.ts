@@ -33,6 +33,11 @@ export function roleLink(role: string): string {
   return pageLink("roles", { role });
 }
 
+/** `ref` is a `claimRef`. */
+export function claimLink(ref: string): string {
+  return pageLink("queue", { claim: ref });
+}
+
 /** Stands for the form. Every run's id has a suffix. */
 export const NEW_RUN = "new";
 

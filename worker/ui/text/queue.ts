@@ -1,0 +1,27 @@
+/** The queue's entries as people read them. */
+import type { ListedClaim } from "../../protocol/records/claims.ts";
+import { formatSpan } from "../../std/readable.ts";
+import type { Mark } from "./states.ts";
+
+type Turn = Pick<ListedClaim, "status" | "expected_start" | "blocked_by" | "victim_count">;
+
+/** What the claim is doing now. */
+export function claimState({ status, blocked_by, victim_count }: Turn): {
+  readonly word: string;
+  readonly mark: Mark;
+} {
+  if (status === "IMPOSSIBLE") return { word: "cannot fit", mark: "failed" };
+  if (status === "OFFERED") return { word: "starting", mark: "running" };
+  if (blocked_by) return { word: "waiting for quota", mark: "idle" };
+  if (status === "PENDING") return { word: "pending", mark: "idle" };
+  return { word: victim_count > 0 ? "preempting" : "holding room", mark: "waiting" };
+}
+
+/** The master knows only the latest start: a task may end before its time limit. */
+export function expectedStart({ status, expected_start }: Turn, nowMs: number): string {
+  if (status === "IMPOSSIBLE") return "never";
+  if (status === "OFFERED") return "now";
+  if (expected_start === undefined) return "unknown";
+  const leftMs = Date.parse(expected_start) - nowMs;
+  return leftMs < 1_000 ? "any moment" : `within ${formatSpan(leftMs)}`;
+}
