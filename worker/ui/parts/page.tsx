@@ -1,7 +1,15 @@
 /** The frame of a page and its sections. */
 import { type Child, useEffect } from "hono/jsx/dom";
+import type { IconNode } from "lucide";
 import { type Action, useActions } from "../client/actions.ts";
+import { Store } from "../client/store.ts";
 import { Command } from "./copy.tsx";
+import { Icon } from "./icon.tsx";
+
+/** For the breadcrumbs: a URL names most objects only by ID. */
+export const pageTitle = new Store("");
+
+type Labeled = Readonly<Record<string, Child>>;
 
 export interface PageAction extends Action {
   /** The button's text: "Drain…". */
@@ -10,8 +18,12 @@ export interface PageAction extends Action {
 }
 
 interface PageProps {
-  /** For the browser's tab and history. */
+  /** The name of the object or list. */
   readonly title: string;
+  /** The object's `State`. */
+  readonly badge?: Child;
+  /** The key facts, in a strip below the title. */
+  readonly properties?: Labeled | undefined;
   /** The page's verdict: "3 tasks keep failing". Absent while it loads. */
   readonly heading?: Child;
   /** One line below the heading. */
@@ -23,17 +35,19 @@ interface PageProps {
   readonly children?: Child;
 }
 
-export function Page({ title, heading, summary, command, actions = [], children }: PageProps) {
+export function Page(props: PageProps) {
+  const { title, badge, heading, summary, properties, command, actions = [], children } = props;
   useActions(actions);
   useEffect(() => {
     document.title = `${title} · Rimrock`;
+    pageTitle.set(title);
   }, [title]);
   return (
     <div class="page">
       <header class="page-head">
-        <div>
+        <div class="page-title">
           <h1>{heading ?? title}</h1>
-          {summary && <p class="summary">{summary}</p>}
+          <span class="badge">{badge}</span>
         </div>
         <Command words={command} />
         <div class="page-actions">
@@ -48,7 +62,9 @@ export function Page({ title, heading, summary, command, actions = [], children 
             </button>
           ))}
         </div>
+        <p class="summary">{summary}</p>
       </header>
+      <LabeledList kind="properties" values={properties ?? {}} />
       {children}
     </div>
   );
@@ -69,16 +85,20 @@ export function Section({
         <h2>{title}</h2>
         {aside}
       </div>
-      {children}
+      <div class="section-body">{children}</div>
     </section>
   );
 }
 
-/** Names and values. It leaves out those without a value. */
-export function Facts({ facts }: { readonly facts: Readonly<Record<string, Child>> }) {
-  const given = Object.entries(facts).filter(([, value]) => value || value === 0);
+export function Facts({ facts }: { readonly facts: Labeled }) {
+  return <LabeledList kind="facts" values={facts} />;
+}
+
+/** Leaves out names without a value. */
+function LabeledList({ kind, values }: { readonly kind: string; readonly values: Labeled }) {
+  const given = Object.entries(values).filter(([, value]) => value || value === 0);
   return (
-    <dl class="facts">
+    <dl class={kind}>
       {given.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
@@ -89,17 +109,25 @@ export function Facts({ facts }: { readonly facts: Readonly<Record<string, Child
   );
 }
 
-/** One sentence where the first row would be, and the command that would make one. */
-export function Empty({
-  command,
-  children,
-}: {
+interface EmptyProps {
+  readonly icon?: IconNode;
+  /** "No services". With a title it stands for a whole list; without, for a few rows. */
+  readonly title?: string;
   readonly command?: readonly string[];
   readonly children?: Child;
-}) {
+}
+
+/** One sentence where the first row would be, and the command that would make one. */
+export function Empty({ icon, title, command, children }: EmptyProps) {
   return (
-    <p class="empty">
-      {children} {command && <Command words={command} />}
-    </p>
+    <div class={title ? "empty titled" : "empty"}>
+      {icon && <Icon of={icon} />}
+      <div>
+        {title && <strong>{title}</strong>}
+        <p>
+          {children} {command && <Command words={command} />}
+        </p>
+      </div>
+    </div>
   );
 }

@@ -13,6 +13,7 @@ import { Notice } from "../parts/notice.tsx";
 import { Empty, Page } from "../parts/page.tsx";
 import { Header } from "./header.tsx";
 import { pages } from "./pages.ts";
+import { Sidebar } from "./sidebar.tsx";
 import { SignIn } from "./sign-in.tsx";
 
 export function App() {
@@ -22,8 +23,9 @@ export function App() {
     <div>
       {now.state === "OUT" && <SignIn key={`why ${now.why}`} why={now.why} />}
       {now.state === "IN" && (
-        <div key={`of ${now.caller?.principal}`}>
-          <Header page={path.replace(/\/.*/, "")} caller={now.caller} />
+        <div class="shell" key={`of ${now.caller?.principal}`}>
+          <Sidebar page={path.replace(/\/.*/, "")} caller={now.caller} />
+          <Header path={path} />
           <main tabIndex={-1}>
             <Routed key={`/${path}`} path={path} />
           </main>

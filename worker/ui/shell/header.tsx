@@ -1,14 +1,13 @@
-/** The pages, whether what is shown is current, and who is looking. */
+/** The bar above a page: where you are, whether what is shown is current, and the search. */
 
-import { useState } from "hono/jsx/dom";
-import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { ChevronRight, Clock, Keyboard, Search } from "lucide";
 import { useActions } from "../client/actions.ts";
 import { pageLink } from "../client/links.ts";
 import { link } from "../client/live.ts";
-import { session, signOut } from "../client/session.ts";
 import { useStore } from "../client/store.ts";
 import { openDialog } from "../parts/dialog.tsx";
-import { notify } from "../parts/notice.tsx";
+import { Icon } from "../parts/icon.tsx";
+import { pageTitle } from "../parts/page.tsx";
 import { exactTime, useNowMs, zone } from "../parts/time.tsx";
 import { pages } from "./pages.ts";
 import { KeyHelp, Palette } from "./palette.tsx";
@@ -17,14 +16,7 @@ const openPalette = (): void => openDialog("Search and commands", <Palette />);
 const openHelp = (): void => openDialog("Keyboard shortcuts", <KeyHelp />);
 const switchZone = (): void => zone.set(zone.get() === "UTC" ? "local" : "UTC");
 
-export function Header({
-  page,
-  caller,
-}: {
-  readonly page: string;
-  readonly caller: rimrock.Caller | undefined;
-}) {
-  const { cluster = "default", principal, kind, open } = caller ?? {};
+export function Header({ path }: { readonly path: string }) {
   useActions([
     {
       title: "Open the command palette",
@@ -37,64 +29,42 @@ export function Header({
   ]);
   return (
     <header class="top">
-      <button type="button" class="skip" onClick={() => document.querySelector("main")?.focus()}>
-        Skip to content
+      <Breadcrumbs path={path} />
+      <Liveness />
+      <button type="button" class="top-search" aria-label="Find" onClick={openPalette}>
+        <Icon of={Search} />
+        <span>Find</span>
+        <kbd>Ctrl K</kbd>
       </button>
-      <strong>{cluster === "default" ? "Rimrock" : `Rimrock / ${cluster}`}</strong>
-      <Menu page={page} />
-      <div class="top-tools">
-        <Liveness />
-        <button type="button" title="Search and commands (Ctrl-K)" onClick={openPalette}>
-          Find
-        </button>
-        <button type="button" title="Keyboard shortcuts (?)" onClick={openHelp}>
-          Keys
-        </button>
-        <button type="button" title="Switch between local time and UTC" onClick={switchZone}>
-          {useStore(zone) === "UTC" ? "UTC" : "Local"}
-        </button>
-        {principal && (
-          <button
-            type="button"
-            title={kind}
-            onClick={() => signOut().catch(({ message }: Error) => notify(message))}
-          >{`Sign out ${principal}`}</button>
-        )}
-        {kind === "anonymous" && !open?.includes("access") && (
-          <button type="button" onClick={() => session.set({ state: "OUT" })}>
-            Sign in
-          </button>
-        )}
-      </div>
+      <button type="button" title="Switch between local time and UTC" onClick={switchZone}>
+        <Icon of={Clock} />
+        {useStore(zone) === "UTC" ? "UTC" : "Local"}
+      </button>
+      <button type="button" class="top-keys" title="Keyboard shortcuts (?)" onClick={openHelp}>
+        <Icon of={Keyboard} />
+      </button>
     </header>
   );
 }
 
-/** On a phone the links fold behind a button. */
-function Menu({ page }: { readonly page: string }) {
-  const [isOpen, setOpen] = useState(false);
+function Breadcrumbs({ path }: { readonly path: string }) {
+  const [name, id] = path.split("/");
+  const page = pages.find((each) => each.path === name);
+  const title = useStore(pageTitle);
+  const crumbs = [
+    page?.group && page.group !== page.title && <span class="crumb-group">{page.group}</span>,
+    page && id && <a href={pageLink(page.path)}>{page.title}</a>,
+    <span aria-current="page">{page && !id ? page.title : title}</span>,
+  ].filter(Boolean);
   return (
-    <div class="top-menu">
-      <button
-        type="button"
-        aria-expanded={isOpen ? "true" : "false"}
-        onClick={() => setOpen(!isOpen)}
-      >
-        Pages
-      </button>
-      <nav class="tabs" aria-label="Pages">
-        {pages.map(({ path, title }) => (
-          <a
-            key={path}
-            href={pageLink(path)}
-            aria-current={path === page ? "page" : "false"}
-            onClick={() => setOpen(false)}
-          >
-            {title}
-          </a>
-        ))}
-      </nav>
-    </div>
+    <nav class="crumbs" aria-label="Breadcrumbs" key={`/${path}`}>
+      {crumbs.map((crumb, at) => (
+        <span key={`${at}`}>
+          {crumb}
+          {at < crumbs.length - 1 && <Icon of={ChevronRight} />}
+        </span>
+      ))}
+    </nav>
   );
 }
 

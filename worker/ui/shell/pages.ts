@@ -1,12 +1,33 @@
 /** The table of pages. Each loads when it is first opened. */
 import type { FC } from "hono/jsx/dom";
+import {
+  Activity,
+  Blocks,
+  Box,
+  CalendarClock,
+  ChartColumn,
+  type IconNode,
+  KeyRound,
+  Layers,
+  LayoutDashboard,
+  Play,
+  ScrollText,
+  Server,
+  Users,
+  Wrench,
+} from "lucide";
 
 /** `ids` are the decoded parts of the path after the page's name. */
 export type View = FC<{ readonly ids: readonly string[] }>;
 
+export const GROUPS = ["Workloads", "Infrastructure", "Sharing", "Access"] as const;
+
 export interface PageEntry {
   readonly path: string;
   readonly title: string;
+  /** Its group in the sidebar. Pages without one come first. */
+  readonly group?: (typeof GROUPS)[number];
+  readonly icon: IconNode;
   /** Follows `g`. */
   readonly key: string;
   list(): Promise<View>;
@@ -18,12 +39,22 @@ export const pages: readonly PageEntry[] = [
   {
     path: "",
     title: "Overview",
+    icon: LayoutDashboard,
     key: "o",
     list: async () => (await import("../pages/overview/overview.tsx")).OverviewPage,
   },
   {
+    path: "events",
+    title: "Events",
+    icon: Activity,
+    key: "e",
+    list: async () => (await import("../pages/events/events.tsx")).EventsPage,
+  },
+  {
     path: "services",
     title: "Services",
+    group: "Workloads",
+    icon: Layers,
     key: "s",
     list: async () => (await import("../pages/services/services.tsx")).ServicesPage,
     one: async () => (await import("../pages/service/service.tsx")).ServicePage,
@@ -31,72 +62,86 @@ export const pages: readonly PageEntry[] = [
   {
     path: "jobs",
     title: "Jobs",
+    group: "Workloads",
+    icon: CalendarClock,
     key: "j",
     list: async () => (await import("../pages/jobs/jobs.tsx")).JobsPage,
     one: async () => (await import("../pages/job/job.tsx")).JobPage,
   },
   {
-    path: "tasks",
-    title: "Tasks",
-    key: "t",
-    list: async () => (await import("../pages/tasks/tasks.tsx")).TasksPage,
-    one: async () => (await import("../pages/task/task.tsx")).TaskPage,
-  },
-  {
     path: "runs",
     title: "Runs",
+    group: "Workloads",
+    icon: Play,
     key: "n",
     list: async () => (await import("../pages/runs/runs.tsx")).RunsPage,
     one: async () => (await import("../pages/run/run.tsx")).RunPage,
   },
   {
+    path: "tasks",
+    title: "Tasks",
+    group: "Workloads",
+    icon: Box,
+    key: "t",
+    list: async () => (await import("../pages/tasks/tasks.tsx")).TasksPage,
+    one: async () => (await import("../pages/task/task.tsx")).TaskPage,
+  },
+  {
     path: "agents",
     title: "Agents",
+    group: "Infrastructure",
+    icon: Server,
     key: "a",
     list: async () => (await import("../pages/agents/agents.tsx")).AgentsPage,
     one: async () => (await import("../pages/agent/agent.tsx")).AgentPage,
   },
   {
+    path: "maintenance",
+    title: "Maintenance",
+    group: "Infrastructure",
+    icon: Wrench,
+    key: "m",
+    list: async () => (await import("../pages/maintenance/maintenance.tsx")).MaintenancePage,
+  },
+  {
+    path: "roles",
+    title: "Roles",
+    group: "Sharing",
+    icon: Users,
+    key: "r",
+    list: async () => (await import("../pages/roles/roles.tsx")).RolesPage,
+  },
+  {
     path: "frameworks",
     title: "Frameworks",
+    group: "Sharing",
+    icon: Blocks,
     key: "f",
     list: async () => (await import("../pages/frameworks/frameworks.tsx")).FrameworksPage,
     one: async () => (await import("../pages/framework/framework.tsx")).FrameworkPage,
   },
   {
-    path: "roles",
-    title: "Roles",
-    key: "r",
-    list: async () => (await import("../pages/roles/roles.tsx")).RolesPage,
-  },
-  {
-    path: "maintenance",
-    title: "Maintenance",
-    key: "m",
-    list: async () => (await import("../pages/maintenance/maintenance.tsx")).MaintenancePage,
-  },
-  {
-    path: "events",
-    title: "Events",
-    key: "e",
-    list: async () => (await import("../pages/events/events.tsx")).EventsPage,
-  },
-  {
-    path: "audit",
-    title: "Audit",
-    key: "d",
-    list: async () => (await import("../pages/audit/audit.tsx")).AuditPage,
-  },
-  {
     path: "usage",
     title: "Usage",
+    group: "Sharing",
+    icon: ChartColumn,
     key: "u",
     list: async () => (await import("../pages/usage/usage.tsx")).UsagePage,
   },
   {
     path: "tokens",
     title: "Tokens",
+    group: "Access",
+    icon: KeyRound,
     key: "k",
     list: async () => (await import("../pages/tokens/tokens.tsx")).TokensPage,
+  },
+  {
+    path: "audit",
+    title: "Audit",
+    group: "Access",
+    icon: ScrollText,
+    key: "d",
+    list: async () => (await import("../pages/audit/audit.tsx")).AuditPage,
   },
 ];

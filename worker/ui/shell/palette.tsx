@@ -82,13 +82,13 @@ export function Palette() {
         role="combobox"
         aria-label="Search pages, actions and names"
         placeholder="Search pages, actions and names"
-        aria-expanded="true"
+        aria-expanded={entries.length > 0 ? "true" : "false"}
         aria-controls="entries"
-        aria-activedescendant={`entry-${chosen}`}
+        aria-activedescendant={entries.length > 0 ? `entry-${chosen}` : undefined}
         onKeyDown={onKeyDown}
         onInput={(event) => setState({ text: fieldValue(event).toLowerCase().trim(), chosen: 0 })}
       />
-      <div id="entries" role="listbox" aria-label="Matches">
+      <div id="entries" role="listbox" aria-label="Matches" hidden={entries.length === 0}>
         {entries.map((entry, at) => (
           <button
             type="button"
@@ -102,6 +102,11 @@ export function Palette() {
           </button>
         ))}
       </div>
+      <p class="muted" role="status">
+        {entries.length === 0 &&
+          !things.error &&
+          (things.isCurrent ? `No page, action or name matches "${text}".` : "Searching…")}
+      </p>
       <ReadProblem read={things} what="the search results" />
     </div>
   );

@@ -7,6 +7,7 @@ import { errorOf, useRead } from "../client/read.ts";
 import { signIn, signOut } from "../client/session.ts";
 import { Command } from "../parts/copy.tsx";
 import { Field } from "../parts/field.tsx";
+import { Logo } from "./logo.tsx";
 
 export function SignIn({ why }: { readonly why: string | undefined }) {
   const { issuers = [] } = useRead(() => get("GET /session", {})).data ?? {};
@@ -23,7 +24,8 @@ export function SignIn({ why }: { readonly why: string | undefined }) {
   };
   const to = location.pathname.slice(HOME.length) + location.search;
   return (
-    <main class="sign-in">
+    <main class="sign-in panel">
+      <Logo />
       <h1>Sign in to Rimrock</h1>
       <p>
         To sign in with your CLI credentials, run <Command words={["ui"]} />

@@ -1,0 +1,88 @@
+/** The cluster, its pages in groups, and who is signed in. */
+import { useState } from "hono/jsx/dom";
+import { LogIn, LogOut, Menu } from "lucide";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { pageLink } from "../client/links.ts";
+import { session, signOut } from "../client/session.ts";
+import { Icon } from "../parts/icon.tsx";
+import { notify } from "../parts/notice.tsx";
+import { ClusterSwitcher } from "./cluster-switcher.tsx";
+import { GROUPS, pages } from "./pages.ts";
+
+interface SidebarProps {
+  readonly page: string;
+  readonly caller: rimrock.Caller | undefined;
+}
+
+/** On a narrow screen the pages fold behind a button. */
+export function Sidebar({ page, caller }: SidebarProps) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <aside class="sidebar">
+      <div>
+        <button type="button" class="skip" onClick={() => document.querySelector("main")?.focus()}>
+          Skip to content
+        </button>
+        <div class="sidebar-head">
+          <ClusterSwitcher cluster={caller?.cluster ?? "default"} page={page} />
+          <button
+            type="button"
+            class="sidebar-item sidebar-toggle"
+            aria-expanded={isOpen ? "true" : "false"}
+            onClick={() => setOpen(!isOpen)}
+          >
+            <Icon of={Menu} />
+            Pages
+          </button>
+        </div>
+        <nav class="sidebar-pages" aria-label="Pages">
+          {[undefined, ...GROUPS].map((group) => (
+            <div key={group ?? "first"}>
+              {group && <p>{group}</p>}
+              {pages
+                .filter((each) => each.group === group)
+                .map(({ path, title, icon }) => (
+                  <a
+                    key={path}
+                    class="sidebar-item"
+                    href={pageLink(path)}
+                    aria-current={path === page ? "page" : "false"}
+                    onClick={() => setOpen(false)}
+                  >
+                    <Icon of={icon} />
+                    {title}
+                  </a>
+                ))}
+            </div>
+          ))}
+        </nav>
+        <Account caller={caller} />
+      </div>
+    </aside>
+  );
+}
+
+function Account({ caller }: Pick<SidebarProps, "caller">) {
+  const { principal, kind, open } = caller ?? {};
+  return (
+    <div class="sidebar-foot">
+      {principal && (
+        <button
+          type="button"
+          class="sidebar-item"
+          title={kind}
+          onClick={() => signOut().catch(({ message }: Error) => notify(message))}
+        >
+          <Icon of={LogOut} />
+          {`Sign out ${principal}`}
+        </button>
+      )}
+      {kind === "anonymous" && !open?.includes("access") && (
+        <button type="button" class="sidebar-item" onClick={() => session.set({ state: "OUT" })}>
+          <Icon of={LogIn} />
+          Sign in
+        </button>
+      )}
+    </div>
+  );
+}
