@@ -265,6 +265,8 @@ export interface RunPage {
 
 export interface QueueFilter {
   readonly role?: string;
+  /** The ID of one run. It keeps its place in the whole queue. */
+  readonly run?: string;
   /** Default: 100. */
   readonly limit?: number;
 }

@@ -219,6 +219,10 @@ test("only those who may kill a run may retry it or see its parameters", async (
   const { id } = (await web("POST", "/runs", { command, user: "nobody", each: ["private"] })).json;
   expect((await other("GET", "/runs/queue")).json).toEqual({ runs: [], count: 0 });
   expect((await web("GET", "/runs/queue")).json.runs).toMatchObject([{ id, place: 1 }]);
+  const urgent = (await web("POST", "/runs", { command, user: "nobody", priority: 1 })).json.id;
+  const own = await web("GET", `/runs/queue?run=${id}`);
+  expect(own.json).toMatchObject({ runs: [{ id, place: 2 }], count: 1 });
+  expect((await other("GET", `/runs/queue?run=${urgent}`)).json).toEqual({ runs: [], count: 0 });
   await web("POST", `/runs/${id}/kill`);
   const instances = `/runs/${id}/instances`;
   expect((await web("GET", instances)).text).toContain("private");

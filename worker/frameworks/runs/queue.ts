@@ -22,7 +22,9 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
   const claims = await claimsOf(visit);
   const state = visit.state();
   const explainer = new Explainer(visit);
-  const entries = [...entriesOf(state, filter.role)].filter(({ run }) => maySee(visit.caller, run));
+  const entries = [...entriesOf(state, filter.role)].filter(
+    ({ run }) => run.id === (filter.run ?? run.id) && maySee(visit.caller, run),
+  );
   const page = entries.slice(0, filter.limit ?? PAGE_LENGTH);
   const runs = page.map(async ({ run, place, ahead }): Promise<QueuedRun> => {
     const listed = listedRun(state, run);

@@ -73,7 +73,8 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const isUnsure = definition.gang && count > 1 && fit.starts === "NOW" && sightOf(c.env.caller);
     return isUnsure ? { ...fit, sentence: `${fit.sentence} ${HIDDEN_GUARANTEES}` } : fit;
   },
-  "GET /runs/queue": (c) => listQueue(c.env, parametersOf(c, { role: anyText, limit: pageSize })),
+  "GET /runs/queue": (c) =>
+    listQueue(c.env, parametersOf(c, { role: anyText, run: anyText, limit: pageSize })),
   "GET /runs/:id": async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));
     const shown = shownRun(c.env.state(), c.env.caller, run);
