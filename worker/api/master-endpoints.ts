@@ -199,6 +199,7 @@ export const masterEndpoints = {
   "/history/audit": history(may("READ_AUDIT")),
   "/history/usage": { ...document(WHOLE_STATE), errors: [usageErrors, historyErrors] },
   "/series/resources": { ...document(WHOLE_STATE), errors: [usageErrors] },
+  "/series/tasks": document(WHOLE_STATE),
   "/series/task": { ...document(WHOLE_STATE), errors: [usageErrors] },
   "/audit/*": { methods: { GET: "GET_AUDIT" } },
   "/events/search": { ...document(WHOLE_STATE), errors: [eventErrors] },

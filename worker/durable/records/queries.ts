@@ -17,6 +17,7 @@ import { searchFrameworks } from "./lists/frameworks.ts";
 import { searchTasks } from "./lists/tasks.ts";
 import type { Query, QueryContext, Querying } from "./query.ts";
 import { readResourceSeries } from "./usage/series-query.ts";
+import { readSummedSeries } from "./usage/summed-query.ts";
 import { readTaskSeries } from "./usage/task-query.ts";
 import { planUsage, readUsage } from "./usage/usage-query.ts";
 
@@ -36,6 +37,10 @@ const queries = {
   LIST_SHARDS: { permission: masterEndpoints["/metrics/targets"].permission, run: listShards },
   COST_PARTIES: { permission: masterEndpoints["/cost"].permission, run: listCostParties },
   GET_TASK_SERIES: { permission: masterEndpoints["/series/task"].permission, run: readTaskSeries },
+  GET_SUMMED_SERIES: {
+    permission: masterEndpoints["/series/tasks"].permission,
+    run: readSummedSeries,
+  },
   GET_RESOURCE_SERIES: {
     permission: masterEndpoints["/series/resources"].permission,
     run: readResourceSeries,

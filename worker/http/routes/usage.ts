@@ -23,6 +23,7 @@ export const usageRoutes = {
   "GET /history/usage": usage,
   "GET /series/resources": resourceSeries,
   "GET /series/task": taskSeries,
+  "GET /series/tasks": summedSeries,
 } satisfies Partial<Handlers>;
 
 /** A month by the hour fits. */
@@ -93,14 +94,15 @@ async function resourceSeries(
     since: moment,
     until: moment,
     resources: listOf(anyText),
+    by: oneOf(["role"] as const),
   });
   if (!given.ok) return given.error;
-  const { step, since: sinceMs, until, resources } = given.value;
+  const { step, since: sinceMs, until, resources, by } = given.value;
   if (until !== undefined && (sinceMs ?? 0) > until) return usageErrors.RANGE_REVERSED();
   // The edge's "now" is past when the master reads it.
   const untilMs = context.req.query("until") === "now" ? undefined : until;
   return queriedAnswer(
-    await queryMaster(context, "GET_RESOURCE_SERIES", { step, sinceMs, untilMs, resources }),
+    await queryMaster(context, "GET_RESOURCE_SERIES", { step, sinceMs, untilMs, resources, by }),
   );
 }
 
@@ -119,4 +121,18 @@ async function taskSeries(
   return queriedAnswer(
     await queryMaster(context, "GET_TASK_SERIES", { framework, task, run, sinceMs }),
   );
+}
+
+async function summedSeries(
+  context: ContextOf<"GET /series/tasks">,
+): Promise<Reply<"GET /series/tasks">> {
+  const given = readQuery(context, {
+    framework: anyText,
+    agent: anyText,
+    id_prefix: anyText,
+    since: moment,
+  });
+  if (!given.ok) return given.error;
+  const { since: sinceMs, ...filter } = given.value;
+  return queriedAnswer(await queryMaster(context, "GET_SUMMED_SERIES", { filter, sinceMs }));
 }

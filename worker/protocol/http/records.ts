@@ -20,7 +20,13 @@ import type {
   SortKey,
   SortMap,
 } from "../records/lists.ts";
-import type { ResourceSeries, SeriesStep, TaskSeries } from "../records/series.ts";
+import type {
+  ResourceSeries,
+  SeriesStep,
+  SummedSeries,
+  SummedTasks,
+  TaskSeries,
+} from "../records/series.ts";
 import type { UsageDimension, UsageFilter } from "../records/usage.ts";
 import type { UsageReport } from "../records/usage-report.ts";
 import type * as rimrock from "../rimrock/operator.ts";
@@ -51,7 +57,11 @@ export interface UsageParameters extends UsageFilter, PageParameters {
 export interface SeriesParameters extends Pick<PageParameters, "since" | "until"> {
   readonly step?: SeriesStep | undefined;
   readonly resources?: readonly string[] | undefined;
+  /** Also report what each role had allocated. */
+  readonly by?: "role" | undefined;
 }
+
+export interface SummedSeriesParameters extends SummedTasks, Pick<PageParameters, "since"> {}
 
 /** The IDs of a task and its framework. */
 export interface TaskSeriesParameters extends Pick<PageParameters, "since"> {
@@ -123,6 +133,8 @@ export interface RecordRoutes {
   "GET /series/resources": { query: SeriesParameters; response: ResourceSeries };
   /** Get a task's CPU and memory use over time */
   "GET /series/task": { query: TaskSeriesParameters; response: TaskSeries };
+  /** Get the total CPU and memory use of several tasks over time, such as those of a service */
+  "GET /series/tasks": { query: SummedSeriesParameters; response: SummedSeries };
   /** Project the monthly Cloudflare bill, with its causes */
   "GET /cost": { query: CostParameters; response: CostReport };
   /** Get metrics in Prometheus' text format */

@@ -2,6 +2,7 @@
  * Values over time, in columns of one length as charts take them. `time` is in seconds since 1970.
  * A value is the mean over the interval that ends at its time, in cores or megabytes.
  */
+import type { ListFilter } from "./lists.ts";
 import type { AgentRef, Amounts, FrameworkRef, TaskUse, Time } from "./records.ts";
 
 export const seriesSteps = ["minute", "hour"] as const;
@@ -21,6 +22,8 @@ export interface ResourceColumns {
   readonly reserved: readonly number[];
   /** What tasks really take; only for `cpus` and `mem`. */
   readonly measured?: readonly number[] | undefined;
+  /** With `by=role`: the parts of `allocated` that the largest roles had, without their children. */
+  readonly roles?: Readonly<Record<string, readonly number[]>> | undefined;
 }
 
 export interface ResourceSeries {
@@ -45,6 +48,26 @@ export interface TaskSeries {
   readonly time: readonly number[];
   readonly cpus: readonly number[];
   readonly mem: readonly number[];
+}
+
+/** Which tasks to add up. `framework` and `agent` take an ID or a name. */
+export type SummedTasks = Pick<ListFilter, "framework" | "agent" | "id_prefix">;
+
+export interface SummedColumns {
+  /** What the tasks requested. */
+  readonly allocated: readonly number[];
+  /** What agents measured. Null while tasks ran and none of them has a sample. */
+  readonly used: readonly (number | null)[];
+}
+
+/** The sums of several tasks. It begins with the launch of the first. */
+export interface SummedSeries {
+  /** The matching tasks that ran in the period, and how many of them the sums include. */
+  readonly count: number;
+  readonly summed: number;
+  readonly time: readonly number[];
+  readonly cpus: SummedColumns;
+  readonly mem: SummedColumns;
 }
 
 /** The sum of the latest samples of an agent's tasks. */

@@ -1,140 +1,257 @@
-/** Amounts of one resource over time. */
+/** Amounts of one resource over time, with a legend and a tooltip. */
 import "uplot/dist/uPlot.min.css";
 import "./chart.css";
-import { useEffect, useRef } from "hono/jsx/dom";
+import { type Child, useEffect, useRef, useState } from "hono/jsx/dom";
 import Plot from "uplot";
-import { formatAmount } from "../../std/readable.ts";
 import { useAttached } from "../client/attached.ts";
 import { Store, useStore } from "../client/store.ts";
+import {
+  amountText,
+  amountTicks,
+  latestOf,
+  peakOf,
+  stack,
+  timeLabels,
+  timeSteps,
+  type Values,
+} from "../text/chart.ts";
 import { exactTime, zone } from "./time.tsx";
 
 export interface Line {
   readonly label: string;
   /** A custom property of the style sheet. */
   readonly colour: string;
-  /** Lines differ in this too, so that colour is not the only sign. */
+  /** Lines differ in this too, so that color is not the only sign. */
   readonly dash?: number[];
   readonly isFilled?: boolean;
-  readonly values: readonly number[];
+  readonly values: Values;
 }
 
 interface ChartProps {
   readonly resource: string;
   /** Seconds since 1970. */
   readonly time: readonly number[];
+  /** One that is always zero is left out. */
   readonly lines: readonly Line[];
+  /** Piles up the filled lines, the first at the bottom. */
+  readonly isStacked?: boolean;
+  /** The caption, on the left and on the right. */
+  readonly title?: string | undefined;
+  readonly note?: Child;
+  readonly height?: number | undefined;
+}
+
+const MARKS = {
+  capacity: { colour: "--muted", dash: [5, 4] },
+  requested: { colour: "--muted", dash: [5, 4] },
+  guarantee: { colour: "--text", dash: [2, 3] },
+  limit: { colour: "--failed", dash: [9, 4] },
+};
+
+/** A dashed line to compare with. A number holds for the whole of `time`. */
+export function mark(
+  label: keyof typeof MARKS,
+  time: readonly number[],
+  amount: Values | number = 0,
+): Line {
+  const values = typeof amount === "number" ? time.map(() => amount) : amount;
+  return { label, ...MARKS[label], values };
 }
 
 const dark = matchMedia("(prefers-color-scheme: dark)");
 const isDark = new Store(dark.matches);
 dark.onchange = () => isDark.set(dark.matches);
 
-const HEIGHT = 150;
-const LEAST_SECONDS = 300;
+interface Pointer {
+  readonly at: number;
+  /** Pixels from the chart's left edge, and the chart's width. */
+  readonly x: number;
+  readonly width: number;
+}
 
 export function Chart(props: ChartProps) {
-  const { resource, time, lines } = props;
-  const box = useRef<HTMLDivElement>(null);
-  const plot = useRef<Plot>(null);
-  const data: Plot.AlignedData = [[...time], ...lines.map(({ values }) => [...values])];
-  useAttached(() => {
-    const element = box.current;
-    if (!element) return;
-    const drawn = new Plot(optionsOf(props, element), data, element);
-    const sizes = new ResizeObserver(
-      () =>
-        drawn.width !== element.clientWidth &&
-        drawn.setSize({ width: element.clientWidth, height: HEIGHT }),
-    );
-    plot.current = drawn;
-    sizes.observe(element);
-    return () => {
-      sizes.disconnect();
-      drawn.destroy();
-    };
-  }, [useStore(isDark), useStore(zone), lines.map(({ label }) => label).join()]);
-  useEffect(() => plot.current?.setData(data), [time]);
+  const { resource, time, title, note, isStacked, height = 140 } = props;
+  const lines = props.lines.filter(({ values }) => values.some(Boolean));
+  const areas = lines.filter(({ isFilled }) => isFilled);
+  const strokes = lines.filter(({ isFilled }) => !isFilled);
+  const heights = areas.map(({ values }) => values);
+  // Each area covers the lower part of the one that is drawn before it.
+  const drawn = [...areas.toReversed(), ...strokes];
+  const data = alignedData(time, [
+    ...(isStacked ? stack(heights) : heights).toReversed(),
+    ...strokes.map(({ values }) => values),
+  ]);
+  const { box, pointer } = usePlot({ ...props, height, lines: drawn }, data);
   const words = lines.map(
     ({ label, values }) =>
-      `${label}: ${formatAmount(resource, values.at(-1))}, peak ${formatAmount(resource, Math.max(0, ...values))}`,
+      `${label}: ${amountText(resource, latestOf(values))}, peak ${amountText(resource, peakOf(values))}`,
   );
+  const entry = (line: Line, value: number | null | undefined) => (
+    <div key={line.label + line.colour}>
+      <i
+        class={line.isFilled ? "" : "stroke"}
+        style={{ color: `var(${line.colour})`, borderTopStyle: borderOf(line) }}
+      />
+      <span>{line.label}</span> <b>{amountText(resource, value)}</b>
+    </div>
+  );
+  const at = Math.min(pointer?.at ?? 0, time.length - 1);
   return (
-    <div
-      ref={box}
-      class="chart"
-      role="img"
-      aria-label={`${resource} over time. ${words.join("; ")}`}
-    />
+    <figure class="chart">
+      {title && (
+        <figcaption>
+          <strong>{title}</strong> <span>{note}</span>
+        </figcaption>
+      )}
+      <div
+        ref={box}
+        class="plot"
+        style={{ height: `${height}px` }}
+        role="img"
+        aria-label={`${resource} over time. ${words.join("; ")}`}
+      />
+      <div class="chart-key">{lines.map((line) => entry(line, latestOf(line.values)))}</div>
+      {pointer && (
+        <div class="chart-key chart-tip" style={placeOf(pointer)} aria-hidden="true">
+          <div>{exactTime((time[at] ?? 0) * 1_000).replace(/^.{5}(.{11}):\d\d/, "$1")}</div>
+          {[...strokes, ...areas.toReversed()].map((line) => entry(line, line.values[at]))}
+        </div>
+      )}
+    </figure>
   );
 }
 
-function optionsOf({ resource, lines }: ChartProps, element: HTMLElement): Plot.Options {
+/** `lines` has the order of `data`. */
+type Drawing = ChartProps & { readonly height: number };
+
+function usePlot(drawing: Drawing, data: Plot.AlignedData) {
+  const { resource, lines, height } = drawing;
+  const box = useRef<HTMLDivElement>(null);
+  const plot = useRef<Plot>(null);
+  const latest = useRef(data);
+  latest.current = data;
+  const [pointer, setPointer] = useState<Pointer | undefined>(undefined);
+  useAttached(() => {
+    const element = box.current;
+    if (!element) return;
+    const options = optionsOf(drawing, element, setPointer);
+    const made = new Plot(options, latest.current ?? data, element);
+    const sizes = new ResizeObserver(
+      () =>
+        made.width !== element.clientWidth && made.setSize({ width: element.clientWidth, height }),
+    );
+    plot.current = made;
+    sizes.observe(element);
+    return () => {
+      plot.current = null;
+      sizes.disconnect();
+      made.destroy();
+    };
+  }, [
+    useStore(isDark),
+    useStore(zone),
+    resource,
+    lines.map(({ label, colour }) => label + colour).join(),
+  ]);
+  useEffect(() => {
+    if (plot.current?.series.length === data.length) plot.current.setData(data);
+  }, [JSON.stringify(data)]);
+  return { box, pointer };
+}
+
+function borderOf({ dash }: Line): string {
+  if (dash === undefined) return "solid";
+  return (dash[0] ?? 0) > 2 ? "dashed" : "dotted";
+}
+
+/** Beside the pointer, on the side that has more room. */
+function placeOf({ x, width }: Pointer): Record<string, string> {
+  return x > width / 2
+    ? { left: "auto", right: `${width - x + 12}px` }
+    : { left: `${x + 12}px`, right: "auto" };
+}
+
+/** A value is the mean of the interval before it, so a single one is drawn as a level. */
+function alignedData(time: readonly number[], columns: readonly Values[]): Plot.AlignedData {
+  const [only] = time;
+  return time.length === 1 && only !== undefined
+    ? [[only - 30, only], ...columns.map((values) => [...values, ...values])]
+    : [[...time], ...columns.map((values) => [...values])];
+}
+
+function optionsOf(
+  { resource, lines, isStacked, height }: Drawing,
+  element: HTMLElement,
+  point: (pointer: Pointer | undefined) => void,
+): Plot.Options {
   // A canvas cannot resolve `light-dark`.
-  const resolved = (name: string): string => {
-    element.style.outlineColor = `var(${name})`;
+  const resolved = (color: string): string => {
+    element.style.outlineColor = color;
     return getComputedStyle(element).outlineColor;
   };
+  const fillOf = (name: string): string =>
+    `color-mix(in srgb, var(${name}) ${isStacked ? "45%, var(--surface)" : "18%, transparent"})`;
   const axis = {
-    stroke: resolved("--muted"),
-    font: "11px system-ui, sans-serif",
+    stroke: resolved("var(--muted)"),
+    font: `11px ${getComputedStyle(element).fontFamily}`,
     ticks: { show: false },
   };
-  const tick = (seconds: number, step: number): string =>
-    exactTime(seconds * 1_000).slice(...(step >= 86_400 ? [5, 10] : [11, 16]));
-  // Without a step that fits, the axis is blank. Tasks often ask for a fraction of a core.
-  const powers = Array.from({ length: 48 }, (_, at) => 2 ** (at - 1));
-  const steps = [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, ...powers];
+  const setCursor = ({ cursor: { idx, left = -1 }, over, width }: Plot): void =>
+    point(
+      typeof idx === "number" && left >= 0
+        ? { at: idx, x: left + over.offsetLeft, width }
+        : undefined,
+    );
   return {
     width: element.clientWidth,
-    height: HEIGHT,
-    padding: [8, 16, 0, 0],
-    cursor: { y: false },
+    height,
+    padding: [10, 4, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, points: { show: false }, drag: { x: false } },
+    hooks: { setCursor: [setCursor] },
     ...(zone.get() === "UTC" && {
       tzDate: (seconds) => Plot.tzDate(new Date(seconds * 1_000), "Etc/UTC"),
     }),
     scales: {
-      x: {
-        range: ({ data: [time] }, from, to) => {
-          const end = Math.min(to, time.at(-1) ?? to);
-          return [Math.min(from, end - LEAST_SECONDS), end];
-        },
-      },
-      y: { range: (_, __, most) => [0, most || 1] },
+      x: { range: (_, from, to) => [Math.min(from, to - 30), to] },
+      y: { range: (_, __, most) => [0, (most || 1) * 1.04] },
     },
     axes: [
       {
         ...axis,
         size: 24,
-        space: 50,
+        space: 64,
         grid: { show: false },
-        values: (_, ticks, __, ___, step) => ticks.map((at) => tick(at, step)),
+        incrs: (_, __, from, to) => timeSteps(to - from),
+        values: (made, ticks, _, __, step) =>
+          timeLabels(
+            ticks.map((at) => exactTime(at * 1_000)),
+            step,
+            // The right edge would cut a label in two.
+          ).map((label, at) =>
+            made.valToPos(ticks[at] ?? 0, "x") > made.bbox.width / Plot.pxRatio - 20 ? "" : label,
+          ),
       },
       {
         ...axis,
-        size: 56,
-        space: 26,
-        incrs: steps,
-        grid: { stroke: resolved("--line"), width: 1 },
-        values: (_, ticks) => ticks.map((value) => formatAmount(resource, value)),
+        size: resource === "mem" || resource === "disk" ? 54 : 40,
+        space: 1,
+        grid: { stroke: resolved("color-mix(in srgb, var(--line) 70%, transparent)"), width: 1 },
+        splits: (_, __, ___, most) => amountTicks(resource, most),
+        values: (_, ticks) => ticks.map((value) => amountText(resource, value)),
       },
     ],
     series: [
-      {
-        value: (_, seconds) => (seconds === null ? "now" : exactTime(seconds * 1_000).slice(5, 16)),
-      },
+      {},
       ...lines.map(
-        ({ label, colour, dash, isFilled }): Plot.Series => ({
-          label,
+        ({ colour, dash, isFilled }): Plot.Series => ({
           dash,
-          width: 1.5,
-          stroke: resolved(colour),
-          fill: isFilled ? resolved("--heat-1") : undefined,
-          points: { show: ({ data }) => data[0].length < 3 },
-          value: ({ data }, value, line) =>
-            formatAmount(resource, value ?? data[line]?.at(-1) ?? 0),
+          width: dash ? 1 : 1.5,
+          stroke: resolved(`var(${colour})`),
+          fill: isFilled ? resolved(fillOf(colour)) : undefined,
+          points: { show: false },
         }),
       ),
     ],
-    legend: { markers: { dash: (_, line) => (lines[line - 1]?.dash ? "dashed" : "solid") } },
   };
 }

@@ -5,6 +5,7 @@ import type { AgentRow } from "../../../core/state/rows.ts";
 import type { MasterState } from "../../../core/state/state.ts";
 import type { Resources } from "../../../resources/resource.ts";
 import type { Change, Row } from "../../../std/table.ts";
+import { RoleLevels } from "./role-levels.ts";
 import { isAway, type Stranding } from "./stranded.ts";
 import { allocatedRates, offeredRates, type Rates, resourceIn, resourceRates } from "./tally.ts";
 import { isOutOfService, Unavailable } from "./unavailable.ts";
@@ -19,34 +20,41 @@ export class Levels {
   readonly #names = new Set(["cpus", "mem", "disk", "gpus"]);
   readonly #sums = new Map<string, number>();
   readonly unavailable: Unavailable;
+  readonly roles = new RoleLevels();
 
   constructor(state: MasterState) {
     const { agent, task, executor } = state.tables;
     this.unavailable = new Unavailable(state);
     for (const table of [agent, task, executor]) {
-      for (const row of table.values()) this.#count(table.name, resourcesOf(table.name, row), 1);
+      for (const row of table.values()) this.#count(table.name, row, 1);
     }
     for (const row of executor.values()) if (isAway(agent.get(row.agentId))) this.strand([row, 1]);
+    this.roles.chooseLargest();
   }
 
-  strand([{ resources }, sign]: Stranding): void {
-    this.#count("executor", resources, -sign);
+  strand([executor, sign]: Stranding): void {
+    this.#count("executor", executor, -sign);
   }
 
   rates(): Rates {
     const unavailable = this.unavailable
       .rates()
       .filter(([column]) => this.#names.has(resourceIn(column)));
-    return [...this.#sums, ...unavailable].filter(([, thousandths]) => thousandths > 0);
+    return [...this.#sums, ...unavailable, ...this.roles.rates()].filter(
+      ([, thousandths]) => thousandths > 0,
+    );
   }
 
   follow({ table, before, after }: Change): void {
-    this.#count(table, resourcesOf(table, before), -1);
-    this.#count(table, resourcesOf(table, after), 1);
+    this.#count(table, before, -1);
+    this.#count(table, after, 1);
   }
 
-  #count(table: string, resources: Resources | undefined, sign: number): void {
+  #count(table: string, row: Row | undefined, sign: number): void {
+    const resources = resourcesOf(table, row);
     if (resources === undefined) return;
+    const holder = table === "offer" ? undefined : holderOf(table, row);
+    if (holder) this.roles.count(holder.role, resources, sign);
     for (const [column, thousandths] of ratesIn(table, resources)) {
       const sum = this.#sums.get(column);
       if (sum !== undefined || this.#admits(resourceIn(column)))

@@ -82,6 +82,7 @@ export class Series implements Follower {
 
   #save(turn: FollowedTurn): void {
     for (const tier of Object.values(this.tiers)) tier.save(turn);
+    this.levels.roles.chooseLargest();
     turn.write("series", HEAD, JSON.stringify(this.head));
     // A restart does not find outstanding offers.
     const hasOffers = this.#context.state.tables.offer.size > 0;

@@ -2,6 +2,7 @@
 import type { ColdReader } from "../../../core/state/cold.ts";
 import { forPeriods, periodStartMs, type Span } from "../../../std/periods.ts";
 import type { FollowedTurn } from "../follower.ts";
+import { dropSmallRoles } from "./role-levels.ts";
 import { addRates, type Rates, type Tally } from "./tally.ts";
 
 export interface TierShape {
@@ -64,7 +65,9 @@ export class Tier {
   save({ write, stamped }: FollowedTurn): void {
     const kept = [...this.#unsaved.keys()].filter((ms) => ms >= this.oldestMs(stamped.nowMs));
     for (const startMs of new Set(kept.map((ms) => periodStartMs(ms, this.shape.pageMs)))) {
-      write("series", this.#numberOf(startMs), JSON.stringify(this.page(startMs)));
+      const page = this.page(startMs);
+      dropSmallRoles(page.columns);
+      write("series", this.#numberOf(startMs), JSON.stringify(page));
     }
     this.#unsaved.clear();
   }

@@ -1,0 +1,89 @@
+/** What each role had allocated over time: stacked against capacity, or one against its quota. */
+import type { ResourceSeries } from "../../protocol/records/series.ts";
+import { formatAmount } from "../../std/readable.ts";
+import { get } from "../client/api.ts";
+import { useRead } from "../client/read.ts";
+import { latestOf, resourceTitle, roleBands } from "../text/chart.ts";
+import { Chart, type Line, mark } from "./chart.tsx";
+import { Loaded } from "./loaded.tsx";
+import { Empty } from "./page.tsx";
+import { roleProperty } from "./role-color.ts";
+
+export { roleColor } from "./role-color.ts";
+
+const BANDS = 6;
+
+interface RoleChartProps {
+  readonly resource: string;
+  /** An age such as "1d". Default: an hour. */
+  readonly range?: string | undefined;
+  /** Shows only this role, with the roles below it. */
+  readonly role?: string | undefined;
+  readonly guarantee?: number | undefined;
+  readonly limit?: number | undefined;
+  /** Default: the resource's name, or the role's. */
+  readonly title?: string | undefined;
+  readonly height?: number | undefined;
+}
+
+export function RoleChart(props: RoleChartProps) {
+  const { resource } = props;
+  const since = props.range || "1h";
+  const isRecent = /^(\d+m|1h)$/.test(since);
+  const read = useRead(
+    () => get("GET /series/resources", { since, resources: [resource], by: "role" }),
+    {
+      keys: [since, resource],
+      on: isRecent ? { types: ["task", "agent"] } : undefined,
+      everyMs: isRecent ? 30_000 : 300_000,
+    },
+  );
+  const show = (series: ResourceSeries) =>
+    series.resources[resource] || !read.isCurrent ? (
+      <Drawn {...props} series={series} />
+    ) : (
+      <Empty>{`No agent has reported ${resource} in this period.`}</Empty>
+    );
+  return <Loaded read={read} what="the use by role" show={show} />;
+}
+
+function Drawn(props: RoleChartProps & { readonly series: ResourceSeries }) {
+  const { resource, role, guarantee, limit, height, series } = props;
+  const { time } = series;
+  const { total = [], allocated = [], roles = {} } = series.resources[resource] ?? {};
+  const own = Object.entries(roles).filter(
+    ([name]) => role === undefined || `${name}/`.startsWith(`${role}/`),
+  );
+  const whole =
+    role === undefined
+      ? allocated
+      : time.map((_, at) => own.reduce((sum, [, values]) => sum + (values[at] ?? 0), 0));
+  const { named, other } = roleBands(Object.fromEntries(own), whole, BANDS);
+  const names = named.map(([name]) => name);
+  const hasQuota = Boolean(guarantee || limit);
+  const lines: Line[] = [
+    ...named.map(([name, values]) => ({
+      label: name === "*" ? "* (default)" : name,
+      colour: roleProperty(name, names),
+      isFilled: true,
+      values,
+    })),
+    { label: "other", colour: "--field", isFilled: true, values: other },
+    mark("guarantee", time, guarantee),
+    mark("limit", time, limit),
+    // Beside the capacity, the quota of a small role would be too low to read.
+    mark("capacity", time, hasQuota ? 0 : total),
+  ];
+  const [now, capacity] = [whole, total].map((values) => formatAmount(resource, latestOf(values)));
+  return (
+    <Chart
+      resource={resource}
+      time={time}
+      lines={lines}
+      isStacked
+      height={height}
+      title={props.title ?? role ?? resourceTitle(resource)}
+      note={role === undefined ? `${now} of ${capacity} allocated` : `${now} allocated`}
+    />
+  );
+}
