@@ -6,6 +6,7 @@
 import { isBuiltIn } from "../../worker/protocol/built-in-principal.ts";
 import { JOBS_FRAMEWORK } from "../../worker/protocol/jobs/framework.ts";
 import type { Counts, ListedFramework } from "../../worker/protocol/records/lists.ts";
+import { statusText } from "../../worker/protocol/records/status-text.ts";
 import { SERVICES_FRAMEWORK } from "../../worker/protocol/services/framework.ts";
 import { hasBuiltIn } from "../../worker/sdk/attention/built-in.ts";
 import { serviceVerdict, troubledStates } from "../../worker/sdk/attention/services.ts";
@@ -126,7 +127,7 @@ const PARTS: Readonly<Record<string, (reader: Reader) => Promise<Lines>>> = {
     const rows = tasks.map(({ name, state, agent, status }) => [
       name,
       state === "TASK_RUNNING" ? "unhealthy" : stateText(state),
-      `on ${agent.hostname ?? agent.id}: ${status?.message ?? status?.reason ?? "no message"}`,
+      `on ${agent.hostname ?? agent.id}: ${statusText(status) ?? "no message"}`,
     ]);
     return [
       tally(states),

@@ -118,7 +118,7 @@ test("after all processes of a temporary cluster were killed, the next start rem
   const failed = rimrock(START, { env: { TMPDIR, RIMROCK_AGENT_GC_DELAY: "soon" } });
   expect(await failed.ended).toBe(1);
   expect(textOf(failed)).toMatch(/^agent-1.log: .*RIMROCK_AGENT_GC_DELAY/m);
-  expect(failed.err.at(-1)).toContain("1 of 1 agents did not join");
+  expect(failed.err.at(-1)).toContain("1 of 1 agent did not join");
   expect([failed.out, readdirSync(TMPDIR)]).toEqual([[], [foreign]]);
   await until(() => runningProcesses().length === 0, {
     what: () => JSON.stringify(runningProcesses()),

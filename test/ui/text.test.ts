@@ -1,6 +1,7 @@
 /** The parts of the web UI that compute. */
 
 import { afterEach, expect, test, vi } from "vitest";
+import { statusText } from "../../worker/protocol/records/status-text.ts";
 import { isStarved, outboxConcerns, taskConcerns } from "../../worker/sdk/attention/concerns.ts";
 import { responseError } from "../../worker/sdk/error.ts";
 import { formatAge, formatAmounts } from "../../worker/std/readable.ts";
@@ -8,6 +9,7 @@ import { shellLine } from "../../worker/std/shell-words.ts";
 import { Refresher } from "../../worker/ui/client/refresher.ts";
 import { parseAnswer, sentenceOf } from "../../worker/ui/text/answers.ts";
 import { wayBack } from "../../worker/ui/text/audit.ts";
+import { declinedText } from "../../worker/ui/text/declined.ts";
 import { inOldOrder, windowAround } from "../../worker/ui/text/filters.ts";
 import { LineSplitter, spansOf } from "../../worker/ui/text/log-lines.ts";
 import { blankRole, parseAmounts, roleTree } from "../../worker/ui/text/roles.ts";
@@ -61,6 +63,26 @@ test("amounts and ages read as people say them", () => {
   });
   for (const text of ["cpus", "cpus=-1", "cpus=2GB", "cpus=1,5"])
     expect(parseAmounts(text).ok, text).toBe(false);
+});
+
+test("one of a resource is singular, unless an operator has named the resource", () => {
+  expect(formatAmounts({ cpus: 1, gpus: 1, ports: 1, mem: 1, licenses: 1 })).toBe(
+    "1 cpu, 1 gpu, 1 port, 1 MB mem, 1 licenses",
+  );
+  expect(formatAmounts({ cpus: 1.5, gpus: 0, ports: 2 })).toBe("1.5 cpus, 0 gpus, 2 ports");
+});
+
+test("a status without a message has its reason in words, also one of a later release", () => {
+  const reason = "REASON_CONTAINER_LIMITATION_MEMORY";
+  expect(statusText({ reason, message: "" })).toBe("Out of memory");
+  expect(statusText({ reason, message: "Used 2 GB" })).toBe("Used 2 GB");
+  expect(statusText({ reason: "REASON_FAN_BROKEN" })).toBe("Fan broken");
+  expect(statusText(undefined)).toBeUndefined();
+});
+
+test("agents that a framework declined in two roles are not counted twice", () => {
+  expect(declinedText({ a: 3, b: 2, c: 0 })).toBe("3 agents in role a, 2 agents in role b");
+  expect([declinedText({ a: 1 }), declinedText({ a: 0 })]).toEqual(["1 agent", "none"]);
 });
 
 test("the window covers the screen, and held rows change without moving", () => {

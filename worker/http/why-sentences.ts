@@ -8,7 +8,7 @@ import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
 import { shortId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
-import { formatAmount } from "../std/readable.ts";
+import { formatAmount, formatResource } from "../std/readable.ts";
 import { shellLine } from "../std/shell-words.ts";
 
 export function whyInWords(facts: WhyFacts): rimrock.WhyAnswer {
@@ -264,7 +264,7 @@ function lackWords(finding: Of<"TOO_SMALL" | "RESERVED" | "NOT_UNDERSTOOD" | "IN
       return {
         text:
           "The agent is too small even when idle: needs " +
-          `${amountOf(finding.kind, finding.wanted)}, has at most ` +
+          `${formatResource(finding.kind, finding.wanted)}, has at most ` +
           `${formatAmount(finding.kind, finding.free)}.`,
         help: "Request fewer resources, or add larger agents.",
       };
@@ -371,7 +371,7 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
       const enough = number(consumed + wanted);
       return {
         text:
-          `Quota exceeded for the role '${role}': needs ${amountOf(kind, wanted)}, but ` +
+          `Quota exceeded for the role '${role}': needs ${formatResource(kind, wanted)}, but ` +
           `${formatAmount(kind, consumed)} of its limit of ${formatAmount(kind, limit)} is ` +
           "already allocated.",
         help:
@@ -391,7 +391,7 @@ function quotaWords(finding: Of<"QUOTA_LIMIT" | "QUOTA_HEADROOM">): Words {
       const part = kept < free && free - kept < wanted ? `${formatAmount(kind, kept)} of ` : "";
       return {
         text:
-          `Needs ${amountOf(kind, wanted)}, but ${part}the ${formatAmount(kind, free)} free in ` +
+          `Needs ${formatResource(kind, wanted)}, but ${part}the ${formatAmount(kind, free)} free in ` +
           `the cluster is held back for quota guarantees: ${owed}.`,
         help:
           "Add agents, or lower a guarantee with `rimrock quota set " +
@@ -474,11 +474,6 @@ function between(share: number, most = share): string {
 
 function percent(share: number): string {
   return `${number(Math.round(share * 10_000) / 100)} %`;
-}
-
-/** For example "512 MB mem" or "2 cpus". */
-function amountOf(kind: string, value: number): string {
-  return `${formatAmount(kind, value)} ${kind}`;
 }
 
 function number(amount: number): string {

@@ -33,11 +33,17 @@ export function formatAmount(name: string, value = 0): string {
     : formatNumber(value);
 }
 
+/** "1 cpu", "0.5 cpus", "64 MB mem". Other resources have the names that operators gave them. */
+export function formatResource(name: string, value = 0): string {
+  const amount = formatAmount(name, value);
+  return `${amount} ${amount === "1" ? name.replace(/^(cpu|gpu|port)s$/, "$1") : name}`;
+}
+
 /** "0.5 cpus, 64 MB mem" */
 export function formatAmounts(amounts: Readonly<Record<string, number>>): string {
   return (
     Object.entries(amounts)
-      .map(([name, value]) => `${formatAmount(name, value)} ${name}`)
+      .map(([name, value]) => formatResource(name, value))
       .join(", ") || "nothing"
   );
 }

@@ -1,5 +1,7 @@
 /** `why NAME`, and the subcommands that query `/why` and print what prevents an offer. */
+
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import { formatCount } from "../../../worker/std/readable.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -41,7 +43,7 @@ function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): strin
     lines.push(dim(`  → ${problem.help ?? ""}`));
   }
   const more = answer.clients - Math.min(standings.length, STANDINGS_SHOWN);
-  if (standings.length > 0 && more > 0) lines.push(`and ${more} more frameworks`);
+  if (standings.length > 0 && more > 0) lines.push(`and ${formatCount(more, "more framework")}`);
   if (standings.length > 0) lines.push("");
   lines.push(...groupLines(answer, terminal));
   return `${lines.join("\n")}\n`;

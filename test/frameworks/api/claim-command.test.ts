@@ -43,7 +43,7 @@ test("a waiting run shows in the list, in why, in the metrics and in the events"
     ROLE: "lab",
     STATE: "holding",
     SIZE: "4 cpus, 64 MB mem",
-    HELD: "1 cpus, 64 MB mem",
+    HELD: "1 cpu, 64 MB mem",
     BLOCKERS: "1",
     VICTIMS: "0",
   });

@@ -79,7 +79,7 @@ test("a task that was dropped before it ran is launched again, but not after it 
   cli.master.update("true-5e1f00.2", "TASK_RUNNING");
   cli.master.update("true-5e1f00.2", "TASK_GONE", { reason: "REASON_RECONCILIATION" });
   expect(await done.exitCode).toBe(125);
-  expect(cli.err).toContain("true is TASK_GONE (REASON_RECONCILIATION)");
+  expect(cli.err).toContain("true is TASK_GONE (Reported during a status check)");
 });
 
 test.each(["TASK_UNKNOWN", "TASK_LOST"] as const)(
@@ -92,7 +92,7 @@ test.each(["TASK_UNKNOWN", "TASK_LOST"] as const)(
     await cli.master.until(() => ["REVIVE", "TEARDOWN"].some((it) => cli.master.callsOf(it)[0]));
     expect(cli.master.callsOf("REVIVE")).toEqual([]);
     expect(await done.exitCode).toBe(125);
-    expect(cli.err).toContain(`true is ${state} (REASON_RECONCILIATION)`);
+    expect(cli.err).toContain(`true is ${state} (Reported during a status check)`);
   },
 );
 

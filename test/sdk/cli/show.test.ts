@@ -90,7 +90,7 @@ test("task show has the command of a task that lives, and how to see its output"
 
 test("task show has why a task ended, with nothing in it that moves the cursor", async () => {
   expect([await cli.run("task", "show", "web-0"), cli.err]).toEqual([0, ""]);
-  expect(cli.out).toContain("REASON_CONTAINER_LIMITATION_MEMORY: Memory limit exceeded?[2J");
+  expect(cli.out).toContain("Out of memory: Memory limit exceeded?[2J");
   expect(cli.out).toContain("TASK_FAILED, 10 min ago");
   expect(cli.out).toContain("rimrock logs --all web-0");
 });

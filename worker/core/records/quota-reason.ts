@@ -1,6 +1,6 @@
 /** Says which quota keeps a claim waiting, and what to do about it. */
 
-import { formatAmount } from "../../std/readable.ts";
+import { formatAmount, formatResource } from "../../std/readable.ts";
 import { shellLine } from "../../std/shell-words.ts";
 import type { HoldShortage } from "../claim/shortage.ts";
 import type { ClaimObstacle, KeptBack } from "../state/claim-rows.ts";
@@ -19,7 +19,7 @@ export function quotaReason(
 ): string {
   const { role, kind, wanted, taken } = obstacle;
   const amount = amountOf(kind);
-  const needs = `Needs ${amount(wanted)} ${kind}, but the role '${role}'`;
+  const needs = `Needs ${formatResource(kind, wanted / 1_000)}, but the role '${role}'`;
   const users = `services, reservations and earlier claims take ${amount(taken)}`;
   if (obstacle.type === "QUOTA_HEADROOM") {
     const { total, kept } = obstacle;
@@ -39,7 +39,7 @@ export function quotaReason(
 export function shortageReason(shortage: HoldShortage, reader: Reader): string {
   const { role, kind, wanted, held } = shortage;
   const amount = amountOf(kind);
-  const needs = `Needs ${amount(wanted)} ${kind}${held > 0 ? ` and holds ${amount(held)}` : ""}`;
+  const needs = `Needs ${formatResource(kind, wanted / 1_000)}${held > 0 ? ` and holds ${amount(held)}` : ""}`;
   if (shortage.type === "QUOTA_LIMIT")
     return (
       `${needs}, but the role '${role}' has a quota limit of ${amount(shortage.limit)}, of which ` +

@@ -4,7 +4,7 @@ import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { topRole } from "../../resources/roles.ts";
 import { resourceNoun } from "../../sdk/placement/failure-text.ts";
-import { formatAmount } from "../../std/readable.ts";
+import { formatAmount, formatResource } from "../../std/readable.ts";
 import { minus } from "./survey.ts";
 
 /** Half of the smallest amount, so that rounding errors are not a shortage. */
@@ -83,7 +83,7 @@ export class Quota {
         ? `make the role '${role}' preemptible to borrow what is lent, `
         : "";
       return (
-        `Needs ${formatAmount(kind, amount)} ${kind}, but quota guarantees keep back ` +
+        `Needs ${formatResource(kind, amount)}, but quota guarantees keep back ` +
         `${formatAmount(kind, kept)} of the cluster's ${formatAmount(kind, total(kind))} for other ` +
         `roles. Add agents, ${borrow}or lower a guarantee (see: rimrock quota list).`
       );

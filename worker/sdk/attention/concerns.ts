@@ -1,8 +1,10 @@
 /** Decides what needs an operator's attention. */
+
 import { agentLabel } from "../../protocol/ids.ts";
 import type { ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
 import type { TaskRecord, Time } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
+import { statusText } from "../../protocol/records/status-text.ts";
 import { formatAmount, formatCount, formatSpan } from "../../std/readable.ts";
 
 export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "framework" | "status">;
@@ -47,7 +49,7 @@ export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
         {
           severity: "failed",
           what: `Task ${stemOf(name)} of framework ${framework.name} ${trouble}`,
-          why: status?.message ?? status?.reason ?? "No error message was reported",
+          why: statusText(status) ?? "No error message was reported",
           since: (earlier.at(-1) ?? task).status?.time,
           next: "View the logs",
           command: ["logs", "--all", `${framework.id}/${id}`],

@@ -1,6 +1,7 @@
 /** The services that need an operator's attention. */
 
 import type { ListPage } from "../../protocol/records/lists.ts";
+import { statusText } from "../../protocol/records/status-text.ts";
 import type { ListedService, ServicePage, ServiceState } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
@@ -156,7 +157,7 @@ async function faultConcerns(get: Get, id: string, tasks: FaultyTask[]): Promise
       what: isCrashing
         ? `Service ${id} crashed ${failures.length} times`
         : `Service ${id} has ${formatCount(counted.length, "unhealthy task")}`,
-      why: latest.status?.message ?? latest.status?.reason ?? "No error message was reported",
+      why: statusText(latest.status) ?? "No error message was reported",
       since: counted.at(-1)?.status?.time,
       next: "View the logs",
       command: ["service", "logs", id, ...(isCrashing ? ["--failed"] : [])],

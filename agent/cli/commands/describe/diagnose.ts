@@ -1,11 +1,13 @@
 /** The output of `rimrock why NAME`: whether an object is healthy, why not, and what to do next. */
 
 import { shortId } from "../../../../worker/protocol/ids.ts";
+import { reasonText } from "../../../../worker/protocol/records/status-text.ts";
 import { actionText } from "../../../../worker/protocol/services/action-text.ts";
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
+import { formatCount } from "../../../../worker/std/readable.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import {
   applicable,
@@ -180,7 +182,10 @@ const DIAGNOSERS: {
       state: isUnhealthy ? "unhealthy" : state.slice(5).toLowerCase().replaceAll("_", " "),
       healthy: isGood,
       reason: isUnhealthy ? "The task is failing its health check." : TASK_STATES[state] || message,
-      facts: { message: isUnhealthy || TASK_STATES[state] ? message : undefined, code: reason },
+      facts: {
+        message: isUnhealthy || TASK_STATES[state] ? message : undefined,
+        cause: reason && reasonText(reason),
+      },
       next: applicable([
         [true, `logs ${id}`, "show its output"],
         [!isGood, `task show ${id}`, "show its status history"],
@@ -232,7 +237,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
     healthy: state === "running" && warnings.length === 0,
     reason: why ?? (state === "suspended" ? "The service is scaled to 0 instances." : ready),
     facts: {
-      ready: why && `${counts.ready} of ${counts.wanted} instances`,
+      ready: why && `${counts.ready} of ${formatCount(counts.wanted, "instance")}`,
       note: surplusText(counts),
       ...poolFacts(service.pool),
       warning: warnings.join(" "),

@@ -8,6 +8,7 @@ import type {
   OperationRecord,
   TaskRecord,
 } from "../../../../worker/protocol/records/records.ts";
+import { statusText } from "../../../../worker/protocol/records/status-text.ts";
 import type { CsvCell } from "../../toolkit/csv.ts";
 import { type Amounts, amountsText, span } from "../../toolkit/print.ts";
 import { shownName } from "../../toolkit/task-aliases.ts";
@@ -67,7 +68,7 @@ export const historyViews: { readonly [K in HistoryKind]: HistoryView<K> } = {
       },
       FRAMEWORK: ({ framework }) => framework.name,
       AGENT: host,
-      MESSAGE: ({ status }) => status?.message ?? status?.reason ?? "",
+      MESSAGE: ({ status }) => statusText(status) ?? "",
     },
     short: { NAME: shownName },
     csv: {

@@ -5,6 +5,7 @@
 
 import { commandExitCode } from "../../../../worker/protocol/exit-code.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
+import { statusText } from "../../../../worker/protocol/records/status-text.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
@@ -96,7 +97,7 @@ function isWorthANote({ state, message }: mesos.TaskStatus): boolean {
 }
 
 function stateSentence(instance: string, { state, reason, message }: mesos.TaskStatus): string {
-  const why = [reason, message].filter((part) => part !== undefined && part !== "").join(": ");
+  const why = statusText({ reason, message }) ?? "";
   if (isFromOldAgent(message ?? "")) {
     return `task ${instance} is ${state}: its agent is too old to support --file; run "rimrock agent upgrade --all"`;
   }

@@ -11,6 +11,7 @@ import {
 } from "../../../../worker/protocol/strict.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { formatCount } from "../../../../worker/std/readable.ts";
 import type { Cluster, ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
@@ -244,7 +245,7 @@ async function announce(cluster: Cluster, facts: Facts, context: CommandContext)
     const { logTails } = await import("../../../dev/temporary-folder.ts");
     for (const line of logTails(data)) terminal.err(`${line}\n`);
     fail(
-      `${agents - joined.length} of ${agents} agents did not join the cluster; see their logs above`,
+      `${agents - joined.length} of ${formatCount(agents, "agent")} did not join the cluster; see their logs above`,
     );
   }
   const router = routerIn(joined);
@@ -261,7 +262,7 @@ async function announce(cluster: Cluster, facts: Facts, context: CommandContext)
   }
   if (joined.length < agents) {
     terminal.err(
-      `${agents - joined.length} of ${agents} agents have not joined the cluster; see their logs in ${data}/logs\n`,
+      `${agents - joined.length} of ${formatCount(agents, "agent")} have not joined the cluster; see their logs in ${data}/logs\n`,
     );
   }
   const needsToken = !isWhollyOpen(open) || hasOtherLogin(url, environment);

@@ -1,6 +1,7 @@
 /** `rimrock task list` */
 
 import { agentLabel, idPrefix } from "../../../../worker/protocol/ids.ts";
+import { reasonText } from "../../../../worker/protocol/records/status-text.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
@@ -58,7 +59,10 @@ and faulty (failed, lost or unhealthy).`,
         AGENT: ({ agent_id }) => names.get(agent_id) ?? agent_id,
         FRAMEWORK: (task) => names.get(task.framework_id) || frameworkOf(task),
       },
-      wide: { REASON: ({ reason }) => reason ?? "-", MESSAGE: ({ message }) => message ?? "-" },
+      wide: {
+        REASON: ({ reason }) => (reason ? reasonText(reason) : "-"),
+        MESSAGE: ({ message }) => message ?? "-",
+      },
       empty: search
         ? "no tasks match the filters"
         : all

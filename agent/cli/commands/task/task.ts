@@ -1,4 +1,5 @@
 import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
+import { reasonText } from "../../../../worker/protocol/records/status-text.ts";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -123,7 +124,7 @@ function pageOf(
         rows: statuses.map(({ timestamp, state: was, reason = "", message = "" }) => [
           timeOf(timestamp) ?? "",
           was,
-          [reason, message].filter((text) => text !== "").join(": "),
+          [reasonText(reason), message].filter((text) => text !== "").join(": "),
         ]),
       },
     ],

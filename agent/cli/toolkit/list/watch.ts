@@ -2,6 +2,7 @@
 
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { abortable } from "../../../../worker/sdk/transport.ts";
+import { formatCount } from "../../../../worker/std/readable.ts";
 import type { CommandContext } from "../command.ts";
 import { errorText } from "../error-line.ts";
 import { paint, printable } from "../print.ts";
@@ -69,6 +70,6 @@ export async function captured(context: CommandContext, print: Print): Promise<P
 function fitted({ terminal, keyboard }: CommandContext, { out, err }: Printed): readonly string[] {
   const lines = (err + out).trimEnd().split("\n");
   const room = (keyboard.size()?.rows || 24) - 1;
-  const more = lines.length > room ? `${lines.length - room} more lines; ` : "";
+  const more = lines.length > room ? `${formatCount(lines.length - room, "more line")}; ` : "";
   return [...lines.slice(0, room), paint(terminal, "dim", `${more}press Ctrl-C to exit`)];
 }

@@ -1,10 +1,12 @@
 /** Reads the history that the database does not have yet. */
+
 import { historyErrors } from "../../../api/history-errors.ts";
 import type { Checked } from "../../../api/request.ts";
 import { Gathering, type OutboxPart } from "../../../history/page.ts";
 import type { ClusterEvent } from "../../../protocol/records/events.ts";
 import { type HistoryQuery, historyKindOf } from "../../../protocol/records/history.ts";
 import type { Time } from "../../../protocol/records/records.ts";
+import { formatCount } from "../../../std/readable.ts";
 import { err, ok } from "../../../std/result.ts";
 import { eventIn } from "../../store/event-log.ts";
 import type { QueryContext, Querying } from "../query.ts";
@@ -22,7 +24,8 @@ export function* searchOutbox(
   if (log.last - sent > SEARCHED_EVENTS) {
     return err(
       historyErrors.HISTORY_UNAVAILABLE(
-        trouble ?? `The history database is catching up on ${log.last - sent} events.`,
+        trouble ??
+          `The history database is catching up on ${formatCount(log.last - sent, "event")}.`,
       ),
     );
   }

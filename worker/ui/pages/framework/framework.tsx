@@ -1,4 +1,5 @@
 /** One framework: what it holds, why it is offered what it is, and its tasks. */
+
 import type { ListedFramework } from "../../../protocol/records/lists.ts";
 import { isStarved } from "../../../sdk/attention/concerns.ts";
 import { formatAmounts, formatCount } from "../../../std/readable.ts";
@@ -13,6 +14,7 @@ import { Empty, Facts, Page, Section } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { Time } from "../../parts/time.tsx";
 import { Why } from "../../parts/why.tsx";
+import { declinedText } from "../../text/declined.ts";
 import { Trial } from "./trial.tsx";
 
 export function FrameworkPage({ ids: [id = ""] }: { readonly ids: readonly string[] }) {
@@ -90,12 +92,10 @@ function Standing(framework: ListedFramework) {
     deadline,
     webui_url: url = "",
   } = framework;
-  const refused = Object.values(filters).reduce((sum, count) => sum + count, 0);
   const offering = {
     "Outstanding offers": offers > 0 ? `${offers}: ${formatAmounts(offered)}` : "none",
     "Last offer": last_offer ? <Time at={last_offer} exact /> : "none since the master started",
-    "Agents whose offers it declined":
-      refused > 0 ? `${refused} (temporarily not offered)` : "none",
+    "Agents whose offers it declined": declinedText(filters),
     "Roles in which it paused offers": suppressed_roles.join(", "),
   };
   const holding = {

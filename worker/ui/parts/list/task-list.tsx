@@ -3,7 +3,7 @@ import { type Child, useLayoutEffect } from "hono/jsx/dom";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
-import { formatAmount, formatCount } from "../../../std/readable.ts";
+import { formatAmount, formatCount, formatResource } from "../../../std/readable.ts";
 import { agentLink, frameworkLink, type TaskTab, taskLink } from "../../client/links.ts";
 import { newEvents } from "../../client/live.ts";
 import { navigate } from "../../client/location.ts";
@@ -62,7 +62,7 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
     width: "130px",
     sort: "-resources.cpus",
     cell: ({ resources: { cpus, mem } }) =>
-      `${formatAmount("cpus", cpus)} cpus, ${formatAmount("mem", mem)}`,
+      `${formatResource("cpus", cpus)}, ${formatAmount("mem", mem)}`,
   },
   {
     head: "Updated",
