@@ -1,4 +1,4 @@
-/** The page of one service or job: a verdict, an outline, actions, and a tab for each view. */
+/** The page of one service or job: its state, key facts, actions, and a tab for each view. */
 import "./tabbed-page.css";
 import type { Child } from "hono/jsx/dom";
 import { SchedulerError } from "../../sdk/error.ts";
@@ -8,7 +8,7 @@ import { linkWith, navigate, useParameters } from "../client/location.ts";
 import type { Read } from "../client/read.ts";
 import { copy } from "./copy.tsx";
 import { Loaded } from "./loaded.tsx";
-import { Empty, Page, type PageAction } from "./page.tsx";
+import { Empty, Page, type PageAction, Section } from "./page.tsx";
 import { Tabs } from "./tabs.tsx";
 
 export interface TabView<Thing> {
@@ -27,8 +27,8 @@ interface TabbedProps<Thing> {
   readonly read: Read<Thing>;
   /** A view of the definition follows them. */
   readonly views: readonly TabView<Thing>[];
-  verdictOf(thing: Thing): string;
-  outlineOf(thing: Thing): Child;
+  badgeOf(thing: Thing): Child;
+  propertiesOf(thing: Thing): Readonly<Record<string, Child>>;
   actionsOf(thing: Thing): readonly PageAction[];
 }
 
@@ -67,12 +67,12 @@ export function TabbedPage<Thing extends Defined>({
   return (
     <Page
       title={name}
-      heading={thing && props.verdictOf(thing)}
+      badge={thing && props.badgeOf(thing)}
+      properties={thing && props.propertiesOf(thing)}
       command={[noun, ...view.words.toSpliced(1, 0, name)]}
       actions={thing ? props.actionsOf(thing) : []}
     >
       <div class="tabbed-page">
-        <p class="summary">{thing && props.outlineOf(thing)}</p>
         {isUnknown ? (
           <Empty>
             {`There is no such ${noun}, or you do not have permission to view it. `}
@@ -94,12 +94,16 @@ const definitionView: TabView<Defined> = {
   show: ({ definition }) => {
     const text = JSON.stringify(definition, null, 2);
     return (
-      <div>
-        <button type="button" onClick={() => copy(text)}>
-          Copy the definition
-        </button>
+      <Section
+        title="Definition"
+        aside={
+          <button type="button" class="link" onClick={() => copy(text)}>
+            Copy the definition
+          </button>
+        }
+      >
         <pre class="definition">{text}</pre>
-      </div>
+      </Section>
     );
   },
 };

@@ -42,20 +42,22 @@ export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] 
       name={name}
       read={read}
       views={views}
-      verdictOf={(job) => jobVerdict(job, nowMs)}
-      outlineOf={outlineOf}
+      badgeOf={({ state }) => <State state={state} mark={jobMarks[state]} />}
+      propertiesOf={(job) => ({ Status: jobVerdict(job, nowMs), ...propertiesOf(job) })}
       actionsOf={jobActions}
     />
   );
 }
 
-function outlineOf({ state, role, definition: { cpus, mem }, saved, author }: ShownJob) {
-  return (
-    <span>
-      <State state={state} mark={jobMarks[state]} /> job in role <a href={roleLink(role)}>{role}</a>
-      {`, ${formatAmounts({ cpus, mem })}, saved `}
-      <Time at={saved} />
-      {author && ` by ${author}`}
-    </span>
-  );
+function propertiesOf({ role, definition: { cpus, mem }, saved, author }: ShownJob) {
+  return {
+    Role: <a href={roleLink(role)}>{role}</a>,
+    Resources: formatAmounts({ cpus, mem }),
+    Saved: (
+      <span>
+        <Time at={saved} />
+        {author && ` by ${author}`}
+      </span>
+    ),
+  };
 }

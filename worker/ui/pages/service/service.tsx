@@ -1,6 +1,5 @@
 /** One service. */
 import type { Service } from "../../../protocol/services/answers.ts";
-import { serviceVerdict } from "../../../sdk/attention/services.ts";
 import { formatAmounts } from "../../../std/readable.ts";
 import { roleLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
@@ -53,21 +52,22 @@ export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
       name={id}
       read={read}
       views={views}
-      verdictOf={serviceVerdict}
-      outlineOf={outlineOf}
+      badgeOf={({ state }) => <span class={`mark ${serviceMarks[state]}`}>{state}</span>}
+      propertiesOf={propertiesOf}
       actionsOf={serviceActions}
     />
   );
 }
 
-function outlineOf({ state, kind, role, resources: { cpus, mem }, version, author }: Service) {
-  return (
-    <span>
-      <span class={`mark ${serviceMarks[state]}`}>{state}</span>{" "}
-      {kind === "pod" ? "pod" : "service"} in role <a href={roleLink(role)}>{role}</a>
-      {`, ${formatAmounts({ cpus, mem })} per instance, updated `}
-      <Time at={version} />
-      {author && ` by ${author}`}
-    </span>
-  );
+function propertiesOf({ role, resources: { cpus, mem }, version, author }: Service) {
+  return {
+    Role: <a href={roleLink(role)}>{role}</a>,
+    "Per instance": formatAmounts({ cpus, mem }),
+    Updated: (
+      <span>
+        <Time at={version} />
+        {author && ` by ${author}`}
+      </span>
+    ),
+  };
 }
