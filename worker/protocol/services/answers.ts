@@ -100,6 +100,36 @@ export interface Service extends ListedService {
   readonly last_failure?: Failure | undefined;
   /** While instances wait: what keeps them off the agents. */
   readonly obstacles: readonly Obstacle[];
+  /** Earlier releases omit this and `launched_versions`. */
+  readonly checks?: readonly CheckStatus[] | undefined;
+  /** The versions of its launched instances, newest first. */
+  readonly launched_versions?: readonly LaunchedVersion[] | undefined;
+}
+
+/** The results of one check in the running instances that are not outdated. */
+export interface CheckStatus {
+  /** `report` is the definition's `check`, whose result has no effect. */
+  readonly kind: "health" | "readiness" | "report";
+  /** A pod's container. */
+  readonly container?: string | undefined;
+  /** The command, or a text such as `HTTP GET /health on port http`. */
+  readonly probe: string;
+  readonly interval_seconds: number;
+  readonly passing: number;
+  readonly failing: number;
+  /** The instances without a result yet. */
+  readonly unknown: number;
+  /** Why it does not pass in one of the instances. */
+  readonly failure?: string | undefined;
+}
+
+/** Instances that are not outdated count for the current version, whichever launched them. */
+export interface LaunchedVersion {
+  readonly version: Time;
+  readonly number?: number | undefined;
+  readonly outdated: boolean;
+  readonly instances: number;
+  readonly ready: number;
 }
 
 export interface Failure {
@@ -328,8 +358,10 @@ export interface PageRequest {
 }
 
 export interface ServiceFilter extends PageRequest {
-  /** Any of these. */
+  /** Any of these. `pending` is another name for `waiting`. */
   readonly state?: readonly string[] | undefined;
+  /** `state` lists failures first and suspended services last, each by id. Default: `id`. */
+  readonly order?: "id" | "state" | undefined;
   /** Only this id and those below it. */
   readonly group?: string | undefined;
   /** Every word must occur in the id. */
@@ -346,7 +378,7 @@ export type Page<Name extends string, Item> = { readonly [N in Name]: readonly I
   readonly next?: string | undefined;
 };
 
-/** Ordered by id. `count` is the matches on all pages; `states` ignores the filter `state`. */
+/** `count` is the matches on all pages; `states` ignores the filter `state`. */
 export type ServicePage = Page<"services", ListedService> & {
   readonly count: number;
   readonly states: Counts<ServiceState>;

@@ -9,6 +9,7 @@ import {
   wholeNumber,
 } from "../../../api/parameters.ts";
 import {
+  type LaunchedVersion,
   type Page,
   type Service,
   type ServiceFilter,
@@ -25,15 +26,17 @@ import { Explainer, type Explanation } from "../../fit/explainer.ts";
 import type { KnownSecrets } from "../../fit/secrets.ts";
 import { parametersOf, refuse } from "../../route.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
+import { isServing } from "../core/instance-facts.ts";
 import { unprotectedServices } from "../core/preemption.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
-import { instancesOfService, listServices, ownedOf } from "../core/selectors.ts";
+import { instancesOfService, isOutdated, listServices, ownedOf } from "../core/selectors.ts";
 import { numberOf, versionNumbers } from "../core/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/versions.ts";
 import { whyInstancesWait } from "../core/why.ts";
 import { differences } from "../model/difference.ts";
 import { absoluteId, isBelow } from "../model/ids.ts";
 import { type Asking, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
+import { checkStatuses } from "./check-status.ts";
 import { listedDeployment, recentDeployments } from "./deployments.ts";
 import { explain } from "./explain.ts";
 import { seenStrays } from "./kill.ts";
@@ -43,7 +46,8 @@ import { seenVolumes } from "./volumes.ts";
 import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
 const LIST_PARAMETERS = {
-  state: listOf(oneOf(serviceStates)),
+  state: listOf(oneOf([...serviceStates, "pending"])),
+  order: oneOf(["id", "state"]),
   group: anyText,
   text: anyText,
   role: anyText,
@@ -53,29 +57,44 @@ const LIST_PARAMETERS = {
   limit: wholeNumber({ min: 0, max: 1_000 }),
 };
 
+/** A deployment is routine, so it does not move its service in the list. */
+const STATE_RANKS: Readonly<Record<ServiceState, number>> = {
+  stopped: 0,
+  failing: 0,
+  degraded: 1,
+  waiting: 1,
+  paused: 2,
+  deploying: 3,
+  running: 3,
+  suspended: 4,
+};
+
 export async function list(asking: Asking<"GET /services">): Promise<ServicePage> {
   const { env: visit } = asking;
   const {
     cursor = "",
+    order,
     limit = DEFAULT_PAGE_SIZE,
     ...filter
   } = parametersOf(asking, LIST_PARAMETERS);
   const state = visit.state();
   const states: { [S in ServiceState]?: number } = {};
-  const matches: ServiceRow[] = [];
+  const wanted = filter.state?.map((name) => (name === "pending" ? "waiting" : name));
+  const matches: { readonly key: string; readonly service: ServiceRow }[] = [];
   const seen = listServices(state, visit.caller).filter(matcher(filter));
   for (const service of seen) {
     const name = stateOf(state, service.id, visit.nowMs());
     states[name] = (states[name] ?? 0) + 1;
-    if (filter.state?.includes(name) ?? true) matches.push(service);
+    const key = order === "state" ? STATE_RANKS[name] + service.id : service.id;
+    if (wanted?.includes(name) ?? true) matches.push({ key, service });
   }
-  const rest = matches.filter(({ id }) => id > cursor).sort((a, b) => (a.id < b.id ? -1 : 1));
+  const rest = matches.filter(({ key }) => key > cursor).sort((a, b) => (a.key < b.key ? -1 : 1));
   const strays = seenStrays(visit).length || undefined;
   const dropped = unprotectedServices(state);
   const ids = seen.flatMap(({ id }) => (dropped.has(id) ? id : []));
   const unprotected = ids.length > 0 ? { count: ids.length, ids: ids.slice(0, 3) } : undefined;
   const explainer = new Explainer(visit);
-  const page = rest.slice(0, limit);
+  const page = rest.slice(0, limit).map(({ service }) => service);
   const specs = page.map(({ spec }) => spec);
   const context = readContext(visit, specs);
   const services = await Promise.all(
@@ -87,7 +106,7 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
       return { ...listed, why: explanation?.why, ...withUrls(urls, service.spec, warnings) };
     }),
   );
-  const next = rest.length > limit ? services.at(-1)?.id : undefined;
+  const next = rest.length > limit ? rest[limit - 1]?.key : undefined;
   return { services, count: matches.length, states, strays, unprotected, next };
 }
 
@@ -144,9 +163,29 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
     last_deployment: deployment && listedDeployment(visit, deployment, service.id),
     last_failure: failure && shownFailure(failure),
     ...(volumes.length > 0 && { volumes }),
+    checks: checkStatuses(state, service),
+    launched_versions: launchedVersions(visit, service),
   };
   const { next, why, ...page } = await explainedInstances(visit, service.id, secrets, {});
   return { ...known, why: isSettled(known.state) ? undefined : why, ...page, next_instances: next };
+}
+
+function launchedVersions(visit: ServicesVisit, service: ServiceRow): readonly LaunchedVersion[] {
+  const state = visit.state();
+  const counts = new Map<string, { instances: number; ready: number }>();
+  for (const instance of instancesOfService(state, service.id)) {
+    if (instance.launch === undefined) continue;
+    const version = isOutdated(state, instance) ? instance.version : service.version;
+    const { instances, ready } = counts.get(version) ?? { instances: 0, ready: 0 };
+    counts.set(version, { instances: instances + 1, ready: ready + Number(isServing(instance)) });
+  }
+  return [...counts]
+    .sort(([a], [b]) => (a < b ? 1 : -1))
+    .map(([version, count]) => {
+      const outdated = version !== service.version;
+      const saved = outdated ? seenVersion(visit, service, version) : service;
+      return { version, number: saved && numberOf(state, saved), outdated, ...count };
+    });
 }
 
 export async function instances(
