@@ -14,13 +14,15 @@ export function launchBrowser(): Promise<Browser> {
 export const DESKTOP = { width: 1280, height: 800 };
 export const PHONE = { width: 400, height: 800 };
 
-/** Collects exceptions, breaches of the content policy, and alerts. */
+/** Collects exceptions, alerts and the console's errors, except requests that a journey fails. */
 export function watchFaults(page: Page, faults: string[]): void {
   page.on("pageerror", (error) => faults.push(error.stack ?? error.message));
-  page.on(
-    "console",
-    (message) => /Content Security Policy/.test(message.text()) && faults.push(message.text()),
-  );
+  page.on("console", (message) => {
+    const text = message.text();
+    if (/Content Security Policy/.test(text)) faults.push(text);
+    else if (message.type() === "error" && !text.startsWith("Failed to load resource"))
+      faults.push(text);
+  });
   page.on("dialog", (dialog) => {
     if (dialog.type() === "alert") faults.push(`alert: ${dialog.message()}`);
     void dialog.accept();

@@ -82,6 +82,8 @@ export const journeys: Journeys = {
     await page.getByLabel("Token or password").fill(token);
     await button("Sign in").click();
     await page.getByText("Could not load the credentials").waitFor();
+    await page.getByTitle("Switch cluster").click();
+    await page.getByText("Only the deployment's administrator can list clusters.").waitFor();
     await page.goto(`${url}/ui/roles?role=web`);
     await page.getByLabel("Weight").fill("2");
     await button("Save").click();

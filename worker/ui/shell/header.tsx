@@ -31,7 +31,12 @@ export function Header({ path }: { readonly path: string }) {
     <header class="top">
       <Breadcrumbs path={path} />
       <Liveness />
-      <button type="button" class="top-search" aria-label="Find" onClick={openPalette}>
+      <button
+        type="button"
+        class="top-search"
+        title="Search and commands (Ctrl-K)"
+        onClick={openPalette}
+      >
         <Icon of={Search} />
         <span>Find</span>
         <kbd>Ctrl K</kbd>

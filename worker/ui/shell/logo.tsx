@@ -2,7 +2,7 @@
 export function Logo() {
   return (
     <svg class="logo" viewBox="0 0 24 24" aria-hidden="true">
-      <path d="M6 3h12v5H6zM6 9.5h12l2.2 5H3.8zM3.1 16h17.8l2.2 5H.9z" />
+      <path d="M5 4h11v3.5H5zM5 9h11l.5 3H19l4 8H1l4-6z" />
     </svg>
   );
 }
