@@ -100,6 +100,8 @@ async function clusterOf(checker: OpenApiChecker, options = {}) {
     await first(records.events({ after: 0 }));
     await records.usage({ by: ["role", "framework", "agent"] });
     await records.resourceSeries({ step: "minute" });
+    await records.resourceSeries({ by: "role" });
+    await records.summedSeries();
     await records.audit({ limit: 5 });
     await records.metrics({ shard: "master" });
     await records.metricsTargets();

@@ -8,6 +8,7 @@ import type {
   PageParameters,
   SearchParameters,
   SeriesParameters,
+  SummedSeriesParameters,
   TaskSeriesParameters,
   UsageParameters,
 } from "../protocol/http/records.ts";
@@ -16,7 +17,7 @@ import type { EventFilter } from "../protocol/records/event-filter.ts";
 import type { ClusterEvent, EventPage } from "../protocol/records/events.ts";
 import type { HistoryKind, HistoryPage } from "../protocol/records/history.ts";
 import type { ListField, ListKind, ListPage, WholePage } from "../protocol/records/lists.ts";
-import type { ResourceSeries, TaskSeries } from "../protocol/records/series.ts";
+import type { ResourceSeries, SummedSeries, TaskSeries } from "../protocol/records/series.ts";
 import type { UsageReport } from "../protocol/records/usage-report.ts";
 import type { Audit, GetAudit } from "../protocol/rimrock/operator.ts";
 import { type FollowEventsOptions, followEvents } from "./follow-events.ts";
@@ -103,6 +104,14 @@ export class Records extends RouteGroup {
     options: CallOptions = {},
   ): Promise<Read<TaskSeries>> {
     return this.read("GET /series/task", parameters, options);
+  }
+
+  /** Returns the total CPU and memory use of the matching tasks over time. */
+  summedSeries(
+    parameters: SummedSeriesParameters = {},
+    options: CallOptions = {},
+  ): Promise<Read<SummedSeries>> {
+    return this.read("GET /series/tasks", parameters, options);
   }
 
   /** Returns one page of the history of `kind`, such as "tasks" or "audit", newest first. */

@@ -24,6 +24,11 @@ test("usage is priced, and hidden with its framework", async () => {
   expect(
     await site.status(`/series/task?framework=${lab.framework.frameworkId}&task=${TASK}`, stranger),
   ).toBe(404);
+  const owner = { as: lab.tokens.framework };
+  expect(await lab.json("/series/tasks", owner)).toMatchObject({ count: 1 });
+  expect(await lab.json("/series/tasks", stranger)).toMatchObject({ count: 0, time: [] });
+  expect(JSON.stringify(await lab.json("/series/resources?by=role"))).toContain(ROLE);
+  expect(JSON.stringify(await lab.json("/series/resources?by=role", stranger))).not.toContain(ROLE);
   await site.clock.runUntil(site.clock.nowMs + 1.3 * HOUR_MS);
   expect((await lab.json(`/events/search?types=usage&role=${ROLE}`)).events).not.toEqual([]);
   expect((await lab.json("/events/search?types=usage", stranger)).events).toEqual([]);
@@ -50,6 +55,8 @@ test("wrong parameters are refused", async () => {
     "/history/usage?since=1d&until=2d",
     "/series/resources?step=day",
     "/series/resources?since=1d&until=2d",
+    "/series/resources?by=agent",
+    "/series/tasks?since=soon",
     "/series/task?task=t",
   ]) {
     expect(await site.status(path, { as: site.admin }), path).toBe(400);

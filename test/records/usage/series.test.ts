@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
 import type { TaskRow } from "../../../worker/core/state/rows.ts";
+import {
+  dropSmallRoles,
+  RoleLevels,
+  roleIn,
+} from "../../../worker/durable/records/usage/role-levels.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../worker/std/periods.ts";
 import { keyOf, START_MS, type World, worldWithTask } from "./world.ts";
 
@@ -176,4 +181,86 @@ test("a short task has totals, and costs no row for samples", () => {
   expect(world.usage().total.used).toEqual({ cpus: 3 });
   expect(resources(world).resources.cpus.measured).toEqual([0.05, 0]);
   expect(world.store.span("sample")).toBeUndefined();
+});
+
+/** Half a core for a new role, on an agent of its own. */
+function launchAs(world: World, role: string): TaskRow {
+  world.subscribe(role);
+  const { id } = world.agent(world.tables.agent.size);
+  const offers = world.tables.offer.rows();
+  const offer = offers.find((each) => each.role === role);
+  expect(offer, `${role} on ${id}`).toBeDefined();
+  return world.launch(`of-${world.tables.agent.size}`, offer);
+}
+
+const rolesOf = (world: World, asked = {}) =>
+  resources(world, { by: "role", ...asked }).resources.cpus.roles;
+
+test("each role's allocation is charted on request, and survives a restart", () => {
+  const { world, task } = worldWithTask();
+  world.wait(MINUTE_MS);
+  launchAs(world, "a:%3A");
+  world.wait(30_000);
+  world.finish(task);
+  world.wait(90_000);
+  world.restart();
+  world.wait(1);
+  expect(rolesOf(world)).toEqual({ web: [0.5, 0.25, 0, 0], "a:%3A": [0, 0.5, 0.5, 0.5] });
+  expect(Object.keys(resources(world).resources)).toEqual(["cpus", "mem", "disk"]);
+  expect(resources(world).resources.cpus.roles).toBeUndefined();
+});
+
+test("only the largest roles are charted, and a page keeps a bounded number of them", () => {
+  const { resources: half } = worldWithTask().task;
+  const levels = new RoleLevels();
+  for (let at = 1; at <= 100; at++) levels.count(`r${at}`, half, at);
+  const charted = () => [...new Set(levels.rates().map(([column]) => roleIn(column)))];
+  expect(charted()).toHaveLength(16);
+  levels.chooseLargest();
+  expect(charted()).toEqual(Array.from({ length: 16 }, (_, at) => `r${100 - at}`));
+  const columns = { "total:cpus": [1], "role=gpu:gpus": [1] };
+  for (let at = 1; at <= 100; at++) columns[`role=r${at}:cpus`] = [at * 1_000];
+  dropSmallRoles(columns);
+  expect(Object.keys(columns)).toHaveLength(33);
+  expect(Object.keys(columns).slice(0, 3)).toEqual([
+    "total:cpus",
+    "role=gpu:gpus",
+    "role=r70:cpus",
+  ]);
+});
+
+const summed = (world: World, filter = {}, sinceMs?: number) =>
+  world.query("GET_SUMMED_SERIES", { filter, sinceMs });
+
+test("the use of several tasks is added up, whether they run or have ended", () => {
+  const { world, task } = worldWithTask();
+  const other = launchAs(world, "db");
+  world.wait(1);
+  expect(summed(world)).toMatchObject({ count: 2, cpus: { allocated: [1], used: [null] } });
+  world.wait(10 * MINUTE_MS - 1);
+  for (const each of [task, other]) world.report(each.agentId, batchOf(world, each));
+  world.finish(other);
+  world.wait(5 * MINUTE_MS);
+  const { time, cpus, mem } = summed(world);
+  const halves = (first: number, second: number) => [
+    ...Array(60).fill(first),
+    ...Array(30).fill(second),
+  ];
+  expect(time.at(-1)).toBe(world.nowMs / 1_000);
+  expect(cpus).toEqual({ allocated: halves(1, 0.5), used: halves(0.5, 0.25) });
+  expect(mem).toEqual({ allocated: halves(128, 64), used: halves(20, 10) });
+  expect(summed(world, { id_prefix: "of-" }).cpus.used).toEqual(halves(0.25, 0));
+  expect(summed(world, {}, world.nowMs - MINUTE_MS).count).toBe(1);
+  expect(summed(world, { agent: "none" })).toMatchObject({ count: 0, time: [] });
+  world.wait(HOUR_MS);
+  expect(summed(world).cpus.used.at(-1)).toBeNull();
+  expect(summed(world, {}, 0).time.length).toBeLessThanOrEqual(121);
+});
+
+test("a task without samples adds its totals, spread over its life", () => {
+  const { world, task } = worldWithTask();
+  world.wait(10_000);
+  world.finish(task, { cpu_seconds: 3 });
+  world.wait(5_000);
+  expect(summed(world).cpus).toEqual({ allocated: [0.5, 0.5, 0], used: [0.3, 0.3, 0] });
 });

@@ -178,9 +178,9 @@ export class World {
   finish(task: TaskRow, used?: object): void {
     const { task_id, ...run } = keyOf(task);
     const ids = { task_id, agent_id: { value: task.agentId }, uuid: new Uint8Array(16).fill(7) };
-    const state = "TASK_FINISHED";
+    const [state, timestamp] = ["TASK_FINISHED", this.nowMs / 1_000];
     this.report(task.agentId, {
-      updates: [{ ...run, latest_state: state, status: { ...ids, state }, used }],
+      updates: [{ ...run, latest_state: state, status: { ...ids, state, timestamp }, used }],
     });
     this.call(task.frameworkId, "ACKNOWLEDGE", ids);
   }
