@@ -104,6 +104,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "total",
       "reserved",
       "free",
+      "holds",
       "lacks",
       "networks",
       "measured",

@@ -27,13 +27,18 @@ async function busyCluster({ secure = false } = {}) {
     const { json } = await cluster.request("GET", "/events/search?types=claim");
     return json.events.map(({ type }: { type: string }) => type).reverse();
   };
+  const holds = async (token?: string) => {
+    const path = "/agents/search?state=held&fields=holds";
+    return (await cluster.request("GET", path, undefined, { token })).json.agents;
+  };
   await submit({ name: "old", role: "batch", cpus: 3, instances: 2, timeLimitSeconds: 600 });
   expect(cluster.tasks()).toHaveLength(2);
-  return { ...shell, submit, rimrock, eventTypes };
+  return { ...shell, submit, rimrock, eventTypes, holds };
 }
 
 test("a waiting run shows in the list, in why, in the metrics and in the events", async () => {
-  const { cluster, submit, rimrock, eventTypes } = await busyCluster();
+  const { cluster, submit, rimrock, eventTypes, holds } = await busyCluster();
+  expect(await holds()).toEqual([]);
   expect(await rimrock("claim list")).toBe("No work is waiting in the queue.\n");
   const id = await submit({ name: "solver", role: "lab", cpus: 4 });
   const [head, row] = (await rimrock("claim list")).split("\n").map((it) => it.split(/ {2,}/));
@@ -47,6 +52,9 @@ test("a waiting run shows in the list, in why, in the metrics and in the events"
     BLOCKERS: "1",
     VICTIMS: "0",
   });
+  expect(await holds()).toMatchObject([
+    { holds: [{ claim: { name: `run ${id}` }, wanted: { cpus: 4 }, held: { cpus: 1 } }] },
+  ]);
   expect(await rimrock("claim list --role batch")).toContain("No claim matches");
   const shown = await rimrock(`claim show ${id}`);
   expect(shown).toContain("waiting for up to 1 task to finish. Expected to start within 10 min.");
@@ -120,7 +128,7 @@ test("the victims of a claim are listed and counted", async () => {
 });
 
 test("a tenant sees its own claims, and no name of another's", async () => {
-  const { cluster, submit, rimrock } = await busyCluster({ secure: true });
+  const { cluster, submit, rimrock, holds } = await busyCluster({ secure: true });
   const tenant = (principal: string) =>
     cluster.token({ kind: "framework", principal, roles: ["lab"] });
   const [ann, bob] = [await tenant("ann"), await tenant("bob")];
@@ -130,6 +138,9 @@ test("a tenant sees its own claims, and no name of another's", async () => {
   expect(own).toMatch(/waits for\n {2}1 other task\n/);
   expect(await rimrock("claim list", bob)).toBe("No work is waiting in the queue.\n");
   expect(await rimrock("why task cpus:1", bob)).toContain("are held for other work, which");
+  expect(await holds(bob)).toEqual([
+    { holds: [{ wanted: { cpus: 4, mem: 64 }, held: { cpus: 1, mem: 64 } }] },
+  ]);
   expect(await rimrock("events --type claim", ann)).toContain(id);
   expect(await rimrock("events --type claim", bob)).not.toContain(id);
   expect(await rimrock("what-if --claim 1xcpus:4@lab", bob)).not.toMatch(/old-|secret|batch/);

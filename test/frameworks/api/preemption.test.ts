@@ -1,5 +1,6 @@
 /** Preemption as its users meet it: commands, services and runs, on agents of 4 CPUs. */
 import { expect, test } from "vitest";
+import { describeEvent } from "../../../worker/protocol/records/event-text.ts";
 import type { TestTask } from "../support/task.ts";
 import { app, openShell } from "./shell.ts";
 
@@ -7,8 +8,8 @@ const AGENTS = [1, 2].map(() => ({ resources: "cpus:4;mem:4096;disk:9000;ports:[
 const NOTICE_MS = 30_000;
 
 /** Tasks ignore SIGTERM for the whole notice. */
-async function setUp() {
-  const shell = await openShell({ agents: AGENTS });
+async function setUp({ secure = false } = {}) {
+  const shell = await openShell({ agents: AGENTS, secure });
   const { cluster } = shell;
   const rimrock = (line: string) => shell.start(line).end();
   const killed = new Set<TestTask>();
@@ -20,7 +21,11 @@ async function setUp() {
     cluster.tasks().filter(({ info }) => info.resources?.[0]?.allocation_info?.role === role);
   await rimrock("role preemptible batch=30s");
   await rimrock("quota set prod --guarantee cpus=4 --lend");
-  return { ...shell, rimrock, killed, inRole };
+  const preemptions = async (token?: string) => {
+    const path = "/events/search?types=task.preempted";
+    return (await cluster.request("GET", path, undefined, { token })).json.events;
+  };
+  return { ...shell, rimrock, killed, inRole, preemptions };
 }
 
 test("the settings are listed, audited, kept over a restart, and can be turned off", async () => {
@@ -40,7 +45,7 @@ test("the settings are listed, audited, kept over a restart, and can be turned o
 });
 
 test("batch borrows the whole cluster, and a service gets its half back in time", async () => {
-  const { cluster, operator, killed, inRole } = await setUp();
+  const { cluster, operator, killed, inRole, preemptions } = await setUp();
   await operator.runs.create({ role: "batch", cpus: 1, instances: 20, command: "work" });
   await cluster.advance(10_000);
   expect(inRole("batch")).toHaveLength(8);
@@ -51,6 +56,37 @@ test("batch borrows the whole cluster, and a service gets its half back in time"
   expect([inRole("prod").length, inRole("batch").length, killed.size]).toEqual([2, 4, 4]);
   await cluster.advance(600_000);
   expect(killed.size).toBe(4);
+  const events = await preemptions();
+  expect(events.map(({ task }) => task.id).sort()).toEqual(
+    [...killed].map(({ info }) => info.task_id.value).sort(),
+  );
+  expect(describeEvent(events[0])).toMatch(
+    /on agent-\d was preempted for service \/web: role prod was below its quota guarantee$/,
+  );
+  const usage = await cluster.request("GET", "/history/usage?role=batch&since=1h");
+  // Four tasks ran throughout, and four until the end of their notice.
+  expect(usage.json.total.allocated.cpus).toBe(4 * 642 + 4 * 40.5);
+});
+
+test("a preemption shows to the task's owner, without another tenant's claim", async () => {
+  const { cluster, rimrock, preemptions } = await setUp({ secure: true });
+  await rimrock("role priority urgent=1");
+  await rimrock("quota remove prod");
+  const submit = async (principal: string, role: string, instances: number) => {
+    const token = await cluster.token({ kind: "framework", principal, roles: [role] });
+    const run = { role, cpus: 4, instances, command: "work" };
+    await cluster.request("POST", "/runs", run, { token });
+    await cluster.advance(10_000);
+    return token;
+  };
+  const [ann, bob] = [await submit("ann", "batch", 2), await submit("bob", "urgent", 1)];
+  await cluster.advance(NOTICE_MS);
+  const [{ preemption }] = await preemptions();
+  expect(preemption).toMatchObject({ claim: { author: "bob" }, ground: "PRIORITY" });
+  const [seen] = await preemptions(ann);
+  expect(seen.preemption).toEqual({ ground: "PRIORITY" });
+  expect(describeEvent(seen)).toContain("for other work: its role has a higher priority");
+  expect(await preemptions(bob)).toEqual([]);
 });
 
 test("an array gets a lent guarantee back at once, not one instance for each notice", async () => {
@@ -63,7 +99,7 @@ test("an array gets a lent guarantee back at once, not one instance for each not
 });
 
 test("a preempted instance drains first, is not a crash, and keep limits the victims", async () => {
-  const { cluster, services, killed, inRole } = await setUp();
+  const { cluster, services, killed, inRole, preemptions } = await setUp();
   const options = { keep: 3, drainSeconds: 5 };
   const cache = app("/cache", { role: "batch", cpus: 2, instances: 4, rimrock: options });
   await cluster.request("POST", "/services", cache);
@@ -79,6 +115,7 @@ test("a preempted instance drains first, is not a crash, and keep limits the vic
   expect([await states(), killed.size]).toEqual([["draining", "running", "running", "running"], 0]);
   await cluster.advance(40_000);
   expect([inRole("prod").length, killed.size]).toEqual([1, 1]);
+  expect(await preemptions()).toMatchObject([{ preemption: { claim: { name: "service /web" } } }]);
   expect((await cluster.request("GET", "/v2/apps/cache")).json.app.lastTaskFailure).toBeUndefined();
   await cluster.addAgent();
   await cluster.advance(1_000);

@@ -72,6 +72,8 @@ export function eventSeen(identity: Identity, event: ClusterEvent): ClusterEvent
     const rows = event.usage.rows.filter((row) => seesUsage(sees, row));
     return rows.length === 0 ? undefined : { ...event, usage: { ...event.usage, rows } };
   }
+  if ("task" in event && event.preemption?.claim && !seesClaim(sees, event.preemption.claim))
+    return eventSeen(identity, { ...event, preemption: { ground: event.preemption.ground } });
   if (!("agent" in event)) return isSeen(sees, event) ? event : undefined;
   const agent = agentRecordSeen(sees, event.agent);
   return agent && { ...event, agent };

@@ -6,10 +6,11 @@
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import { isFinal } from "../claim/standing.ts";
 import type { ClaimRow, PlanRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
 import { claimKey, keyOf, type Tables } from "../state/tables.ts";
 import { claimRecord } from "./claim.ts";
 import { obstacleReason } from "./claim-reason.ts";
-import type { TurnView } from "./turn-view.ts";
+import type { TableChange, TurnView } from "./turn-view.ts";
 
 /** The sequence numbers of the claims that were reported as holding. */
 const reported = new WeakMap<Tables, Set<number>>();
@@ -51,4 +52,23 @@ export function claimEvents(view: TurnView): readonly EventBody[] {
       );
   }
   return events;
+}
+
+/** A notice may still be withdrawn, so a preemption is reported only once it is final. */
+export function preemptionEvent(
+  { before, after }: TableChange<"task">,
+  view: TurnView,
+): EventBody | undefined {
+  if (!after?.preemption || !isPreempted(after) || (before && isPreempted(before)))
+    return undefined;
+  const { frameworkId, claimId, ground } = after.preemption;
+  const row = view.state.tables.claim.get(claimKey(frameworkId, claimId));
+  const task = { ...view.task(after), statuses: undefined };
+  const claim = row && claimRecord(row, view.framework(frameworkId));
+  return { type: "task.preempted", task, preemption: { claim, ground } };
+}
+
+/** The master has sent the kill, or the framework has killed the task during its notice. */
+function isPreempted({ preemption, state }: TaskRow): boolean {
+  return preemption !== undefined && (preemption.stage !== "NOTIFIED" || state === "TASK_KILLED");
 }

@@ -4,6 +4,7 @@ import type { Sight } from "../../api/rights/actions.ts";
 import { seesClaim, seesTask } from "../../api/rights/seen-records.ts";
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import type {
+  AgentHold,
   ClaimRecord,
   ClaimStatus,
   ClaimTask,
@@ -19,7 +20,7 @@ import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import { claimReason } from "./claim-reason.ts";
 import { frameworkRef } from "./framework.ts";
 import { amountsOf, shortText } from "./values.ts";
@@ -103,6 +104,21 @@ export class ClaimView {
       victim_count: victims.length,
       victims: this.#tasks(victims),
     };
+  }
+
+  /** Undefined if no claim has chosen the agent. */
+  holdsOn(agentId: string): readonly AgentHold[] | undefined {
+    const { index, tables } = this.#state;
+    const holds = index.holdsOfAgent(agentId).map((hold): AgentHold => {
+      const row = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
+      const seen = row && this.record(row);
+      return {
+        claim: seen && { id: seen.id, name: seen.name, framework: seen.framework, role: seen.role },
+        wanted: amountsOf(quantitiesOf(hold.wanted)),
+        held: amountsOf(quantitiesOf(hold.resources)),
+      };
+    });
+    return holds.length > 0 ? holds : undefined;
   }
 
   /** Victims belong to claims that hold resources, and those are few. */

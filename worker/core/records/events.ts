@@ -22,7 +22,7 @@ import type { MasterState } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
 import { agentEvents } from "./agent-events.ts";
 import { auditRecord } from "./audit.ts";
-import { claimEvents } from "./claim-events.ts";
+import { claimEvents, preemptionEvent } from "./claim-events.ts";
 import { frameworkRecord } from "./framework.ts";
 import { hookEvents } from "./hook.ts";
 import { offerEvents } from "./offer-events.ts";
@@ -55,7 +55,11 @@ type Deriver<T extends TableName> = (
 const NONE: readonly EventBody[] = [];
 
 const derivers: { readonly [T in TableName]?: Deriver<T> } = {
-  task: taskEvents,
+  task: (change, view) => {
+    const preemption = preemptionEvent(change, view);
+    const events = taskEvents(change, view);
+    return preemption ? [...events, preemption] : events;
+  },
   agent: agentEvents,
   framework: frameworkEvents,
   executor: executorEvents,

@@ -68,6 +68,24 @@ export interface ListedClaim extends ClaimRecord {
   readonly victims: readonly ClaimTask[];
 }
 
+/** A claim's part of one agent. */
+export interface AgentHold {
+  /** Absent if the claim is hidden from the caller. */
+  readonly claim?: Pick<ClaimRecord, "id" | "name" | "framework" | "role"> | undefined;
+  /** What the claim's instances need on this agent. */
+  readonly wanted: Amounts;
+  /** The part of `wanted` that is already free, and is kept for the claim. */
+  readonly held: Amounts;
+}
+
+/** For what a task was preempted, and why. */
+export interface PreemptionRecord {
+  /** Absent if the claim is hidden from the caller, or has left the queue. */
+  readonly claim?: ClaimRecord | undefined;
+  /** The claim was within its role's quota guarantee, or its role had the higher priority. */
+  readonly ground: "GUARANTEE" | "PRIORITY";
+}
+
 export interface ClaimFilter {
   /** The ID or name of a framework. */
   readonly framework?: string | undefined;

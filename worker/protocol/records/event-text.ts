@@ -5,7 +5,7 @@ import { isBuiltIn } from "../built-in-principal.ts";
 import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
-import { claimSize } from "./claims.ts";
+import { claimSize, type PreemptionRecord } from "./claims.ts";
 import type { EventBody, Quota } from "./events.ts";
 import type { AgentRef, Amounts, AuditRecord, FrameworkRef, TaskRecord } from "./records.ts";
 
@@ -52,6 +52,7 @@ const CLAIM_PHRASES: Readonly<Record<string, string>> = {
 export function describeEvent(event: EventBody): string {
   const [subject = "", verb = ""] = event.type.split(".");
   const phrase = PHRASES[verb] ?? verb;
+  if ("task" in event && event.preemption) return describePreemption(event.task, event.preemption);
   if ("task" in event) return describeTask(event.task, phrase);
   if ("agent" in event)
     return explained(`Agent ${nameOf(event.agent)} ${phrase}`, event.agent.obstacle);
@@ -113,6 +114,16 @@ function describeTask(task: TaskRecord, phrase: string): string {
   const { agent, status } = task;
   const health = status?.healthy === undefined ? undefined : `${status.healthy ? "" : "un"}healthy`;
   return explained(`${taskName(task)} on ${nameOf(agent)} ${phrase}`, status?.message || health);
+}
+
+function describePreemption(task: TaskRecord, { claim, ground }: PreemptionRecord): string {
+  const role = claim ? `role ${claim.role}` : "its role";
+  return explained(
+    `${taskName(task)} on ${nameOf(task.agent)} was preempted for ${claim?.name ?? "other work"}`,
+    ground === "GUARANTEE"
+      ? `${role} was below its quota guarantee`
+      : `${role} has a higher priority than role ${task.role}`,
+  );
 }
 
 /** Names a built-in framework's task by its service or job. */

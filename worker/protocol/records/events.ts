@@ -1,6 +1,6 @@
 /** The numbered events of a cluster, and cursors into them. */
 
-import type { ClaimRecord } from "./claims.ts";
+import type { ClaimRecord, PreemptionRecord } from "./claims.ts";
 import type { HookRecord } from "./hooks.ts";
 import type {
   AgentRecord,
@@ -33,6 +33,7 @@ const verbs = {
     "gone_by_operator",
     "unknown",
     "updated",
+    "preempted",
     "completed",
   ],
   agent: [
@@ -152,6 +153,8 @@ interface Bodies {
     readonly task: TaskRecord;
     /** On a change of state, unless the task is new to the master. */
     readonly previous_state?: TaskRecord["state"] | undefined;
+    /** On `task.preempted`. */
+    readonly preemption?: PreemptionRecord | undefined;
   };
   agent: { readonly agent: AgentRecord };
   framework: { readonly framework: FrameworkRecord };

@@ -3,6 +3,7 @@
 import type { AgentFeature } from "../abilities.ts";
 import type { AgentNetwork } from "../rimrock/checks.ts";
 import type * as mesos from "../v1/mesos.ts";
+import type { AgentHold } from "./claims.ts";
 import type { AgentRecord, Amounts, FrameworkRecord, TaskRecord, Time } from "./records.ts";
 import type { Measured } from "./series.ts";
 
@@ -34,6 +35,8 @@ export interface ListedAgent
     Holding {
   /** Neither allocated nor offered. Only an active agent has anything free. */
   readonly free: Amounts;
+  /** The claims that have chosen it. What they hold is part of `free`. Absent if there is none. */
+  readonly holds?: readonly AgentHold[] | undefined;
   /** What it cannot run. Absent if it is gone. */
   readonly lacks?: readonly AgentFeature[] | undefined;
   /** The CNI networks for containers that run without Docker. */
@@ -62,7 +65,7 @@ export type ListField<K extends ListKind> = keyof Listed[K] & string;
 
 export const stateGroups = {
   tasks: ["live", "ended", "faulty"],
-  agents: ["live", "away", "ended", "faulty"],
+  agents: ["live", "away", "ended", "faulty", "held"],
   frameworks: ["live", "away", "ended"],
 } as const;
 export type StateGroup<K extends ListKind> = (typeof stateGroups)[K][number];

@@ -8,6 +8,7 @@ import { frameworkInfo } from "../../../core/facts/framework.ts";
 import { lacksIn } from "../../../core/facts/isolation.ts";
 import { holdingSeen } from "../../../core/facts/seen.ts";
 import { agentRecord, agentStanding, attributePairs } from "../../../core/records/agent.ts";
+import { ClaimView } from "../../../core/records/claim.ts";
 import type { AgentRow, GoneAgentRow, TaskRow } from "../../../core/state/rows.ts";
 import type { MasterState } from "../../../core/state/state.ts";
 import type { ListedAgent, ListFilter } from "../../../protocol/records/lists.ts";
@@ -55,10 +56,11 @@ export function* searchAgents(
       return undefined;
     return followers.samples.measuredOn(row, nowMs);
   };
+  const claims = new ClaimView(state, sees);
   const list: AgentList = {
     batches: inBatches(rows, AGENTS_AT_ONCE, (row) => entryOf(row, heldOn(row.id), sees)),
     tests: testsOf(state, query.filter, sees),
-    groups,
+    groups: { ...groups, held: ({ id }) => state.index.holdsOfAgent(id).length > 0 },
     sorts: sortsOf(sees),
     hasWord,
     recorder: (entry) => () =>
@@ -67,6 +69,7 @@ export function* searchAgents(
         heldFields(entry.held, query.fields, sees),
         {
           free: freeOf(entry, sees),
+          holds: claims.holdsOn(entry.id),
           lacks: entry.row && lacksIn(state.tables, entry.row),
           networks: entry.row?.networks,
           measured: measuredOf(entry),
@@ -115,7 +118,7 @@ function freeOf({ row, state, held }: AgentEntry, sees: Sight | undefined): Amou
   return free;
 }
 
-const groups: AgentList["groups"] = {
+const groups: Omit<AgentList["groups"], "held"> = {
   live: (agent) => !groups.away(agent) && !groups.ended(agent),
   away: ({ state }) => state === "UNREACHABLE" || state === "STOPPED",
   ended: ({ state }) => state === "GONE",

@@ -145,7 +145,7 @@ function bookNumber(agentId: string): number {
 function holdersGained(event: EventBody<"task" | "executor">): number {
   if ("executor" in event) return event.type === "executor.added" ? 1 : -1;
   const { type, task, previous_state: state } = event;
-  if (type === "task.updated") return 0;
+  if (type === "task.updated" || type === "task.preempted") return 0;
   const holds = Number(holdsResources(task));
   if (type === "task.completed") return -holds;
   return holds - Number(state !== undefined && holdsResources({ state }));
