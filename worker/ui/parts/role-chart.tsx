@@ -40,14 +40,15 @@ export function RoleChart(props: RoleChartProps) {
   );
   const show = (series: ResourceSeries) =>
     series.resources[resource] || !read.isCurrent ? (
-      <Drawn {...props} series={series} />
+      <RoleBandsChart {...props} series={series} />
     ) : (
       <Empty>{`No agent has reported ${resource} in this period.`}</Empty>
     );
   return <Loaded read={read} what="the use by role" show={show} />;
 }
 
-function Drawn(props: RoleChartProps & { readonly series: ResourceSeries }) {
+/** For a page that has read the series itself, with `by=role`. */
+export function RoleBandsChart(props: RoleChartProps & { readonly series: ResourceSeries }) {
   const { resource, role, guarantee, limit, height, series } = props;
   const { time } = series;
   const { total = [], allocated = [], roles = {} } = series.resources[resource] ?? {};

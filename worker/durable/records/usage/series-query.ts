@@ -62,15 +62,17 @@ export function* readResourceSeries(
     if (role === undefined) return true;
     return asked.by === "role" && (!sees || role === ANY_ROLE || isRoleSeen(sees, role));
   };
-  const points = [...(yield* pointsIn(context, tiers[step], span, isAsked)), ...present];
+  const found = new Found(isAsked);
+  yield* addPoints(context, tiers[step], span, found);
+  for (const point of present) found.add(point);
+  const { points } = found;
   const columns = new Set<string>();
   for (const { means } of points) for (const column in means) columns.add(column);
   const names = new Set(["cpus", "mem", ...[...columns].map(resourceIn)]);
   const resources: [string, ResourceColumns][] = [];
   for (const name of names) {
     if (!(asked.resources?.includes(name) ?? true)) continue;
-    const own = [...columns].filter((column) => resourceIn(column) === name && isAsked(column));
-    const roles = asked.by && (yield* rolesOf(own, points));
+    const roles = asked.by && (yield* found.rolesOf(name));
     resources.push([name, { ...columnsOf(name, points), roles }]);
     yield;
   }
@@ -79,6 +81,44 @@ export function* readResourceSeries(
     time: points.map(({ timeMs }) => timeMs / 1_000),
     resources: Object.fromEntries(resources),
   });
+}
+
+class Found {
+  readonly points: Point[] = [];
+  readonly isAsked: (column: string) => boolean;
+  /** By column, with gaps. As fields of a year's points, roles would take tens of megabytes. */
+  readonly #ofRoles = new Map<string, number[]>();
+
+  constructor(isAsked: (column: string) => boolean) {
+    this.isAsked = isAsked;
+  }
+
+  add({ timeMs, means }: Point): void {
+    const own: Tally = {};
+    for (const [column, mean] of Object.entries(means)) {
+      if (roleIn(column) === undefined) own[column] = mean;
+      else if (amount(mean) > 0 && this.isAsked(column)) {
+        const values = this.#ofRoles.get(column) ?? [];
+        values[this.points.length] = amount(mean);
+        this.#ofRoles.set(column, values);
+      }
+    }
+    this.points.push({ timeMs, means: own });
+  }
+
+  *rolesOf(resource: string): Generator<undefined, ResourceColumns["roles"]> {
+    const all: { role: string; values: readonly number[]; area: number }[] = [];
+    for (const [column, values] of this.#ofRoles) {
+      const role = roleIn(column);
+      if (role === undefined || resourceIn(column) !== resource) continue;
+      all.push({ role, values, area: values.reduce((sum, value) => sum + value, 0) });
+      yield;
+    }
+    const largest = all.sort((a, b) => b.area - a.area).slice(0, ROLES_MAX);
+    return Object.fromEntries(
+      largest.map(({ role, values }) => [role, this.points.map((_, at) => values[at] ?? 0)]),
+    );
+  }
 }
 
 /** What holds now, and is not in the tiers yet. */
@@ -96,15 +136,15 @@ function presentPoint(context: QueryContext): Point {
 }
 
 /** A point for each step that ends within the span. */
-function* pointsIn(
+function* addPoints(
   context: QueryContext,
   tier: Tier,
   span: Span,
-  isAsked: (column: string) => boolean,
-): Generator<undefined, readonly Point[]> {
+  found: Found,
+): Generator<undefined, void> {
   const { stepMs, pageMs } = tier.shape;
   const { beganMs } = context.followers.series.head;
-  const points: Point[] = [];
+  const { isAsked } = found;
   let page: Page | undefined;
   let saved: readonly [string, number[]][] = [];
   let open: readonly Level[] = [];
@@ -129,31 +169,13 @@ function* pointsIn(
     for (const [column, sums] of saved) means[column] = (sums[at] ?? 0) / lengthMs;
     for (const { fromMs, rates } of open)
       addRates(means, rates, overlapMs(step, { ...step, fromMs }) / lengthMs);
-    if (points.push({ timeMs: step.toMs, means }) % 4 === 0) yield;
+    found.add({ timeMs: step.toMs, means });
+    if (found.points.length % 4 === 0) yield;
   }
-  return points;
 }
 
 function amount(thousandths = 0): number {
   return Math.max(0, Math.round(thousandths)) / 1_000;
-}
-
-/** Takes the columns of one resource. */
-function* rolesOf(
-  columns: readonly string[],
-  points: readonly Point[],
-): Generator<undefined, ResourceColumns["roles"]> {
-  let largest: { role: string; values: number[]; area: number }[] = [];
-  for (const column of columns) {
-    const role = roleIn(column);
-    if (role === undefined) continue;
-    const values = points.map(({ means }) => amount(means[column]));
-    const area = values.reduce((sum, value) => sum + value, 0);
-    if (area > 0) largest.push({ role, values, area });
-    largest = largest.sort((a, b) => b.area - a.area).slice(0, ROLES_MAX);
-    yield;
-  }
-  return Object.fromEntries(largest.map(({ role, values }) => [role, values]));
 }
 
 function columnsOf(name: string, points: readonly Point[]): ResourceColumns {

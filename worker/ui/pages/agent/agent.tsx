@@ -1,8 +1,10 @@
-/** One agent: its verdict, what can be done with it, and its views. */
+/** One agent: its key facts, what can be done with it, and its views. */
 import "./agent.css";
+import { Server } from "lucide";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { AGENT_LOG_PATH } from "../../../protocol/task-output.ts";
 import { sameMachine } from "../../../sdk/maintenance.ts";
+import { formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { search } from "../../client/api.ts";
 import { agentLink, pageLink } from "../../client/links.ts";
@@ -14,17 +16,18 @@ import { TaskList } from "../../parts/list/task-list.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { fileAt } from "../../parts/log/files.ts";
 import { LogView } from "../../parts/log/log-view.tsx";
-import { Empty, Page, type PageAction } from "../../parts/page.tsx";
+import { Empty, Page, type PageAction, Section } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time } from "../../parts/time.tsx";
-import { agentVerdict, isConnected } from "../../text/agent-verdict.ts";
+import { Why } from "../../parts/why.tsx";
+import { isConnected } from "../../text/agent-verdict.ts";
 import { usePlan } from "../maintenance/plan.ts";
 import { scheduleMaintenance } from "../maintenance/schedule-dialog.tsx";
 import { serviceActions } from "./service-actions.tsx";
 import { Summary } from "./summary.tsx";
 
-const TABS = { "": "Summary", tasks: "Tasks", log: "Log", events: "Events" };
+const TABS = { "": "Summary", tasks: "Tasks", offers: "Offers", log: "Log", events: "Events" };
 
 export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[] }) {
   const read = useRead(() => search("agents", { agent: name, sort: "-registered", limit: 1 }), {
@@ -51,24 +54,15 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
   const operand = (agent && isConnected(agent) && agent.hostname) || id;
   const commands = new Map([
     ["tasks", ["task", "list", "--agent"]],
+    ["offers", ["why", "agent"]],
     ["log", ["agent", "logs", "-f"]],
     ["events", ["events", "--agent"]],
   ]);
   return (
     <Page
-      title={agent?.hostname || "Agent"}
-      heading={agent ? agentVerdict(agent) : read.data && "Agent not found"}
-      summary={
-        <span>
-          {agent && <State state={agent.state} />}{" "}
-          {agent?.since && agent.state !== "DRAINED" && (
-            <span>
-              (<Time at={agent.since} />)
-            </span>
-          )}{" "}
-          <Id id={id} />
-        </span>
-      }
+      title={agent?.hostname || name}
+      badge={agent && <State state={agent.state} />}
+      properties={agent && propertiesOf(agent)}
       command={[...(commands.get(tab) ?? ["agent", "show"]), operand]}
       actions={agent ? [...(window ? [] : scheduleAction(agent)), ...serviceActions(agent)] : []}
     >
@@ -91,17 +85,38 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
   );
 }
 
+function propertiesOf(agent: ListedAgent) {
+  const { id, state, since, tasks, ip, region, zone, attributes, version, registered } = agent;
+  return {
+    Tasks: formatNumber(tasks),
+    "In this state since": since && state !== "DRAINED" && <Time at={since} />,
+    Address: ip,
+    Region: region,
+    Zone: zone ?? attributes.zone,
+    Rack: attributes.rack,
+    Version: version,
+    Joined: <Time at={registered} />,
+    ID: <Id id={id} />,
+  };
+}
+
 /** A removed agent still has tasks and events. */
 function viewOf(tab: string, id: string, agent: ListedAgent | undefined) {
   if (tab === "tasks") return <TaskList filter={{ agent: id }} />;
   if (tab === "events") return <EventList filter={{ agent: id }} limit={100} />;
   if (!agent)
     return (
-      <Empty>
+      <Empty icon={Server} title="Agent not found">
         The agent was removed, the ID is wrong, or you do not have permission to view it. See{" "}
         <a href={agentLink(id, { tab: "events" })}>its events</a> or{" "}
         <a href={pageLink("agents")}>all agents</a>.
       </Empty>
+    );
+  if (tab === "offers" && agent.state !== "GONE")
+    return (
+      <Section title="Resource offers to frameworks">
+        <Why question={{ agent: id }} />
+      </Section>
     );
   if (tab !== "log") return <Summary agent={agent} />;
   if (agent.state === "GONE")

@@ -13,6 +13,7 @@ import { TaskState } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { resourceNames } from "../../text/agent-verdict.ts";
+import { resourceTitle } from "../../text/chart.ts";
 import { measuredOn } from "../../text/heat.ts";
 import { taskName } from "../../text/task-verdict.ts";
 
@@ -28,7 +29,7 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
       ),
   });
   const columns: Column<string>[] = [
-    { head: "Resource", kind: "name", cell: (name) => name },
+    { head: "Resource", kind: "name", cell: resourceTitle },
     {
       head: "Allocation",
       kind: "text",
@@ -83,19 +84,21 @@ export function ByRole({ agent }: { readonly agent: ListedAgent }) {
   const roles = [...new Set([...allocated.keys(), ...reserved.keys()])].sort();
   const columns: Column<string>[] = [
     { head: "Role", kind: "name", cell: (role) => <a href={roleLink(role)}>{role}</a> },
-    {
-      head: "Allocated",
-      kind: "text",
-      cell: (role) => formatAmounts(allocated.get(role) ?? {}),
-    },
+    ...resourceNames([...allocated.values()]).map(
+      (name): Column<string> => ({
+        head: resourceTitle(name),
+        kind: "number",
+        cell: (role) => formatAmount(name, allocated.get(role)?.[name]),
+      }),
+    ),
     {
       head: "Reserved",
       kind: "text",
-      cell: (role) => formatAmounts(reserved.get(role) ?? {}),
+      cell: (role) => reserved.has(role) && formatAmounts(reserved.get(role) ?? {}),
     },
   ];
   return (
-    <Section title="By role">
+    <Section title="Roles">
       {roles.length === 0 ? (
         <Empty>No resources are allocated or reserved on this agent.</Empty>
       ) : (
@@ -118,14 +121,14 @@ export function ByTask({
   );
   const amounts = resourceNames([allocated]).map(
     (name): Column<{ readonly resources: Amounts }> => ({
-      head: name,
+      head: resourceTitle(name),
       kind: "number",
       cell: ({ resources }) => formatAmount(name, resources[name]),
     }),
   );
   return (
     <Section
-      title="By task"
+      title="Tasks"
       aside={
         count > LARGEST && (
           <span>
@@ -149,13 +152,13 @@ export function ByTask({
               rows={tasks}
               keyOf={(task) => taskLink(task)}
               columns={[
-                { head: "State", cell: (task) => <TaskState task={task} /> },
                 {
                   head: "Task",
                   kind: "name",
                   cell: (task) => <a href={taskLink(task)}>{taskName(task)}</a>,
                 },
-                { head: "Role", kind: "text", cell: ({ role }) => role },
+                { head: "State", cell: (task) => <TaskState task={task} /> },
+                { head: "Role", cell: ({ role }) => role },
                 ...amounts,
               ]}
             />

@@ -5,8 +5,8 @@ import { describeNetworks } from "../../../protocol/networks.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { pageLink } from "../../client/links.ts";
 import { Facts, Section } from "../../parts/page.tsx";
-import { Time } from "../../parts/time.tsx";
-import { Why } from "../../parts/why.tsx";
+import { Tag } from "../../parts/tag.tsx";
+import { UseCharts } from "../../parts/use-charts.tsx";
 import { agentAdvice, isConnected } from "../../text/agent-verdict.ts";
 import { stateWord } from "../../text/states.ts";
 import { DrainProgress } from "./drain-progress.tsx";
@@ -27,13 +27,13 @@ export function Summary({ agent }: { readonly agent: ListedAgent }) {
       {state !== "GONE" && (
         <div key="details">
           <Resources agent={agent} />
+          <Section title="Usage of its tasks" aside={<small>Last hour</small>}>
+            <UseCharts agent={id} />
+          </Section>
           <div class="columns">
             <div>
               <ByTask agent={agent} />
               <ByRole agent={agent} />
-              <Section title="Resource offers to frameworks">
-                <Why question={{ agent: id }} />
-              </Section>
             </div>
             <div>
               <Machine {...agent} />
@@ -46,41 +46,27 @@ export function Summary({ agent }: { readonly agent: ListedAgent }) {
   );
 }
 
-function Machine({
-  ip,
-  region,
-  zone,
-  attributes,
-  lacks = [],
-  networks,
-  version,
-  registered,
-  state,
-  service,
-}: ListedAgent) {
+function Machine({ attributes, lacks = [], networks, state, service }: ListedAgent) {
   const pairs = Object.entries(attributes).map((pair) => pair.join("="));
   return (
     <Section title="Machine">
       <Facts
         facts={{
           "Scheduling state": service && service !== state && stateWord(service),
-          Address: ip,
-          Region: region,
-          Zone: zone,
           Attributes:
             pairs.length === 0 ? (
               "none"
             ) : (
               <span class="agent-attributes">
                 {pairs.map((attribute) => (
-                  <a href={pageLink("agents", { attribute })}>{attribute}</a>
+                  <a href={pageLink("agents", { attribute })}>
+                    <Tag>{attribute}</Tag>
+                  </a>
                 ))}
               </span>
             ),
           "Unsupported features": lacks.map((feature) => FEATURE_NAMES[feature]).join(", "),
           Networks: describeNetworks(networks),
-          Version: version,
-          Joined: <Time at={registered} exact />,
         }}
       />
     </Section>

@@ -1,13 +1,19 @@
 /** All agents, as a table or as a heat map. Both follow the same filters. */
 import "./agents.css";
+import { Server } from "lucide";
+import { formatAmount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
+import { get } from "../../client/api.ts";
 import { linkWith, navigate, useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
 import { FilterBar } from "../../parts/list/filter-bar.tsx";
 import { List } from "../../parts/list/list.tsx";
 import { useList } from "../../parts/list/use-list.ts";
+import { ReadProblem } from "../../parts/loaded.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { agentsVerdict } from "../../text/agent-verdict.ts";
+import { resourceTitle } from "../../text/chart.ts";
 import { filterFlags, listFilters } from "../../text/filters.ts";
 import { addMachine } from "./add-machine.tsx";
 import { agentActions, agentColumns } from "./columns.tsx";
@@ -17,6 +23,15 @@ export function AgentsPage() {
   const list = useList("agents");
   const isMap = useParameters().get("view") === "map";
   const states = list.read.data?.states;
+  const levels = useRead(() => get("GET /series/resources", { since: "1m" }), {
+    on: { types: ["task", "agent"] },
+  });
+  const amounts = Object.entries(levels.data?.resources ?? {})
+    .filter(([, { total }]) => total.at(-1))
+    .map(([name, { allocated, total }]) => [
+      `${resourceTitle(name)} allocated`,
+      `${formatAmount(name, allocated.at(-1))} of ${formatAmount(name, total.at(-1))}`,
+    ]);
   useActions([
     {
       title: isMap ? "Show the table" : "Show the heat map",
@@ -28,8 +43,8 @@ export function AgentsPage() {
     Object.keys(list.filters).length > 0 ? (
       <Empty>No agent matches these filters.</Empty>
     ) : (
-      <Empty>
-        No machine has joined yet.{" "}
+      <Empty icon={Server} title="No agents">
+        An agent runs tasks on a machine.{" "}
         <button type="button" class="link" onClick={addMachine}>
           Add a machine
         </button>
@@ -38,10 +53,11 @@ export function AgentsPage() {
   return (
     <Page
       title="Agents"
-      heading={states && agentsVerdict(states)}
+      properties={{ Status: states && agentsVerdict(states), ...Object.fromEntries(amounts) }}
       command={["agent", "list", ...filterFlags(list.filters)]}
       actions={[{ title: "Add a machine", label: "Add a machine…", keys: ["n"], run: addMachine }]}
     >
+      <ReadProblem read={levels} what="the cluster's resources" />
       <Tabs label="Agent list views" parameter="view" tabs={{ "": "Table", map: "Heat map" }} />
       {isMap ? (
         <div>

@@ -4,7 +4,6 @@ import { formatAmount, formatNumber } from "../../../std/readable.ts";
 import { agentLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
 import { Bar } from "../../parts/bar.tsx";
-import { Id } from "../../parts/copy.tsx";
 import type { ListColumn } from "../../parts/list/list.tsx";
 import type { RowAction } from "../../parts/list/list-keys.ts";
 import { notify } from "../../parts/notice.tsx";
@@ -18,7 +17,7 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
   {
     head: "Host",
     kind: "name",
-    width: "4.6fr",
+    width: "3.6fr",
     sort: "name",
     cell: ({ id, hostname }) => (
       <a href={agentLink(id)} title={hostname}>
@@ -26,8 +25,7 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
       </a>
     ),
   },
-  { head: "ID", kind: "extra", width: "120px", cell: ({ id }) => <Id id={id} /> },
-  { head: "State", width: "116px", sort: "state", cell: ({ state }) => <State state={state} /> },
+  { head: "State", width: "100px", sort: "state", cell: ({ state }) => <State state={state} /> },
   {
     head: "Zone or rack",
     kind: "extra",
@@ -37,11 +35,11 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
   {
     head: "Tasks",
     kind: "number",
-    width: "60px",
+    width: "48px",
     sort: "-tasks",
     cell: ({ tasks }) => formatNumber(tasks),
   },
-  { head: "CPUs", kind: "text", width: "2.8fr", ...amount("cpus") },
+  { head: "CPU", kind: "text", width: "3.2fr", ...amount("cpus") },
   { head: "Memory", kind: "extra", width: "4fr", ...amount("mem") },
   { head: "Disk", kind: "extra", width: "4fr", ...amount("disk") },
   {
@@ -67,12 +65,17 @@ function amount(name: string): Pick<ListColumn<ListedAgent>, "sort" | "cell"> {
             measured={measuredOn(agent, name)}
           />
           <span>
-            {formatAmount(name, agent.allocated[name])}{" "}
-            <small>/ {formatAmount(name, agent.total[name])}</small>
+            {partOf(name, agent)} <small>/ {formatAmount(name, agent.total[name])}</small>
           </span>
         </span>
       ),
   };
+}
+
+/** Without its unit if the total has the same. */
+function partOf(name: string, { allocated, total }: ListedAgent): string {
+  const unit = formatAmount(name, total[name]).replace(/^\S*/, "");
+  return formatAmount(name, allocated[name]).replace(unit, "");
 }
 
 export const agentActions: readonly RowAction<ListedAgent>[] = [

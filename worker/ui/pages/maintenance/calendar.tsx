@@ -1,6 +1,7 @@
 /** Four weeks, with the windows that cover each day. */
 import { linkWith, useParameters } from "../../client/location.ts";
 import { useStore } from "../../client/store.ts";
+import { Section } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { useNowMs, zone } from "../../parts/time.tsx";
 import {
@@ -19,8 +20,8 @@ import { scheduleMaintenance } from "./schedule-dialog.tsx";
 const WEEKS = 4;
 const WEEKDAYS = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const WINDOWS_A_DAY = 3;
-const days = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short", timeZone: "UTC" });
-const months = new Intl.DateTimeFormat("en-GB", {
+const days = new Intl.DateTimeFormat("en", { day: "numeric", month: "short", timeZone: "UTC" });
+const months = new Intl.DateTimeFormat("en", {
   month: "short",
   year: "numeric",
   timeZone: "UTC",
@@ -36,17 +37,29 @@ export function Calendar({ plan }: CalendarProps) {
   const from = Number.isNaN(parseWallTime(`${given}T00:00`, "UTC")) ? today : given;
   const weeks = weeksFrom(from, WEEKS);
   const times = weeks.flat().map(Date.parse);
+  const moves = { Earlier: addDays(from, -7 * WEEKS), Today: "", Later: addDays(from, 7 * WEEKS) };
   return (
-    <div>
-      <nav class="controls calendar-head" aria-label="Weeks">
+    <Section
+      title={
         <span>
-          <strong>{months.formatRange(Math.min(...times), Math.max(...times))}</strong>{" "}
+          {months.formatRange(Math.min(...times), Math.max(...times))}{" "}
           <small>{zoneName(zone.get())}</small>
         </span>
-        <a href={linkWith({ from: addDays(from, -7 * WEEKS) })}>Earlier</a>
-        <a href={linkWith({ from: "" })}>Today</a>
-        <a href={linkWith({ from: addDays(from, 7 * WEEKS) })}>Later</a>
-      </nav>
+      }
+      aside={
+        <nav class="tabs" aria-label="Weeks">
+          {Object.entries(moves).map(([text, day]) => (
+            <a
+              key={text}
+              href={linkWith({ from: day })}
+              aria-current={day === "" && from === today ? "true" : "false"}
+            >
+              {text}
+            </a>
+          ))}
+        </nav>
+      }
+    >
       <table class="calendar" aria-label="Calendar">
         <thead>
           <tr>
@@ -65,7 +78,12 @@ export function Calendar({ plan }: CalendarProps) {
           ))}
         </tbody>
       </table>
-    </div>
+      <p class="muted">
+        Select a day to schedule maintenance. Services start moving to other machines 5 minutes
+        before the window, and other frameworks may move their tasks earlier. Tasks that remain are
+        stopped when you take the machine down.
+      </p>
+    </Section>
   );
 }
 

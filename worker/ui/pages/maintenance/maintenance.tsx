@@ -22,14 +22,7 @@ export function MaintenancePage() {
   return (
     <Page
       title="Maintenance"
-      heading={read.data && planVerdict(read.data, nowMs)}
-      summary={
-        <span>
-          Select a day to schedule maintenance. Services start moving to other machines 5 minutes
-          before the window, and other frameworks may move their tasks earlier. Tasks that remain
-          are stopped when you take the machine down.
-        </span>
-      }
+      summary={read.data && `${planVerdict(read.data, nowMs)}.`}
       command={["maintenance", "status"]}
       actions={[
         {

@@ -1,5 +1,7 @@
 /** Who held what, what it cost, and how much of it tasks really took. */
 
+import "./usage.css";
+import { ChartColumn } from "lucide";
 import type { Priced, UsageGroup, UsageMeasure } from "../../../protocol/records/usage.ts";
 import type { UsageReport } from "../../../protocol/records/usage-report.ts";
 import { asEntered } from "../../../sdk/paths.ts";
@@ -8,11 +10,15 @@ import { get } from "../../client/api.ts";
 import { agentLink, frameworkLink, roleLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
+import { Bar } from "../../parts/bar.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { Empty, Page } from "../../parts/page.tsx";
+import { Empty, Page, Section } from "../../parts/page.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time } from "../../parts/time.tsx";
+import { resourceNames } from "../../text/agent-verdict.ts";
+import { resourceTitle } from "../../text/chart.ts";
+import { UsageCharts } from "./charts.tsx";
 
 type Line = UsageGroup & Priced;
 
@@ -23,36 +29,32 @@ export function UsagePage() {
     keys: [asked],
   });
   const { total, reaches_back_to } = read.data ?? {};
+  const tabs = { "": "Role", framework: "Framework", agent: "Agent", day: "Day" };
   return (
     <Page
       title="Usage"
-      heading={
-        total &&
-        `${hours(total, "allocated", "cpus")} core-hours allocated, ${hours(total, "used", "cpus")} used`
-      }
-      summary={
-        reaches_back_to && (
-          <span>
-            Updated <Time at={read.readMs} />. Usage records start{" "}
-            <Time at={reaches_back_to} exact />
-          </span>
-        )
+      properties={
+        total && {
+          "CPU allocated": `${hours(total, "allocated", "cpus")} core-hours`,
+          "CPU used": `${hours(total, "used", "cpus")} core-hours`,
+          "Memory allocated": `${hours(total, "allocated", "mem")} GB-hours`,
+          "Memory used": `${hours(total, "used", "mem")} GB-hours`,
+          Cost: total.cost?.toFixed(2),
+          "Records start": <Time at={reaches_back_to} />,
+          Updated: <Time at={read.readMs} />,
+        }
       }
       command={["usage", "--by", asked.by, "--since", asked.since, "--csv"]}
     >
-      <div class="section-head">
-        <Tabs
-          label="Grouping"
-          parameter="by"
-          tabs={{ "": "By role", framework: "By framework", agent: "By agent", day: "By day" }}
-        />
-        <Tabs
-          label="Range"
-          parameter="since"
-          tabs={{ "1d": "Day", "": "Week", "30d": "Month", "365d": "Year" }}
-        />
-      </div>
-      <Loaded read={read} what="the usage" show={(report) => <Report {...report} />} />
+      <Tabs
+        label="Range"
+        parameter="since"
+        tabs={{ "1d": "Day", "": "Week", "30d": "Month", "365d": "Year" }}
+      />
+      <UsageCharts since={asked.since} />
+      <Section title="Totals" aside={<Tabs label="Grouping" parameter="by" tabs={tabs} />}>
+        <Loaded read={read} what="the usage" show={(report) => <Report {...report} />} />
+      </Section>
     </Page>
   );
 }
@@ -73,15 +75,29 @@ function nameOf({ role, framework, agent, day, hour }: Line) {
   );
 }
 
+function cpusOf({ allocated }: Line): number {
+  return allocated.cpus ?? 0;
+}
+
+function Share({ part, whole }: { readonly part: number; readonly whole: number }) {
+  const percent = whole && Math.round((100 * part) / whole);
+  return (
+    <span class="usage-share">
+      <Bar name="percent" total={100} allocated={percent} />
+      <span>{percent}%</span>
+    </span>
+  );
+}
+
 function Report({ usage, total, prices, next, incomplete }: UsageReport) {
   if (usage.length === 0)
     return (
-      <Empty command={["run", "--", "sleep", "60"]}>
+      <Empty icon={ChartColumn} title="No usage" command={["run", "--", "sleep", "60"]}>
         No resources were allocated in this period.
       </Empty>
     );
   const amount = (measure: UsageMeasure, name: string): Column<Line> => ({
-    head: `${name} ${measure} (${isSize(name) ? "GB-h" : "h"})`,
+    head: `${resourceTitle(name)} ${measure} (${isSize(name) ? "GB-h" : "h"})`,
     kind: "number",
     cell: (line) => hours(line, measure, name),
   });
@@ -90,13 +106,20 @@ function Report({ usage, total, prices, next, incomplete }: UsageReport) {
     kind: "number",
     cell: (line) => line.cost?.toFixed(2),
   };
+  // Days and hours keep their order.
+  const rows = usage.toSorted((a, b) => ((a.day ?? a.hour) ? 0 : cpusOf(b) - cpusOf(a)));
   const columns: Column<Line>[] = [
     {
       head: "Name",
       kind: "name",
-      cell: (line) => (line === total ? <strong>Total</strong> : nameOf(line)),
+      cell: (line) => (line === total ? "Total" : nameOf(line)),
     },
-    ...Object.keys(total.allocated).flatMap((name) => [
+    {
+      head: "Share of CPU",
+      kind: "extra",
+      cell: (line) => line !== total && <Share part={cpusOf(line)} whole={cpusOf(total)} />,
+    },
+    ...resourceNames([total.allocated]).flatMap((name) => [
       amount("allocated", name),
       ...(name in total.used ? [amount("used", name)] : []),
     ]),
@@ -111,12 +134,14 @@ function Report({ usage, total, prices, next, incomplete }: UsageReport) {
       {next && (
         <p class="warning">{`Showing the first ${formatNumber(usage.length)} groups. Run the command above to list all of them.`}</p>
       )}
-      <Table
-        label="Usage"
-        columns={columns}
-        rows={[...usage, total]}
-        keyOf={(line) => JSON.stringify(line)}
-      />
+      <div class="usage-totals">
+        <Table
+          label="Usage"
+          columns={columns}
+          rows={[...rows, total]}
+          keyOf={(line) => JSON.stringify(line)}
+        />
+      </div>
       {!prices && (
         <p class="muted">
           Set <code>RIMROCK_PRICES</code> on the master to see costs.
