@@ -22,6 +22,7 @@ export function handsOn(page: Page) {
     dialog,
     button,
     heading: (name: string) => page.getByRole("heading", { name }).waitFor(),
+    badge: (text: string) => page.locator(".badge").getByText(text).waitFor(),
     follow: (name: string) => page.getByRole("link", { name, exact: true }).first().click(),
     confirm: async (name: string) => {
       await button(name).click();

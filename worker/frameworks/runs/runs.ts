@@ -4,6 +4,7 @@ import { sightOf } from "../../api/authorizer.ts";
 import { anyText, oneOf, pageSize, single } from "../../api/parameters.ts";
 import { pathParameter } from "../../api/router.ts";
 import type { RunRoutes } from "../../protocol/http/workloads.ts";
+import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
 import {
   instanceFilters,
   RUN_DEFAULTS,
@@ -97,7 +98,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
 };
 
 export const runs: BuiltIn<RunsKinds> = {
-  frameworkName: "runs",
+  frameworkName: RUNS_FRAMEWORK,
   core: runsCore,
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,

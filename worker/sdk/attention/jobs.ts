@@ -31,7 +31,7 @@ export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): 
   return [...named, rest];
 }
 
-export function failuresOf({ counts: { failed_in_a_row: failures } }: ListedJob): string {
+function failuresOf({ counts: { failed_in_a_row: failures } }: ListedJob): string {
   return failures > 1 ? `has failed ${formatNumber(failures)} times in a row` : "has failed";
 }
 

@@ -1,5 +1,5 @@
 /** A state as a mark and a word. */
-import type { TaskRecord } from "../../protocol/records/records.ts";
+import type { StatusRecord } from "../../protocol/records/records.ts";
 import { type Mark, stateMark, stateWord } from "../text/states.ts";
 
 export function State({
@@ -17,7 +17,10 @@ export function State({
 export function TaskState({
   task: { state, status },
 }: {
-  readonly task: Pick<TaskRecord, "state" | "status">;
+  readonly task: {
+    readonly state: string;
+    readonly status?: Pick<StatusRecord, "healthy" | "exit_code"> | undefined;
+  };
 }) {
   if (state === "TASK_RUNNING" && status?.healthy === false) return <State state="UNHEALTHY" />;
   const code = state === "TASK_FAILED" ? status?.exit_code : undefined;

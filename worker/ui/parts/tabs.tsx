@@ -6,10 +6,13 @@ interface TabsProps {
   readonly parameter: string;
   /** Texts by value. The value "" is the default. */
   readonly tabs: Readonly<Record<string, string>>;
+  /** For a default that depends on the data, and so has a value of its own. */
+  readonly chosen?: string;
 }
 
-export function Tabs({ label, parameter, tabs }: TabsProps) {
-  const chosen = useParameters().get(parameter) ?? "";
+export function Tabs({ label, parameter, tabs, ...props }: TabsProps) {
+  const asked = useParameters().get(parameter) ?? "";
+  const chosen = props.chosen ?? asked;
   return (
     <nav class="tabs" aria-label={label}>
       {Object.entries(tabs).map(([value, text]) => (

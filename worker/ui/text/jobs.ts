@@ -1,9 +1,16 @@
 /** Words about jobs and their runs. */
-import type { JobRun, JobRunState, JobState, ListedJob } from "../../protocol/jobs/answers.ts";
+import type {
+  InstanceCounts,
+  JobAttempt,
+  JobRun,
+  JobRunState,
+  JobState,
+  ListedJob,
+} from "../../protocol/jobs/answers.ts";
 import type { Job } from "../../protocol/jobs/job.ts";
-import { failuresOf } from "../../sdk/attention/jobs.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
-import type { Mark } from "./states.ts";
+import type { ProgressPart } from "../parts/progress.tsx";
+import { type Mark, stateMark } from "./states.ts";
 
 export const jobMarks: Readonly<Record<JobState, Mark>> = {
   running: "running",
@@ -24,18 +31,35 @@ export const runMarks: Readonly<Record<JobRunState, Mark>> = {
   skipped: "skipped",
 };
 
-export function jobVerdict(job: ListedJob, nowMs: number): string {
-  const untilMs = Date.parse(job.next_due ?? "") - nowMs;
-  const verdicts: Record<JobState, string> = {
-    running: "is running",
-    waiting: "has a pending run",
-    paused: "is paused",
-    failing: failuresOf(job),
-    scheduled: untilMs >= 1_000 ? `runs next in ${formatSpan(untilMs)}` : "is about to run",
-    finished: "has no more scheduled runs",
-    idle: job.parents?.length ? "runs after its parent jobs" : "runs only when started manually",
+/** A job that is running again after a failure has not recovered yet. */
+export function failingFirst(jobs: readonly ListedJob[]): readonly ListedJob[] {
+  const isFailing = ({ counts, paused }: ListedJob) => counts.failed_in_a_row > 0 && !paused;
+  return jobs.toSorted((a, b) => Number(isFailing(b)) - Number(isFailing(a)));
+}
+
+/** A job's history does not say how many of the remaining instances are running. */
+export function instanceParts(counts: InstanceCounts): readonly ProgressPart[] {
+  const { total, succeeded, failed, killed } = counts;
+  return [
+    { mark: "failed", count: failed, label: "failed" },
+    { mark: "killed", count: killed, label: "killed" },
+    { mark: "done", count: succeeded, label: "succeeded" },
+    { mark: "idle", count: total - succeeded - failed - killed, label: "remaining" },
+  ];
+}
+
+/**
+ * Newest first. Among several instances, those whose latest attempt has failed come before all
+ * others, so the first entry is always the one whose log matters most.
+ */
+export function attemptsInOrder({ attempts, instances }: JobRun): readonly JobAttempt[] {
+  const newestFirst = attempts.toReversed();
+  if (instances === undefined) return newestFirst;
+  const rankOf = (attempt: JobAttempt): number => {
+    if (newestFirst.find(({ instance }) => instance === attempt.instance) !== attempt) return 2;
+    return ["failed", "away"].includes(stateMark(attempt.state)) ? 0 : 1;
   };
-  return `${job.name} ${verdicts[job.state]}`;
+  return newestFirst.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
 export function runWord({ state, exit_code, late, span }: JobRun): string {
@@ -98,7 +122,6 @@ export function rulesOf(job: Job): Record<string, string | undefined> {
     "If still running": job.schedule || job.parents ? overlaps[job.overlap] : undefined,
     "After an outage": job.schedule && misses[job.missed],
     Retries: retries > 0 ? `${retries}, the first after ${span(backoff.seconds) ?? "0 s"}` : "None",
-    Instances: (job.each?.length ?? job.instances)?.toString(),
     "Parallel instances": job.parallel?.toString(),
     Priority: job.priority?.toString(),
     "Time limit": span(job.timeLimitSeconds),

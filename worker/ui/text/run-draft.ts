@@ -38,13 +38,23 @@ export const taskFields: readonly DraftField[] = [
 
 const sharedFields: readonly DraftField[] = [
   { key: "instances", label: "Instances", hint: "1", read: readNumber },
+  { key: "parallel", label: "Max. parallel", hint: "all that fit", read: readNumber },
+  { key: "retries", label: "Retries", hint: "0", read: readNumber },
+  { key: "priority", label: "Priority", hint: "0", read: readNumber },
   { key: "role", label: "Role", hint: RUN_DEFAULTS.role },
-  { key: "user", label: "User", hint: "the agent's user" },
+  { key: "user", label: "User", hint: "the agent's" },
+  {
+    key: "timeLimitSeconds",
+    flag: "limit",
+    label: "Time per attempt",
+    hint: "such as 10m",
+    read: readSeconds,
+  },
   {
     key: "timeoutSeconds",
     flag: "timeout",
-    label: "Time limit (s)",
-    hint: "none",
+    label: "Time in total",
+    hint: "such as 10m",
     read: readSeconds,
   },
   {
@@ -56,8 +66,8 @@ const sharedFields: readonly DraftField[] = [
   },
 ];
 
-/** They belong to the run, but only its JSON shows them. */
-const OTHER_SETTINGS = "each parallel priority retries timeLimitSeconds requeue gang placement";
+/** They belong to the run, but have no text field. */
+const OTHER_SETTINGS = "each requeue gang placement";
 
 export function runFields(draft: Draft): readonly DraftField[] {
   return isGroup(draft) ? [...sharedFields, { ...name, label: "Group name" }] : sharedFields;

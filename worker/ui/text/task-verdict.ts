@@ -2,7 +2,7 @@
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
-import { isTerminal } from "../../protocol/task-state.ts";
+import { isAway, isTerminal } from "../../protocol/task-state.ts";
 import { formatSpan } from "../../std/readable.ts";
 import { stateWord } from "./states.ts";
 
@@ -13,20 +13,17 @@ export function taskName(task: Pick<TaskRecord, "id" | "name" | "framework">): s
   return /\._app\.\d+$/.test(task.id) ? service : `${service} (${task.name})`;
 }
 
-/** "import-3 failed after 3 s: exit code 7" */
-export function taskVerdict(task: TaskRecord): string {
-  const { state, status, launched } = task;
-  const [who, word] = [taskName(task), stateWord(state)];
-  if (state === "TASK_ERROR") return `${who} was rejected`;
-  if (state === "TASK_KILLING") return `${who} is being killed`;
-  if (!isTerminal(state))
-    return `${who} is ${word}${status?.healthy === false ? ", but unhealthy" : ""}`;
-  const verb = state === "TASK_FAILED" || state === "TASK_FINISHED" ? word : `was ${word}`;
+/** "Failed after 3 s: exit code 7". Undefined for a task that is well, or has finished. */
+export function taskVerdict({ state, status, launched }: TaskRecord): string | undefined {
+  if (state === "TASK_RUNNING" && status?.healthy === false) return "Its health check is failing";
+  if (!isTerminal(state)) return isAway(state) ? "Its agent is unreachable" : undefined;
+  if (state === "TASK_FINISHED" || state === "TASK_ERROR") return undefined;
+  const word = stateWord(state).replace(/^./, (letter) => letter.toUpperCase());
   const after =
     status && launched
       ? ` after ${formatSpan(Date.parse(status.time) - Date.parse(launched))}`
       : "";
-  return `${who} ${verb}${after}${state === "TASK_FAILED" && status?.exit_code ? `: exit code ${status.exit_code}` : ""}`;
+  return `${word}${after}${state === "TASK_FAILED" && status?.exit_code ? `: exit code ${status.exit_code}` : ""}`;
 }
 
 export interface Step extends StatusRecord {

@@ -1,5 +1,6 @@
 /** Launches waiting instances, in each role by priority and then by age. */
 
+import { runClaimId } from "../../../protocol/run-tasks.ts";
 import type { RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
@@ -45,7 +46,7 @@ function queueOf(state: State, roles: readonly string[]): readonly RunRow[] {
 }
 
 export function claimIdOf({ id }: Pick<RunRow, "id">): string {
-  return `run:${id}`;
+  return runClaimId(id);
 }
 
 function pendingOf(run: RunRow): Pending {

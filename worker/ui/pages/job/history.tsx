@@ -4,14 +4,16 @@ import { useJobs } from "../../client/jobs.ts";
 import { agentLink, jobLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { useStore } from "../../client/store.ts";
+import { ProgressCell } from "../../parts/instance-progress.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Older } from "../../parts/older.tsx";
+import { OneLine } from "../../parts/one-line.tsx";
 import { Empty } from "../../parts/page.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { exactTime, useNowMs, zone } from "../../parts/time.tsx";
 import { filtersIn } from "../../text/filters.ts";
-import { durationOf, starterOf } from "../../text/jobs.ts";
+import { durationOf, instanceParts, starterOf } from "../../text/jobs.ts";
 import { RunState } from "./run.tsx";
 
 const STATES = {
@@ -31,10 +33,15 @@ export function History({ name }: { readonly name: string }) {
     { head: "State", cell: (run) => <RunState run={run} /> },
     {
       head: "Scheduled time",
+      kind: "name",
       cell: ({ due }) => <a href={jobLink(name, { due })}>{exactTime(due, inZone)}</a>,
     },
     { head: "Duration", kind: "number", cell: (run) => durationOf(run, nowMs) },
-    { head: "Host", cell: hostOf },
+    {
+      head: "Instances",
+      cell: ({ instances }) => instances && <ProgressCell parts={instanceParts(instances)} />,
+    },
+    { head: "Agent", cell: hostOf },
     { head: "Started by", kind: "extra", cell: (run) => run.state !== "skipped" && starterOf(run) },
     {
       head: "Output",
@@ -43,7 +50,7 @@ export function History({ name }: { readonly name: string }) {
           <a href={jobLink(name, { tab: "logs", due })}>{length > 1 ? `${length} logs` : "log"}</a>
         ),
     },
-    { head: "Reason", kind: "text", cell: ({ why }) => why },
+    { head: "Reason", kind: "text", cell: ({ why }) => why && <OneLine text={why} /> },
   ];
   return (
     <div class="last-wide">
@@ -66,7 +73,7 @@ export function History({ name }: { readonly name: string }) {
   );
 }
 
-function hostOf({ attempts }: JobRun) {
-  const last = attempts.at(-1);
+function hostOf({ attempts, instances }: JobRun) {
+  const last = instances ? undefined : attempts.at(-1);
   return last && <a href={agentLink(last.agent_id)}>{last.hostname}</a>;
 }

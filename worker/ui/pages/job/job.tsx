@@ -1,14 +1,14 @@
 /** One job. The parameter `due` chooses one of its runs. */
 import type { ShownJob } from "../../../protocol/jobs/answers.ts";
-import { formatAmounts } from "../../../std/readable.ts";
+import { formatAmounts, formatNumber } from "../../../std/readable.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { roleLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { State } from "../../parts/state.tsx";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
-import { Time, useNowMs } from "../../parts/time.tsx";
+import { Time } from "../../parts/time.tsx";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
-import { jobMarks, jobVerdict } from "../../text/jobs.ts";
+import { jobMarks } from "../../text/jobs.ts";
 import { jobActions } from "./actions.tsx";
 import { History } from "./history.tsx";
 import { Logs } from "./logs.tsx";
@@ -16,7 +16,6 @@ import { Summary } from "./summary.tsx";
 
 export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] }) {
   const read = useJobs("GET /jobs/job", { name }, name);
-  const nowMs = useNowMs();
   const parameters = useParameters();
   const flags = (...names: string[]) => filterFlags(filtersIn(parameters, names));
   const views: readonly TabView<ShownJob>[] = [
@@ -43,14 +42,20 @@ export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] 
       read={read}
       views={views}
       badgeOf={({ state }) => <State state={state} mark={jobMarks[state]} />}
-      propertiesOf={(job) => ({ Status: jobVerdict(job, nowMs), ...propertiesOf(job) })}
+      propertiesOf={propertiesOf}
       actionsOf={jobActions}
     />
   );
 }
 
-function propertiesOf({ role, definition: { cpus, mem }, saved, author }: ShownJob) {
+function propertiesOf(job: ShownJob) {
+  const { words, next_due, last_success, role, definition, saved, author } = job;
+  const { cpus, mem, each, instances = each?.length } = definition;
   return {
+    Schedule: words,
+    "Next run": next_due && <Time at={next_due} />,
+    "Last success": last_success ? <Time at={last_success} /> : "None",
+    Instances: instances && formatNumber(instances),
     Role: <a href={roleLink(role)}>{role}</a>,
     Resources: formatAmounts({ cpus, mem }),
     Saved: (

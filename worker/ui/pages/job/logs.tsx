@@ -7,7 +7,7 @@ import { fieldValue } from "../../parts/dialog.tsx";
 import { NamedTaskLog } from "../../parts/log/task-log.tsx";
 import { Empty } from "../../parts/page.tsx";
 import { exactTime } from "../../parts/time.tsx";
-import { runWord } from "../../text/jobs.ts";
+import { attemptsInOrder, runWord } from "../../text/jobs.ts";
 import { stateWord } from "../../text/states.ts";
 import { taskOf, WithRun } from "./run.tsx";
 
@@ -35,7 +35,7 @@ function RunLog({ run, launched }: { readonly run: JobRun; readonly launched: re
   const attempt =
     attempts.find(({ number, task_id }) =>
       wanted ? String(number) === wanted : task_id === shownId.current,
-    ) ?? attempts.at(-1);
+    ) ?? attemptsInOrder(run)[0];
   shownId.current = attempt?.task_id;
   const task = attempt && taskOf(attempt);
   return (
@@ -63,7 +63,7 @@ function RunLog({ run, launched }: { readonly run: JobRun; readonly launched: re
               key={each.task_id}
               value={String(each.number)}
               selected={each === attempt}
-            >{`Attempt ${each.number} on ${each.hostname}: ${stateWord(each.state)}`}</option>
+            >{`${each.instance ? `Instance ${each.instance}, attempt` : "Attempt"} ${each.number} on ${each.hostname}: ${stateWord(each.state)}`}</option>
           ))}
         </select>
         {task && (

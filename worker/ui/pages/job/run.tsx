@@ -1,5 +1,5 @@
 /** One run: its result, its attempts and its last output. */
-import type { Child } from "hono/jsx/dom";
+import { type Child, useRef } from "hono/jsx/dom";
 import type { JobAttempt, JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK } from "../../../protocol/jobs/framework.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
@@ -8,14 +8,25 @@ import { useActions } from "../../client/actions.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { agentLink, jobLink } from "../../client/links.ts";
 import { useStore } from "../../client/store.ts";
+import { InstanceProgress } from "../../parts/instance-progress.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { NamedTaskLog } from "../../parts/log/task-log.tsx";
+import { OneLine } from "../../parts/one-line.tsx";
 import { Empty, Facts, Section } from "../../parts/page.tsx";
-import { State } from "../../parts/state.tsx";
+import { TaskState } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, Time, useNowMs, zone } from "../../parts/time.tsx";
-import { durationOf, runMarks, runWord, starterOf } from "../../text/jobs.ts";
+import {
+  attemptsInOrder,
+  durationOf,
+  instanceParts,
+  runMarks,
+  runWord,
+  starterOf,
+} from "../../text/jobs.ts";
 import { runActions } from "./actions.tsx";
+
+const ATTEMPTS_SHOWN = 6;
 
 interface WithRunProps {
   readonly job: ShownJob;
@@ -62,7 +73,12 @@ export function RunSummary({
   const nowMs = useNowMs();
   const actions = runActions(run);
   useActions(actions);
-  const last = attempts.at(-1);
+  const ordered = attemptsInOrder(run);
+  const [last] = ordered;
+  // Instances start all the time, and only a failure may replace the log that is being read.
+  const kept = useRef(last);
+  const logged = run.instances && last?.state !== "TASK_FAILED" ? (kept.current ?? last) : last;
+  kept.current = logged;
   const input = shellLine([...Object.entries(parameters).map((pair) => pair.join("=")), ...words]);
   const buttons = actions.map(({ label, run }) => (
     <button key={label} type="button" onClick={() => run()}>
@@ -72,14 +88,19 @@ export function RunSummary({
   return (
     <Section
       title={`Run scheduled for ${exactTime(due, useStore(zone))}`}
-      aside={<span>{buttons}</span>}
+      aside={
+        <span class="job-run-head">
+          <RunState run={run} />
+          <span class="muted">{run.state !== "skipped" && `Started by ${starterOf(run)}`}</span>
+          <span>{buttons}</span>
+        </span>
+      }
     >
+      <div>{run.instances && <InstanceProgress parts={instanceParts(run.instances)} />}</div>
       <Facts
         facts={{
-          State: <RunState run={run} />,
           Reason: why !== said && why !== last?.message && why,
           "Last scheduled time": span && exactTime(span.last),
-          "Started by": run.state !== "skipped" && starterOf(run),
           Input: input && <code>{input}</code>,
         }}
       />
@@ -87,34 +108,56 @@ export function RunSummary({
         {last && (
           <Table
             label="Attempts"
-            columns={attemptColumns(run, nowMs)}
-            rows={attempts}
+            columns={attemptColumns(run, logged, nowMs)}
+            rows={ordered.slice(0, ATTEMPTS_SHOWN)}
             keyOf={({ task_id }) => task_id}
           />
         )}
       </div>
-      <div>{last && <NamedTaskLog {...taskOf(last)} isBrief />}</div>
+      <div>
+        {attempts.length > ATTEMPTS_SHOWN && (
+          <p>
+            <a
+              href={jobLink(run.job, { tab: "logs", due })}
+            >{`Logs of ${attempts.length} attempts`}</a>
+          </p>
+        )}
+      </div>
+      <div class={logged ? "panel-log" : ""}>
+        {logged && <NamedTaskLog key={logged.task_id} {...taskOf(logged)} isBrief />}
+      </div>
     </Section>
   );
 }
 
-function attemptColumns({ job, due }: JobRun, nowMs: number): readonly Column<JobAttempt>[] {
+function attemptColumns(
+  { job, due }: JobRun,
+  logged: JobAttempt | undefined,
+  nowMs: number,
+): readonly Column<JobAttempt>[] {
   return [
     {
+      head: "State",
+      cell: ({ state, exit_code }) => <TaskState task={{ state, status: { exit_code } }} />,
+    },
+    {
       head: "Log",
+      kind: "name",
       cell: ({ number, instance }) => (
         <a
           href={jobLink(job, { tab: "logs", due, attempt: number })}
-        >{`attempt ${number}${instance ? ` (instance ${instance})` : ""}`}</a>
+          aria-current={instance && number === logged?.number ? "true" : "false"}
+        >
+          {instance ? `Instance ${instance}` : `Attempt ${number}`}
+        </a>
       ),
     },
-    { head: "State", cell: ({ state }) => <State state={state} /> },
     {
-      head: "Host",
+      head: "Agent",
       cell: ({ agent_id, hostname }) => <a href={agentLink(agent_id)}>{hostname}</a>,
     },
     { head: "Started", kind: "extra", cell: ({ started }) => <Time at={started} /> },
     { head: "Duration", kind: "number", cell: (attempt) => durationOf(attempt, nowMs) },
-    { head: "Message", kind: "text", cell: ({ message }) => message },
+    { head: "Message", kind: "text", cell: ({ message }) => message && <OneLine text={message} /> },
   ];
 }

@@ -4,7 +4,6 @@ import { formatNumber } from "../../../std/readable.ts";
 import { shellLine } from "../../../std/shell-words.ts";
 import { useParameters } from "../../client/location.ts";
 import { Empty, Facts, Section } from "../../parts/page.tsx";
-import { Time } from "../../parts/time.tsx";
 import { mainRun, rulesOf } from "../../text/jobs.ts";
 import { DueTimes } from "./due-times.tsx";
 import { Graph } from "./graph.tsx";
@@ -42,31 +41,28 @@ export function Summary({ job }: { readonly job: ShownJob }) {
   );
 }
 
-function Rules({
-  job: { words, schedule, preview, paused, definition, last_success },
-}: {
-  readonly job: ShownJob;
-}) {
+function Rules({ job: { schedule, preview, paused, definition } }: { readonly job: ShownJob }) {
   const { description, owner, cmd, args, container } = definition;
   const command = cmd ?? shellLine(args);
   return (
     <div class="columns">
-      <Section
-        title={paused ? "Schedule (paused)" : "Schedule"}
-        aside={schedule && <code>{"cron" in schedule ? schedule.cron : schedule.interval}</code>}
-      >
-        <p>{words}</p>
-        <div>{preview && <DueTimes {...preview} />}</div>
-      </Section>
-      <Section title="Settings">
+      {preview && (
+        <Section
+          title={paused ? "Schedule (paused)" : "Next runs"}
+          aside={schedule && <code>{"cron" in schedule ? schedule.cron : schedule.interval}</code>}
+        >
+          <DueTimes {...preview} />
+          {preview.next.length === 0 && <Empty>The schedule has no more runs.</Empty>}
+        </Section>
+      )}
+      <Section key="settings" title="Settings">
         <Facts
           facts={{
             Description: description,
             Owner: owner,
-            Command: command && <code>{command}</code>,
+            Command: command && <code class="job-command">{command}</code>,
             Image: container?.docker?.image,
             ...rulesOf(definition),
-            "Last success": last_success && <Time at={last_success} exact />,
           }}
         />
       </Section>

@@ -1,13 +1,14 @@
 /** The jobs with their last and next runs, a page at a time. */
 
+import { CalendarClock } from "lucide";
 import type { JobPage, ListedJob } from "../../../protocol/jobs/answers.ts";
-import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { jobLink } from "../../client/links.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
 import { Chips, FilterBar } from "../../parts/list/filter-bar.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
+import { OneLine } from "../../parts/one-line.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
 import { State } from "../../parts/state.tsx";
@@ -15,7 +16,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
-import { jobMarks, runMarks } from "../../text/jobs.ts";
+import { failingFirst, jobMarks, runMarks } from "../../text/jobs.ts";
 import { openEditor } from "../job/editor.tsx";
 
 const FILTERS: FilterNames<"GET /jobs"> = ["text", "state", "role"];
@@ -31,8 +32,8 @@ const columns: readonly Column<ListedJob>[] = [
       </a>
     ),
   },
-  { head: "Schedule", kind: "text", cell: ({ words }) => words },
-  { head: "Next run", kind: "number", cell: ({ next_due }) => next_due && <Time at={next_due} /> },
+  { head: "Schedule", kind: "text", cell: ({ words }) => <OneLine text={words} /> },
+  { head: "Next run", kind: "extra", cell: ({ next_due }) => next_due && <Time at={next_due} /> },
   {
     head: "Last run",
     cell: ({ name, last_run: run }) =>
@@ -43,7 +44,12 @@ const columns: readonly Column<ListedJob>[] = [
         </a>
       ),
   },
-  { head: "Reason", kind: "text", cell: ({ why, last_run }) => why ?? last_run?.why },
+  { head: "Role", kind: "extra", cell: ({ role }) => role },
+  {
+    head: "Reason",
+    kind: "text",
+    cell: ({ last_run, why = last_run?.why }) => why && <OneLine text={why} />,
+  },
 ];
 
 export function JobsPage() {
@@ -54,10 +60,21 @@ export function JobsPage() {
   useActions([{ title: "Toggle: only jobs that need attention", keys: ["!"], run: onlyFaults }]);
   const show = ({ jobs, next }: JobPage) => {
     if (jobs.length > 0)
-      return <Table label="Jobs" columns={columns} rows={jobs} keyOf={({ name }) => name} />;
+      return (
+        <Table
+          label="Jobs"
+          columns={columns}
+          rows={failingFirst(jobs)}
+          keyOf={({ name }) => name}
+        />
+      );
     if (next || pager.cursor) return <Empty>No job on this page matches the filters.</Empty>;
     if (Object.keys(filters).length === 0)
-      return <Empty command={["init", "job"]}>No jobs yet.</Empty>;
+      return (
+        <Empty icon={CalendarClock} title="No jobs" command={["init", "job"]}>
+          A job runs a command on a schedule, after other jobs, or on demand.
+        </Empty>
+      );
     return (
       <Empty>
         No job matches <Chips names={FILTERS} />
@@ -67,7 +84,6 @@ export function JobsPage() {
   return (
     <Page
       title="Jobs"
-      heading={read.data && verdictOf(read.data)}
       command={["job", "list", ...filterFlags(filters)]}
       actions={[{ label: "New job…", title: "Create a job", keys: ["n"], run: () => openEditor() }]}
     >
@@ -78,20 +94,4 @@ export function JobsPage() {
       </div>
     </Page>
   );
-}
-
-/** Only the list of troubled jobs has a count and no states. */
-function verdictOf({ states, count }: JobPage): string | undefined {
-  if (states === undefined)
-    return count === undefined
-      ? undefined
-      : `${formatCount(count, "job needs", "jobs need")} attention`;
-  const all = formatCount(
-    Object.values(states).reduce((sum, count = 0) => sum + count, 0),
-    "job",
-  );
-  const { failing } = states;
-  return failing
-    ? `${formatNumber(failing)} of ${all} ${failing === 1 ? "is" : "are"} failing`
-    : all;
 }

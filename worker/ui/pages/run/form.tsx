@@ -1,6 +1,7 @@
 /** The fields of a run. They and its JSON edit each other. */
 import { useLayoutEffect, useRef } from "hono/jsx/dom";
 import { fieldValue } from "../../parts/dialog.tsx";
+import { Section } from "../../parts/page.tsx";
 import {
   type Draft,
   type DraftField,
@@ -21,21 +22,25 @@ export function RunForm({ draft }: { readonly draft: Draft }) {
     <div>
       <div>
         {tasks.map((task, index) => (
-          <fieldset key={index}>
-            <legend>{tasks.length > 1 ? `Task ${index + 1}` : "Task"}</legend>
+          <Section
+            key={index}
+            title={tasks.length > 1 ? `Task ${index + 1}` : "Task"}
+            aside={
+              tasks.length > 1 && (
+                <button
+                  type="button"
+                  class="link"
+                  onClick={() => setDraft(withoutTask(draft, index))}
+                >{`Remove task ${index + 1}`}</button>
+              )
+            }
+          >
             <Fields
               fields={taskFields}
               of={task}
               set={(next) => setDraft(withTask(draft, index, next))}
             />
-            {tasks.length > 1 && (
-              <button
-                type="button"
-                class="link"
-                onClick={() => setDraft(withoutTask(draft, index))}
-              >{`Remove task ${index + 1}`}</button>
-            )}
-          </fieldset>
+          </Section>
         ))}
       </div>
       <p class="controls">
@@ -44,10 +49,19 @@ export function RunForm({ draft }: { readonly draft: Draft }) {
         </button>
         <span class="muted">Multiple tasks start together on the same agent, like a pod.</span>
       </p>
-      <fieldset>
-        <legend>Instances and placement</legend>
+      <Section title="Instances and placement">
         <Fields fields={runFields(draft)} of={draft} set={setDraft} />
-      </fieldset>
+        <p>
+          <label>
+            <input
+              type="checkbox"
+              checked={Boolean(draft.gang)}
+              onChange={() => setDraft({ ...draft, gang: draft.gang ? undefined : {} })}
+            />{" "}
+            Gang: start all instances together, or none
+          </label>
+        </p>
+      </Section>
     </div>
   );
 }

@@ -10,7 +10,7 @@ import { useRequestKey } from "../../client/request-key.ts";
 import { useStore } from "../../client/store.ts";
 import { Command } from "../../parts/copy.tsx";
 import { Problem } from "../../parts/loaded.tsx";
-import { Page } from "../../parts/page.tsx";
+import { Page, Section } from "../../parts/page.tsx";
 import { commandWords, type Draft, draftTasks, parseDraft } from "../../text/run-draft.ts";
 import { draftText } from "./draft.ts";
 import { RunForm, SharedField } from "./form.tsx";
@@ -36,13 +36,16 @@ export function NewRun() {
           <RunForm draft={draft} />
         </fieldset>
         <div>
-          <SharedField field={JSON_FIELD} text={text} onText={(next) => draftText.set(next)} />
-          <p class="muted">
-            The JSON also accepts these fields: disk, gpus, workdir, volumes, files, secretFiles,
-            imageSecret, each, parallel, priority, retries, timeLimitSeconds, requeue, gang and
-            placement.
-          </p>
-          <Start draft={draft} mistake={parsed.ok ? undefined : parsed.error} />
+          <Section title="Definition">
+            <SharedField field={JSON_FIELD} text={text} onText={(next) => draftText.set(next)} />
+            <p class="muted">
+              The JSON also accepts these fields: disk, gpus, workdir, volumes, files, secretFiles,
+              imageSecret, each, requeue and placement.
+            </p>
+          </Section>
+          <Section title="Plan">
+            <Start draft={draft} mistake={parsed.ok ? undefined : parsed.error} />
+          </Section>
         </div>
       </div>
     </Page>

@@ -1,45 +1,34 @@
-/** One run: why it waits, or its tasks and their log. */
+/** One run: its place in the queue, its progress, its instances or members, and their output. */
+import "./run.css";
 import { useEffect, useState } from "hono/jsx/dom";
+import { commandText, messageText, settingsText, shownState } from "../../../protocol/run-text.ts";
 import {
-  commandText,
-  countsText,
-  failuresFirst,
-  messageText,
-  retryText,
-  settingsText,
-  shownState,
-} from "../../../protocol/run-text.ts";
-import type { LaunchedTask, Run } from "../../../protocol/runs.ts";
+  LAUNCHER_DEFAULT_MEM,
+  RUN_DEFAULTS,
+  type Run,
+  type RunDefinition,
+} from "../../../protocol/runs.ts";
+import { SchedulerError } from "../../../sdk/error.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
-import { formatCount } from "../../../std/readable.ts";
-import { get, search, send } from "../../client/api.ts";
-import { agentLink, NEW_RUN, pageLink, roleLink, runLink, taskLink } from "../../client/links.ts";
-import { navigate } from "../../client/location.ts";
+import { formatAmounts, formatSpan } from "../../../std/readable.ts";
+import { get } from "../../client/api.ts";
+import { NEW_RUN, pageLink, roleLink } from "../../client/links.ts";
 import { type Read, useRead } from "../../client/read.ts";
 import { Id } from "../../parts/copy.tsx";
-import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { TaskLog } from "../../parts/log/task-log.tsx";
-import { Empty, Facts, Page, type PageAction, Section } from "../../parts/page.tsx";
-import { State } from "../../parts/state.tsx";
-import { Table } from "../../parts/table.tsx";
+import { Empty, Facts, Page, Section } from "../../parts/page.tsx";
 import { Time } from "../../parts/time.tsx";
-import { setDraft } from "./draft.ts";
+import { isArray, kindOf } from "../../text/runs.ts";
+import { stateMark } from "../../text/states.ts";
+import { actionsOf } from "./actions.tsx";
+import { ArrayProgress, Instances } from "./array.tsx";
+import { Members } from "./members.tsx";
 import { NewRun } from "./new-run.tsx";
+import { Output, useChoice } from "./output.tsx";
+import { Queued } from "./queued.tsx";
+import { RunBadge } from "./states.tsx";
 
-const TASKS_SHOWN = 20;
-/** One page of instances. Larger runs link to all their tasks. */
-const ATTEMPTS_INSTANCES_MAX = 100;
-const POLL_MS = { first: 1_000, later: 10_000, waiting: 60_000 };
-const VERDICTS: Readonly<Record<Run["state"], string>> = {
-  WAITING: "is pending",
-  RUNNING: "is running",
-  KILLING: "is being killed",
-  FINISHED: "has finished",
-  FAILED: "has failed",
-  KILLED: "was killed",
-  TIMED_OUT: "has timed out",
-};
+const POLL_MS = { counts: 2_000, running: 10_000, waiting: 60_000 };
 
 export function RunPage({ ids: [id = ""] }: { readonly ids: readonly string[] }) {
   return <div>{id === NEW_RUN ? <NewRun /> : <OneRun id={id} />}</div>;
@@ -53,215 +42,113 @@ function useRun(id: string): Read<Run> {
     on: { types: ["run"] },
     everyMs,
   });
-  const summary = listed.data?.runs[0];
-  // Showing a run that waits reads all agents, so the cheap list says when it has changed.
+  const summary = listed.data?.runs.find((run) => run.id === id);
+  const isLive = summary !== undefined && summary.ended === undefined;
+  useEffect(() => setEveryMs(isLive ? POLL_MS.counts : undefined), [isLive]);
+  // Showing a run that waits reads all agents, so the cheap list says when it has changed. The
+  // counts of an array change all the time, and come from the list alone.
+  const phase = summary && [shownState(summary), summary.ended, summary.message];
+  const laterMs = summary?.counts.RUNNING ? POLL_MS.running : POLL_MS.waiting;
   const read = useRead(() => get("GET /runs/:id", { id }), {
-    keys: [id, summary],
-    everyMs: summary?.state === "WAITING" ? POLL_MS.waiting : everyMs,
+    keys: [id, summary && isArray(summary) ? phase : summary],
+    everyMs: isLive ? laterMs : undefined,
   });
-  useEffect(() => {
-    const isNew = Date.now() - Date.parse(summary?.created ?? "") < POLL_MS.later;
-    if (summary === undefined || summary.ended) setEveryMs(undefined);
-    else setEveryMs(isNew ? POLL_MS.first : POLL_MS.later);
-  }, [summary]);
-  return read;
+  const { data } = read;
+  return {
+    ...read,
+    data: data && summary && isArray(summary) ? { ...data, counts: summary.counts } : data,
+    refresh: () => {
+      listed.refresh();
+      read.refresh();
+    },
+  };
 }
 
 function OneRun({ id }: { readonly id: string }) {
   const read = useRun(id);
-  const run = read.data;
+  const isUnknown = SchedulerError.is(read.error, "NOT_FOUND");
+  const run = isUnknown ? undefined : read.data;
   return (
     <Page
       title={run?.name ?? id}
-      heading={run && `${run.name} ${VERDICTS[shownState(run)]}`}
-      summary={run && messageText(run)}
+      badge={run && <RunBadge run={run} />}
+      properties={run && propertiesOf(run)}
       command={["runs", "show", id]}
       actions={run ? actionsOf(run, read.refresh) : []}
     >
-      <Loaded read={read} what="the run" show={(shown) => <Details run={shown} />} />
+      <div>
+        {isUnknown ? (
+          <Empty>
+            There is no such run, or you do not have permission to view it.{" "}
+            <a href={pageLink("runs")}>All runs</a>
+          </Empty>
+        ) : (
+          <Loaded read={read} what="the run" show={(shown) => <Details run={shown} />} />
+        )}
+      </div>
     </Page>
   );
 }
 
-function actionsOf(run: Run, refresh: () => void): readonly PageAction[] {
-  const { id, name, definition, ended } = run;
-  if (definition === undefined) return [];
-  const edit = () => {
-    // Responses leave the parameters out. An empty list makes the cluster ask for them.
-    setDraft(run.hasParameters ? { ...definition, each: [] } : definition);
-    navigate(runLink(NEW_RUN));
+function propertiesOf(run: Run) {
+  const { id, role, owner, created, deadline, ended } = run;
+  return {
+    ID: <Id id={id} />,
+    Type: kindOf(run),
+    Role: role === "*" ? role : <a href={roleLink(role)}>{role}</a>,
+    Owner: owner,
+    Created: <Time at={created} />,
+    "Total time": ended && formatSpan(Date.parse(ended) - Date.parse(created)),
+    "Times out": !ended && deadline && <Time at={deadline} />,
+    Ended: ended && <Time at={ended} />,
   };
-  const act = async () => {
-    await send("POST /runs/:id/kill", { id });
-    refresh();
-    return `Killing ${name}`;
-  };
-  const kill = () =>
-    openDialog(
-      `Kill ${name}?`,
-      <Confirm label="Kill the run" isDestructive command={["runs", "kill", id]} act={act}>
-        <p>{`Instances: ${countsText(run)}. Running instances are killed, and pending instances will not start.`}</p>
-      </Confirm>,
-    );
-  const again = { label: "Run again…", title: `Run ${name} again`, run: edit };
-  const retry = async () => {
-    await send("POST /runs/:id/retry", { id });
-    refresh();
-    return `Retrying ${name}`;
-  };
-  const confirmRetry = () =>
-    openDialog(
-      `Retry ${name}?`,
-      <Confirm label="Retry" command={["runs", "retry", id]} act={retry}>
-        <p>{retryText(run)}</p>
-      </Confirm>,
-    );
-  const label = run.gang ? "Retry…" : "Retry failures…";
-  const retrying = { label, title: `Retry ${name}`, run: confirmRetry };
-  return ended
-    ? [again, ...(run.counts.FINISHED < run.instances ? [retrying] : [])]
-    : [
-        again,
-        { label: "Kill…", title: `Kill ${name}`, keys: ["x"], isDestructive: true, run: kill },
-      ];
 }
 
 function Details({ run }: { readonly run: Run }) {
-  const {
-    id,
-    why,
-    role,
-    owner,
-    created,
-    deadline,
-    ended,
-    definition,
-    frameworkId = "",
-    tasks,
-  } = run;
-  const logged = tasks.find(({ state }) => state === "TASK_FAILED") ?? tasks[0];
+  const choice = useChoice(run);
+  const state = shownState(run);
+  // An array's progress says more about its failures than the first one's message does.
+  const message = isArray(run) && messageText(run) !== run.message ? undefined : run.message;
   return (
-    <div>
-      <div>{why && <p class="warning">{why}</p>}</div>
+    <div class="run-page">
+      <div>
+        {message && <p class={stateMark(state) === "failed" ? "problem" : "warning"}>{message}</p>}
+      </div>
+      <div>{state === "WAITING" && <Queued run={run} />}</div>
+      <div>{isArray(run) && <ArrayProgress run={run} />}</div>
+      <div>
+        {isArray(run) && run.tasks.length > 0 && <Instances run={run} chosen={choice.instance} />}
+      </div>
+      <div>
+        {run.gang && run.tasks.length > 0 && <Members run={run} chosen={choice.instance} />}
+      </div>
+      <div>
+        <Output key={choice.instance} run={run} choice={choice} />
+      </div>
+      <div>{run.definition && <Definition definition={run.definition} />}</div>
+    </div>
+  );
+}
+
+function Definition({ definition }: { readonly definition: RunDefinition }) {
+  const tasks = tasksOf(definition);
+  const each = (text: (task: (typeof tasks)[number]) => string | undefined) => {
+    const texts = tasks.flatMap((task) => text(task) ?? []);
+    return texts.length > 0 && texts.map((line) => <div>{line}</div>);
+  };
+  const defaultMem = definition.gang?.launcher ? LAUNCHER_DEFAULT_MEM : RUN_DEFAULTS.mem;
+  return (
+    <Section title="Definition">
       <Facts
         facts={{
-          ID: <Id id={id} />,
-          Command:
-            definition &&
-            tasksOf(definition).map((task) => (
-              <div>
-                <code>{commandText(task)}</code>
-              </div>
-            )),
-          Instances: countsText(run),
-          Settings: (definition && settingsText(definition)) || undefined,
-          Role: role === "*" ? role : <a href={roleLink(role)}>{role}</a>,
-          Owner: owner,
-          Created: <Time at={created} />,
-          "Time limit": !ended && deadline && <Time at={deadline} />,
-          Finished: ended && <Time at={ended} />,
-        }}
-      />
-      <div>{logged && <Tasks run={run} />}</div>
-      <div>{run.instances <= ATTEMPTS_INSTANCES_MAX && <EarlierAttempts run={run} />}</div>
-      <div>{logged && <Log key={logged.id} framework={frameworkId} id={logged.id} />}</div>
-    </div>
-  );
-}
-
-function Tasks({ run: { id: runId, tasks, frameworkId = "" } }: { readonly run: Run }) {
-  const all = tasks.length > TASKS_SHOWN && (
-    <a href={pageLink("tasks", { label: `run=${runId}` })}>All tasks</a>
-  );
-  return (
-    <Section
-      title={
-        all ? `${TASKS_SHOWN} of its tasks, failures first` : formatCount(tasks.length, "task")
-      }
-      aside={all}
-    >
-      <TaskTable label="Tasks" tasks={failuresFirst(tasks)} frameworkId={frameworkId} />
-    </Section>
-  );
-}
-
-/** The tasks that were preempted or retried. */
-function EarlierAttempts({ run: { id, counts, tasks } }: { readonly run: Run }) {
-  const { data } = useRead(() => get("GET /runs/:id/instances", { id }), {
-    keys: [id, counts, tasks.map((task) => task.id)],
-  });
-  const earlier = data?.instances.flatMap(({ earlierTasks }) => earlierTasks.toReversed()) ?? [];
-  const of = earlier.length > TASKS_SHOWN ? ` (${TASKS_SHOWN} of ${earlier.length} tasks)` : "";
-  return (
-    <div>
-      {earlier.length > 0 && (
-        <Section title={`Earlier attempts${of}`}>
-          <TaskTable
-            label="Earlier attempts"
-            tasks={earlier}
-            frameworkId={data?.frameworkId ?? ""}
-          />
-        </Section>
-      )}
-    </div>
-  );
-}
-
-interface TaskTableProps {
-  readonly label: string;
-  readonly tasks: readonly LaunchedTask[];
-  readonly frameworkId: string;
-}
-
-function TaskTable({ label, tasks, frameworkId }: TaskTableProps) {
-  const framework = { id: frameworkId, name: "runs", user: "" };
-  return (
-    <Table<LaunchedTask>
-      label={label}
-      rows={tasks.slice(0, TASKS_SHOWN)}
-      keyOf={({ id }) => id}
-      columns={[
-        {
-          head: "State",
-          cell: ({ state, reason }) => (
-            <State state={state} word={reason === "PREEMPTED" ? "preempted" : undefined} />
+          Command: <code>{each(commandText)}</code>,
+          Image: each(({ image }) => image),
+          "Resources per task": each(({ cpus = RUN_DEFAULTS.cpus, mem = defaultMem, disk, gpus }) =>
+            formatAmounts({ cpus, mem, ...(disk && { disk }), ...(gpus && { gpus }) }),
           ),
-        },
-        {
-          head: "Task",
-          kind: "name",
-          cell: ({ id }) => <a href={taskLink({ id, framework })}>{id}</a>,
-        },
-        {
-          head: "Agent",
-          cell: ({ agent }) => <a href={agentLink(agent.id)}>{agent.hostname}</a>,
-        },
-        { head: "Message", kind: "text", cell: ({ message }) => message },
-      ]}
-    />
-  );
-}
-
-function Log({ framework, id }: { readonly framework: string; readonly id: string }) {
-  const read = useRead(() => search("tasks", { framework, id, limit: 1 }), {
-    on: { types: ["task"], framework, task: id },
-  });
-  return (
-    <Section title={`Log of ${id}`}>
-      <Loaded
-        read={read}
-        what="the task"
-        show={({ tasks: [task] }) =>
-          task === undefined || task.state === "TASK_STAGING" ? (
-            <Empty>
-              {task
-                ? "The task has not started yet."
-                : "The master no longer lists this task. Open the task to look it up in the history."}
-            </Empty>
-          ) : (
-            <TaskLog task={task} isBrief />
-          )
-        }
+          Settings: settingsText(definition),
+          User: definition.user,
+        }}
       />
     </Section>
   );

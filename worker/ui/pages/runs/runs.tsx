@@ -1,40 +1,28 @@
 /** The runs that wait, run or have ended lately. */
-
-import { countsText, messageText, shownState } from "../../../protocol/run-text.ts";
-import type { ListedRun } from "../../../protocol/runs.ts";
+import { Play } from "lucide";
+import { messageText, shownState } from "../../../protocol/run-text.ts";
+import type { ListedRun, QueuedRun } from "../../../protocol/runs.ts";
 import { asEntered } from "../../../sdk/paths.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { runLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
-import { Loaded } from "../../parts/loaded.tsx";
+import { ProgressCell } from "../../parts/instance-progress.tsx";
+import { Loaded, ReadProblem } from "../../parts/loaded.tsx";
 import { Older } from "../../parts/older.tsx";
+import { OneLine } from "../../parts/one-line.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
 import { runSomething } from "../../parts/run-something.ts";
-import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
-import { Time } from "../../parts/time.tsx";
+import { Time, useNowMs } from "../../parts/time.tsx";
+import { isArray, kindOf, progressOf, startText, urgentFirst } from "../../text/runs.ts";
+import { RunBadge } from "../run/states.tsx";
 
 /** The filter `running` would leave out every array that still has a pending instance. */
-const TABS = { "": "All", live: "Active", waiting: "Waiting", failed: "Failed" };
-
-const columns: readonly Column<ListedRun>[] = [
-  { head: "State", cell: (run) => <State state={shownState(run)} /> },
-  { head: "Run", kind: "name", cell: ({ id }) => <a href={runLink(id)}>{id}</a> },
-  { head: "Instances", cell: countsText },
-  { head: "Role", kind: "extra", cell: ({ role }) => role },
-  { head: "Owner", kind: "extra", cell: ({ owner }) => owner },
-  { head: "Created", cell: ({ created }) => <Time at={created} /> },
-  {
-    head: "Message",
-    kind: "text",
-    cell: (run) =>
-      messageText(run) ??
-      (shownState(run) === "WAITING" && <a href={runLink(run.id)}>Why is it pending?</a>),
-  },
-];
+const TABS = { "": "All", live: "Active", waiting: "Pending", failed: "Failed" };
+const POLL_MS = { runs: 5_000, queue: 15_000 };
 
 export function RunsPage() {
   const parameters = useParameters();
@@ -43,30 +31,71 @@ export function RunsPage() {
   const read = useRead(() => get("GET /runs", asked), {
     keys: [asked],
     on: { types: ["run"] },
-    everyMs: 10_000,
+    everyMs: POLL_MS.runs,
   });
-  const noun = state ? `${state === "live" ? "active" : state} run` : "run";
+  const pending = read.data?.runs.filter((run) => shownState(run) === "WAITING") ?? [];
+  const queue = useRead(async () => (pending.length > 0 ? get("GET /runs/queue", {}) : null), {
+    keys: [pending.length > 0],
+    on: { types: ["run"] },
+    everyMs: POLL_MS.queue,
+  });
+  const nowMs = useNowMs();
+  const adjective = Object.entries(TABS).find(([value]) => value === state)?.[1] ?? state;
+  const noun = state ? `${adjective?.toLowerCase()} run` : "run";
+  const none = (
+    <Empty icon={Play} title={`No ${noun}s`} command={["run", "--detach", "echo hello"]}>
+      A run executes a command once, as a single task, an array or a gang.
+    </Empty>
+  );
   return (
-    <Page
-      title="Runs"
-      heading={read.data && formatCount(read.data.count, noun)}
-      summary="One-off commands that run in the background."
-      command={["runs", "list", "--all"]}
-      actions={[runSomething]}
-    >
-      <Tabs label="State" parameter="state" tabs={TABS} />
+    <Page title="Runs" command={["runs", "list", "--all"]} actions={[runSomething]}>
+      <div class="controls">
+        <Tabs label="State" parameter="state" tabs={TABS} />
+        <span class="muted">{read.data && formatCount(read.data.count, noun)}</span>
+      </div>
+      <ReadProblem read={queue} what="the queue" />
       <Loaded
         read={read}
         what="the runs"
         show={({ runs }) =>
           runs.length === 0 ? (
-            <Empty command={["run", "--detach", "echo hello"]}>{`There are no ${noun}s.`}</Empty>
+            none
           ) : (
-            <Table<ListedRun> label="Runs" columns={columns} rows={runs} keyOf={({ id }) => id} />
+            <Table<ListedRun>
+              label="Runs"
+              columns={columnsOf(queue.data?.runs ?? [], nowMs)}
+              rows={urgentFirst(runs, nowMs)}
+              keyOf={({ id }) => id}
+            />
           )
         }
       />
       <Older next={read.data?.next} />
     </Page>
   );
+}
+
+function columnsOf(queue: readonly QueuedRun[], nowMs: number): readonly Column<ListedRun>[] {
+  const details = (run: ListedRun) => {
+    const message = messageText(run);
+    if (shownState(run) !== "WAITING") return message && <OneLine text={message} />;
+    const entry = queue.find(({ id }) => id === run.id);
+    if (entry === undefined) return <a href={runLink(run.id)}>Why is it pending?</a>;
+    const { place, expectedStart, reason } = entry;
+    const outlook = expectedStart ? `Starts ${startText(expectedStart, nowMs)}.` : reason;
+    return <OneLine text={`Place ${place} in its role. ${outlook}`} />;
+  };
+  return [
+    { head: "State", cell: (run) => <RunBadge run={run} /> },
+    { head: "Run", kind: "name", cell: ({ id }) => <a href={runLink(id)}>{id}</a> },
+    { head: "Type", kind: "extra", cell: kindOf },
+    {
+      head: "Progress",
+      cell: (run) => isArray(run) && <ProgressCell parts={progressOf(run.counts)} />,
+    },
+    { head: "Role", kind: "extra", cell: ({ role }) => role },
+    { head: "Owner", kind: "extra", cell: ({ owner }) => owner },
+    { head: "Created", cell: ({ created }) => <Time at={created} /> },
+    { head: "Details", kind: "text", cell: details },
+  ];
 }

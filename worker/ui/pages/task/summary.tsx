@@ -4,19 +4,20 @@ import type { TaskSeries } from "../../../protocol/records/series.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
-import { formatAmount, formatAmounts, formatSpan } from "../../../std/readable.ts";
+import { formatAmount, formatSpan } from "../../../std/readable.ts";
 import { get, search } from "../../client/api.ts";
 import { pageLink, taskLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
-import { Chart } from "../../parts/chart.tsx";
+import { Chart, mark } from "../../parts/chart.tsx";
 import { taskColumns } from "../../parts/list/task-list.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { TaskLog } from "../../parts/log/task-log.tsx";
-import { Empty, Facts, Section } from "../../parts/page.tsx";
+import { Empty, Section } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, useNowMs } from "../../parts/time.tsx";
-import { type Step, stepsOf } from "../../text/task-verdict.ts";
+import { resourceTitle } from "../../text/chart.ts";
+import { type Step, stepsOf, taskVerdict } from "../../text/task-verdict.ts";
 
 export interface OfTask {
   readonly task: TaskRecord;
@@ -44,12 +45,24 @@ const stepColumns: readonly Column<Step>[] = [
 
 export function Summary({ task }: OfTask) {
   const steps = stepsOf(task, useNowMs());
+  const verdict = taskVerdict(task);
   return (
     <div>
-      <TaskLog task={task} isBrief />
-      <p>
-        <a href={taskLink(task, "log")}>Full log</a>
-      </p>
+      <div>
+        {verdict && (
+          <p class={task.state === "TASK_KILLED" ? "warning" : "problem"}>
+            <strong>{verdict}.</strong> {task.status?.message}
+          </p>
+        )}
+      </div>
+      <Section title="Log" aside={<a href={taskLink(task, "log")}>Full log</a>}>
+        <div class="panel-log">
+          <TaskLog task={task} isBrief />
+        </div>
+      </Section>
+      <Section title="Usage">
+        <Use task={task} />
+      </Section>
       <Section
         title="Timeline"
         aside={
@@ -66,9 +79,6 @@ export function Summary({ task }: OfTask) {
             keyOf={(step) => String(steps.indexOf(step))}
           />
         </div>
-      </Section>
-      <Section title="Resources">
-        <Use task={task} />
       </Section>
       <Siblings task={task} />
     </div>
@@ -97,19 +107,20 @@ function Use({ task }: OfTask) {
   };
   const read = useRead(load, { everyMs: isTerminal(state) ? undefined : 5_000 });
   const { cpu_seconds, mem_peak } = task.used ?? read.data?.used ?? {};
+  const notes = {
+    cpus: cpu_seconds === undefined ? "" : `${formatSpan(cpu_seconds * 1_000)} of CPU time`,
+    mem: mem_peak ? `${formatAmount("mem", mem_peak)} of memory at the peak` : "",
+  };
   const chart = (series: TaskSeries, name: "cpus" | "mem") => (
     <Chart
       key={name}
       resource={name}
       time={series.time}
+      title={resourceTitle(name)}
+      note={notes[name]}
       lines={[
-        { label: `${name} used`, colour: "--heat-3", isFilled: true, values: series[name] },
-        {
-          label: "allocated",
-          colour: "--text",
-          dash: [6, 3],
-          values: series.time.map(() => resources[name] ?? 0),
-        },
+        { label: "used", colour: "--heat-3", isFilled: true, values: series[name] },
+        mark("requested", series.time, resources[name]),
       ]}
     />
   );
@@ -118,23 +129,17 @@ function Use({ task }: OfTask) {
       {isTerminal(state)
         ? "No usage samples are stored for this task."
         : "Waiting for the first usage sample from the agent."}
+      {[notes.cpus, notes.mem].map((note) => note && ` It used ${note}.`)}
     </p>
   );
   return (
     <div>
-      <Facts
-        facts={{
-          Allocated: formatAmounts(resources),
-          "CPU time": cpu_seconds !== undefined && formatSpan(cpu_seconds * 1_000),
-          "Peak memory": mem_peak && formatAmount("mem", mem_peak),
-        }}
-      />
       <Loaded
         read={read}
         what="the resource usage"
         show={(series) =>
           series?.time.length ? (
-            <div class="columns">
+            <div class="charts">
               {chart(series, "cpus")}
               {chart(series, "mem")}
             </div>

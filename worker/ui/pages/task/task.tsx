@@ -2,9 +2,11 @@
 import "./task.css";
 import { jobOf } from "../../../protocol/jobs/framework.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
+import { runOf } from "../../../protocol/run-tasks.ts";
 import { serviceOf } from "../../../protocol/services/framework.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";
+import { formatAmounts } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { search } from "../../client/api.ts";
 import {
@@ -13,6 +15,7 @@ import {
   jobLink,
   pageLink,
   roleLink,
+  runLink,
   serviceLink,
   type TaskTab,
   taskLink,
@@ -27,7 +30,8 @@ import { notify } from "../../parts/notice.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
-import { taskName, taskVerdict } from "../../text/task-verdict.ts";
+import { Time } from "../../parts/time.tsx";
+import { taskName } from "../../text/task-verdict.ts";
 import { Definition } from "./definition.tsx";
 import { Files } from "./files.tsx";
 import { Summary } from "./summary.tsx";
@@ -62,8 +66,8 @@ export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: rea
   return (
     <Page
       title={task ? taskName(task) : id}
-      heading={task && taskVerdict(task)}
-      summary={task && <Whereabouts task={task} />}
+      badge={task && <TaskState task={task} />}
+      properties={task && propertiesOf(task)}
       command={commands.get(tab) ?? ["task", "show", operand]}
       actions={kill ? [kill] : []}
     >
@@ -76,28 +80,21 @@ export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: rea
   );
 }
 
-function Whereabouts({ task }: { readonly task: TaskRecord }) {
-  const { id, framework, agent, role } = task;
-  const service = serviceOf(task);
-  const job = jobOf(task);
-  return (
-    <span>
-      <TaskState task={task} /> on <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>,{" "}
-      {service && (
-        <span>
-          service <a href={serviceLink(service)}>{service}</a>,{" "}
-        </span>
-      )}
-      {job && (
-        <span>
-          job <a href={jobLink(job.name, { due: new Date(job.dueMs).toISOString() })}>{job.name}</a>
-          ,{" "}
-        </span>
-      )}
-      framework <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a>, role{" "}
-      <a href={roleLink(role)}>{role}</a> <Id id={id} />
-    </span>
-  );
+function propertiesOf(task: TaskRecord) {
+  const { id, framework, agent, role, resources, launched } = task;
+  const [service, job, run] = [serviceOf(task), jobOf(task), runOf(task)];
+  const due = job && new Date(job.dueMs).toISOString();
+  return {
+    Service: service && <a href={serviceLink(service)}>{service}</a>,
+    Job: job && <a href={jobLink(job.name, { due })}>{job.name}</a>,
+    Run: run && <a href={runLink(run)}>{run}</a>,
+    Framework: <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a>,
+    Role: <a href={roleLink(role)}>{role}</a>,
+    Agent: <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>,
+    Resources: formatAmounts(resources),
+    Launched: launched && <Time at={launched} />,
+    ID: <Id id={id} />,
+  };
 }
 
 const views = new Map([

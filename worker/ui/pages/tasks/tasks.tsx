@@ -29,19 +29,21 @@ function Tasks() {
     read: { data },
   } = list;
   const noun = Object.keys(filters).length > 0 ? "matching task" : "task";
-  const summary = data?.reaches_back_to ? (
+  const summary = (
     <span>
-      Active and recently finished tasks. The oldest one listed finished{" "}
-      <Time at={data.reaches_back_to} />.{" "}
+      {data && `${formatCount(data.count, noun)}, active or recently finished. `}
       <a href={pageLink("tasks", { view: "history", text: filters.text })}>Search the history</a>
+      {data?.reaches_back_to && (
+        <span>
+          {" for tasks that finished more than "}
+          <Time at={data.reaches_back_to} />.
+        </span>
+      )}
     </span>
-  ) : (
-    "Active and recently finished tasks."
   );
   return (
     <Page
       title="Tasks"
-      heading={data && formatCount(data.count, noun)}
       summary={summary}
       command={["task", "list", "--all", ...filterFlags(filters)]}
       actions={[runSomething]}

@@ -1,5 +1,6 @@
 /** The table of tasks, on its own page and on those of agents, frameworks and siblings. */
 import { type Child, useLayoutEffect } from "hono/jsx/dom";
+import { Box } from "lucide";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
@@ -49,6 +50,7 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
     sort: "framework",
     cell: ({ framework: { id, name } }) => <a href={frameworkLink(id)}>{name || id}</a>,
   },
+  { head: "Role", kind: "extra", width: "1.2fr", sort: "role", cell: ({ role }) => role },
   {
     head: "Host",
     kind: "extra",
@@ -70,7 +72,12 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
     sort: "-since",
     cell: ({ status, launched }) => <Time at={status?.time ?? launched} />,
   },
-  { head: "Message", kind: "text", width: "4fr", cell: ({ status }) => status?.message },
+  {
+    head: "Message",
+    kind: "text",
+    width: "5fr",
+    cell: ({ status }) => status?.exit_code !== 0 && status?.message,
+  },
 ];
 
 const opening = (key: string, tab: TaskTab): RowAction<TaskRecord> => ({
@@ -93,7 +100,11 @@ const actions: readonly RowAction<TaskRecord>[] = [
 
 export function TaskTable({
   list,
-  empty = <Empty command={["run", "--", "echo", "hello"]}>No tasks yet.</Empty>,
+  empty = (
+    <Empty icon={Box} title="No tasks" command={["run", "--", "echo", "hello"]}>
+      Services, jobs and runs start tasks.
+    </Empty>
+  ),
 }: {
   readonly list: ListState<"tasks">;
   readonly empty?: Child;

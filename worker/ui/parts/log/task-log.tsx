@@ -31,7 +31,9 @@ export function NamedTaskLog({ isBrief, ...name }: TaskName & { readonly isBrief
       read={useTask(name)}
       what="the task"
       show={({ task }) =>
-        task ? (
+        task?.state === "TASK_STAGING" && isBrief ? (
+          <Empty>The task has not started yet.</Empty>
+        ) : task ? (
           <TaskLog key={`${task.id} ${task.container_id}`} task={task} isBrief={isBrief} />
         ) : (
           <Empty>The cluster has no record of this task.</Empty>
