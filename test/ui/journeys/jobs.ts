@@ -62,7 +62,7 @@ export const journeys: Journeys = {
         .click();
       await logged("disk full");
       await button("Edit…").click();
-      await editor.fill((await editor.inputValue()).replace(load.cmd, "echo loaded"));
+      await editor.fill((await editor.innerText()).replace(load.cmd, "echo loaded"));
       await dialog.locator("ins").getByText("echo loaded").waitFor();
       await confirm("Save");
       await button("Restart from load").click();

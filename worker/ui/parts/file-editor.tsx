@@ -1,56 +1,68 @@
-/** The text of a file, as JSON or YAML. Its draft outlasts the dialog and a reload. */
-import "./plan.css";
-import { useLayoutEffect, useRef } from "hono/jsx/dom";
-import { parseYaml } from "../../sdk/definition-yaml.ts";
-import { repeatedKey } from "../../std/repeated-key.ts";
+/** The dialog that edits a file. Its draft outlasts the dialog and a reload. */
+import type { Child } from "hono/jsx/dom";
+import { useMemo } from "hono/jsx/dom";
+import type { DefinitionKind } from "../../protocol/definition-kind.ts";
+import { draftOf } from "../client/preferences.ts";
+import type { Read } from "../client/read.ts";
 import { type Store, useStore } from "../client/store.ts";
-import { fieldValue } from "./dialog.tsx";
+import { sentenceOf } from "../text/answers.ts";
+import { openDialog } from "./dialog.tsx";
+import { CodeEditor, type EditorCode, WithEditor } from "./editor/editor.tsx";
 
 export interface Draft {
+  readonly code: EditorCode;
   readonly original: string;
   readonly draft: Store<string>;
 }
 
-export function FileEditor({ what, original, draft }: Draft & { readonly what: string }) {
-  const file = useStore(draft);
-  const area = useRef<HTMLTextAreaElement>(null);
-  const fill = (text: string): void =>
-    area.current?.setRangeText(text, 0, area.current.value.length, "start");
-  useLayoutEffect(() => fill(file), []);
-  const discard = (): void => {
-    fill(original);
-    draft.set(original);
-  };
-  return (
-    <div class="file-editor">
-      <label>
-        {`${what}, as JSON or YAML`}
-        <textarea
-          ref={area}
-          spellcheck={false}
-          autocapitalize="off"
-          onInput={(event) => draft.set(fieldValue(event))}
-        />
-      </label>
-      <button type="button" class="link" disabled={file === original} onClick={discard}>
-        Discard the draft
-      </button>
-    </div>
+interface File {
+  readonly kind: DefinitionKind;
+  /** Absent for a new definition. */
+  readonly name: string | undefined;
+  /** A stored definition, or the text of an example. */
+  readonly start: object | string;
+  show(draft: Draft): Child;
+}
+
+export function openFile(file: File): void {
+  openDialog(
+    file.name ? `Edit ${file.name}` : `New ${file.kind}`,
+    <WithEditor kind={file.kind} show={(code) => <Drafted code={code} {...file} />} />,
   );
 }
 
-export function formatOf(file: string): "json" | "yaml" {
-  return /^\s*[{[]/.test(file) ? "json" : "yaml";
+function Drafted({ code, kind, name = "", start, show }: File & Pick<Draft, "code">) {
+  const draft = useMemo(() => {
+    const original = typeof start === "string" ? start : code.yamlOf(start);
+    return { code, original, draft: draftOf(`${kind} ${name}`, original) };
+  }, []);
+  return <div>{show(draft)}</div>;
 }
 
-export async function jsonOfFile(file: string): Promise<string> {
-  if (formatOf(file) === "json") {
-    const value: unknown = JSON.parse(file);
-    const repeated = repeatedKey(file);
-    if (repeated !== undefined) throw new Error(`Invalid definition: ${repeated}.`);
-    return JSON.stringify(value);
-  }
-  const parsed = await parseYaml(file);
-  if (!parsed.ok) throw new Error(`Invalid definition: ${parsed.error}.`);
-  return JSON.stringify(parsed.value.length > 1 ? parsed.value : (parsed.value[0] ?? null));
+interface FileEditorProps extends Draft {
+  readonly what: string;
+  /** The plan of the draft. */
+  readonly plan: Read<unknown>;
+}
+
+export function FileEditor({ what, plan, code, original, draft }: FileEditorProps) {
+  const file = useStore(draft);
+  return (
+    <CodeEditor
+      code={code}
+      label={`${what}, as JSON or YAML`}
+      draft={draft}
+      rejection={plan.isCurrent && plan.error ? sentenceOf(plan.error) : undefined}
+      aside={
+        <button
+          type="button"
+          class="link"
+          disabled={file === original}
+          onClick={() => draft.set(original)}
+        >
+          Discard the draft
+        </button>
+      }
+    />
+  );
 }

@@ -80,6 +80,8 @@ export function followKeys(): void {
 
 function belongsTo(element: HTMLElement, key: string): boolean {
   return (
-    element.matches("input, textarea, select") || (key === " " && !element.closest("[data-row]"))
+    element.isContentEditable ||
+    element.matches("input, textarea, select") ||
+    (key === " " && !element.closest("[data-row]"))
   );
 }

@@ -5,13 +5,13 @@ import { send } from "../../client/api.ts";
 import { changeJobs } from "../../client/jobs.ts";
 import { jobLink, pageLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
-import { draftOf } from "../../client/preferences.ts";
 import { useRead } from "../../client/read.ts";
 import { useStore } from "../../client/store.ts";
-import { Confirm, openDialog } from "../../parts/dialog.tsx";
+import { Confirm } from "../../parts/dialog.tsx";
 import { Differences } from "../../parts/differences.tsx";
-import { type Draft, FileEditor, formatOf, jsonOfFile } from "../../parts/file-editor.tsx";
+import { type Draft, FileEditor, openFile } from "../../parts/file-editor.tsx";
 import { PlanView, useBoxes } from "../../parts/plan.tsx";
+import { formatOf, jsonOfFile } from "../../text/definition/format.ts";
 import { shownChange } from "../../text/differences.ts";
 import { DueTimes } from "./due-times.tsx";
 
@@ -34,12 +34,16 @@ const BOXES = {
 };
 
 export function openEditor(job?: ShownJob): void {
-  const original = job ? JSON.stringify(job.definition, null, 2) : example();
-  const draft = draftOf(`job ${job?.name ?? ""}`, original);
-  openDialog(job ? `Edit ${job.name}` : "New job", <Editor original={original} draft={draft} />);
+  openFile({
+    kind: "job",
+    name: job?.name,
+    start: job?.definition ?? example(),
+    show: (draft) => <Editor {...draft} />,
+  });
 }
 
-function Editor({ original, draft }: Draft) {
+function Editor(props: Draft) {
+  const { original, draft } = props;
   const file = useStore(draft);
   const { isTicked, box } = useBoxes(BOXES);
   const read = useRead(async () => send("POST /jobs", { plan: true }, await jsonOfFile(file)), {
@@ -81,7 +85,7 @@ function Editor({ original, draft }: Draft) {
       ]}
       act={act}
     >
-      <FileEditor what="A job or a list of jobs" original={original} draft={draft} />
+      <FileEditor what="A job or a list of jobs" plan={read} {...props} />
       <PlanView read={read} steps={changed} show={(job) => <Step key={job.name} {...job} />}>
         <p class="muted">{unchecked}</p>
         <div>{flags.map(box)}</div>

@@ -4,10 +4,9 @@ import type { Plan, Service } from "../../../protocol/services/answers.ts";
 import { send } from "../../client/api.ts";
 import { pageLink, serviceLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
-import { draftOf } from "../../client/preferences.ts";
 import { useStore } from "../../client/store.ts";
-import { openDialog } from "../../parts/dialog.tsx";
-import { type Draft, FileEditor, formatOf, jsonOfFile } from "../../parts/file-editor.tsx";
+import { type Draft, FileEditor, openFile } from "../../parts/file-editor.tsx";
+import { formatOf, jsonOfFile } from "../../text/definition/format.ts";
 import { Planned } from "./planned.tsx";
 
 const EXAMPLE = `name: hello
@@ -23,15 +22,16 @@ healthChecks:
 `;
 
 export function openEditor(service?: Service): void {
-  const original = service ? JSON.stringify(service.definition, null, 2) : EXAMPLE;
-  const draft = draftOf(`service ${service?.id ?? ""}`, original);
-  openDialog(
-    service ? `Edit ${service.id}` : "New service",
-    <Editor original={original} draft={draft} />,
-  );
+  openFile({
+    kind: "service",
+    name: service?.id,
+    start: service?.definition ?? EXAMPLE,
+    show: (draft) => <Editor {...draft} />,
+  });
 }
 
-function Editor({ original, draft }: Draft) {
+function Editor(props: Draft) {
+  const { original, draft } = props;
   const file = useStore(draft);
   const onDone = ({ services: [first, second] }: Plan): void => {
     draft.set(original);
@@ -45,12 +45,7 @@ function Editor({ original, draft }: Draft) {
       file={file}
       command={command}
       onDone={onDone}
-    >
-      <FileEditor
-        what="A service, a pod or a group of services"
-        original={original}
-        draft={draft}
-      />
-    </Planned>
+      editor={(plan) => <FileEditor what="A service, a pod or a group" plan={plan} {...props} />}
+    />
   );
 }

@@ -6,7 +6,7 @@ import type {
   Plan,
   PlannedService,
 } from "../../../protocol/services/answers.ts";
-import { useRead } from "../../client/read.ts";
+import { type Read, useRead } from "../../client/read.ts";
 import { Confirm } from "../../parts/dialog.tsx";
 import { Differences } from "../../parts/differences.tsx";
 import { PlanView, useBoxes } from "../../parts/plan.tsx";
@@ -19,10 +19,12 @@ interface PlannedProps {
   readonly file?: string;
   readonly command: readonly string[];
   onDone?(plan: Plan): void;
+  /** Stands beside the plan, and can show its error. */
+  editor?(plan: Read<unknown>): Child;
   readonly children?: Child;
 }
 
-export function Planned({ label, request, file, command, onDone, children }: PlannedProps) {
+export function Planned({ label, request, file, command, onDone, editor, children }: PlannedProps) {
   const { isTicked, box } = useBoxes(CONSENTS);
   const read = useRead(() => request({ plan: true }), {
     keys: [command, file],
@@ -50,7 +52,7 @@ export function Planned({ label, request, file, command, onDone, children }: Pla
       command={[...command, ...flags.map((flag) => `--${flag}`)]}
       act={act}
     >
-      <div>{children}</div>
+      <div>{editor?.(read) ?? children}</div>
       <PlanView read={read} steps={changed} show={(step) => <Step key={step.id} {...step} />}>
         {flags.map(box)}
       </PlanView>
