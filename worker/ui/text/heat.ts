@@ -14,15 +14,17 @@ export const heatFields = [
   "total",
   "allocated",
   "free",
+  "holds",
   "measured",
 ] as const;
 export type HeatAgent = Pick<ListedAgent, (typeof heatFields)[number]>;
 
-export const measures = ["asked", "free", "measured"] as const;
+export const measures = ["asked", "free", "held", "measured"] as const;
 
 export const MEASURE_WORDS: ReadonlyMap<string, string> = new Map([
   ["asked", "allocated"],
   ["free", "free"],
+  ["held", "held for the queue"],
   ["measured", "used"],
 ]);
 
@@ -105,11 +107,29 @@ export function measuredOn(
   return resource === "cpus" || resource === "mem" ? measured?.[resource] : undefined;
 }
 
+/** What is free, and kept for work in the queue. */
+export function heldOn({ holds = [] }: Pick<HeatAgent, "holds">, resource: string): number {
+  return holds.reduce((sum, { held }) => sum + (own(held, resource) ?? 0), 0);
+}
+
+/** One line for each claim: "Holding 2 of 8 cpus for run solver" */
+export function describeHolds(
+  { holds = [] }: Pick<HeatAgent, "holds">,
+  resource: string,
+): readonly string[] {
+  return holds.map(({ claim, held, wanted }) => {
+    const [has, needs] = [held, wanted].map((it) => formatAmount(resource, own(it, resource)));
+    const what = own(wanted, resource) ? `${has} of ${needs} ${resource}` : "other resources";
+    return `Holding ${what} for ${claim?.name ?? "other work"}`;
+  });
+}
+
 /** An agent that is not active has nothing free, because no task can start there. */
 export function heatOf(agent: HeatAgent, { resource, measure }: Scale): Heat {
   const amounts = {
     asked: own(agent.allocated, resource) ?? 0,
     free: agent.state === "ACTIVE" ? (own(agent.free, resource) ?? 0) : 0,
+    held: heldOn(agent, resource),
     measured: agent.tasks === 0 ? 0 : measuredOn(agent, resource),
   };
   return { amount: amounts[measure], total: own(agent.total, resource) ?? 0 };

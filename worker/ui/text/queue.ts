@@ -3,7 +3,7 @@ import type { ListedClaim } from "../../protocol/records/claims.ts";
 import { formatSpan } from "../../std/readable.ts";
 import type { Mark } from "./states.ts";
 
-type Turn = Pick<ListedClaim, "status" | "expected_start" | "blocked_by" | "victim_count">;
+type Turn = Pick<ListedClaim, "status" | "blocked_by" | "victim_count">;
 
 /** What the claim is doing now. */
 export function claimState({ status, blocked_by, victim_count }: Turn): {
@@ -18,7 +18,10 @@ export function claimState({ status, blocked_by, victim_count }: Turn): {
 }
 
 /** The master knows only the latest start: a task may end before its time limit. */
-export function expectedStart({ status, expected_start }: Turn, nowMs: number): string {
+export function expectedStart(
+  { status, expected_start }: Pick<ListedClaim, "status" | "expected_start">,
+  nowMs: number,
+): string {
   if (status === "IMPOSSIBLE") return "never";
   if (status === "OFFERED") return "now";
   if (expected_start === undefined) return "unknown";

@@ -31,10 +31,14 @@ export function roleTree(roles: readonly RoleDocument[]): readonly RoleNode[] {
   const byName = new Map(roles.map((role) => [role.name, role]));
   const wanting = new Set<string>();
   const held = new Map<string, Record<string, number>>();
+  const listed = new Set(byName.keys());
   for (const { name, frameworks, allocated } of roles) {
-    for (const own of [name, ...ancestorsOf(name)]) {
+    const above = ancestorsOf(name);
+    for (const own of [name, ...above]) {
       byName.set(own, byName.get(own) ?? blankRole(own));
       if (frameworks.length > 0) wanting.add(own);
+      // What the master lists for a role already includes the roles below it.
+      if (own !== name && above.some((it) => it.length >= own.length && listed.has(it))) continue;
       const sum = held.get(own) ?? {};
       for (const [kind, amount] of Object.entries(allocated)) sum[kind] = (sum[kind] ?? 0) + amount;
       held.set(own, sum);
@@ -97,6 +101,8 @@ export interface Settings {
   readonly quota: { readonly guarantees: Amounts; readonly limits: Amounts };
   readonly weight: number;
   readonly priority: number;
+  /** An update replaces the whole quota, so it has to repeat this. */
+  readonly lends: boolean;
 }
 
 export function settingsOf({ name: role, quota, weight, rimrock }: RoleDocument): Settings {
@@ -105,6 +111,7 @@ export function settingsOf({ name: role, quota, weight, rimrock }: RoleDocument)
     quota: { guarantees: quota.guarantee, limits: quota.limit },
     weight,
     priority: rimrock.priority,
+    lends: rimrock.lends === true,
   };
 }
 

@@ -1,13 +1,22 @@
 /** The heat map's canvas, with the groups' heads and a cursor for pointer and keys above it. */
 
-import { useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
+import "./heat.css";
+import { type Child, useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
 import { defined } from "../../../std/assert.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { useAttached } from "../../client/attached.ts";
 import { agentLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
 import { State } from "../../parts/state.tsx";
-import { describeHeat, type HeatGroup, heatOf, type Scale, sumHeat } from "../../text/heat.ts";
+import {
+  describeHeat,
+  describeHolds,
+  HEAT_STEPS,
+  type HeatGroup,
+  heatOf,
+  type Scale,
+  sumHeat,
+} from "../../text/heat.ts";
 import {
   type Box,
   type Cell,
@@ -56,6 +65,28 @@ export function HeatCanvas({ groups, scale }: HeatProps) {
       </div>
       {width > 0 && <Cursor layout={layout} scale={scale} />}
     </div>
+  );
+}
+
+export function HeatLegend({ children }: { readonly children?: Child }) {
+  return (
+    <small class="controls heat-legend">
+      {HEAT_STEPS.map((text, step) => (
+        <span>
+          <i style={{ background: `var(--heat-${step})` }} />
+          {text}
+        </span>
+      ))}
+      <span>
+        <i class="heat-held" />
+        held for the queue
+      </span>
+      <span>
+        <i class="heat-inactive" />
+        not active
+      </span>
+      {children}
+    </small>
   );
 }
 
@@ -131,7 +162,10 @@ function Tip({ cell, layout, scale }: CursorProps & { readonly cell: Cell }) {
         <span>
           <State state={agent.state} />, {formatCount(agent.tasks, "task")}{" "}
         </span>
-        {describeHeat(heatOf(agent, scale), scale)}
+        <span>{describeHeat(heatOf(agent, scale), scale)} </span>
+        {describeHolds(agent, scale.resource).map((line) => (
+          <span class="heat-hold">{line} </span>
+        ))}
       </span>
     </output>
   );

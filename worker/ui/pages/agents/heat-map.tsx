@@ -25,7 +25,7 @@ import {
   stepOf,
   sumHeat,
 } from "../../text/heat.ts";
-import { HeatCanvas, type HeatProps } from "./heat-canvas.tsx";
+import { HeatCanvas, HeatLegend, type HeatProps } from "./heat-canvas.tsx";
 
 /** A larger map is too costly to read again for every task. */
 const LIVE_AGENTS_MAX = 500;
@@ -34,7 +34,7 @@ export function HeatMap({ filter, empty }: { readonly filter: ListFilter; readon
   const [isSmall, setSmall] = useState(false);
   const read = useRead(() => allAgents({ ...filter, fields: heatFields }), {
     keys: [filter],
-    on: { types: isSmall ? ["agent", "task"] : ["agent"] },
+    on: { types: isSmall ? ["agent", "task", "claim"] : ["agent"] },
     everyMs: isSmall ? 60_000 : 120_000,
   });
   useEffect(
@@ -50,7 +50,7 @@ export function HeatMap({ filter, empty }: { readonly filter: ListFilter; readon
           empty
         ) : (
           <ChosenMap agents={agents}>
-            <span>
+            <span class="heat-note">
               Updated <Time at={read.readMs} />.{" "}
               <button type="button" class="link" onClick={read.refresh}>
                 Refresh
@@ -90,23 +90,13 @@ function ChosenMap({
           words={MEASURE_WORDS}
         />
       </div>
-      <small class="controls heat-legend">
-        {HEAT_STEPS.map((text, step) => (
-          <span>
-            <i style={{ background: `var(--heat-${step})` }} />
-            {text}
-          </span>
-        ))}
+      <HeatLegend>
         <span>
           <i class="heat-unknown" />
           no data
         </span>
-        <span>
-          <i class="heat-inactive" />
-          not active
-        </span>
         {children}
-      </small>
+      </HeatLegend>
       <HeatCanvas groups={groups} scale={{ resource, measure }} />
       <Section
         title="Totals by group"
@@ -182,6 +172,7 @@ function GroupTable({ groups, scale, by }: HeatProps & { readonly by: string }) 
     count("Not active", ({ state }) => state !== "ACTIVE"),
     sum(`${scale.resource} ${MEASURE_WORDS.get(scale.measure)}`, "amount"),
     sum("Total", "total"),
+    count("Holding room", ({ holds }) => holds !== undefined),
     ...HEAT_STEPS.map((head, step) =>
       count(head, (agent) => stepOf(heatOf(agent, scale)) === step),
     ),

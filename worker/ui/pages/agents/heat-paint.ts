@@ -1,8 +1,8 @@
 /** Draws the heat map's cells. */
 
-import { formatCount } from "../../../std/readable.ts";
-import { heatOf, percentOf, type Scale, stepOf } from "../../text/heat.ts";
-import type { Cell, Layout } from "../../text/heat-layout.ts";
+import { formatAmount, formatCount } from "../../../std/readable.ts";
+import { heatOf, heldOn, percentOf, type Scale, stepOf } from "../../text/heat.ts";
+import type { Box, Cell, Layout } from "../../text/heat-layout.ts";
 import { stateWord } from "../../text/states.ts";
 
 /** Safari on phones leaves a larger canvas blank. */
@@ -30,30 +30,59 @@ export function paint(canvas: HTMLCanvasElement, layout: Layout, scale: Scale): 
       pen.strokeStyle = colour(step === 0 ? "heat-1" : "field");
       pen.strokeRect(x + 0.5, y + 0.5, width - 1, height - 1);
     }
+    if (cell.agent.holds) {
+      const held = heat.total && heldOn(cell.agent, scale.resource) / heat.total;
+      markHold(pen, { x, y, width, height }, held, colour);
+    }
     pen.fillStyle = colour(["text", "text", "text", "heat-ink", "bg"][step ?? 0] ?? "text");
     if (cell.agent.state !== "ACTIVE") {
       const side = layout.label === "name" ? 14 : 9;
       pen.fill(new Path2D(`M${x + width} ${y}v${side}l${-side} ${-side}z`));
     }
-    if (layout.label !== "none") writeLabel(pen, cell, layout.label, percentOf(heat));
+    if (layout.label !== "none") writeLabel(pen, cell, layout.label, scale);
   }
+}
+
+/** A frame around an agent that a claim has chosen, and a strip as long as the part that is held. */
+function markHold(
+  pen: CanvasRenderingContext2D,
+  { x, y, width, height }: Box,
+  fraction: number,
+  colour: (name: string) => string,
+): void {
+  pen.setLineDash([]);
+  pen.lineWidth = 2;
+  // The inner line keeps the frame visible on every step of the scale.
+  pen.strokeStyle = colour("surface");
+  pen.strokeRect(x + 2, y + 2, width - 4, height - 4);
+  pen.strokeStyle = colour("waiting");
+  pen.strokeRect(x + 1, y + 1, width - 2, height - 2);
+  pen.lineWidth = 1;
+  const strip = Math.min(height / 3, 7);
+  pen.fillStyle = colour("waiting");
+  pen.fillRect(x + width * (1 - fraction), y + height - strip, width * fraction, strip);
 }
 
 function writeLabel(
   pen: CanvasRenderingContext2D,
   { agent, x, y, width, height }: Cell,
   label: Layout["label"],
-  percent: number | undefined,
+  scale: Scale,
 ): void {
+  const percent = percentOf(heatOf(agent, scale));
   const middle = y + height / 2 + 3;
-  pen.font = "12px system-ui, sans-serif";
+  pen.font = "12px Inter, system-ui, sans-serif";
   if (label === "number") {
     pen.textAlign = "center";
     pen.fillText(String(percent ?? "–"), x + (width - SEAM) / 2, middle);
     return;
   }
   const room = width - SEAM - 1.5 * PADDING;
-  const note = agent.state === "ACTIVE" ? formatCount(agent.tasks, "task") : stateWord(agent.state);
+  const held = heldOn(agent, scale.resource);
+  const busy = held
+    ? `${formatAmount(scale.resource, held)} held`
+    : formatCount(agent.tasks, "task");
+  const note = agent.state === "ACTIVE" ? busy : stateWord(agent.state);
   pen.fillText(
     percent === undefined ? note : `${percent}% · ${note}`,
     x + PADDING,

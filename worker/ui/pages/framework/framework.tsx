@@ -1,8 +1,9 @@
 /** One framework: what it holds, why it is offered what it is, and its tasks. */
 
+import type { Child } from "hono/jsx/dom";
 import type { ListedFramework } from "../../../protocol/records/lists.ts";
 import { isStarved } from "../../../sdk/attention/concerns.ts";
-import { formatAmounts, formatCount } from "../../../std/readable.ts";
+import { formatAmounts, formatCount, formatNumber } from "../../../std/readable.ts";
 import { call, search } from "../../client/api.ts";
 import { pageLink, roleLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
@@ -27,15 +28,8 @@ export function FrameworkPage({ ids: [id = ""] }: { readonly ids: readonly strin
   return (
     <Page
       title={framework?.name || "Framework"}
-      heading={framework && verdictOf(framework)}
-      summary={
-        framework && (
-          <span>
-            <State state={framework.state} /> <Time at={framework.since} /> <Id id={id} />{" "}
-            <a href={pageLink("events", { framework: id })}>Events</a>
-          </span>
-        )
-      }
+      badge={framework && <Badge {...framework} />}
+      properties={framework && propertiesOf(framework)}
       command={[...(live ? ["why", "framework"] : ["framework", "show"]), id]}
       actions={
         live
@@ -68,25 +62,41 @@ export function FrameworkPage({ ids: [id = ""] }: { readonly ids: readonly strin
   );
 }
 
-function verdictOf(framework: ListedFramework): string {
-  const { name, state, tasks } = framework;
-  if (state !== "CONNECTED")
-    return `${name} ${state === "REMOVED" ? "was removed" : "is disconnected"}`;
-  return isStarved(framework, Date.now())
-    ? `${name} is not receiving resource offers`
-    : `${name} is running ${formatCount(tasks, "task")}`;
+function Badge(framework: ListedFramework) {
+  return isStarved(framework, Date.now()) ? (
+    <State state="waiting" word="no offers" />
+  ) : (
+    <State state={framework.state} />
+  );
+}
+
+function propertiesOf(framework: ListedFramework): Readonly<Record<string, Child>> {
+  const { id, state, roles, tasks, allocated, share, dominant_resource: resource } = framework;
+  const isLive = state !== "REMOVED";
+  return {
+    Roles: (
+      <span class="words">
+        {roles.map((role) => (
+          <a href={roleLink(role)}>{role}</a>
+        ))}
+      </span>
+    ),
+    Tasks: isLive && formatNumber(tasks),
+    Allocated: isLive && formatAmounts(allocated),
+    "Largest share": isLive && resource && `${Math.round(share * 100)}% of ${resource}`,
+    Principal: framework.principal,
+    "State changed": <Time at={framework.since} />,
+    ID: <Id id={id} />,
+    History: <a href={pageLink("events", { framework: id })}>Events</a>,
+  };
 }
 
 function Standing(framework: ListedFramework) {
   const {
     id,
-    roles,
     suppressed_roles,
-    allocated,
     offered,
     offers,
-    share,
-    dominant_resource,
     filters,
     last_offer,
     deadline,
@@ -97,20 +107,6 @@ function Standing(framework: ListedFramework) {
     "Last offer": last_offer ? <Time at={last_offer} exact /> : "none since the master started",
     "Agents whose offers it declined": declinedText(filters),
     "Roles in which it paused offers": suppressed_roles.join(", "),
-  };
-  const holding = {
-    Roles: (
-      <span>
-        {roles.map((role) => (
-          <span>
-            <a href={roleLink(role)}>{role}</a>{" "}
-          </span>
-        ))}
-      </span>
-    ),
-    Allocated: formatAmounts(allocated),
-    Share: `${Math.round(share * 100)} % of the cluster${dominant_resource ? `'s ${dominant_resource}` : ""}`,
-    Principal: framework.principal,
     "Removed unless it reconnects": deadline && <Time at={deadline} exact />,
     "Web UI": /^https?:\/\//i.test(url) ? (
       <a href={url} rel="noreferrer">
@@ -121,14 +117,17 @@ function Standing(framework: ListedFramework) {
     ),
   };
   return (
-    <div class="columns">
-      <Facts facts={holding} />
-      <Facts facts={offering} />
+    <div>
+      <div class="columns">
+        <Section title="Offers">
+          <Facts facts={offering} />
+        </Section>
+        <Section title="Simulate a launch">
+          <Trial framework={framework} />
+        </Section>
+      </div>
       <Section title={offers > 0 ? "Resource offers by agent" : "Why this framework has no offers"}>
         <Why question={{ framework: id }} />
-      </Section>
-      <Section title="Simulate a launch">
-        <Trial framework={framework} />
       </Section>
     </div>
   );

@@ -1,7 +1,8 @@
 /** The frameworks, with their shares and offers. */
+import { Blocks } from "lucide";
 import type { ListedFramework } from "../../../protocol/records/lists.ts";
 import { isStarved } from "../../../sdk/attention/concerns.ts";
-import { formatAmount, formatCount, formatNumber } from "../../../std/readable.ts";
+import { formatAmount, formatNumber } from "../../../std/readable.ts";
 import { frameworkLink } from "../../client/links.ts";
 import { List, type ListColumn } from "../../parts/list/list.tsx";
 import { useList } from "../../parts/list/use-list.ts";
@@ -56,7 +57,7 @@ const columns: readonly ListColumn<ListedFramework>[] = [
     kind: "number",
     width: "110px",
     sort: "-share",
-    cell: ({ share }) => `${Math.round(share * 100)} %`,
+    cell: ({ share }) => `${Math.round(share * 100)}%`,
   },
   {
     head: "Offers",
@@ -77,22 +78,28 @@ const columns: readonly ListColumn<ListedFramework>[] = [
 export function FrameworksPage() {
   const list = useList("frameworks");
   const { data } = list.read;
+  const connected = data?.states.CONNECTED ?? 0;
   return (
     <Page
       title="Frameworks"
-      heading={
-        data &&
-        `${formatCount(data.states.CONNECTED ?? 0, "framework is", "frameworks are")} connected`
+      badge={
+        data && (
+          <State
+            state="CONNECTED"
+            word={`${formatNumber(connected)} connected`}
+            mark={connected > 0 ? "running" : "idle"}
+          />
+        )
       }
-      summary="A framework is a scheduler: it accepts offers of free resources and launches tasks. Built in: marathon (services), chronos (jobs) and runs."
+      summary="A framework is a scheduler. Built in: marathon (services), chronos (jobs) and runs."
       command={["framework", "list", "--all", ...filterFlags(list.filters)]}
     >
       <List
         list={list}
         columns={columns}
         empty={
-          <Empty command={["run", "--", "echo", "hello"]}>
-            No frameworks have registered yet. This command registers one and runs a task:
+          <Empty icon={Blocks} title="No frameworks" command={["run", "--", "echo", "hello"]}>
+            This command registers the framework for runs, and starts a task:
           </Empty>
         }
       />

@@ -17,13 +17,13 @@ export function Editor({ present }: { readonly present: Settings }) {
   const [outcome, setOutcome] = useState<{ error?: Error; back?: Settings | undefined }>({});
   const { error, back } = outcome;
   const change = (to: Settings, force: boolean): Promise<void> =>
-    save(differences(present, to), force).then(
+    save(differences(present, to), { force, lends: to.lends }).then(
       () => setOutcome({ back: to === back ? undefined : present }),
       (thrown: unknown) => setOutcome({ error: errorOf(thrown) }),
     );
   return (
-    <div class="role-editor">
-      <Section title={present.role} aside={<a href={pageLink("roles")}>Close</a>}>
+    <div>
+      <Section title={`Edit ${present.role}`} aside={<a href={pageLink("roles")}>Close</a>}>
         <Form key={JSON.stringify(present)} present={present} onSave={change} />
         <div role="status">
           {error && <Problem error={error} lead="Not saved." />}
@@ -56,7 +56,7 @@ function Form({
     Priority: String(priority),
   });
   const [force, setForce] = useState(false);
-  const wanted = settingsIn(role, texts);
+  const wanted = settingsIn(present, texts);
   const question =
     wanted.ok && JSON.stringify(wanted.value) !== JSON.stringify(present)
       ? differences(present, wanted.value)
@@ -95,7 +95,7 @@ function Form({
   );
 }
 
-function settingsIn(role: string, texts: Texts): Result<Settings, string> {
+function settingsIn({ role, lends }: Settings, texts: Texts): Result<Settings, string> {
   const [guarantees, limits] = [parseAmounts(texts.Guarantee), parseAmounts(texts.Limit)];
   const [weight, priority] = [Number(texts.Weight), Number(texts.Priority)];
   if (!guarantees.ok) return guarantees;
@@ -108,13 +108,14 @@ function settingsIn(role: string, texts: Texts): Result<Settings, string> {
     quota: { guarantees: guarantees.value, limits: limits.value },
     weight,
     priority,
+    lends,
   });
 }
 
 /** The quota goes first: it is the likeliest to be refused. */
 async function save(
   { quotas, weights, priorities }: ReturnType<typeof differences>,
-  force: boolean,
+  { force, lends }: { readonly force: boolean; readonly lends: boolean },
 ): Promise<void> {
   const scalars = (amounts: Amounts) =>
     Object.fromEntries(Object.entries(amounts).map(([name, value]) => [name, { value }]));
@@ -122,6 +123,7 @@ async function save(
     role,
     guarantees: scalars(guarantees),
     limits: scalars(limits),
+    rimrock_lend: lends && Object.keys(guarantees).length > 0,
   }));
   if (quotas.length > 0)
     await call({ type: "UPDATE_QUOTA", update_quota: { force, quota_configs } });

@@ -1,8 +1,8 @@
 /** The role tree with shares and quotas. `?role=` opens one for editing. */
-import "./roles.css";
+import { Users } from "lucide";
 import type { Amounts } from "../../../protocol/records/records.ts";
 import { limitReached } from "../../../sdk/attention/concerns.ts";
-import { formatAmounts, formatCount } from "../../../std/readable.ts";
+import { formatAmounts, formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { pageLink, roleLink } from "../../client/links.ts";
 import { navigate, useParameters } from "../../client/location.ts";
@@ -10,7 +10,10 @@ import { useRead } from "../../client/read.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/field.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { Empty, Page } from "../../parts/page.tsx";
+import { Empty, Page, Section } from "../../parts/page.tsx";
+import { QuotaBar, QuotaKey } from "../../parts/quota-bar.tsx";
+import { roleColor } from "../../parts/role-color.ts";
+import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { blankRole, dominantShare, type RoleNode, roleTree, settingsOf } from "../../text/roles.ts";
 import { Editor } from "./editor.tsx";
@@ -31,14 +34,10 @@ async function readRoles() {
 export function RolesPage() {
   const chosen = useParameters().get("role");
   const read = useRead(readRoles, {
-    on: { types: ["task", "agent", "framework", "quota", "weight", "priority"] },
+    on: { types: ["task", "agent", "framework", "quota", "weight", "priority", "preemptible"] },
   });
   const { nodes = [], total = {} } = read.data ?? {};
   const limited = nodes.filter(limitReached).length;
-  const heading =
-    limited > 0
-      ? `${formatCount(limited, "role is at its", "roles are at their")} quota limit`
-      : `${formatCount(nodes.length, "role")}, none at a quota limit`;
   const show = () => (
     <div>
       <div>
@@ -51,11 +50,17 @@ export function RolesPage() {
       </div>
       <div>
         {nodes.length > 0 ? (
-          <Table label="Roles" columns={columnsOf(total)} rows={nodes} keyOf={({ name }) => name} />
+          <Section title="Shares and quotas" aside={<QuotaKey />}>
+            <Table
+              label="Roles"
+              columns={columnsOf(nodes, total)}
+              rows={nodes}
+              keyOf={({ name }) => name}
+            />
+          </Section>
         ) : (
-          <Empty>
-            No roles yet. A role appears when a workload uses it, or when you set its quota, weight
-            or priority.
+          <Empty icon={Users} title="No roles">
+            A role appears when a workload uses it, or when you set its quota, weight or priority.
           </Empty>
         )}
       </div>
@@ -64,13 +69,8 @@ export function RolesPage() {
   return (
     <Page
       title="Roles"
-      heading={read.data && heading}
-      summary={
-        <span>
-          A role groups workloads for quotas and fair sharing. Bar: allocated share of the cluster.
-          Arrow: fair share. Brackets: quota guarantee and limit. Select a role to edit it.
-        </span>
-      }
+      badge={limited > 0 && <State state="waiting" word={`${limited} at the limit`} />}
+      summary="A role groups workloads for quotas and fair sharing. Select one to edit it."
       command={["role", "list"]}
       actions={[{ label: "New role…", title: "Configure a role", keys: ["n"], run: askName }]}
     >
@@ -97,10 +97,15 @@ function askName(): void {
   );
 }
 
-const ifAny = (amounts: Amounts, word = ""): string =>
-  Object.keys(amounts).length > 0 ? word + formatAmounts(amounts) : "";
+const ifAny = (amounts: Amounts): string =>
+  Object.keys(amounts).length > 0 ? formatAmounts(amounts) : "";
 
-function columnsOf(total: Amounts): readonly Column<RoleNode>[] {
+const percent = (fraction: number): string => `${Math.round(100 * fraction)}%`;
+
+function columnsOf(nodes: readonly RoleNode[], total: Amounts): readonly Column<RoleNode>[] {
+  const names = nodes.filter(({ held }) => ifAny(held)).map(({ name }) => name);
+  const shareIn = (amounts: Amounts): number | undefined =>
+    ifAny(amounts) ? dominantShare(amounts, total) : undefined;
   return [
     {
       head: "Role",
@@ -111,27 +116,35 @@ function columnsOf(total: Amounts): readonly Column<RoleNode>[] {
         </a>
       ),
     },
-    { head: "Share", cell: (node) => <Share node={node} total={total} /> },
+    {
+      head: "Largest share",
+      cell: ({ name, held, quota }) => (
+        <QuotaBar
+          total={1}
+          allocated={dominantShare(held, total)}
+          guarantee={shareIn(quota.guarantee)}
+          limit={shareIn(quota.limit)}
+          color={ifAny(held) ? roleColor(name, names) : "inherit"}
+        />
+      ),
+    },
+    { head: "Now", kind: "number", cell: ({ held }) => percent(dominantShare(held, total)) },
+    { head: "Fair", kind: "number", cell: ({ due }) => percent(due) },
     {
       head: "Allocated",
       kind: "text",
       cell: ({ name, held }) =>
         ifAny(held) && <a href={pageLink("tasks", { role: name, state: "live" })}>{ifAny(held)}</a>,
     },
-    {
-      head: "Quota",
-      kind: "text",
-      cell: (node) => (
-        <span>
-          {[ifAny(node.quota.guarantee, "guarantee "), ifAny(node.quota.limit, "limit ")]
-            .filter(Boolean)
-            .join("; ")}{" "}
-          {limitReached(node) && <strong class="mark waiting">limit reached</strong>}
-        </span>
-      ),
-    },
+    { head: "Quota", kind: "text", cell: (node) => <Quota node={node} /> },
     { head: "Weight", kind: "number", cell: ({ weight }) => weight },
     { head: "Priority", kind: "number", cell: ({ rimrock }) => rimrock.priority },
+    {
+      head: "Preemptible",
+      kind: "number",
+      cell: ({ rimrock: { notice_seconds: notice } }) =>
+        notice !== undefined && (notice > 0 ? `after ${formatSpan(notice * 1_000)}` : "at once"),
+    },
     {
       head: "Frameworks",
       kind: "number",
@@ -142,28 +155,14 @@ function columnsOf(total: Amounts): readonly Column<RoleNode>[] {
   ];
 }
 
-function Share({
-  node: { held, due, quota },
-  total,
-}: {
-  readonly node: RoleNode;
-  readonly total: Amounts;
-}) {
-  const percent = (fraction: number): string => `${Math.round(100 * Math.min(fraction, 1))}%`;
-  const share = percent(dominantShare(held, total));
-  const bracket = (name: "guarantee" | "limit") =>
-    ifAny(quota[name]) && (
-      <b class={name} style={{ left: percent(dominantShare(quota[name], total)) }} />
-    );
+function Quota({ node }: { readonly node: RoleNode }) {
+  const [guarantee, limit] = [ifAny(node.quota.guarantee), ifAny(node.quota.limit)];
+  const lent = node.rimrock.lends ? " (lends)" : "";
+  const parts = [guarantee && `guarantee ${guarantee}${lent}`, limit && `limit ${limit}`];
   return (
     <span>
-      <span class="bar role-share">
-        <i class="allocated" style={{ width: share }} />
-        <b class="due" style={{ left: percent(due) }} />
-        {bracket("guarantee")}
-        {bracket("limit")}
-      </span>
-      {share} <small>{`(fair share ${percent(due)})`}</small>
+      {parts.filter(Boolean).join("; ")}{" "}
+      {limitReached(node) && <State state="waiting" word="limit reached" />}
     </span>
   );
 }
