@@ -11,25 +11,28 @@ import { Differences } from "../../parts/differences.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
+import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
+import { Tag } from "../../parts/tag.tsx";
 import { exactTime, Time } from "../../parts/time.tsx";
 import { shownChange } from "../../text/differences.ts";
 import { deploymentMarks } from "../../text/services.ts";
 import { confirmRollBack } from "./actions.tsx";
 
 const ROWS = 10;
+const RECENT_ROWS = 3;
 
 export function History({ service: { id, version: newest } }: { readonly service: Service }) {
   const chosen = useParameters().get("version") ?? newest;
   const rollBack = (
-    <button type="button" class="link" onClick={() => confirmRollBack(id, chosen)}>
+    <button type="button" onClick={() => confirmRollBack(id, chosen)}>
       Roll back to this version…
     </button>
   );
   return (
     <div class="last-wide">
       <div class="columns">
-        <Versions id={id} chosen={chosen} />
+        <Versions id={id} newest={newest} chosen={chosen} />
         <Section title="Changes in this version" aside={chosen !== newest && rollBack}>
           <Changes key={chosen} id={id} version={chosen} />
         </Section>
@@ -39,22 +42,63 @@ export function History({ service: { id, version: newest } }: { readonly service
   );
 }
 
-function Versions({ id, chosen }: { readonly id: string; readonly chosen: string }) {
-  const pager = usePager();
-  const read = useServices("GET /services/versions", { id, cursor: pager.cursor, limit: ROWS });
-  const columns: readonly Column<ServiceVersion>[] = [
-    { head: "Version", cell: ({ number }) => number },
+interface Marked {
+  readonly newest: string;
+  readonly chosen?: string;
+}
+
+function versionColumns({ newest, chosen }: Marked): readonly Column<ServiceVersion>[] {
+  return [
     {
-      head: "Saved",
-      cell: ({ version }) => (
-        <a href={linkWith({ version })} aria-current={version === chosen ? "true" : "false"}>
-          {exactTime(version)}
-        </a>
+      head: "Version",
+      cell: ({ version, number }) => (
+        <span class="words">
+          <a
+            href={linkWith({ tab: "history", version })}
+            aria-current={version === chosen ? "true" : "false"}
+          >
+            {number ? `Version ${number}` : exactTime(version)}
+          </a>
+          {version === newest && <Tag>current</Tag>}
+        </span>
       ),
     },
+    { head: "Saved", cell: ({ version }) => <Time at={version} /> },
     { head: "Author", cell: ({ author }) => author },
-    { head: "Changed fields", kind: "text", cell: ({ changed }) => changed.join(", ") },
+    {
+      head: "Changed fields",
+      kind: "text",
+      cell: ({ changed, number }) =>
+        number === 1 ? <span class="muted">Created</span> : changed.join(", "),
+    },
   ];
+}
+
+export function RecentVersions({ service: { id, version } }: { readonly service: Service }) {
+  const read = useRead(() => get("GET /services/versions", { id, limit: RECENT_ROWS }), {
+    keys: [id, version],
+  });
+  return (
+    <Section title="Recent changes" aside={<a href={linkWith({ tab: "history" })}>All versions</a>}>
+      <Loaded
+        read={read}
+        what="the versions"
+        show={({ versions }) => (
+          <Table
+            label="Recent changes"
+            columns={versionColumns({ newest: version })}
+            rows={versions}
+            keyOf={(each) => each.version}
+          />
+        )}
+      />
+    </Section>
+  );
+}
+
+function Versions({ id, newest, chosen }: Marked & { readonly id: string }) {
+  const pager = usePager();
+  const read = useServices("GET /services/versions", { id, cursor: pager.cursor, limit: ROWS });
   return (
     <Section title="Versions">
       <Loaded
@@ -63,7 +107,7 @@ function Versions({ id, chosen }: { readonly id: string; readonly chosen: string
         show={({ versions }) => (
           <Table
             label="Versions"
-            columns={columns}
+            columns={versionColumns({ newest, chosen })}
             rows={versions}
             keyOf={({ version }) => version}
           />
@@ -119,7 +163,9 @@ function Deployments({ id }: { readonly id: string }) {
   const columns: readonly Column<Deployment>[] = [
     {
       head: "State",
-      cell: ({ state }) => <span class={`mark ${deploymentMarks[state]}`}>{state}</span>,
+      cell: ({ state }) => (
+        <State state={state === "cancelled" ? "canceled" : state} mark={deploymentMarks[state]} />
+      ),
     },
     {
       head: "Change",

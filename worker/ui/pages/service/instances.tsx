@@ -11,19 +11,24 @@ import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
+import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { instanceMarks } from "../../text/services.ts";
+import { instanceMarks, shownState } from "../../text/services.ts";
 import { taskFilter } from "./logs.tsx";
+
+const SHOWN_AT_FIRST = 8;
 
 export function Instances({ service }: { readonly service: Service }) {
   const { id } = service;
   const pager = usePager();
+  const [showsAll, setShowsAll] = useState(false);
   const read = useServices(
     "GET /services/instances",
     { id, cursor: pager.cursor, limit: 100 },
     10_000,
   );
+  const isCut = !showsAll && (read.data?.instances.length ?? 0) > SHOWN_AT_FIRST;
   const killRow = () =>
     document.querySelector<HTMLElement>("[data-row]:focus-within .danger")?.click();
   useActions([
@@ -44,15 +49,37 @@ export function Instances({ service }: { readonly service: Service }) {
             <Table
               label="Instances"
               columns={columnsOf(service)}
-              rows={instances}
+              rows={troubledFirst(instances).slice(0, isCut ? SHOWN_AT_FIRST : undefined)}
               keyOf={(instance) => instance.id}
             />
           )
         }
       />
-      {pager.buttons(read)}
+      <div>
+        {isCut ? (
+          <p class="controls">
+            <button type="button" class="link" onClick={() => setShowsAll(true)}>
+              Show more instances
+            </button>
+          </p>
+        ) : (
+          pager.buttons(read)
+        )}
+      </div>
     </Section>
   );
+}
+
+function troubledFirst(instances: readonly ServiceInstance[]): readonly ServiceInstance[] {
+  const rank = ({ state }: ServiceInstance) =>
+    ["waiting", "unreachable", "unhealthy"].indexOf(state);
+  return instances.toSorted((a, b) => rank(b) - rank(a));
+}
+
+function versionText({ launched_versions, version_number }: Service, instance: ServiceInstance) {
+  if (!instance.outdated) return version_number ?? "current";
+  const number = launched_versions?.find(({ version }) => version === instance.version)?.number;
+  return number ? `${number} (old)` : "old";
 }
 
 function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
@@ -60,7 +87,7 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
   return [
     {
       head: "State",
-      cell: ({ state }) => <span class={`mark ${instanceMarks[state]}`}>{state}</span>,
+      cell: ({ state }) => <State state={shownState(state)} mark={instanceMarks[state]} />,
     },
     {
       head: "Instance",
@@ -87,7 +114,8 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
     },
     {
       head: "Version",
-      cell: ({ version, outdated }) => <span title={version}>{outdated ? "old" : "current"}</span>,
+      kind: "number",
+      cell: (instance) => versionText(service, instance),
     },
     { head: "Since", cell: ({ since }) => <Time at={since} /> },
     {

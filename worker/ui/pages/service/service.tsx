@@ -1,15 +1,17 @@
 /** One service. */
 import type { Service } from "../../../protocol/services/answers.ts";
 import { formatAmounts } from "../../../std/readable.ts";
-import { roleLink } from "../../client/links.ts";
+import { roleLink, serviceLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
 import { Time } from "../../parts/time.tsx";
-import { serviceMarks } from "../../text/services.ts";
+import { kindText } from "../../text/service-definition.ts";
+import { mainUrl } from "../../text/services.ts";
 import { serviceActions } from "./actions.tsx";
 import { Endpoints } from "./endpoints.tsx";
 import { History } from "./history.tsx";
 import { Logs } from "./logs.tsx";
+import { ReadyCount, ServiceState, Url } from "./state.tsx";
 import { Summary } from "./summary.tsx";
 
 const views: readonly TabView<Service>[] = [
@@ -52,17 +54,24 @@ export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
       name={id}
       read={read}
       views={views}
-      badgeOf={({ state }) => <span class={`mark ${serviceMarks[state]}`}>{state}</span>}
+      badgeOf={(service) => <ServiceState service={service} />}
       propertiesOf={propertiesOf}
       actionsOf={serviceActions}
     />
   );
 }
 
-function propertiesOf({ role, resources: { cpus, mem }, version, author }: Service) {
+function propertiesOf(service: Service) {
+  const { id, role, resources, urls = [], version, version_number, author, definition } = service;
+  const requested = Object.entries(resources).filter(([, amount]) => amount > 0);
+  const url = mainUrl(urls);
   return {
+    Ready: <ReadyCount service={service} />,
+    URL: url && <Url url={url} />,
+    Type: kindText(definition),
     Role: <a href={roleLink(role)}>{role}</a>,
-    "Per instance": formatAmounts({ cpus, mem }),
+    "Per instance": formatAmounts(Object.fromEntries(requested)),
+    Version: version_number && <a href={serviceLink(id, { tab: "history" })}>{version_number}</a>,
     Updated: (
       <span>
         <Time at={version} />

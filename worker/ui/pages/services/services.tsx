@@ -1,8 +1,10 @@
 /** The services, a page at a time. */
 
+import { useState } from "hono/jsx/dom";
+import { Boxes } from "lucide";
 import type { ListedService } from "../../../protocol/services/answers.ts";
 import { troubledStates } from "../../../sdk/attention/services.ts";
-import { formatAmount, formatCount, formatNumber } from "../../../std/readable.ts";
+import { formatAmounts, formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { serviceLink } from "../../client/links.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
@@ -16,43 +18,65 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
-import { listVerdict, serviceMarks } from "../../text/services.ts";
+import { listVerdict, mainUrl, serviceMarks, shownState } from "../../text/services.ts";
 import { openEditor } from "../service/editor.tsx";
+import { ReadyCount, ServiceState, Url } from "../service/state.tsx";
 
 const FILTERS: FilterNames<"GET /services"> = ["text", "state", "group", "role", "label"];
 
+const byShownState = <T,>(values: Readonly<Record<string, T>>) =>
+  Object.fromEntries(Object.entries(values).map(([state, value]) => [shownState(state), value]));
+
 const columns: readonly Column<ListedService>[] = [
-  {
-    head: "State",
-    cell: ({ state }) => <span class={`mark ${serviceMarks[state]}`}>{state}</span>,
-  },
+  { head: "State", cell: (service) => <ServiceState service={service} /> },
   { head: "Name", kind: "name", cell: ({ id }) => <a href={serviceLink(id)}>{id}</a> },
+  { head: "Ready", cell: (service) => <ReadyCount service={service} /> },
   {
-    head: "Ready",
-    kind: "number",
-    cell: ({ counts }) => `${formatNumber(counts.ready)} of ${formatNumber(counts.wanted)}`,
+    head: "URL",
+    cell: ({ urls }) => {
+      const url = mainUrl(urls);
+      return url && <Url url={url} />;
+    },
   },
   {
     head: "Per instance",
     kind: "extra",
-    cell: ({ resources: { cpus, mem } }) =>
-      `${formatAmount("cpus", cpus)} cpus, ${formatAmount("mem", mem)}`,
+    cell: ({ resources: { cpus, mem } }) => formatAmounts({ cpus, mem }),
   },
   { head: "Role", kind: "extra", cell: ({ role }) => role },
   { head: "Updated", kind: "extra", cell: ({ version }) => <Time at={version} /> },
   { head: "Reason", kind: "text", cell: ({ why, warnings }) => why ?? warnings?.join(" ") },
 ];
 
+/** A row does not move while the pointer is over the table. */
+function ServiceTable({ services }: { readonly services: readonly ListedService[] }) {
+  const [held, setHeld] = useState<readonly string[]>([]);
+  const place = ({ id }: ListedService) => (held.includes(id) ? held.indexOf(id) : held.length);
+  return (
+    <div
+      onPointerEnter={() => setHeld(services.map(({ id }) => id))}
+      onPointerLeave={() => setHeld([])}
+    >
+      <Table
+        label="Services"
+        columns={columns}
+        rows={services.toSorted((a, b) => place(a) - place(b))}
+        keyOf={({ id }) => id}
+      />
+    </div>
+  );
+}
+
 export function ServicesPage() {
   const filters = filtersIn(useParameters(), FILTERS);
   const pager = usePager(filters);
   const read = useServices(
     "GET /services",
-    { ...filters, cursor: pager.cursor, limit: 100 },
+    { ...filters, order: "state", cursor: pager.cursor, limit: 100 },
     60_000,
   );
   const onlyFaults = (): void =>
-    setParameters({ state: filters.state ? "" : troubledStates.join() });
+    setParameters({ state: filters.state ? "" : troubledStates.map(shownState).join() });
   useActions([
     { title: "Toggle: only services that need attention", keys: ["!"], run: onlyFaults },
   ]);
@@ -62,12 +86,14 @@ export function ServicesPage() {
         No service matches <Chips names={FILTERS} />
       </Empty>
     ) : (
-      <Empty command={["init", "service"]}>No services yet.</Empty>
+      <Empty icon={Boxes} title="No services" command={["init", "service"]}>
+        A service keeps a program running, and updates it without downtime. Start with an example:
+      </Empty>
     );
   return (
     <Page
       title="Services"
-      heading={read.data && listVerdict(read.data)}
+      summary={read.data && listVerdict(read.data)}
       command={["service", "list", ...filterFlags(filters)]}
       actions={[
         { label: "New service…", title: "Create a service", keys: ["n"], run: () => openEditor() },
@@ -77,18 +103,14 @@ export function ServicesPage() {
         <FilterBar
           what="services"
           names={FILTERS}
-          states={read.data?.states}
-          marks={serviceMarks}
+          states={byShownState(read.data?.states ?? {})}
+          marks={byShownState(serviceMarks)}
         />
         <Loaded
           read={read}
           what="the services"
           show={({ services }) =>
-            services.length === 0 ? (
-              empty
-            ) : (
-              <Table label="Services" columns={columns} rows={services} keyOf={({ id }) => id} />
-            )
+            services.length === 0 ? empty : <ServiceTable services={services} />
           }
         />
         {pager.buttons(read)}

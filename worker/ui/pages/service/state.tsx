@@ -1,0 +1,32 @@
+/** The state of a service, and how many of its instances are ready. */
+import type { ListedService } from "../../../protocol/services/answers.ts";
+import { formatNumber } from "../../../std/readable.ts";
+import { Progress } from "../../parts/progress.tsx";
+import { State } from "../../parts/state.tsx";
+import { instanceParts, serviceMarks, shownState } from "../../text/services.ts";
+import "./service.css";
+
+export function ServiceState({ service: { state } }: { readonly service: ListedService }) {
+  return <State state={shownState(state)} mark={serviceMarks[state]} />;
+}
+
+export function ReadyCount({ service }: { readonly service: ListedService }) {
+  const { ready, wanted } = service.counts;
+  return (
+    <span class="ready-count">
+      <Progress label="Instances" parts={instanceParts(service)} />
+      {`${formatNumber(ready)} of ${formatNumber(wanted)}`}
+    </span>
+  );
+}
+
+/** A wildcard is not an address to open. */
+export function Url({ url }: { readonly url: string }) {
+  const text = url.replace(/^https?:\/\//, "").replace(/\/$/, "");
+  if (url.includes("*")) return <span>{text}</span>;
+  return (
+    <a href={url} target="_blank" rel="noreferrer">
+      {text}
+    </a>
+  );
+}
