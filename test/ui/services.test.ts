@@ -2,8 +2,16 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { principalOfBuiltIn } from "../../worker/api/built-ins.ts";
 import { instanceIdOf, taskIdOf } from "../../worker/frameworks/services/model/ids.ts";
 import { serviceOf } from "../../worker/protocol/services/framework.ts";
+import { secretUsesOf } from "../../worker/protocol/services/secret-uses.ts";
 import { differencesOf } from "../../worker/ui/text/differences.ts";
-import { listVerdict } from "../../worker/ui/text/services.ts";
+import { otherMountsOf, programsOf } from "../../worker/ui/text/service-definition.ts";
+import {
+  currentFailure,
+  listVerdict,
+  mainUrl,
+  recentSetback,
+  rolloutRows,
+} from "../../worker/ui/text/services.ts";
 import { taskName } from "../../worker/ui/text/task-verdict.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
 import { surveyOf } from "./surveyor.ts";
@@ -25,6 +33,65 @@ test("a deployment under way needs no attention, and one that is paused does", (
   expect(listVerdict({ states: { running: 2, paused: 1 } })).toBe(
     "1 of 3 services needs attention",
   );
+});
+
+test("a failure or a rollback stands out only while it is news", () => {
+  const at = (minute: number) => new Date(minute * 60_000).toISOString();
+  const shown = (state: string, failed: number) =>
+    currentFailure({ state, version: at(50), last_failure: { at: at(failed) } }, 55 * 60_000);
+  expect(shown("running", 54)).toBeUndefined();
+  expect(shown("deploying", 49)).toBeUndefined();
+  expect(shown("degraded", 54)).toBeDefined();
+  expect(shown("stopped", 1)).toBeDefined();
+  const last_deployment = { state: "succeeded", rolls_back: "d1", ended: at(0) };
+  expect(recentSetback({ last_deployment }, 59 * 60_000)).toBe(last_deployment);
+  expect(recentSetback({ last_deployment }, 61 * 60_000)).toBeUndefined();
+});
+
+test("a rollout shows the new version before it has an instance", () => {
+  const launched_versions = [{ version: "a", number: 1, outdated: true, instances: 3, ready: 3 }];
+  const rows = rolloutRows({
+    version: "b",
+    version_number: 2,
+    counts: { wanted: 3 },
+    launched_versions,
+  });
+  expect(rows.map(({ name, text }) => `${name}: ${text}`)).toEqual([
+    "v2 (new): 0 of 3 ready",
+    "v1 (old): 3 left",
+  ]);
+});
+
+test("a service's main URL is its own hostname, unless that is a wildcard", () => {
+  const local = "http://web.localhost:80/";
+  expect(mainUrl([local, "http://*.example.com/", "http://example.com/"])).toBe(
+    "http://example.com/",
+  );
+  expect(mainUrl([local, "http://*.example.com/"])).toBe(local);
+});
+
+test("a pod shows the programs, mounts and secrets of all its containers", () => {
+  const pod = {
+    secrets: { db: { source: "prod/db:password" }, unused: { source: "other" } },
+    environment: { PLAIN: "1" },
+    volumes: [{ name: "key", secret: "db" }, { name: "logs", host: "/var/log" }, { name: "tmp" }],
+    containers: [
+      { name: "web", image: { id: "nginx" }, environment: { PW: { secret: "db" } } },
+      { name: "side", exec: { command: { argv: ["echo", "a b"] } }, environment: {} },
+    ],
+  };
+  expect(programsOf(pod)).toEqual([
+    { container: "web", image: "nginx", command: "" },
+    { container: "side", command: "echo 'a b'" },
+  ]);
+  expect(otherMountsOf(pod)).toEqual([
+    ["logs", "Host path /var/log"],
+    ["tmp", "Temporary directory"],
+  ]);
+  expect(secretUsesOf(pod)).toEqual([
+    { secret: "prod/db", as: "file", name: "key" },
+    { secret: "prod/db", as: "variable", name: "PW" },
+  ]);
 });
 
 test("a task leads to its service, unless another Marathon launched it", () => {

@@ -1,3 +1,4 @@
+import type { Page } from "playwright-core";
 import { expect } from "vitest";
 import { handsOn, type Journeys } from "../journey.ts";
 import { MARKUP } from "../scene.ts";
@@ -8,6 +9,15 @@ const fileOf = (id: string, cmd: string, rimrock: object = {}) => ({
   constraints: [["hostname", "LIKE", "node-[12]"] as const],
   rimrock: { drainSeconds: 0, proofSeconds: 0, ...rimrock },
 });
+
+/** Waits for the state beside the title, and for the count of ready instances. */
+async function shows(page: Page, state: string, ready = ""): Promise<void> {
+  await page
+    .locator(".page")
+    .filter({ has: page.locator(".badge", { hasText: state }) })
+    .locator(".ready-count", { hasText: ready })
+    .waitFor();
+}
 
 export const journeys: Journeys = {
   "a service is planned, deployed, updated by a canary, rolled back, scaled and deleted": async ({
@@ -39,12 +49,13 @@ export const journeys: Journeys = {
     await page.reload();
     await button("New service…").click();
     await confirm("Deploy");
-    await heading("/store/cart has 2 of 2 instances ready");
+    await heading("/store/cart");
+    await shows(page, "running", "2 of 2");
     await page.keyboard.press("l");
     await page.getByText(`first ${MARKUP}`).waitFor();
     await inspect("service-logs");
     await follow("Open the task");
-    await page.locator(".summary").getByRole("link", { name: "/store/cart" }).click();
+    await follow("/store/cart");
     await follow("Endpoints");
     await page.getByRole("table", { name: "Endpoints" }).waitFor();
     await inspect("service-endpoints");
@@ -53,11 +64,13 @@ export const journeys: Journeys = {
     await dialog.locator("ins").getByText("second").waitFor();
     await inspect("service-edit");
     await confirm("Deploy");
-    await heading("is waiting for its canaries");
+    await shows(page, "paused");
+    await page.getByRole("img", { name: "v2 (new): 1 ready, 1 not started" }).waitFor();
+    await page.getByRole("link", { name: "v1 (old)" }).waitFor();
     await inspect("service");
     await button("Promote…").click();
     await confirm("Promote");
-    await heading("has 2 of 2");
+    await shows(page, "running", "2 of 2");
     await follow("History");
     await page.locator("del").getByText("first").waitFor();
     await inspect("service-history");
@@ -69,11 +82,11 @@ export const journeys: Journeys = {
       .toMatchObject({ state: "running", definition: { cmd: expect.stringContaining("first") } });
     await button("Restart…").click();
     await confirm("Restart");
-    await heading("is waiting for its canaries");
+    await shows(page, "paused");
     await button("Cancel…").click();
     await confirm("Cancel and roll back");
     await page.getByText("was rolled back").waitFor();
-    await heading("has 2 of 2");
+    await shows(page, "running", "2 of 2");
     await expect
       .poll(() => page.getByRole("button", { name: "Kill…" }).count(), { timeout: 60_000 })
       .toBe(2);
@@ -81,17 +94,59 @@ export const journeys: Journeys = {
     await page.getByLabel("Scale the service down").check();
     await inspect("service-kill");
     await confirm("Kill 1 instance");
-    await heading("has 1 of 1");
+    await shows(page, "running", "1 of 1");
     await button("Scale…").click();
     await dialog.getByLabel("Instances").fill("0");
     await confirm("Scale to 0");
-    await heading("is suspended");
+    await shows(page, "suspended");
     await button("Delete…").click();
     await page.getByLabel("to confirm").fill("/store/cart");
     await inspect("service-delete");
     await confirm("Delete");
     await visit("services/store/cart");
     await page.getByText("no such service").waitFor();
+  },
+
+  "a database shows its checks, address, volume and secret, but not the secret's value": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    const { services, secrets, volumes } = scene.operator;
+    await secrets.set("ledger/password", { value: Buffer.from("hunter2") });
+    await services.deploy({
+      ...fileOf("/ledger/db", "exec sleep 86400"),
+      instances: 1,
+      portDefinitions: [{ name: "sql" }],
+      env: { PASSWORD: { secret: "ledger/password" } },
+      container: {
+        type: "MESOS",
+        volumes: [{ containerPath: "data", mode: "RW", persistent: { size: 1 } }],
+      },
+      healthChecks: [
+        { protocol: "COMMAND", command: { value: "test -d data" }, intervalSeconds: 1 },
+      ],
+    });
+    await visit("services/ledger/db");
+    await shows(page, "running", "1 of 1");
+    const panel = (name: string) =>
+      page.locator("section", { has: page.getByRole("heading", { name, exact: true }) });
+    await panel("Health").getByText("1 of 1 passing").waitFor();
+    await panel("Endpoints")
+      .getByText(/^[\d.]+:\d+$/)
+      .waitFor();
+    await panel("Configuration").getByText("exec sleep 86400").waitFor();
+    await panel("Volumes").getByRole("link", { name: "/data" }).waitFor();
+    await panel("Secrets").getByRole("link", { name: "ledger/password" }).waitFor();
+    await panel("Recent changes").getByText("Created").waitFor();
+    expect(await page.content()).not.toContain("hunter2");
+    await inspect("service-database");
+    await services.delete("/ledger/db", { force: true });
+    const kept = () => volumes.list({ service: "/ledger/db" }).then((found) => found.volumes);
+    await expect.poll(kept, { timeout: 60_000 }).toMatchObject([{ state: "kept" }]);
+    await volumes.delete(["/ledger/db"]);
+    await secrets.remove("ledger/password");
   },
 
   "troubled services say why, and the overview and the palette lead to them": async ({
@@ -133,7 +188,15 @@ export const journeys: Journeys = {
     await inspect("service-waiting");
     await follow("Services");
     await page.getByRole("row", { name: /mailer/ }).waitFor();
+    const names = await page.locator("td.name").allInnerTexts();
+    expect(names[0]).toBe("/trouble/mailer");
     await inspect("services");
+    await page.getByRole("link", { name: "1 pending" }).click();
+    await page.getByRole("row", { name: /mailer/ }).waitFor({ state: "detached" });
+    await visit("services?state=waiting");
+    await page.getByRole("row", { name: /^pending .*indexer/ }).waitFor();
+    await visit("services");
+    await page.getByRole("row", { name: /mailer/ }).waitFor();
     await page.keyboard.press("!");
     await page.getByRole("searchbox").fill("mailer");
     await page.getByRole("row", { name: /indexer/ }).waitFor({ state: "detached" });

@@ -1,6 +1,6 @@
 /** The parts of a service's definition that its page shows, alike for apps and pods. */
 
-import { isPod, type RunSpec, schedulingOf } from "../../protocol/services/run-spec.ts";
+import { isPod, isResident, type RunSpec, schedulingOf } from "../../protocol/services/run-spec.ts";
 import { formatCount } from "../../std/readable.ts";
 import { shellLine } from "../../std/shell-words.ts";
 
@@ -35,11 +35,13 @@ export function kindText(spec: RunSpec): string {
 
 export function updateText(spec: RunSpec): string {
   const { minimumHealthCapacity: least, maximumOverCapacity: extra } = schedulingOf(spec).upgrade;
-  const { canaries, rollBack } = spec.rimrock;
+  const { canaries, rollBack, everyAgent, set } = spec.rimrock;
+  const isInPlace = everyAgent || set !== undefined || isResident(spec);
   const percent = (fraction: number) => `${Math.round(fraction * 100)}%`;
   const parts = [
-    least > 0 ? `Rolling, ${percent(least)} stay healthy` : "All instances at once",
-    extra > 0 && `up to ${percent(extra)} extra`,
+    isInPlace
+      ? "In place: an instance stops before it is updated"
+      : `Rolling: at least ${percent(least)} healthy, up to ${percent(extra)} extra`,
     canaries > 0 && `${formatCount(canaries, "canary", "canaries")} first`,
     !rollBack && "no automatic rollback",
   ];

@@ -143,7 +143,7 @@ export function rolloutRows(
   const scale = Math.max(counts.wanted, ...rows.map(({ instances }) => instances));
   return rows.map(({ version, number, outdated, instances, ready }) => ({
     version,
-    name: `Version ${number ?? version} (${outdated ? "old" : "new"})`,
+    name: `${number ? `v${number}` : version} (${outdated ? "old" : "new"})`,
     text: outdated ? `${instances} left` : `${ready} of ${counts.wanted} ready`,
     parts: [
       { mark: outdated ? "done" : "running", count: ready, label: "ready" },

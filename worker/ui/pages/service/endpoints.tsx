@@ -24,7 +24,7 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
   const show = ({ ports = [], instances = [] }: Partial<ServiceEndpoints> = {}) => {
     const addresses = ports.slice(0, SHOWN_IN_PANEL).map(({ name }, at) => {
       const texts = instances.flatMap(({ addresses }) => addresses[at] ?? []).map(addressText);
-      return [`Port ${name ?? `#${at}`}`, <Some texts={texts} />];
+      return [ports.length > 1 ? `Address (${name ?? at})` : "Address", <Some texts={texts} />];
     });
     return (
       <Facts

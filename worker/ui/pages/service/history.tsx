@@ -52,13 +52,13 @@ function versionColumns({ newest, chosen }: Marked): readonly Column<ServiceVers
     {
       head: "Version",
       cell: ({ version, number }) => (
-        <span class="words">
+        <span>
           <a
             href={linkWith({ tab: "history", version })}
             aria-current={version === chosen ? "true" : "false"}
           >
-            {number ? `Version ${number}` : exactTime(version)}
-          </a>
+            {number ? `v${number}` : exactTime(version)}
+          </a>{" "}
           {version === newest && <Tag>current</Tag>}
         </span>
       ),

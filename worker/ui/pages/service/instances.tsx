@@ -77,9 +77,9 @@ function troubledFirst(instances: readonly ServiceInstance[]): readonly ServiceI
 }
 
 function versionText({ launched_versions, version_number }: Service, instance: ServiceInstance) {
-  if (!instance.outdated) return version_number ?? "current";
+  if (!instance.outdated) return version_number ? `v${version_number}` : "current";
   const number = launched_versions?.find(({ version }) => version === instance.version)?.number;
-  return number ? `${number} (old)` : "old";
+  return number ? `v${number} (old)` : "old";
 }
 
 function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
@@ -114,7 +114,6 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
     },
     {
       head: "Version",
-      kind: "number",
       cell: (instance) => versionText(service, instance),
     },
     { head: "Since", cell: ({ since }) => <Time at={since} /> },

@@ -71,7 +71,9 @@ function propertiesOf(service: Service) {
     Type: kindText(definition),
     Role: <a href={roleLink(role)}>{role}</a>,
     "Per instance": formatAmounts(Object.fromEntries(requested)),
-    Version: version_number && <a href={serviceLink(id, { tab: "history" })}>{version_number}</a>,
+    Version: version_number && (
+      <a href={serviceLink(id, { tab: "history" })}>{`v${version_number}`}</a>
+    ),
     Updated: (
       <span>
         <Time at={version} />

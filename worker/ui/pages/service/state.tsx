@@ -3,7 +3,7 @@ import type { ListedService } from "../../../protocol/services/answers.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { Progress } from "../../parts/progress.tsx";
 import { State } from "../../parts/state.tsx";
-import { instanceParts, serviceMarks, shownState } from "../../text/services.ts";
+import { serviceMarks, shownState } from "../../text/services.ts";
 import "./service.css";
 
 export function ServiceState({ service: { state } }: { readonly service: ListedService }) {
@@ -14,7 +14,13 @@ export function ReadyCount({ service }: { readonly service: ListedService }) {
   const { ready, wanted } = service.counts;
   return (
     <span class="ready-count">
-      <Progress label="Instances" parts={instanceParts(service)} />
+      <Progress
+        label="Instances"
+        parts={[
+          { mark: "running", count: ready, label: "ready" },
+          { mark: "idle", count: wanted - ready, label: "not ready" },
+        ]}
+      />
       {`${formatNumber(ready)} of ${formatNumber(wanted)}`}
     </span>
   );

@@ -24,16 +24,16 @@ export function Summary({ service }: { readonly service: Service }) {
         <EndpointsPanel service={service} />
       </div>
       <Instances service={service} />
-      <div class="columns wide-first">
+      <Section title="Usage" aside={<span class="muted">All instances, last hour</span>}>
+        <UseCharts service={service} />
+      </Section>
+      <div class="columns">
         <div>
-          <Section title="Usage" aside={<span class="muted">All instances, last hour</span>}>
-            <UseCharts service={service} />
-          </Section>
+          <div>{pool && <Autoscaling pool={pool} />}</div>
           <Volumes service={service} />
           <RecentVersions service={service} />
         </div>
         <div>
-          <div>{pool && <Autoscaling pool={pool} />}</div>
           <Configuration service={service} />
           <Secrets service={service} />
         </div>

@@ -1,7 +1,7 @@
 /** The services, a page at a time. */
 
 import { useState } from "hono/jsx/dom";
-import { Boxes } from "lucide";
+import { Layers } from "lucide";
 import type { ListedService } from "../../../protocol/services/answers.ts";
 import { troubledStates } from "../../../sdk/attention/services.ts";
 import { formatAmounts, formatCount } from "../../../std/readable.ts";
@@ -32,20 +32,27 @@ const columns: readonly Column<ListedService>[] = [
   { head: "Name", kind: "name", cell: ({ id }) => <a href={serviceLink(id)}>{id}</a> },
   { head: "Ready", cell: (service) => <ReadyCount service={service} /> },
   {
-    head: "URL",
-    cell: ({ urls }) => {
-      const url = mainUrl(urls);
-      return url && <Url url={url} />;
-    },
-  },
-  {
     head: "Per instance",
     kind: "extra",
     cell: ({ resources: { cpus, mem } }) => formatAmounts({ cpus, mem }),
   },
   { head: "Role", kind: "extra", cell: ({ role }) => role },
   { head: "Updated", kind: "extra", cell: ({ version }) => <Time at={version} /> },
-  { head: "Reason", kind: "text", cell: ({ why, warnings }) => why ?? warnings?.join(" ") },
+  {
+    head: "URL and status",
+    kind: "text",
+    cell: ({ urls, why, warnings }) => {
+      const [url, status] = [mainUrl(urls), why ?? warnings?.join(" ")];
+      return (
+        (url || status) && (
+          <div>
+            {url && <Url url={url} />}
+            <div>{status}</div>
+          </div>
+        )
+      );
+    },
+  },
 ];
 
 /** A row does not move while the pointer is over the table. */
@@ -54,6 +61,7 @@ function ServiceTable({ services }: { readonly services: readonly ListedService[
   const place = ({ id }: ListedService) => (held.includes(id) ? held.indexOf(id) : held.length);
   return (
     <div
+      class="service-table"
       onPointerEnter={() => setHeld(services.map(({ id }) => id))}
       onPointerLeave={() => setHeld([])}
     >
@@ -86,7 +94,7 @@ export function ServicesPage() {
         No service matches <Chips names={FILTERS} />
       </Empty>
     ) : (
-      <Empty icon={Boxes} title="No services" command={["init", "service"]}>
+      <Empty icon={Layers} title="No services" command={["init", "service"]}>
         A service keeps a program running, and updates it without downtime. Start with an example:
       </Empty>
     );
