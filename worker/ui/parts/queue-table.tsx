@@ -16,6 +16,9 @@ import { State } from "./state.tsx";
 import { type Column, Table } from "./table.tsx";
 import { exactTime, useNowMs } from "./time.tsx";
 
+/** The reason would otherwise take the width, and break every name. */
+const NAME = "display: block; width: max-content; max-width: 30ch";
+
 export function useQueue(filter: ClaimFilter = {}): Read<ClaimList> {
   return useRead(() => get("GET /claims", filter), {
     keys: [filter],
@@ -39,7 +42,11 @@ export function QueueTable({ claims, isBrief }: QueueTableProps) {
     {
       head: "Name",
       kind: "name",
-      cell: (claim) => <a href={claimLink(claimRef(claim))}>{claim.name}</a>,
+      cell: (claim) => (
+        <a href={claimLink(claimRef(claim))} style={NAME}>
+          {claim.name}
+        </a>
+      ),
     },
     { head: "Role", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
     { head: "State", cell: (claim) => <State state={claim.status} {...claimState(claim)} /> },

@@ -21,7 +21,7 @@ export function Shares({ resource, total, shares }: SharesProps) {
   const amount = (value: number | undefined): string =>
     value === undefined ? "" : formatAmount(resource, value);
   const columns: readonly Column<RoleShare>[] = [
-    { head: "Role", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
+    { head: "Role", kind: "name", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
     {
       head: "Share",
       kind: "text",
