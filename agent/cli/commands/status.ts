@@ -1,6 +1,6 @@
 /** `rimrock status`: what needs attention, and how full the cluster is. */
 
-import { survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
+import { type Survey, survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
 import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { type CommandContext, defineCommand } from "../toolkit/command.ts";
@@ -9,7 +9,7 @@ import { watchFlag, watchOutput } from "../toolkit/list/watch.ts";
 import { alignColumns, paint, printable, printJson, warn } from "../toolkit/print.ts";
 
 const CONCERNS_SHOWN = 4;
-const CHANGED_BY = ["task", "agent", "framework", "quota", "hook", "service", "job"];
+const CHANGED_BY = ["task", "agent", "framework", "quota", "hook", "service", "job", "run"];
 
 export const status = defineCommand({
   name: "status",
@@ -64,15 +64,7 @@ async function printStatus(
     concerns.push(
       `  and ${formatNumber(hidden)} more  ${paint(terminal, "dim", "rimrock status --all")}`,
     );
-  const counts = Object.entries(found.counts).map(([kind, states]) => [
-    kind,
-    Object.entries(states)
-      .map(
-        ([state, count = 0]) =>
-          `${formatNumber(count)} ${state.replace("TASK_", "").toLowerCase()}`,
-      )
-      .join(", ") || "none",
-  ]);
+  const counts = countRows(found.counts);
   const levels = resources
     .filter(({ name }) => name === "cpus" || name === "mem")
     .map(({ name, total, allocated, offered, free, unavailable }) => {
@@ -89,4 +81,15 @@ async function printStatus(
   for (const sentence of found.unchecked) warn(context, printable(sentence));
   await warnIfIsolationUnset(context);
   return 0;
+}
+
+/** A cluster that only runs other frameworks has no lines for services and jobs. */
+function countRows(counts: Survey["counts"]): string[][] {
+  return Object.entries(counts).flatMap(([kind, states = {}]) => {
+    const parts = Object.entries(states).map(
+      ([state, count = 0]) => `${formatNumber(count)} ${state.replace("TASK_", "").toLowerCase()}`,
+    );
+    if (parts.length === 0 && (kind === "services" || kind === "jobs")) return [];
+    return [[kind, parts.join(", ") || "none"]];
+  });
 }

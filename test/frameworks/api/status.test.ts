@@ -78,6 +78,41 @@ test.each([
   expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);
 });
 
+test("status drops the crashes of a service that is healthy again", async () => {
+  const { cluster, deploy, rimrock, crash } = await openCluster();
+  await deploy(app("web"));
+  for (let round = 0; round < 3; round++) await crash("web");
+  expect((await rimrock("status")).out).toContain("Service /web crashed 3 times");
+  await cluster.advance(60_000);
+  expect((await rimrock("status")).out).toMatch(
+    /^Nothing needs attention.*^services +1 running$/ms,
+  );
+});
+
+test("status keeps a service that crashes every few minutes, until it misses a crash", async () => {
+  const { cluster, deploy, rimrock, crash } = await openCluster();
+  await deploy(app("web"));
+  for (let round = 0; round < 3; round++) {
+    await crash("web");
+    await cluster.advance(120_000);
+  }
+  expect((await rimrock("status")).out).toContain("Service /web crashed 3 times");
+  await cluster.advance(70_000);
+  expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);
+});
+
+test("status names a run while its tasks keep failing, and not afterwards", async () => {
+  const { cluster, operator, rimrock } = await openCluster();
+  cluster.onLaunch = (task) => task.end("TASK_FAILED", "oops");
+  const { id } = await operator.runs.create({ name: "a.b", instances: 2, command: "false" });
+  await cluster.advance(5_000);
+  expect((await rimrock("status")).out).toContain(
+    `Run ${id} has 2 recent task failures: oops  rimrock runs show ${id}`,
+  );
+  await cluster.advance(60_000);
+  expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);
+});
+
 test("a drained agent has nothing free, in status, lists and metrics", async () => {
   const { cluster, deploy, operator, rimrock, scrape } = await openCluster({ agents: 2 });
   await deploy(app("web"));

@@ -131,12 +131,22 @@ interface Changed<T> {
 
 export type Announcer = "service" | "run" | "job";
 
+/** What a deployment has done to one service. */
+export interface Deployed {
+  readonly version_number?: number | undefined;
+  readonly instances: number;
+  /** Nothing but the number of instances has changed. */
+  readonly scaled: boolean;
+}
+
 /** News of a built-in framework about one of its definitions. */
 export interface Announcement {
   readonly type: { [S in Announcer]: TypeOf<S> }[Announcer];
   /** The id of the service or run, or the name of the job. */
   readonly id: string;
   readonly message: string;
+  /** Only `service.deployed` has it, and not in events of earlier releases. */
+  readonly deployed?: Deployed | undefined;
   readonly role: string;
   /** With `user`, decides who may see the event. */
   readonly owner?: string | undefined;

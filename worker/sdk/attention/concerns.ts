@@ -1,10 +1,11 @@
 /** Decides what needs an operator's attention. */
 
 import { agentLabel } from "../../protocol/ids.ts";
-import type { ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
-import type { TaskRecord, Time } from "../../protocol/records/records.ts";
+import type { Counts, ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
+import { type TaskRecord, type Time, timeOf } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
+import { runOf } from "../../protocol/run-of.ts";
 import { formatAmount, formatCount, formatSpan } from "../../std/readable.ts";
 
 export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "framework" | "status">;
@@ -16,26 +17,81 @@ export interface Concern {
   readonly what: string;
   readonly why: string;
   readonly since?: Time | undefined;
+  /** When it stops being a problem, unless something fails again. */
+  readonly until?: Time | undefined;
   /** The next step, and the words after `rimrock` that take it. */
   readonly next: string;
   readonly command: readonly string[];
   readonly about:
     | { readonly kind: "task"; readonly task: FaultyTask }
-    | { readonly kind: "agent" | "framework" | "role" | "service" | "job"; readonly id: string }
+    | {
+        readonly kind: "agent" | "framework" | "role" | "service" | "job" | "run";
+        readonly id: string;
+      }
     | { readonly kind: "agents" | "services" | "jobs" | "history" | "hooks" };
 }
 
+/** The problems of a built-in framework's services or jobs, and how many are in each state. */
+export interface Findings {
+  readonly concerns: readonly Concern[];
+  /** Absent if there are too many to count. */
+  readonly states: Counts | undefined;
+}
+
+export function isRunning({ state }: FaultyTask): boolean {
+  return state === "TASK_RUNNING";
+}
+
+const QUIET_MS = 60_000;
+
+/**
+ * When a series of failures, newest first, counts as over: after a quiet minute. What fails every
+ * few minutes is quiet in between, so it must also outlast its latest interval by half.
+ */
+export function quietAtMs(failures: readonly FaultyTask[]): number {
+  const [lastMs = 0, beforeMs = 0] = failures.map(({ status }) => Date.parse(status?.time ?? ""));
+  return lastMs + Math.max(QUIET_MS, failures.length > 2 ? 1.5 * (lastMs - beforeMs) : 0);
+}
+
+/** The tasks of each owner, in their order. A task without an owner is left out. */
+export function tasksBy(
+  tasks: readonly FaultyTask[],
+  ownerOf: (task: FaultyTask) => string | undefined,
+): Map<string, FaultyTask[]> {
+  const groups = new Map<string, FaultyTask[]>();
+  for (const task of tasks) {
+    const owner = task.state === "TASK_UNREACHABLE" ? undefined : ownerOf(task);
+    if (owner !== undefined) groups.set(owner, [...(groups.get(owner) ?? []), task]);
+  }
+  return groups;
+}
+
+export function runConcerns(tasks: readonly FaultyTask[], nowMs: number): Concern[] {
+  return [...tasksBy(tasks, runOf)].flatMap(([id, failures]): Concern[] => {
+    const untilMs = quietAtMs(failures);
+    if (failures.length < 2 || untilMs <= nowMs) return [];
+    return [
+      {
+        severity: "failed",
+        what: `Run ${id} has ${failures.length} recent task failures`,
+        why: statusText(failures[0]?.status) ?? NO_MESSAGE,
+        since: failures.at(-1)?.status?.time,
+        until: timeOf(untilMs),
+        next: "View the run",
+        command: ["runs", "show", id],
+        about: { kind: "run", id },
+      },
+    ];
+  });
+}
+
+export const NO_MESSAGE = "No error message was reported";
+
 /** `tasks` are the recent faulty ones, newest first. Names that differ in a number count as one. */
 export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
-  const groups = new Map<string, FaultyTask[]>();
-  for (const task of tasks.filter(({ state }) => state !== "TASK_UNREACHABLE")) {
-    const key = JSON.stringify([
-      task.framework.name,
-      stemOf(task.name),
-      task.state === "TASK_RUNNING",
-    ]);
-    groups.set(key, [...(groups.get(key) ?? []), task]);
-  }
+  const groups = tasksBy(tasks, ({ framework, name, state }) =>
+    JSON.stringify([framework.name, stemOf(name), state === "TASK_RUNNING"]),
+  );
   return [...groups.values()]
     .sort((a, b) => b.length - a.length)
     .flatMap(([task, ...earlier]): Concern[] => {
@@ -49,7 +105,7 @@ export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
         {
           severity: "failed",
           what: `Task ${stemOf(name)} of framework ${framework.name} ${trouble}`,
-          why: statusText(status) ?? "No error message was reported",
+          why: statusText(status) ?? NO_MESSAGE,
           since: (earlier.at(-1) ?? task).status?.time,
           next: "View the logs",
           command: ["logs", "--all", `${framework.id}/${id}`],

@@ -6,17 +6,21 @@ import type { ListPage } from "../../protocol/records/lists.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
-import type { Concern } from "./concerns.ts";
+import type { Concern, Findings } from "./concerns.ts";
 
 const NAMED = 10;
 
-export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): Promise<Concern[]> {
-  if (!(await hasBuiltIn(get, JOBS_FRAMEWORK, frameworks))) return [];
-  const { jobs, count, next } = await get("GET /jobs", { state: ["troubled"], limit: NAMED });
+export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): Promise<Findings> {
+  if (!(await hasBuiltIn(get, JOBS_FRAMEWORK, frameworks))) return { concerns: [], states: {} };
+  const [{ jobs, count, next }, { states }] = await Promise.all([
+    get("GET /jobs", { state: ["troubled"], limit: NAMED }),
+    // The list of troubled jobs does not count the others.
+    get("GET /jobs", { limit: 1 }),
+  ]);
   const named = jobs
     .toSorted((a, b) => b.counts.failed_in_a_row - a.counts.failed_in_a_row)
     .map(concernOf);
-  if (next === undefined) return named;
+  if (next === undefined) return { concerns: named, states };
   const more = count
     ? formatCount(count - jobs.length, "more job needs", "more jobs need")
     : "More jobs need";
@@ -28,7 +32,7 @@ export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): 
     command: ["job", "list", "--state", "troubled"],
     about: { kind: "jobs" },
   };
-  return [...named, rest];
+  return { concerns: [...named, rest], states };
 }
 
 function failuresOf({ counts: { failed_in_a_row: failures } }: ListedJob): string {
@@ -39,12 +43,14 @@ function concernOf(job: ListedJob): Concern {
   const { name, counts, last_run: last } = job;
   const hasFailed = counts.failed_in_a_row > 0;
   const skipped = !hasFailed && last?.state === "skipped" ? last : undefined;
+  const failed = last?.state === "failed" ? last : undefined;
   const delay = skipped ? "skipped its last run" : "is behind schedule";
   return {
     severity: hasFailed ? "failed" : "waiting",
     what: `Job ${name} ${hasFailed ? failuresOf(job) : delay}`,
-    why: skipped?.why ?? job.why ?? "",
-    since: last?.state === "failed" ? last.ended : skipped?.ended,
+    // The job's own reason would repeat the number of failures.
+    why: (skipped ?? failed)?.why ?? job.why ?? "",
+    since: (skipped ?? failed)?.ended,
     next: "View the job",
     command: ["job", "show", name],
     about: { kind: "job", id: name },

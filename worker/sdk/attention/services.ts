@@ -1,13 +1,21 @@
 /** The services that need an operator's attention. */
 
 import type { ListPage } from "../../protocol/records/lists.ts";
+import { timeOf } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
 import type { ListedService, ServicePage, ServiceState } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
-import type { Concern, FaultyTask } from "./concerns.ts";
+import {
+  type Concern,
+  type FaultyTask,
+  type Findings,
+  NO_MESSAGE, isRunning,
+  quietAtMs,
+  tasksBy,
+} from "./concerns.ts";
 
 export const troubledStates: readonly ServiceState[] = [
   "stopped",
@@ -50,8 +58,8 @@ interface Known {
 export async function surveyServices(
   get: Get,
   { frameworks, tasks, nowMs }: Known,
-): Promise<Concern[]> {
-  if (!(await hasBuiltIn(get, SERVICES_FRAMEWORK, frameworks))) return [];
+): Promise<Findings> {
+  if (!(await hasBuiltIn(get, SERVICES_FRAMEWORK, frameworks))) return { concerns: [], states: {} };
   const [troubled, deploying] = await Promise.all([
     get("GET /services", { state: troubledStates, limit: TROUBLED_MAX }),
     get("GET /services", { state: ["deploying"], limit: DEPLOYING_MAX }),
@@ -60,12 +68,14 @@ export async function surveyServices(
     ({ version }) => nowMs - Date.parse(version) > SLOW_DEPLOYMENT_MS,
   );
   const named = new Set([...troubled.services, ...slow].map(({ id }) => id));
-  const faulty = [...tasksByService(tasks)]
+  const faulty = [...tasksBy(tasks, serviceOf)]
     .filter(([id, own]) => !named.has(id) && (own.length > 1 || own.some(isRunning)))
     .sort(([, a], [, b]) => b.length - a.length)
     .slice(0, FAULTY_MAX);
-  const crashes = await Promise.all(faulty.map(([id, own]) => faultConcerns(get, id, own)));
-  return [
+  const crashes = await Promise.all(
+    faulty.map(([id, own]) => faultConcerns(get, { id, tasks: own, nowMs })),
+  );
+  const concerns = [
     ...troubleConcerns(troubled),
     ...slow.map((service) => ({
       ...concernOf(service),
@@ -75,6 +85,7 @@ export async function surveyServices(
     ...crashes.flat(),
     ...budgetConcerns(troubled),
   ];
+  return { concerns, states: troubled.states };
 }
 
 function budgetConcerns({ unprotected }: ServicePage): Concern[] {
@@ -124,21 +135,11 @@ function troubleConcerns({ services, count }: ServicePage): Concern[] {
   return [...named, rest];
 }
 
-function tasksByService(tasks: readonly FaultyTask[]): Map<string, FaultyTask[]> {
-  const groups = new Map<string, FaultyTask[]>();
-  for (const task of tasks) {
-    const id = task.state === "TASK_UNREACHABLE" ? undefined : serviceOf(task);
-    if (id !== undefined) groups.set(id, [...(groups.get(id) ?? []), task]);
-  }
-  return groups;
-}
-
-function isRunning({ state }: FaultyTask): boolean {
-  return state === "TASK_RUNNING";
-}
-
 /** For a service whose state looks fine right now. Failures count only since its last change. */
-async function faultConcerns(get: Get, id: string, tasks: FaultyTask[]): Promise<Concern[]> {
+async function faultConcerns(
+  get: Get,
+  { id, tasks, nowMs }: Omit<Known, "frameworks"> & { readonly id: string },
+): Promise<Concern[]> {
   // The list, unlike the service's own route, has no error for a deleted service.
   const [service] = (await get("GET /services", { group: id, limit: 1 })).services;
   if (service?.id !== id || service.counts.wanted === 0) return [];
@@ -146,7 +147,9 @@ async function faultConcerns(get: Get, id: string, tasks: FaultyTask[]): Promise
     (task) =>
       !isRunning(task) && Date.parse(task.status?.time ?? "") >= Date.parse(service.version),
   );
-  const isCrashing = failures.length > 1;
+  const isReady = service.counts.ready >= service.counts.wanted;
+  const untilMs = isReady ? quietAtMs(failures) : undefined;
+  const isCrashing = failures.length > 1 && (untilMs === undefined || untilMs > nowMs);
   const counted = isCrashing ? failures : tasks.filter(isRunning);
   const [latest] = counted;
   if (latest === undefined) return [];
@@ -157,8 +160,9 @@ async function faultConcerns(get: Get, id: string, tasks: FaultyTask[]): Promise
       what: isCrashing
         ? `Service ${id} crashed ${failures.length} times`
         : `Service ${id} has ${formatCount(counted.length, "unhealthy task")}`,
-      why: statusText(latest.status) ?? "No error message was reported",
+      why: statusText(latest.status) ?? NO_MESSAGE, isRunning,
       since: counted.at(-1)?.status?.time,
+      until: isCrashing && untilMs ? timeOf(untilMs) : undefined,
       next: "View the logs",
       command: ["service", "logs", id, ...(isCrashing ? ["--failed"] : [])],
       about: { kind: "task", task: latest },

@@ -1,8 +1,9 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
 
 import { jobOf } from "../../protocol/jobs/framework.ts";
-import type { Counts, ListKind } from "../../protocol/records/lists.ts";
+import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { runOf } from "../../protocol/run-of.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Clock, systemClock } from "../clock.ts";
@@ -11,9 +12,12 @@ import { claimConcerns, surveyClaims } from "./claims.ts";
 import {
   agentConcerns,
   type Concern,
+  type FaultyTask,
   frameworkConcerns,
   outboxConcerns,
+  isRunning,
   roleConcerns,
+  runConcerns,
   taskConcerns,
 } from "./concerns.ts";
 import { surveyJobs } from "./jobs.ts";
@@ -22,7 +26,10 @@ import { surveyServices } from "./services.ts";
 export interface Survey {
   /** Outages first, then failures, then what only waits. */
   readonly concerns: readonly Concern[];
-  readonly counts: { readonly [K in ListKind]: Counts };
+  /** By state. Those of services and jobs are absent if they could not be counted. */
+  readonly counts: { readonly [K in ListKind]: Counts } & {
+    readonly [K in "services" | "jobs"]?: Counts | undefined;
+  };
   /** Sentences about what could not be checked. */
   readonly unchecked: readonly string[];
 }
@@ -30,19 +37,19 @@ export interface Survey {
 const FAILING_MS = 600_000;
 /** Each explanation looks at every agent. */
 const EXPLAINED = 2;
+const FIELDS = ["id", "run", "name", "state", "framework", "status"] as const;
 const OUTBOXES = { prefix: "rimrock/history/,rimrock/hooks/" };
 
 export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
   const unchecked: string[] = [];
   const note = (what: string) => (error: Error) =>
     void unchecked.push(`Could not check ${what}: ${error.message}`);
-  const fields = ["id", "run", "name", "state", "framework", "status"] as const;
   const [tasks, agents, frameworks, roles, metrics, claims = []] = await Promise.all([
     searchList(get, "tasks", {
       state: ["faulty"],
       sort: "-since",
       limit: 300,
-      fields,
+      fields: FIELDS,
     }),
     searchList(get, "agents", { state: ["faulty", "away"], sort: "since", limit: 3 }),
     searchList(get, "frameworks", {
@@ -55,16 +62,8 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     surveyClaims(get).catch(note("the queue of claims")),
   ]);
   const nowMs = clock.now();
-  const isRunning = ({ state }: { state: string }): boolean => state === "TASK_RUNNING";
-  const recent = tasks.tasks.filter(
-    (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
-  );
-  // Newer failures may have pushed unhealthy tasks off the page.
-  const { tasks: running } = tasks.next
-    ? await searchList(get, "tasks", { state: ["running"], healthy: false, fields })
-    : tasks;
-  const faulty = [...recent, ...running.filter(isRunning)];
-  const [services = [], jobs = []] = await Promise.all([
+  const faulty = await currentFaults(get, tasks, nowMs);
+  const [services, jobs] = await Promise.all([
     surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
     surveyJobs(get, frameworks).catch(note("jobs")),
   ]);
@@ -76,12 +75,17 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     }).catch(note("why a framework gets no offers"));
     return { ...concern, why: (answer && mainReason(answer)?.text) ?? concern.why };
   };
+  const known = [...(services?.concerns ?? []), ...(jobs?.concerns ?? [])];
+  // What a removed framework's tasks did is history.
+  const isCurrent = ({ framework }: FaultyTask): boolean =>
+    frameworks.next !== undefined || frameworks.frameworks.some(({ id }) => id === framework.id);
+  const others = faulty.filter((task) => !serviceOf(task) && !jobOf(task) && !runOf(task));
   const concerns = [
     ...agentConcerns(agents.agents, agents.count),
-    ...services,
-    ...jobs,
-    ...claimConcerns(claims, { known: [...services, ...jobs], nowMs }),
-    ...taskConcerns(faulty.filter((task) => !serviceOf(task) && !jobOf(task))),
+    ...known,
+    ...runConcerns(faulty.filter((task) => !isRunning(task)), nowMs),
+    ...claimConcerns(claims, { known, nowMs }),
+    ...taskConcerns(others.filter((task) => isRunning(task) || isCurrent(task))),
     ...outboxConcerns(metrics ?? {}),
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
@@ -89,8 +93,20 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   return {
     concerns: concerns.sort((a, b) => rankOf(a) - rankOf(b)),
     unchecked,
-    counts: { tasks: tasks.states, agents: agents.states, frameworks: frameworks.states },
+    counts: { services: services?.states, jobs: jobs?.states, tasks: tasks.states, agents: agents.states, frameworks: frameworks.states },
   };
+}
+
+/** The unhealthy tasks, and those of `page` that failed recently. */
+async function currentFaults(get: Get, page: ListPage<"tasks", keyof FaultyTask>, nowMs: number): Promise<FaultyTask[]> {
+  const recent = page.tasks.filter(
+    (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
+  );
+  // Newer failures may have pushed unhealthy tasks off the page.
+  const { tasks } = page.next
+    ? await searchList(get, "tasks", { state: ["running"], healthy: false, fields: FIELDS })
+    : page;
+  return [...recent, ...tasks.filter(isRunning)];
 }
 
 function rankOf({ outage, severity }: Concern): number {

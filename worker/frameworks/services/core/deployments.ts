@@ -159,7 +159,12 @@ function markDeployed(turn: Turn, service: Definition, { id, isRollBack }: Deplo
     state.targets.put({ ...target, provedVersion: service.version });
   // All that was asked for runs now, so tasks from before a restore are surplus.
   killStrayTasks(turn, service.id);
-  if (isRollBack)
+  if (isRollBack) {
     announce(turn, service, "service.rolled_back", "Rolled back to an earlier version.");
-  else announce(turn, service, "service.deployed", `Deployment ${id} succeeded.`);
+    return;
+  }
+  const { number, version, lastScalingAt, lastConfigChangeAt } = service;
+  const scaled = lastScalingAt === version && lastConfigChangeAt !== version;
+  const deployed = { version_number: number, instances: target.count, scaled };
+  announce(turn, service, "service.deployed", { message: `Deployment ${id} succeeded.`, deployed });
 }

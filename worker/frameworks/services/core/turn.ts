@@ -43,8 +43,9 @@ export function announce(
   turn: Turn,
   definition: Definition,
   type: Announcement["type"],
-  message: string,
+  news: string | Pick<Announcement, "message" | "deployed">,
 ): void {
-  const announcement = { type, id: definition.id, message, ...ownedOf(definition) };
+  const body = typeof news === "string" ? { message: news } : news;
+  const announcement = { type, id: definition.id, ...body, ...ownedOf(definition) };
   turn.effects.push({ type: "ANNOUNCE", announcement });
 }
