@@ -1,110 +1,76 @@
-/** What needs attention, how full the cluster is, and what has just happened. */
+/** Is everything healthy, who uses the cluster, and what has changed? */
 import "./overview.css";
-import type { Concern } from "../../../sdk/attention/concerns.ts";
-import { troubledStates } from "../../../sdk/attention/services.ts";
-import { type Survey, survey, verdictOf } from "../../../sdk/attention/survey.ts";
-import { formatNumber } from "../../../std/readable.ts";
-import { get } from "../../client/api.ts";
-import {
-  agentLink,
-  frameworkLink,
-  jobLink,
-  pageLink,
-  roleLink,
-  serviceLink,
-  taskLink,
-} from "../../client/links.ts";
+import { verdictOf } from "../../../sdk/attention/survey.ts";
+import { formatCount } from "../../../std/readable.ts";
 import { useRead } from "../../client/read.ts";
-import { EventList } from "../../parts/event-list.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { Empty, Page, Section } from "../../parts/page.tsx";
+import { Page } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
-import { Time } from "../../parts/time.tsx";
-import { stateWord } from "../../text/states.ts";
-import { Resources } from "./resources.tsx";
-
-const CONCERNS_SHOWN = 20;
+import { useNowMs } from "../../parts/time.tsx";
+import { Capacity, Queue } from "./capacity.tsx";
+import { Feed } from "./feed.tsx";
+import { FirstSteps, isNew } from "./first-steps.tsx";
+import { Health } from "./health.tsx";
+import { Problems } from "./problems.tsx";
+import { readSummary, type Summary, totalOf } from "./summary.ts";
 
 export function OverviewPage() {
-  const read = useRead(() => survey(get), {
-    on: { types: ["task", "agent", "framework", "quota", "hook", "service", "job"] },
+  const read = useRead(readSummary, {
+    on: { types: ["task", "agent", "framework", "quota", "hook", "service", "job", "claim"] },
+    isOfFramework: true,
     everyMs: 120_000,
   });
+  const nowMs = useNowMs();
+  // No event reports that failures have stopped.
+  const summary = read.data && {
+    ...read.data,
+    concerns: read.data.concerns.filter(({ until }) => !until || Date.parse(until) > nowMs),
+  };
+  const isFirstVisit = summary !== undefined && isNew(summary);
   return (
-    <Page title="Overview" heading={read.data && verdictOf(read.data)} command={["status"]}>
+    <Page title="Overview" badge={summary && <Verdict {...summary} />} command={["status"]}>
       <Loaded
-        read={read}
+        read={{ ...read, data: summary }}
         what="the state of the cluster"
         show={(found) => <Findings {...found} />}
       />
-      <Resources />
-      <Section title="Latest events" aside={<a href={pageLink("events")}>All events</a>}>
-        <EventList limit={8} />
-      </Section>
+      <div>
+        {(summary ?? read.error) && !isFirstVisit && (
+          <div class="columns wide-first overview-rest">
+            <div>
+              <Capacity />
+              <Queue />
+            </div>
+            <Feed />
+          </div>
+        )}
+      </div>
     </Page>
   );
 }
 
-function Findings({ concerns, counts, unchecked }: Survey) {
+function Verdict(summary: Summary) {
+  const { concerns, unchecked, counts } = summary;
+  const [worst] = concerns;
+  if (worst)
+    return <State state="" mark={worst.severity} word={formatCount(concerns.length, "problem")} />;
+  const isHealthy = unchecked.length === 0 && totalOf(counts.agents) > 0;
+  return <State state="" mark={isHealthy ? "running" : "idle"} word={verdictOf(summary)} />;
+}
+
+function Findings(summary: Summary) {
+  const { concerns, unchecked } = summary;
   return (
-    <div>
-      <ul class="concerns">
-        {concerns.slice(0, CONCERNS_SHOWN).map((concern) => (
-          <li key={concern.command.join() + concern.what} data-row>
-            <strong class={`mark ${concern.severity}`}>{concern.what}</strong>
-            <span>{concern.why}</span>
-            <span class="muted">{concern.since && <Time at={concern.since} />}</span>
-            <a href={linkOf(concern)}>{concern.next}</a>
-          </li>
-        ))}
-      </ul>
-      {concerns.length > CONCERNS_SHOWN && (
-        <Empty
-          command={["status", "--all"]}
-        >{`And ${concerns.length - CONCERNS_SHOWN} more:`}</Empty>
-      )}
+    <div class="findings">
       <div>
         {unchecked.map((sentence) => (
-          <p class="warning">{sentence}</p>
-        ))}
-      </div>
-      <div class="counts">
-        {Object.entries(counts).map(([kind, states]) => (
-          <p key={kind}>
-            <span class="muted">{kind}</span>
-            {Object.keys(states).length === 0 && (
-              <a href={pageLink(kind)}>{kind === "agents" ? "Add a machine" : "none yet"}</a>
-            )}
-            {Object.entries(states).map(([state, count = 0]) => (
-              <a
-                key={state}
-                href={pageLink(kind, { state: stateWord(state).replaceAll(" ", "_") })}
-              >
-                <State state={state} word={`${formatNumber(count)} ${stateWord(state)}`} />
-              </a>
-            ))}
+          <p key={sentence} class="warning">
+            {sentence}
           </p>
         ))}
       </div>
+      <div>{concerns.length > 0 && <Problems concerns={concerns} />}</div>
+      <div>{isNew(summary) ? <FirstSteps {...summary} /> : <Health {...summary} />}</div>
     </div>
   );
-}
-
-const LINKS = {
-  agent: agentLink,
-  framework: frameworkLink,
-  role: roleLink,
-  service: serviceLink,
-  job: jobLink,
-};
-
-function linkOf({ about }: Concern): string {
-  if (about.kind === "task") return taskLink(about.task);
-  if ("id" in about) return LINKS[about.kind](about.id);
-  if (about.kind === "jobs") return pageLink("jobs", { state: "troubled" });
-  if (about.kind === "services") return pageLink("services", { state: troubledStates.join() });
-  if (about.kind === "history") return pageLink("tasks", { view: "history" });
-  return about.kind === "agents"
-    ? pageLink("agents", { state: "faulty,away" })
-    : pageLink("events", { tab: "hooks" });
 }

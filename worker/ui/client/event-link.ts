@@ -1,0 +1,43 @@
+/** The page of what an event concerns. */
+import { jobOf } from "../../protocol/jobs/framework.ts";
+import { claimRef } from "../../protocol/records/claims.ts";
+import { concernsOf } from "../../protocol/records/event-filter.ts";
+import type { ClusterEvent } from "../../protocol/records/events.ts";
+import { runOf } from "../../protocol/run-of.ts";
+import { serviceOf } from "../../protocol/services/framework.ts";
+import {
+  agentLink,
+  claimLink,
+  frameworkLink,
+  jobLink,
+  pageLink,
+  roleLink,
+  runLink,
+  serviceLink,
+  taskLink,
+} from "./links.ts";
+
+export function eventLink(event: ClusterEvent): string {
+  if ("task" in event) return taskLink(event.task);
+  if ("definition" in event) {
+    const { type, definition: { id } } = event;
+    if (type === "service.deleted") return pageLink("services");
+    if (type === "job.deleted") return pageLink("jobs");
+    if (type.startsWith("service.")) return serviceLink(id);
+    return type.startsWith("job.") ? jobLink(id) : runLink(id);
+  }
+  if ("preemption" in event) {
+    const { task } = event.preemption;
+    const [service, job, run] = [serviceOf(task), jobOf(task), runOf(task)];
+    if (service) return serviceLink(service);
+    if (job) return jobLink(job.name);
+    return run ? runLink(run) : frameworkLink(task.framework.id);
+  }
+  if ("claim" in event) return claimLink(claimRef(event.claim));
+  if ("role" in event) return roleLink(event.role);
+  if ("hook" in event) return pageLink("events", { tab: "hooks" });
+  if ("machine" in event) return pageLink("maintenance");
+  const { agent, framework } = concernsOf(event);
+  if (agent?.id) return agentLink(agent.id);
+  return framework ? frameworkLink(framework.id) : pageLink("audit" in event ? "audit" : "");
+}

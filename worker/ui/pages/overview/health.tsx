@@ -1,0 +1,143 @@
+/** Services, jobs and agents by state, each with a few rows. */
+import type { Child } from "hono/jsx/dom";
+import type { ListedJob } from "../../../protocol/jobs/answers.ts";
+import type { Counts } from "../../../protocol/records/lists.ts";
+import { formatCount, formatNumber } from "../../../std/readable.ts";
+import { agentLink, jobLink, pageLink, serviceLink } from "../../client/links.ts";
+import { Empty, Section } from "../../parts/page.tsx";
+import { Progress } from "../../parts/progress.tsx";
+import { State } from "../../parts/state.tsx";
+import { Time } from "../../parts/time.tsx";
+import { jobMarks } from "../../text/jobs.ts";
+import { serviceMarks, shownState } from "../../text/services.ts";
+import { type Mark, stateMark, stateWord } from "../../text/states.ts";
+import { type AgentRow, type Summary, totalOf } from "./summary.ts";
+
+export function Health({ counts, services, jobs, agents }: Summary) {
+  // The master remembers agents that have left for good.
+  const { GONE: _gone, REMOVED: _removed, ...present } = counts.agents;
+  return (
+    <div class="health">
+      <Panel
+        title="Services"
+        states={counts.services}
+        marks={serviceMarks}
+        wordOf={shownState}
+        command={["init", "service"]}
+        rows={services.map(({ id, state, counts: { ready, wanted } }) => ({
+          name: id,
+          href: serviceLink(id),
+          state,
+          fact: `${formatNumber(ready)} of ${formatNumber(wanted)} ready`,
+        }))}
+      />
+      <Panel
+        title="Jobs"
+        states={counts.jobs}
+        marks={jobMarks}
+        wordOf={(state) => (state === "waiting" ? "pending" : state)}
+        command={["init", "job"]}
+        rows={jobs.map((job) => ({
+          name: job.name,
+          href: jobLink(job.name),
+          state: job.state,
+          fact: jobFact(job),
+        }))}
+      />
+      <Panel
+        title="Agents"
+        states={present}
+        wordOf={stateWord}
+        command={["agent", "add"]}
+        rows={agents.map((agent) => ({
+          name: agent.hostname,
+          href: agentLink(agent.id),
+          state: agent.state,
+          fact: agentFact(agent),
+        }))}
+      />
+    </div>
+  );
+}
+
+function jobFact({ state, next_due: next, last_run: last }: ListedJob): Child {
+  const at = state === "scheduled" ? next : (last?.ended ?? last?.started);
+  if (at === undefined) return state === "idle" ? "never ran" : state;
+  const ended = last?.ended ? last.state : "started";
+  return (
+    <span>
+      {state === "scheduled" ? "runs" : ended} <Time at={at} />
+    </span>
+  );
+}
+
+function agentFact({ state, allocated, total }: AgentRow): string {
+  return state === "ACTIVE"
+    ? `${formatNumber(allocated.cpus ?? 0)} of ${formatCount(total.cpus ?? 0, "CPU")}`
+    : stateWord(state);
+}
+
+interface Row {
+  readonly name: string;
+  readonly href: string;
+  readonly state: string;
+  readonly fact: Child;
+}
+
+interface PanelProps {
+  readonly title: string;
+  /** Absent if they could not be counted. */
+  readonly states: Counts | undefined;
+  readonly marks?: Readonly<Record<string, Mark>>;
+  /** Creates the first one. */
+  readonly command: readonly string[];
+  readonly rows: readonly Row[];
+  wordOf(state: string): string;
+}
+
+const ORDER: readonly Mark[] = ["running", "idle", "done", "killed", "waiting", "unhealthy", "away"];
+
+function Panel({ title, states, marks, command, rows, wordOf }: PanelProps) {
+  const page = title.toLowerCase();
+  const markOf = (state: string): Mark => marks?.[state] ?? stateMark(state);
+  const rank = (mark: Mark): number => (mark === "failed" ? ORDER.length : ORDER.indexOf(mark));
+  const parts = Object.entries(states ?? {})
+    .map(([state, count = 0]) => ({ state, count, mark: markOf(state), label: wordOf(state) }))
+    .filter(({ count }) => count > 0)
+    .sort((a, b) => rank(a.mark) - rank(b.mark));
+  const total = totalOf(states);
+  const all = <a href={pageLink(page)}>{total > 1 ? `View all ${formatNumber(total)}` : "View all"}</a>;
+  if (total === 0)
+    return (
+      <Section title={title} aside={all}>
+        {states ? (
+          <Empty command={command}>{`No ${page} yet.`}</Empty>
+        ) : (
+          <Empty>{`The ${page} could not be counted.`}</Empty>
+        )}
+      </Section>
+    );
+  return (
+    <Section title={title} aside={all}>
+      <Progress label={title} parts={parts} />
+      <p class="health-states">
+        {parts.map(({ state, count, mark, label }) => (
+          <a key={state} href={pageLink(page, { state: state.toLowerCase() })}>
+            <State state={state} mark={mark} word={`${formatNumber(count)} ${label}`} />
+          </a>
+        ))}
+      </p>
+      <ul class="rows">
+        {rows.map(({ name, href, state, fact }) => (
+          <li key={href} data-row>
+            <a href={href} class={`mark ${markOf(state)}`} title={`${name}: ${wordOf(state)}`}>
+              {name}
+            </a>
+            <span class="unseen">{wordOf(state)}</span>
+            <span class="muted">{fact}</span>
+          </li>
+        ))}
+      </ul>
+    </Section>
+  );
+}

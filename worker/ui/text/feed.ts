@@ -1,0 +1,156 @@
+/** The overview's feed: the changes that people care about, with repetitions folded into one. */
+import { jobOf } from "../../protocol/jobs/framework.ts";
+import { describeQuota } from "../../protocol/records/event-text.ts";
+import type { ClusterEvent, EventPage } from "../../protocol/records/events.ts";
+import type { TaskRecord } from "../../protocol/records/records.ts";
+import { runOf } from "../../protocol/run-of.ts";
+import { serviceOf } from "../../protocol/services/framework.ts";
+import { formatCount, formatNumber } from "../../std/readable.ts";
+
+export type Topic =
+  | "deployment"
+  | "rollback"
+  | "scaling"
+  | "removal"
+  | "pause"
+  | "failure"
+  | "recovery"
+  | "agent"
+  | "agent lost"
+  | "sharing"
+  | "preemption";
+
+/** The types of the feed, each with its topic and the words that follow its subject. */
+const KINDS = {
+  "service.deployed": ["deployment", "was deployed"],
+  "service.rolled_back": ["rollback", "was rolled back"],
+  "service.cancelled": ["rollback", "had a deployment canceled"],
+  "service.paused": ["pause", "is waiting for promotion"],
+  "service.scaled": ["scaling", "was scaled"],
+  "service.deleted": ["removal", "was deleted"],
+  "service.failed": ["failure", "failed to deploy"],
+  "service.crash_loop": ["failure", "entered a crash loop"],
+  "job.failing": ["failure", "failed"],
+  "job.missed": ["failure", "missed a run"],
+  "job.paused": ["pause", "was paused"],
+  "job.recovered": ["recovery", "recovered"],
+  "run.failed": ["failure", "failed"],
+  "agent.added": ["agent", "joined"],
+  "agent.returned": ["agent", "came back"],
+  "agent.drained": ["agent", "finished draining"],
+  "agent.unreachable": ["agent lost", "became unreachable"],
+  "agent.stopped": ["agent lost", "stopped"],
+  "agent.gone": ["removal", "left the cluster"],
+  "quota.changed": ["sharing", "has a new quota"],
+  "weight.changed": ["sharing", "has a new weight"],
+  "priority.changed": ["sharing", "has a new priority"],
+  "preemption.recorded": ["preemption", "was preempted"],
+} as const satisfies { readonly [T in ClusterEvent["type"]]?: readonly [Topic, string] };
+
+export const feedTypes: readonly string[] = Object.keys(KINDS);
+
+export interface Change {
+  /** The newest of its events. */
+  readonly event: ClusterEvent;
+  readonly count: number;
+  readonly topic: Topic;
+  /** The line reads `lead subject action`, with a link on the subject. */
+  readonly lead?: string | undefined;
+  readonly subject: string;
+  readonly action: string;
+  readonly detail?: string | undefined;
+}
+
+type Group = [newest: ClusterEvent, ...earlier: ClusterEvent[]];
+
+/** The longest pause between two events of one change. */
+const FOLD_MS = 600_000;
+
+/** Newest first. */
+export function changesOf({ events, next }: EventPage): Change[] {
+  const groups: Group[] = [];
+  const open = new Map<string, Group>();
+  const continues = (group: Group, { time }: ClusterEvent): boolean =>
+    Date.parse(group.at(-1)?.time ?? "") - Date.parse(time) <= FOLD_MS;
+  for (const event of events) {
+    const group = open.get(keyOf(event));
+    if (group && continues(group, event)) group.push(event);
+    else {
+      const begun: Group = [event];
+      groups.push(begun);
+      open.set(keyOf(event), begun);
+    }
+  }
+  const oldest = next === undefined ? undefined : events.at(-1);
+  return groups.flatMap((group) => {
+    // The next page may have more of it.
+    const more = oldest && continues(group, oldest) ? "+" : "";
+    return changeOf(group, formatNumber(group.length) + more) ?? [];
+  });
+}
+
+function keyOf(event: ClusterEvent): string {
+  if ("agent" in event) return event.type;
+  if ("preemption" in event)
+    return `${ownerOf(event.preemption.task).join()} ${event.preemption.claim?.name}`;
+  const isRepeated = "definition" in event && /scaled|failing|missed|crash_loop/.test(event.type);
+  return isRepeated ? `${event.type} ${event.definition.id}` : String(event.number);
+}
+
+function changeOf(group: Group, counted: string): Change | undefined {
+  const kinds: Readonly<Record<string, readonly [Topic, string]>> = KINDS;
+  const [event] = group;
+  const [topic, action = ""] = kinds[event.type] ?? [];
+  if (topic === undefined) return undefined;
+  const change = { event, count: group.length, topic, action };
+  if ("definition" in event) return { ...change, ...announced(event) };
+  if ("agent" in event) {
+    const names = group.flatMap((it) => ("agent" in it ? it.agent.hostname : []));
+    // One agent may have come and gone several times.
+    const distinct = [...new Set(names)].sort();
+    if (distinct.length === 1)
+      return { ...change, count: 1, lead: "Agent", subject: event.agent.hostname };
+    const subject = `${counted.replace(/[\d,]+/, formatNumber(distinct.length))} agents`;
+    return { ...change, subject, detail: distinct.join(", ") };
+  }
+  if ("preemption" in event) {
+    const { task, claim } = event.preemption;
+    const [kind, subject] = ownerOf(task);
+    const tasks = group.length === 1 ? "1 task" : `${counted} tasks`;
+    const detail = `${tasks} made room for ${claim?.name ?? "other work"}`;
+    return { ...change, lead: kind, subject, detail };
+  }
+  if (!("role" in event && "after" in event)) return undefined;
+  const detail =
+    event.type === "quota.changed"
+      ? describeQuota(event.after)
+      : `Changed from ${event.before} to ${event.after}`;
+  return { ...change, lead: "Role", subject: event.role, detail };
+}
+
+function announced({
+  type,
+  definition: { id, message, deployed },
+}: ClusterEvent<"service" | "job" | "run">): Partial<Change> & Pick<Change, "subject"> {
+  if (!type.startsWith("service.")) {
+    // The feed has its own times.
+    const detail = message.replace(/^The run scheduled for \S+ failed: /, "");
+    return { lead: type.startsWith("job.") ? "Job" : "Run", subject: id, detail };
+  }
+  if (type === "service.scaled") return { subject: id, detail: message.replace(/\.$/, "") };
+  // These messages only repeat the action, or name the deployment by its ID.
+  if (!/deployed|rolled_back|deleted/.test(type)) return { subject: id, detail: message };
+  if (deployed === undefined) return { subject: id };
+  const instances = formatCount(deployed.instances, "instance");
+  if (deployed.scaled)
+    return { subject: id, topic: "scaling", action: `was scaled to ${instances}` };
+  const { version_number: version } = deployed;
+  return { subject: id, detail: version ? `Version ${version}, ${instances}` : instances };
+}
+
+function ownerOf(task: TaskRecord): readonly [kind: string, name: string] {
+  const [service, job, run] = [serviceOf(task), jobOf(task), runOf(task)];
+  if (service) return ["Service", service];
+  if (job) return ["Job", job.name];
+  return run ? ["Run", run] : ["Framework", task.framework.name];
+}
