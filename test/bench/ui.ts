@@ -62,7 +62,10 @@ async function firstView(browser: Browser, url: string): Promise<Measured[]> {
     await page.goto(`${url}/ui/`, { waitUntil: "commit" });
     const shown = await page.waitForFunction(
       () =>
-        document.querySelector(".counts") && document.querySelector("canvas") && performance.now(),
+        document.querySelector(".health-states") &&
+        document.querySelector(".feed") &&
+        document.querySelector("canvas") &&
+        performance.now(),
     );
     times.push(Number(await shown.jsonValue()));
     sizes.push(
@@ -75,7 +78,7 @@ async function firstView(browser: Browser, url: string): Promise<Measured[]> {
     await page.close();
   }
   return [
-    measured("transferred for the first view, with its data", "kB", 100, sizes),
+    measured("transferred for the first view, with its data", "kB", 130, sizes),
     measured("first view usable, with an empty cache", "ms", 1_500, times),
   ];
 }

@@ -34,7 +34,7 @@ export const journeys: Journeys = {
     await late.getByRole("heading", { name: "No maintenance is scheduled" }).waitFor();
     await page.getByText("live", { exact: true }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
-    await page.getByRole("heading", { name: "No agent has joined the cluster yet" }).waitFor();
+    await page.getByRole("heading", { name: "Three steps to your first service" }).waitFor();
     await inspect("empty");
   },
 };

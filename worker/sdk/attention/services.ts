@@ -160,7 +160,7 @@ async function faultConcerns(
       what: isCrashing
         ? `Service ${id} crashed ${failures.length} times`
         : `Service ${id} has ${formatCount(counted.length, "unhealthy task")}`,
-      why: statusText(latest.status) ?? NO_MESSAGE, isRunning,
+      why: statusText(latest.status) ?? NO_MESSAGE,
       since: counted.at(-1)?.status?.time,
       until: isCrashing && untilMs ? timeOf(untilMs) : undefined,
       next: "View the logs",

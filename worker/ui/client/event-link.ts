@@ -18,16 +18,19 @@ import {
 } from "./links.ts";
 
 export function eventLink(event: ClusterEvent): string {
-  if ("task" in event) return taskLink(event.task);
+  if ("task" in event && !event.preemption) return taskLink(event.task);
   if ("definition" in event) {
-    const { type, definition: { id } } = event;
+    const {
+      type,
+      definition: { id },
+    } = event;
     if (type === "service.deleted") return pageLink("services");
     if (type === "job.deleted") return pageLink("jobs");
     if (type.startsWith("service.")) return serviceLink(id);
     return type.startsWith("job.") ? jobLink(id) : runLink(id);
   }
-  if ("preemption" in event) {
-    const { task } = event.preemption;
+  if ("task" in event) {
+    const { task } = event;
     const [service, job, run] = [serviceOf(task), jobOf(task), runOf(task)];
     if (service) return serviceLink(service);
     if (job) return jobLink(job.name);

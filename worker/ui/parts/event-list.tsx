@@ -1,39 +1,41 @@
 /** Events, newest first, each with a link to what it concerns. */
-import { concernsOf, type EventFilter } from "../../protocol/records/event-filter.ts";
+import type { EventFilter } from "../../protocol/records/event-filter.ts";
 import { describeEvent } from "../../protocol/records/event-text.ts";
 import { type ClusterEvent, type EventPage, newsTypes } from "../../protocol/records/events.ts";
 import { get } from "../client/api.ts";
-import {
-  agentLink,
-  frameworkLink,
-  jobLink,
-  pageLink,
-  roleLink,
-  serviceLink,
-  taskLink,
-} from "../client/links.ts";
+import { eventLink } from "../client/event-link.ts";
 import { useRead } from "../client/read.ts";
+import type { Mark } from "../text/states.ts";
 import { Loaded } from "./loaded.tsx";
 import { Empty } from "./page.tsx";
 import { type Column, Table } from "./table.tsx";
 import { Time } from "./time.tsx";
 
-function linkOf(event: ClusterEvent): string {
-  if ("task" in event) return taskLink(event.task);
-  if ("definition" in event && event.type.startsWith("service."))
-    return serviceLink(event.definition.id);
-  if ("definition" in event && event.type.startsWith("job.")) return jobLink(event.definition.id);
-  if ("role" in event) return roleLink(event.role);
-  if ("hook" in event) return pageLink("events", { tab: "hooks" });
-  if ("machine" in event) return pageLink("maintenance");
-  const { agent, framework } = concernsOf(event);
-  if (agent?.id) return agentLink(agent.id);
-  return framework ? frameworkLink(framework.id) : pageLink("audit" in event ? "audit" : "");
+function markOf({ type }: ClusterEvent): Mark {
+  if (/\.(?:fail|error|dropped|crash|obstructed|impossible|missed|demand)/.test(type))
+    return "failed";
+  if (/\.(?:unreachable|lost|gone|stopped|disconnected)/.test(type)) return "away";
+  if (/\.(?:preempted|rolled_back|paused|late|long|silent|disabled)/.test(type)) return "waiting";
+  return /\.(?:running|deployed|recovered|returned)/.test(type) ? "running" : "idle";
 }
 
 const columns: readonly Column<ClusterEvent>[] = [
-  { head: "Time", cell: ({ time }) => <Time at={time} /> },
-  { head: "Type", cell: (event) => <a href={linkOf(event)}>{event.type}</a> },
+  {
+    head: "Time",
+    cell: ({ time }) => (
+      <span class="muted">
+        <Time at={time} />
+      </span>
+    ),
+  },
+  {
+    head: "Type",
+    cell: (event) => (
+      <a class={`mark ${markOf(event)}`} href={eventLink(event)}>
+        {event.type}
+      </a>
+    ),
+  },
   { head: "Message", kind: "text", cell: describeEvent },
 ];
 

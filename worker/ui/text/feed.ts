@@ -1,11 +1,10 @@
 /** The overview's feed: the changes that people care about, with repetitions folded into one. */
 import { jobOf } from "../../protocol/jobs/framework.ts";
-import { describeQuota } from "../../protocol/records/event-text.ts";
-import type { ClusterEvent, EventPage } from "../../protocol/records/events.ts";
+import type { ClusterEvent, EventPage, Quota } from "../../protocol/records/events.ts";
 import type { TaskRecord } from "../../protocol/records/records.ts";
 import { runOf } from "../../protocol/run-of.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
-import { formatCount, formatNumber } from "../../std/readable.ts";
+import { formatAmounts, formatCount, formatNumber } from "../../std/readable.ts";
 
 export type Topic =
   | "deployment"
@@ -44,7 +43,7 @@ const KINDS = {
   "quota.changed": ["sharing", "has a new quota"],
   "weight.changed": ["sharing", "has a new weight"],
   "priority.changed": ["sharing", "has a new priority"],
-  "preemption.recorded": ["preemption", "was preempted"],
+  "task.preempted": ["preemption", "was preempted"],
 } as const satisfies { readonly [T in ClusterEvent["type"]]?: readonly [Topic, string] };
 
 export const feedTypes: readonly string[] = Object.keys(KINDS);
@@ -91,8 +90,7 @@ export function changesOf({ events, next }: EventPage): Change[] {
 
 function keyOf(event: ClusterEvent): string {
   if ("agent" in event) return event.type;
-  if ("preemption" in event)
-    return `${ownerOf(event.preemption.task).join()} ${event.preemption.claim?.name}`;
+  if ("task" in event) return `${ownerOf(event.task).join()} ${event.preemption?.claim?.name}`;
   const isRepeated = "definition" in event && /scaled|failing|missed|crash_loop/.test(event.type);
   return isRepeated ? `${event.type} ${event.definition.id}` : String(event.number);
 }
@@ -113,9 +111,9 @@ function changeOf(group: Group, counted: string): Change | undefined {
     const subject = `${counted.replace(/[\d,]+/, formatNumber(distinct.length))} agents`;
     return { ...change, subject, detail: distinct.join(", ") };
   }
-  if ("preemption" in event) {
-    const { task, claim } = event.preemption;
-    const [kind, subject] = ownerOf(task);
+  if ("task" in event) {
+    const claim = event.preemption?.claim;
+    const [kind, subject] = ownerOf(event.task);
     const tasks = group.length === 1 ? "1 task" : `${counted} tasks`;
     const detail = `${tasks} made room for ${claim?.name ?? "other work"}`;
     return { ...change, lead: kind, subject, detail };
@@ -123,7 +121,7 @@ function changeOf(group: Group, counted: string): Change | undefined {
   if (!("role" in event && "after" in event)) return undefined;
   const detail =
     event.type === "quota.changed"
-      ? describeQuota(event.after)
+      ? quotaText(event.after)
       : `Changed from ${event.before} to ${event.after}`;
   return { ...change, lead: "Role", subject: event.role, detail };
 }
@@ -146,6 +144,13 @@ function announced({
     return { subject: id, topic: "scaling", action: `was scaled to ${instances}` };
   const { version_number: version } = deployed;
   return { subject: id, detail: version ? `Version ${version}, ${instances}` : instances };
+}
+
+function quotaText({ guarantees, limits }: Quota): string {
+  const parts = Object.entries({ Guarantee: guarantees, Limit: limits })
+    .filter(([, amounts]) => Object.keys(amounts).length > 0)
+    .map(([name, amounts]) => `${name}: ${formatAmounts(amounts)}`);
+  return parts.join(". ") || "No guarantee and no limit";
 }
 
 function ownerOf(task: TaskRecord): readonly [kind: string, name: string] {

@@ -1,5 +1,6 @@
 /** Who changed what, and who was refused. */
 
+import { ScrollText } from "lucide";
 import { shownChange } from "../../../protocol/records/event-text.ts";
 import {
   type HistoryEntry,
@@ -7,7 +8,14 @@ import {
   historyParameters,
 } from "../../../protocol/records/history.ts";
 import { get } from "../../client/api.ts";
-import { agentLink, frameworkLink, roleLink } from "../../client/links.ts";
+import {
+  agentLink,
+  frameworkLink,
+  jobLink,
+  roleLink,
+  runLink,
+  serviceLink,
+} from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
 import { Command } from "../../parts/copy.tsx";
@@ -17,6 +25,7 @@ import { Older } from "../../parts/older.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
+import { Tag } from "../../parts/tag.tsx";
 import { Time } from "../../parts/time.tsx";
 import { type AuditChange, changeText, wayBack } from "../../text/audit.ts";
 import type { FilterNames } from "../../text/filters.ts";
@@ -25,7 +34,14 @@ import { filterFlags, filtersIn } from "../../text/filters.ts";
 const names: FilterNames<"GET /history/audit"> = [...historyParameters.audit, "since", "until"];
 
 const columns: readonly Column<HistoryEntry<"audit">>[] = [
-  { head: "Time", cell: ({ time }) => <Time at={time} /> },
+  {
+    head: "Time",
+    cell: ({ time }) => (
+      <span class="muted">
+        <Time at={time} />
+      </span>
+    ),
+  },
   {
     head: "Principal",
     cell: ({ principal = "anonymous", source }) => (
@@ -34,7 +50,7 @@ const columns: readonly Column<HistoryEntry<"audit">>[] = [
       </span>
     ),
   },
-  { head: "Call", cell: ({ call }) => call },
+  { head: "Call", cell: ({ call }) => <Tag>{call}</Tag> },
   {
     head: "Result",
     kind: "text",
@@ -64,7 +80,11 @@ export function AuditPage() {
   });
   const show = ({ audit }: HistoryPage<"audit">) =>
     audit.length === 0 ? (
-      <Empty>No audit entries found.</Empty>
+      <Empty icon={ScrollText} title="No audit entries">
+        {Object.keys(filters).length > 0
+          ? "No entry matches these filters."
+          : "Changes and denied requests will appear here."}
+      </Empty>
     ) : (
       <Table
         label="Audit"
@@ -94,6 +114,9 @@ function Change({ change }: { readonly change: AuditChange }) {
     ["role", roleLink],
     ["agent", agentLink],
     ["framework", frameworkLink],
+    ["service", serviceLink],
+    ["job", jobLink],
+    ["run", runLink],
   ]).get(kind)?.(id);
   const shown = shownChange(change);
   const back = wayBack(change);

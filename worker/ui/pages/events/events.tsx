@@ -1,5 +1,6 @@
 /** The cluster's events, and the webhooks that pass them on. */
 
+import { Webhook } from "lucide";
 import { newsTypes } from "../../../protocol/records/events.ts";
 import type { ListedHook } from "../../../protocol/records/hooks.ts";
 import { formatCount } from "../../../std/readable.ts";
@@ -26,6 +27,16 @@ const names: FilterNames<"GET /events/search"> = [
   "task",
   "since",
 ];
+
+const KINDS = {
+  "": "All",
+  service: "Services",
+  job: "Jobs",
+  run: "Runs",
+  task: "Tasks",
+  agent: "Agents",
+  claim: "Queue",
+};
 
 export function EventsPage() {
   const parameters = useParameters();
@@ -67,7 +78,9 @@ function Events({
   });
   return (
     <div>
-      <FilterBar what="events" names={names} />
+      <FilterBar what="events" names={names}>
+        <Tabs label="Kinds" parameter="types" tabs={KINDS} />
+      </FilterBar>
       <Loaded read={read} what="the events" show={(page) => <EventTable {...page} />} />
       <Older next={read.data?.next} />
     </div>
@@ -92,7 +105,13 @@ const hookColumns: readonly Column<ListedHook>[] = [
 function Hooks() {
   const read = useRead(() => get("GET /hooks", {}), { on: { types: ["hook"] }, everyMs: 15_000 });
   const none = (
-    <Empty command={["hook", "add", "URL", "--on", "task.failed"]}>No webhooks yet.</Empty>
+    <Empty
+      icon={Webhook}
+      title="No webhooks"
+      command={["hook", "add", "URL", "--on", "task.failed"]}
+    >
+      A webhook sends events to a URL of your choice.
+    </Empty>
   );
   return (
     <Loaded

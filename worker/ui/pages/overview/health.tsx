@@ -9,7 +9,7 @@ import { Progress } from "../../parts/progress.tsx";
 import { State } from "../../parts/state.tsx";
 import { Time } from "../../parts/time.tsx";
 import { jobMarks } from "../../text/jobs.ts";
-import { serviceMarks, shownState } from "../../text/services.ts";
+import { serviceMarks } from "../../text/services.ts";
 import { type Mark, stateMark, stateWord } from "../../text/states.ts";
 import { type AgentRow, type Summary, totalOf } from "./summary.ts";
 
@@ -22,7 +22,6 @@ export function Health({ counts, services, jobs, agents }: Summary) {
         title="Services"
         states={counts.services}
         marks={serviceMarks}
-        wordOf={shownState}
         command={["init", "service"]}
         rows={services.map(({ id, state, counts: { ready, wanted } }) => ({
           name: id,
@@ -35,7 +34,6 @@ export function Health({ counts, services, jobs, agents }: Summary) {
         title="Jobs"
         states={counts.jobs}
         marks={jobMarks}
-        wordOf={(state) => (state === "waiting" ? "pending" : state)}
         command={["init", "job"]}
         rows={jobs.map((job) => ({
           name: job.name,
@@ -47,8 +45,6 @@ export function Health({ counts, services, jobs, agents }: Summary) {
       <Panel
         title="Agents"
         states={present}
-        wordOf={stateWord}
-        command={["agent", "add"]}
         rows={agents.map((agent) => ({
           name: agent.hostname,
           href: agentLink(agent.id),
@@ -90,14 +86,25 @@ interface PanelProps {
   readonly states: Counts | undefined;
   readonly marks?: Readonly<Record<string, Mark>>;
   /** Creates the first one. */
-  readonly command: readonly string[];
+  readonly command?: readonly string[];
   readonly rows: readonly Row[];
-  wordOf(state: string): string;
 }
 
-const ORDER: readonly Mark[] = ["running", "idle", "done", "killed", "waiting", "unhealthy", "away"];
+const ORDER: readonly Mark[] = [
+  "running",
+  "idle",
+  "done",
+  "killed",
+  "waiting",
+  "unhealthy",
+  "away",
+];
 
-function Panel({ title, states, marks, command, rows, wordOf }: PanelProps) {
+function wordOf(state: string): string {
+  return state === "waiting" ? "pending" : stateWord(state);
+}
+
+function Panel({ title, states, marks, command, rows }: PanelProps) {
   const page = title.toLowerCase();
   const markOf = (state: string): Mark => marks?.[state] ?? stateMark(state);
   const rank = (mark: Mark): number => (mark === "failed" ? ORDER.length : ORDER.indexOf(mark));
@@ -106,12 +113,14 @@ function Panel({ title, states, marks, command, rows, wordOf }: PanelProps) {
     .filter(({ count }) => count > 0)
     .sort((a, b) => rank(a.mark) - rank(b.mark));
   const total = totalOf(states);
-  const all = <a href={pageLink(page)}>{total > 1 ? `View all ${formatNumber(total)}` : "View all"}</a>;
+  const all = (
+    <a href={pageLink(page)}>{total > 1 ? `View all ${formatNumber(total)}` : "View all"}</a>
+  );
   if (total === 0)
     return (
       <Section title={title} aside={all}>
         {states ? (
-          <Empty command={command}>{`No ${page} yet.`}</Empty>
+          <Empty {...(command && { command })}>{`No ${page} yet.`}</Empty>
         ) : (
           <Empty>{`The ${page} could not be counted.`}</Empty>
         )}
