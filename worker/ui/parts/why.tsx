@@ -76,9 +76,9 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
     consumed,
     wanted,
   } = group;
-  const frameworks = clients.map(({ framework_id: id, framework_name: name }) => (
-    <a href={frameworkLink(id)}>{name || id}</a>
-  ));
+  // A framework is a client once for each of its roles.
+  const names = new Map(clients.map((it) => [it.framework_id, it.framework_name]));
+  const frameworks = [...names].map(([id, name]) => <a href={frameworkLink(id)}>{name || id}</a>);
   return (
     <li>
       <strong>{text}</strong>
@@ -95,7 +95,7 @@ function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: 
               <a href={agentLink(id)}>{agentLabel({ id, hostname })}</a>
             ))}
             {count > agents.length && `and ${count - agents.length} more`}
-            <span class="muted">for {clients.length === 1 ? "framework" : "frameworks"}</span>
+            <span class="muted">for {names.size === 1 ? "framework" : "frameworks"}</span>
             {frameworks}
           </p>
         </details>
