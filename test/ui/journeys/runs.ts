@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import type { Journeys } from "../journey.ts";
+import { handsOn, type Journeys } from "../journey.ts";
 import { MARKUP } from "../scene.ts";
 
 export const journeys: Journeys = {
@@ -9,7 +9,7 @@ export const journeys: Journeys = {
     inspect,
   }) => {
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
-    const heading = (name: string) => page.getByRole("heading", { name }).waitFor();
+    const { heading, badge } = handsOn(page);
     const json = page.getByLabel("Definition as JSON");
     const command = page.getByLabel("Command", { exact: true });
     await visit("runs");
@@ -22,7 +22,9 @@ export const journeys: Journeys = {
     await page.reload();
     await page.getByText(/The run would be pending.*Insufficient CPU.*needs 9,999/).waitFor();
     await press("Run");
-    await heading("greet is pending");
+    await heading("greet");
+    await badge("pending");
+    await page.getByText("1 in role *").waitFor();
     await page.getByText(/Insufficient CPU.*needs 9,999/).waitFor();
     await visit("runs?state=waiting");
     const link = page.getByRole("link", { name: /^greet-/ });
@@ -31,7 +33,7 @@ export const journeys: Journeys = {
     await link.click();
     await press("Kill…");
     await press("Kill the run");
-    await heading("greet was killed");
+    await badge("killed");
 
     await press("Run again…");
     await page.getByLabel("CPUs").fill("0.01");
@@ -42,7 +44,8 @@ export const journeys: Journeys = {
     await inspect("run-something");
     await press("Run");
     await page.getByRole("log").getByText(MARKUP).waitFor();
-    await heading("group has finished");
+    await heading("group");
+    await badge("finished");
     await inspect("run");
   },
 };
