@@ -1,11 +1,14 @@
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
 import { rimrock, succeed } from "../../e2e/harness.ts";
-import type { Journeys } from "../journey.ts";
+import { handsOn, type Journeys } from "../journey.ts";
 import { MARKUP } from "../scene.ts";
 
-const verdict = (page: Page, name: string) =>
-  page.getByRole("heading", { level: 1, name }).waitFor();
+async function shows(page: Page, state: string, tasks: number): Promise<void> {
+  await handsOn(page).badge(state);
+  await page.locator(".properties > div", { hasText: new RegExp(`^Tasks${tasks}$`) }).waitFor();
+}
+
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
 
 async function confirm(page: Page, name: string): Promise<void> {
@@ -28,8 +31,9 @@ export const journeys: Journeys = {
     });
     await visit("agents?name=worn-1");
     await page.getByRole("link", { name: "worn-1", exact: true }).click();
-    await verdict(page, "worn-1 is running 2 tasks");
+    await shows(page, "active", 2);
     await page.getByText("Agent uptime").waitFor();
+    await page.locator(".chart-key").getByText("requested").first().waitFor();
     await inspect("agent");
 
     await button(page, "Drain…").click();
@@ -44,13 +48,13 @@ export const journeys: Journeys = {
     process.child.kill("SIGSTOP");
     try {
       await confirm(page, "Drain and stop 2 tasks");
-      await verdict(page, "worn-1 is draining: 2 tasks left");
+      await shows(page, "draining", 2);
       await page.getByText("The deadline is in").waitFor();
       await page.getByLabel("Remaining tasks").getByText(MARKUP).waitFor();
     } finally {
       process.child.kill("SIGCONT");
     }
-    await verdict(page, "worn-1 is drained");
+    await shows(page, "drained", 0);
     const {
       agents: [{ drain, tasks }],
     } = await scene.operator.records.search("agents", { id, fields: ["drain", "tasks"] });
@@ -64,13 +68,27 @@ export const journeys: Journeys = {
     await confirm(page, "Reactivate");
     await button(page, "Deactivate…").click();
     await confirm(page, "Deactivate");
-    await verdict(page, "worn-1 is deactivated");
+    await shows(page, "deactivated", 0);
     await button(page, "Mark gone…").click();
     await page.getByText("No tasks are affected").waitFor();
     expect(await button(page, "Mark gone").isDisabled()).toBe(true);
     await page.getByLabel("to confirm").fill("worn-1");
     await confirm(page, "Mark gone");
-    await verdict(page, "worn-1 is gone");
+    await shows(page, "gone", 0);
+  },
+
+  "the usage page charts each role, and a tooltip has the values under the pointer": async ({
+    page,
+    visit,
+    inspect,
+  }) => {
+    await visit("usage");
+    await page.locator(".chart .u-over").first().hover();
+    await page.locator(".chart-tip").getByText("capacity").waitFor();
+    await page.locator(".chart-tip").getByText("research").first().waitFor();
+    await page.getByRole("heading", { name: "Usage", exact: true }).hover();
+    await page.locator(".chart-tip").waitFor({ state: "detached" });
+    await inspect("usage-charts");
   },
 
   "the heat map sums its groups, and leads to an agent by keyboard": async ({
@@ -92,7 +110,7 @@ export const journeys: Journeys = {
     await map.press("ArrowRight");
     await map.getByText("node-2").waitFor();
     await map.press("Enter");
-    await verdict(page, "node-2");
+    await handsOn(page).heading("node-2");
   },
 
   "adding a machine shows its command, and notices when it joins": async ({
@@ -140,7 +158,7 @@ export const journeys: Journeys = {
     await button(page, "Take down dusty-1").click();
     await page.getByText("window has not started yet").waitFor();
     await confirm(page, "Take down 1 machine and stop 1 task");
-    await verdict(page, "down for maintenance");
+    await page.getByText("1 machine is down for maintenance").waitFor();
     await button(page, "Bring up dusty-1").click();
     await confirm(page, "Bring up 1 machine");
     await row.waitFor({ state: "detached" });

@@ -84,7 +84,7 @@ export const journeys: Journeys = {
     await scene.run({ name: "keyed", hostname: "node-2", tasks: { sleeper: "sleep 86400" } });
     const { keyboard } = page;
     await visit("usage");
-    await page.getByRole("heading", { name: /core-hours/ }).waitFor();
+    await page.getByText("core-hours").first().waitFor();
     await keyboard.type("gt");
     await page.getByRole("link", { name: MARKUP, exact: true }).waitFor();
     await inspect("tasks");

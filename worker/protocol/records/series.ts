@@ -22,7 +22,7 @@ export interface ResourceColumns {
   readonly reserved: readonly number[];
   /** What tasks really take; only for `cpus` and `mem`. */
   readonly measured?: readonly number[] | undefined;
-  /** With `by=role`: the parts of `allocated` that the largest roles had, without their children. */
+  /** With `by=role`: what the largest roles had of `allocated`, without their children. */
   readonly roles?: Readonly<Record<string, readonly number[]>> | undefined;
 }
 

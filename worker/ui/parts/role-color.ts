@@ -3,7 +3,7 @@
 const COLORS = 8;
 const slots = new Map<string, number>();
 
-/** The custom property of a role's color. Up to eight `roles` that are shown together all differ. */
+/** The custom property of a role's color. Up to eight `roles` shown together all differ. */
 export function roleProperty(role: string, roles: readonly string[]): string {
   const shown = [...new Set([...roles, role])].sort();
   const taken = new Set<number>();

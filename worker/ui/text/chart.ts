@@ -20,9 +20,11 @@ export function amountTicks(resource: string, most: number): number[] {
   const isSize = resource === "mem" || resource === "disk";
   const least = Math.max(most / 4.5, 0.001);
   const decade = 10 ** Math.floor(Math.log10(least));
+  // Labels have at most three decimals.
+  const factors = decade < 0.01 ? [1, 2, 5] : [1, 2, 2.5, 5];
   const step = isSize
     ? 2 ** Math.ceil(Math.log2(least))
-    : decade * ([1, 2, 5].find((factor) => decade * factor >= least) ?? 10);
+    : decade * (factors.find((factor) => decade * factor >= least) ?? 10);
   return Array.from({ length: Math.floor(most / step + 1e-9) + 1 }, (_, at) => at * step);
 }
 

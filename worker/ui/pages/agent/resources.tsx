@@ -102,7 +102,12 @@ export function ByRole({ agent }: { readonly agent: ListedAgent }) {
       {roles.length === 0 ? (
         <Empty>No resources are allocated or reserved on this agent.</Empty>
       ) : (
-        <Table label="Resources by role" columns={columns} rows={roles} keyOf={(role) => role} />
+        <Table
+          label="Resources by role"
+          columns={reserved.size > 0 ? columns : columns.slice(0, -1)}
+          rows={roles}
+          keyOf={(role) => role}
+        />
       )}
     </Section>
   );

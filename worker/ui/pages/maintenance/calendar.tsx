@@ -110,7 +110,7 @@ function Day({
       </button>
       {windows.slice(0, WINDOWS_A_DAY).map(([at, { startMs, machines }]) => {
         const time = dayOf(startMs, inZone) === day ? wallTime(startMs, inZone).slice(-5) : "…";
-        const text = `${time} ${nameMachines(machines.map(({ id }) => id))}`;
+        const text = `${time} · ${nameMachines(machines.map(({ id }) => id))}`;
         return (
           <a href={`${linkWith({})}#window-${at}`} title={text}>
             <State
