@@ -85,7 +85,7 @@ export const journeys: Journeys = {
     await visit("usage");
     await page.locator(".chart .u-over").first().hover();
     await page.locator(".chart-tip").getByText("capacity").waitFor();
-    await page.locator(".chart-tip").getByText("research").first().waitFor();
+    await page.locator(".chart-tip").getByText("web/shop").first().waitFor();
     await page.getByRole("heading", { name: "Usage", exact: true }).hover();
     await page.locator(".chart-tip").waitFor({ state: "detached" });
     await inspect("usage-charts");
