@@ -23,7 +23,7 @@ const publish = { ...small, name: "publish", parents: ["extract", "load"], cmd: 
 export const journeys: Journeys = {
   "a job is previewed and run with parameters, and its graph restarts from the job that failed":
     async ({ scene, page, visit, inspect }) => {
-      const { dialog, button, heading, follow, confirm } = handsOn(page);
+      const { dialog, button, badge, follow, confirm } = handsOn(page);
       const editor = page.getByLabel("JSON or YAML");
       const logged = (text: string) => page.getByRole("log").getByText(text).waitFor();
       await visit("jobs");
@@ -87,7 +87,7 @@ export const journeys: Journeys = {
       await confirm("Kill 1 run");
       await button("Pause…").click();
       await confirm("Pause");
-      await heading("publish is paused");
+      await badge("paused");
       await button("Resume…").click();
       await confirm("Resume");
       await button("Pause…").waitFor();

@@ -1,7 +1,8 @@
 /** How far the instances of an array, a gang or a job's run have come. */
 import "./instance-progress.css";
 import { formatNumber } from "../../std/readable.ts";
-import { Progress, type ProgressPart } from "./progress.tsx";
+import type { ProgressPart } from "../text/states.ts";
+import { Progress } from "./progress.tsx";
 import { State } from "./state.tsx";
 
 interface Props {

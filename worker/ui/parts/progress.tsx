@@ -1,12 +1,5 @@
 /** A bar that is split by state. */
-import type { Mark } from "../text/states.ts";
-
-export interface ProgressPart {
-  readonly mark: Mark;
-  readonly count: number;
-  /** Follows the count: "3 failed". */
-  readonly label: string;
-}
+import type { ProgressPart } from "../text/states.ts";
 
 interface ProgressProps {
   readonly label: string;

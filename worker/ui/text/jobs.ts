@@ -9,8 +9,7 @@ import type {
 } from "../../protocol/jobs/answers.ts";
 import type { Job } from "../../protocol/jobs/job.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
-import type { ProgressPart } from "../parts/progress.tsx";
-import { type Mark, stateMark } from "./states.ts";
+import { type Mark, type ProgressPart, stateMark } from "./states.ts";
 
 export const jobMarks: Readonly<Record<JobState, Mark>> = {
   running: "running",

@@ -2,8 +2,7 @@
 import { failuresFirst, shownState } from "../../protocol/run-text.ts";
 import type { LaunchedTask, ListedRun } from "../../protocol/runs.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
-import type { ProgressPart } from "../parts/progress.tsx";
-import { type Mark, stateMark, stateWord } from "./states.ts";
+import { type Mark, type ProgressPart, stateMark, stateWord } from "./states.ts";
 
 /** After this, a failed run is history, and no longer precedes the active ones. */
 const RECENT_MS = 3_600_000;

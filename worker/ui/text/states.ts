@@ -11,6 +11,13 @@ export type Mark =
   | "idle"
   | "skipped";
 
+export interface ProgressPart {
+  readonly mark: Mark;
+  readonly count: number;
+  /** Follows the count: "3 failed". */
+  readonly label: string;
+}
+
 const MARKS: Readonly<Record<string, Mark>> = {
   waiting: "waiting",
   staging: "waiting",
