@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import { taskLink } from "../../../worker/ui/client/links.ts";
 import { newFolder } from "../../e2e/harness.ts";
-import type { Journeys } from "../journey.ts";
+import { handsOn, type Journeys } from "../journey.ts";
 import { MARKUP } from "../scene.ts";
 
 export const journeys: Journeys = {
@@ -27,7 +27,7 @@ export const journeys: Journeys = {
     await inspect("overview");
     expect(await page.locator(".uplot + .uplot").count()).toBe(0);
     await concern.getByRole("link").click();
-    await page.getByRole("heading", { name: /failed after .*: exit code 7/ }).waitFor();
+    await page.getByText(/Failed after .*: exit code 7/).waitFor();
     for (const line of [MARKUP, "fatal: no such table"])
       await page.getByRole("log").getByText(line).waitFor();
     await inspect("failed-task");
@@ -66,7 +66,7 @@ export const journeys: Journeys = {
     const place = await log.evaluate((box) => box.scrollTop);
     writeFileSync(gate, "");
     await log.getByText("last").waitFor();
-    await page.getByRole("heading", { name: /finished/ }).waitFor();
+    await handsOn(page).badge("finished");
     expect(await log.evaluate((box) => box.scrollTop)).toBe(place);
     await page.getByText("1 new line ↓").click();
     await expect.poll(below).toBeLessThan(2);
@@ -89,7 +89,7 @@ export const journeys: Journeys = {
     await page.getByRole("link", { name: MARKUP, exact: true }).waitFor();
     await inspect("tasks");
     await keyboard.type("/sleeper\n");
-    await page.getByRole("heading", { name: "1 matching task" }).waitFor();
+    await page.getByText(/^1 matching task/).waitFor();
     await keyboard.type("js");
     const screen = page.locator(".xterm-rows");
     await screen.getByText("Press Enter to open a shell").waitFor();
@@ -104,6 +104,6 @@ export const journeys: Journeys = {
     await page.getByRole("option", { name: "Kill sleeper", selected: true }).waitFor();
     await keyboard.press("Enter");
     await page.getByRole("button", { name: "Kill 1 task" }).press("Enter");
-    await page.getByRole("heading", { name: /sleeper was killed/ }).waitFor();
+    await handsOn(page).badge("killed");
   },
 };
