@@ -43,7 +43,7 @@ export function paint(canvas: HTMLCanvasElement, layout: Layout, scale: Scale): 
   }
 }
 
-/** A frame around an agent that a claim has chosen, and a strip as long as the part that is held. */
+/** A frame around an agent that a claim has chosen, and a strip for the part that is held. */
 function markHold(
   pen: CanvasRenderingContext2D,
   { x, y, width, height }: Box,
