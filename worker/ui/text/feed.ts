@@ -132,10 +132,17 @@ function announced({
 }: ClusterEvent<"service" | "job" | "run">): Partial<Change> & Pick<Change, "subject"> {
   if (!type.startsWith("service.")) {
     // The feed has its own times.
-    const detail = message.replace(/^The run scheduled for \S+ failed: /, "");
+    const detail = message.replace(/^The run scheduled for \S+ (?:failed: )?/, (lead) =>
+      lead.endsWith("failed: ") ? "" : "The run ",
+    );
     return { lead: type.startsWith("job.") ? "Job" : "Run", subject: id, detail };
   }
-  if (type === "service.scaled") return { subject: id, detail: message.replace(/\.$/, "") };
+  if (type === "service.scaled")
+    return {
+      subject: id,
+      action: "was autoscaled",
+      detail: message.replace(/^Autoscaled from/, "From"),
+    };
   // These messages only repeat the action, or name the deployment by its ID.
   if (!/deployed|rolled_back|deleted/.test(type)) return { subject: id, detail: message };
   if (deployed === undefined) return { subject: id };

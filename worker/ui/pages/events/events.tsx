@@ -28,6 +28,9 @@ const names: FilterNames<"GET /events/search"> = [
   "since",
 ];
 
+/** Frameworks update themselves whenever they begin or cease to want offers. */
+const USUAL = newsTypes.filter((type) => type !== "framework.updated");
+
 const KINDS = {
   "": "All",
   service: "Services",
@@ -46,7 +49,7 @@ export function EventsPage() {
   return (
     <Page
       title="Events"
-      summary="Newest first. Offer and usage events are hidden unless you filter by their type."
+      summary="Newest first. Offers, usage and framework updates are hidden unless you filter by their type."
       command={
         isHooks ? ["hook", "list"] : ["events", "--follow", ...filterFlags({ type, ...others })]
       }
@@ -66,7 +69,7 @@ function Events({
   readonly filters: Filters;
   readonly cursor: string | null;
 }) {
-  const types = (filters.types ?? newsTypes).join();
+  const types = (filters.types ?? USUAL).join();
   const { role, framework, agent, task } = Object.fromEntries(
     Object.entries(filters).map(([name, [value]]) => [name, value]),
   );

@@ -57,6 +57,7 @@ export function Health({ counts, services, jobs, agents }: Summary) {
 }
 
 function jobFact({ state, next_due: next, last_run: last }: ListedJob): Child {
+  if (state === "running" || state === "waiting" || state === "paused") return wordOf(state);
   const at = state === "scheduled" ? next : (last?.ended ?? last?.started);
   if (at === undefined) return state === "idle" ? "never ran" : state;
   const ended = last?.ended ? last.state : "started";
@@ -112,6 +113,8 @@ function Panel({ title, states, marks, command, rows }: PanelProps) {
     .map(([state, count = 0]) => ({ state, count, mark: markOf(state), label: wordOf(state) }))
     .filter(({ count }) => count > 0)
     .sort((a, b) => rank(a.mark) - rank(b.mark));
+  const isFailed = ({ state }: Row): number => Number(markOf(state) === "failed");
+  const failedFirst = rows.toSorted((a, b) => isFailed(b) - isFailed(a));
   const total = totalOf(states);
   const all = (
     <a href={pageLink(page)}>{total > 1 ? `View all ${formatNumber(total)}` : "View all"}</a>
@@ -137,7 +140,7 @@ function Panel({ title, states, marks, command, rows }: PanelProps) {
         ))}
       </p>
       <ul class="rows">
-        {rows.map(({ name, href, state, fact }) => (
+        {failedFirst.map(({ name, href, state, fact }) => (
           <li key={href} data-row>
             <a href={href} class={`mark ${markOf(state)}`} title={`${name}: ${wordOf(state)}`}>
               {name}
