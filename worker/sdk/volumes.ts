@@ -1,12 +1,13 @@
 /** Lists, copies and deletes the persistent volumes of services. Use it as `operator.volumes`. */
 
 import { REQUEST_BYTES } from "../protocol/limits.ts";
-import type { Page, PageRequest } from "../protocol/services/answers.ts";
+import type { PageRequest } from "../protocol/services/answers.ts";
 import type {
   Uploaded,
   Volume,
   VolumeFilter,
   Volumes as VolumeList,
+  VolumePage,
   VolumeUse,
 } from "../protocol/services/volumes.ts";
 import type { CallOptions } from "./master-client.ts";
@@ -18,7 +19,7 @@ import { RouteGroup } from "./routes.ts";
  */
 export class Volumes extends RouteGroup {
   /** Returns one page of volumes. */
-  list(options: VolumeFilter & PageRequest & CallOptions = {}): Promise<Page<"volumes", Volume>> {
+  list(options: VolumeFilter & PageRequest & CallOptions = {}): Promise<VolumePage> {
     return this.routes.call("GET /volumes", options);
   }
 

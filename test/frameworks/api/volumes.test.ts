@@ -332,6 +332,40 @@ test("a team resizes its own volume; others neither read, write, delete nor inhe
   expect(shell.reserved()).toEqual({});
 });
 
+test("the list is filtered by words and state, and its totals cover all pages", async () => {
+  const { cluster } = await setUp(db(withVolumes({ data: 10, logs: 5 })));
+  const list = async (query: string) =>
+    JSON.parse((await cluster.request("GET", `/volumes?${query}`)).text);
+  const totals = { count: 2, size_mb: 15, states: { "in-use": 2 } };
+  expect(await list("limit=1")).toMatchObject({ volumes: [{ path: "data" }], ...totals });
+  expect(await list("text=/T/db+logs")).toMatchObject({ volumes: [{ path: "logs" }], size_mb: 5 });
+  expect(await list("state=kept,detached")).toEqual({
+    ...totals,
+    volumes: [],
+    count: 0,
+    size_mb: 0,
+  });
+  expect((await cluster.request("GET", "/volumes?state=full")).status).toBe(400);
+});
+
+test("the secret * lists all services and jobs that use a secret, with its name", async () => {
+  const { cluster, services, deploy } = await setUp();
+  const env = { KEY: { secret: "a" } };
+  await cluster.request("PUT", "/secrets/a", { value: "eA==" });
+  await deploy(app("/t/user", { env }));
+  const jobs = [
+    { name: "user", cmd: "x", env },
+    { name: "other", cmd: "x" },
+  ];
+  await cluster.request("POST", "/jobs?anyway=true", jobs);
+  expect((await services.list({ secret: "*" })).services).toMatchObject([
+    { id: "/t/user", secrets: ["a"] },
+  ]);
+  expect(JSON.parse((await cluster.request("GET", "/jobs?secret=*")).text).jobs).toMatchObject([
+    { name: "user", secrets: ["a"] },
+  ]);
+});
+
 test("stop and start keep the number of instances, also across an update", async () => {
   const shell = await setUp(db({ instances: 3 }));
   const before = await shell.inUse();

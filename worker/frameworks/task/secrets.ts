@@ -8,3 +8,8 @@ import type { TaskFields } from "../../protocol/services/task-fields.ts";
 export function secretNamesOf(definition: TaskFields | Pod): readonly string[] {
   return [...new Set(secretUsesOf(definition).map(({ secret }) => secret))];
 }
+
+/** The lists' filter `secret`. No secret can be named `*`. */
+export function refersToSecret(definition: TaskFields | Pod, secret: string): boolean {
+  return secretNamesOf(definition).some((name) => secret === "*" || name === secret);
+}

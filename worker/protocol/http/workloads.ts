@@ -127,7 +127,7 @@ export interface ServiceRoutes {
   /** List the persistent volumes of services */
   "GET /volumes": {
     query: volumes.VolumeFilter & services.PageRequest;
-    response: services.Page<"volumes", volumes.Volume>;
+    response: volumes.VolumePage;
   };
   /** Get a volume; with `use`, fail unless the caller can perform that action on it now */
   "GET /volumes/volume": {

@@ -103,6 +103,8 @@ export interface ListedJob {
   /** The newest line of its history. */
   readonly last_run?: JobRun | undefined;
   readonly counts: RunCounts;
+  /** With the filter `secret`: the names of all secrets that it refers to. */
+  readonly secrets?: readonly string[] | undefined;
   /** Why it waits, fails or cannot run. */
   readonly why?: string | undefined;
 }
@@ -134,7 +136,7 @@ export interface JobFilter extends PageRequest {
   /** Every word must occur in the name. */
   readonly text?: string | undefined;
   readonly role?: string | undefined;
-  /** Only those that refer to this secret. */
+  /** Only those that refer to this secret, or to any with `*`. */
   readonly secret?: string | undefined;
 }
 

@@ -74,6 +74,8 @@ export interface ListedService {
   readonly labels: Labels;
   /** Where routers and proxies serve it, if anywhere: its `.localhost` name, then its hosts. */
   readonly urls?: readonly string[] | undefined;
+  /** With the filter `secret`: the names of all secrets that it refers to. */
+  readonly secrets?: readonly string[] | undefined;
   /** The id of the deployment under way. */
   readonly deployment?: string | undefined;
   /** One sentence, unless it is running or suspended. */
@@ -369,7 +371,7 @@ export interface ServiceFilter extends PageRequest {
   readonly role?: string | undefined;
   /** All of them, as `key` or `key=value`. */
   readonly label?: readonly string[] | undefined;
-  /** Only those whose definition refers to this secret. */
+  /** Only those whose definition refers to this secret, or to any with `*`. */
   readonly secret?: string | undefined;
 }
 

@@ -1,5 +1,6 @@
 /** The parameters and responses of `<cluster>/volumes`. */
 
+import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
 
 export type VolumeState =
@@ -47,6 +48,20 @@ export interface VolumeFilter {
   readonly service?: string | undefined;
   /** Only on the agent with this id or host name. */
   readonly agent?: string | undefined;
+  /** Any of these. */
+  readonly state?: readonly string[] | undefined;
+  /** Every word must occur in the volume's id, name, service or host name. */
+  readonly text?: string | undefined;
+}
+
+/** Ordered by id. The totals cover all pages, and earlier releases omit them. */
+export interface VolumePage extends Volumes {
+  /** Absent on the last page. */
+  readonly next?: string | undefined;
+  readonly count?: number | undefined;
+  readonly size_mb?: number | undefined;
+  /** Ignores the filter `state`. */
+  readonly states?: Counts<VolumeState> | undefined;
 }
 
 export interface OfVolume {

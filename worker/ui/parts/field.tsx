@@ -27,3 +27,19 @@ export function Field({ label, initial = "", hint, isSecret, onText }: FieldProp
     </label>
   );
 }
+
+interface FileFieldProps {
+  readonly label: string;
+  onFile(file: File | undefined): void;
+}
+
+export function FileField({ label, onFile }: FileFieldProps) {
+  const choose = ({ target }: Event): void =>
+    onFile(target instanceof HTMLInputElement ? target.files?.[0] : undefined);
+  return (
+    <label class="field">
+      {label}
+      <input type="file" onInput={choose} />
+    </label>
+  );
+}

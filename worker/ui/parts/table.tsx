@@ -4,7 +4,7 @@ import type { Child } from "hono/jsx/dom";
 export interface Column<Row> {
   readonly head: string;
   /** `number` aligns right, `name` leads the row, `text` may wrap; a phone hides `extra`. */
-  readonly kind?: "number" | "name" | "text" | "extra";
+  readonly kind?: "number" | "name" | "text" | "extra" | "actions";
   cell(row: Row): Child;
 }
 

@@ -10,7 +10,7 @@ import {
 import { maySee } from "../../core/rights.ts";
 import { Explainer } from "../../fit/explainer.ts";
 import { parametersOf } from "../../route.ts";
-import { secretNamesOf } from "../../task/secrets.ts";
+import { refersToSecret, secretNamesOf } from "../../task/secrets.ts";
 import { isTroubled, type JobRow } from "../core/rows.ts";
 import type { Asking, JobsVisit } from "./asking.ts";
 import { explainJob } from "./explain.ts";
@@ -57,8 +57,12 @@ export async function list(asking: Asking<"GET /jobs">): Promise<JobPage> {
   const rest = matches.filter(({ name }) => name > cursor);
   const page = firstPage(rest, filter.limit ?? DEFAULT_PAGE_SIZE);
   const explainer = new Explainer(visit);
+  const listed = async (job: JobRow) => ({
+    ...(secret && { secrets: secretNamesOf(visit.state().definitionOf(job.name)) }),
+    ...(await explainJob(explainer, job)),
+  });
   return {
-    jobs: await Promise.all(page.map((job) => explainJob(explainer, job))),
+    jobs: await Promise.all(page.map(listed)),
     next: page.length < rest.length ? page.at(-1)?.name : batch.next && batch.jobs.at(-1)?.name,
     ...(isCounted && { count: matches.length, states: wantsTroubled(filter) ? undefined : states }),
   };
@@ -67,7 +71,7 @@ export async function list(asking: Asking<"GET /jobs">): Promise<JobPage> {
 /** Reads the definition only if the job has any secret. */
 function usesSecret(visit: JobsVisit, { name, needs }: JobRow, secret: string): boolean {
   if (!needs.abilities?.includes("secrets")) return false;
-  return secretNamesOf(visit.state().definitionOf(name)).includes(secret);
+  return refersToSecret(visit.state().definitionOf(name), secret);
 }
 
 function wantsTroubled({ state }: JobFilter): boolean {

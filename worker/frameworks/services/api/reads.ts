@@ -25,7 +25,7 @@ import { maySee } from "../../core/rights.ts";
 import { Explainer, type Explanation } from "../../fit/explainer.ts";
 import type { KnownSecrets } from "../../fit/secrets.ts";
 import { parametersOf, refuse } from "../../route.ts";
-import { secretNamesOf } from "../../task/secrets.ts";
+import { refersToSecret, secretNamesOf } from "../../task/secrets.ts";
 import { isServing } from "../core/instance-facts.ts";
 import { unprotectedServices } from "../core/preemption.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
@@ -103,7 +103,12 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
       const explained = isSettled(listed.state) ? undefined : explain(explainer, service.id);
       const [explanation, { secrets, urls }] = await Promise.all([explained, context]);
       const warnings = serviceWarnings(visit, secrets, service.spec, dropped);
-      return { ...listed, why: explanation?.why, ...withUrls(urls, service.spec, warnings) };
+      return {
+        ...listed,
+        ...(filter.secret && { secrets: secretNamesOf(service.spec) }),
+        why: explanation?.why,
+        ...withUrls(urls, service.spec, warnings),
+      };
     }),
   );
   const next = rest.length > limit ? rest[limit - 1]?.key : undefined;
@@ -135,7 +140,7 @@ function matcher({ group = "/", text = "", role, label = [], secret }: ServiceFi
     (id === groupId || isBelow(id, groupId)) &&
     words.every((word) => id.includes(word)) &&
     (role === undefined || `${spec.role}/`.startsWith(`${role}/`)) &&
-    (secret === undefined || secretNamesOf(spec).includes(secret)) &&
+    (secret === undefined || refersToSecret(spec, secret)) &&
     pairs.every(
       ([key = "", value]) =>
         Object.hasOwn(spec.labels, key) && (value === undefined || spec.labels[key] === value),

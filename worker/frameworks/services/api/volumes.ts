@@ -4,14 +4,16 @@ import { isAuthorized } from "../../../api/authorizer.ts";
 import {
   anyText,
   DEFAULT_PAGE_SIZE,
+  listOf,
   oneOf,
   pageSize,
   truth,
   wholeNumber,
 } from "../../../api/parameters.ts";
-import type { Page } from "../../../protocol/services/answers.ts";
 import {
   type Volume,
+  type VolumePage,
+  type VolumeState,
   type Volumes,
   type VolumeUse,
   volumeUses,
@@ -26,20 +28,40 @@ import { type OwnedVolume, volumesOfService } from "./volume-shapes.ts";
 
 const NAMES_SHOWN = 10;
 
-export function listVolumes(asking: Asking<"GET /volumes">): Page<"volumes", Volume> {
-  const table = { service: anyText, agent: anyText, cursor: anyText, limit: pageSize };
-  const {
-    service = "/",
-    agent,
-    cursor = "",
-    limit = DEFAULT_PAGE_SIZE,
-  } = parametersOf(asking, table);
+const STATES: readonly VolumeState[] = ["in-use", "idle", "kept", "detached", "creating"];
+
+const LIST_PARAMETERS = {
+  service: anyText,
+  agent: anyText,
+  state: listOf(oneOf(STATES)),
+  text: anyText,
+  cursor: anyText,
+  limit: pageSize,
+};
+
+export function listVolumes(asking: Asking<"GET /volumes">): VolumePage {
+  const filter = parametersOf(asking, LIST_PARAMETERS);
+  const { service = "/", agent, text = "", cursor = "", limit = DEFAULT_PAGE_SIZE } = filter;
   const group = absoluteId(service);
-  const rest = seenVolumes(asking.env, (id) => id === group || isBelow(id, group))
+  const words = text.toLowerCase().split(/\s+/);
+  const hasWords = ({ id, name, service, hostname = "" }: Volume): boolean => {
+    const searched = `${id} ${name} ${service} ${hostname}`.toLowerCase();
+    return words.every((word) => searched.includes(word));
+  };
+  const seen = seenVolumes(asking.env, (id) => id === group || isBelow(id, group))
     .map(({ volume }) => volume)
-    .filter((it) => it.id > cursor && (!agent || agent === it.agent_id || agent === it.hostname))
-    .sort((a, b) => (a.id < b.id ? -1 : 1));
-  return { volumes: rest.slice(0, limit), next: rest[limit] && rest[limit - 1]?.id };
+    .filter((it) => (!agent || agent === it.agent_id || agent === it.hostname) && hasWords(it));
+  const states: { [S in VolumeState]?: number } = {};
+  for (const { state } of seen) states[state] = (states[state] ?? 0) + 1;
+  const matches = seen.filter(({ state }) => filter.state?.includes(state) ?? true);
+  const rest = matches.filter(({ id }) => id > cursor).sort((a, b) => (a.id < b.id ? -1 : 1));
+  return {
+    volumes: rest.slice(0, limit),
+    next: rest[limit] && rest[limit - 1]?.id,
+    count: matches.length,
+    size_mb: matches.reduce((sum, { size_mb }) => sum + size_mb, 0),
+    states,
+  };
 }
 
 export function oneVolume(asking: Asking<"GET /volumes/volume">): Volume {

@@ -9,15 +9,15 @@ import { errorOf, isRetried, type Read, useRead } from "../../client/read.ts";
 import { useRequestKey } from "../../client/request-key.ts";
 import { useStore } from "../../client/store.ts";
 import { Command } from "../../parts/copy.tsx";
+import { CodeEditor, WithEditor } from "../../parts/editor/editor.tsx";
 import { Problem } from "../../parts/loaded.tsx";
 import { Page, Section } from "../../parts/page.tsx";
 import { commandWords, type Draft, draftTasks, parseDraft } from "../../text/run-draft.ts";
 import { draftText } from "./draft.ts";
-import { RunForm, SharedField } from "./form.tsx";
+import { RunForm } from "./form.tsx";
 
 /** Each plan reads the agents, so it waits for a pause in the typing. */
 const PAUSE_MS = 300;
-const JSON_FIELD = { key: "json", label: "Definition as JSON", hint: "", hasLines: true } as const;
 
 export function NewRun() {
   const text = useStore(draftText);
@@ -25,6 +25,8 @@ export function NewRun() {
   const lastValid = useRef<Draft>({});
   if (parsed.ok) lastValid.current = parsed.value;
   const draft = lastValid.current ?? {};
+  const isComplete = parsed.ok && draftTasks(draft).every(({ command }) => command);
+  const plan = usePlan(isComplete ? JSON.stringify(draft) : "");
   return (
     <Page
       title="New run"
@@ -37,14 +39,26 @@ export function NewRun() {
         </fieldset>
         <div>
           <Section title="Definition">
-            <SharedField field={JSON_FIELD} text={text} onText={(next) => draftText.set(next)} />
-            <p class="muted">
-              The JSON also accepts these fields: disk, gpus, workdir, volumes, files, secretFiles,
-              imageSecret, each, requeue and placement.
-            </p>
+            <WithEditor
+              kind="run"
+              show={(code) => (
+                <CodeEditor
+                  code={code}
+                  label="Definition as JSON"
+                  format="json"
+                  draft={draftText}
+                  rejection={plan.isCurrent ? plan.error?.message : undefined}
+                />
+              )}
+            />
           </Section>
           <Section title="Plan">
-            <Start draft={draft} mistake={parsed.ok ? undefined : parsed.error} />
+            <Start
+              isComplete={isComplete}
+              plan={plan}
+              draft={draft}
+              mistake={parsed.ok ? undefined : parsed.error}
+            />
           </Section>
         </div>
       </div>
@@ -52,16 +66,15 @@ export function NewRun() {
   );
 }
 
-function Start({
-  draft,
-  mistake,
-}: {
+interface StartProps {
   readonly draft: Draft;
   readonly mistake: string | undefined;
-}) {
+  readonly isComplete: boolean;
+  readonly plan: Read<RunFit | null>;
+}
+
+function Start({ draft, mistake, isComplete, plan }: StartProps) {
   const json = JSON.stringify(draft);
-  const isComplete = mistake === undefined && draftTasks(draft).every(({ command }) => command);
-  const plan = usePlan(isComplete ? json : "");
   const [outcome, setOutcome] = useState<Error | "BUSY" | undefined>(undefined);
   const key = useRequestKey(json);
   const start = () => {
@@ -111,10 +124,11 @@ function usePlan(json: string): Read<RunFit | null> {
     const timer = setTimeout(() => setAsked(json), PAUSE_MS);
     return () => clearTimeout(timer);
   }, [json]);
-  return useRead(async () => (asked ? send("POST /runs/plan", {}, asked) : null), {
+  const read = useRead(async () => (asked ? send("POST /runs/plan", {}, asked) : null), {
     keys: [asked],
     everyMs: 60_000,
   });
+  return { ...read, isCurrent: read.isCurrent && asked === json };
 }
 
 function Fit({ plan: { data, error } }: { readonly plan: Read<RunFit | null> }) {

@@ -1,6 +1,7 @@
 /** The cluster's credentials. */
 
 import { useState } from "hono/jsx/dom";
+import { KeyRound } from "lucide";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { descendantsOf } from "../../../protocol/token-lineage.ts";
 import { DURATION_FORM, parseDurationMs } from "../../../std/duration.ts";
@@ -11,10 +12,12 @@ import { useRead } from "../../client/read.ts";
 import { Copyable, Id } from "../../parts/copy.tsx";
 import { Confirm, closeDialog, fieldValue, openDialog } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/field.tsx";
-import { SearchField } from "../../parts/list/filter-bar.tsx";
+import { Chips, SearchField } from "../../parts/list/filter-bar.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
+import { RowActions } from "../../parts/row-actions.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
+import { Tag } from "../../parts/tag.tsx";
 import { Time } from "../../parts/time.tsx";
 
 /** Each machine has a key, so the list can be long. */
@@ -27,12 +30,13 @@ const columnsOf = (all: readonly rimrock.Token[]): readonly Column<rimrock.Token
     kind: "name",
     cell: ({ machine, principal }) => machine ?? principal,
   },
-  { head: "Kind", cell: ({ kind, form }) => `${kind} ${form}` },
+  { head: "Kind", cell: ({ kind, form }) => <Tag>{`${kind} ${form}`}</Tag> },
   {
-    head: "Roles and description",
+    head: "Roles",
     kind: "text",
-    cell: ({ roles = [], description }) => [...roles, description].filter(Boolean).join(", "),
+    cell: ({ roles }) => roles?.map((role) => <Tag key={role}>{role}</Tag>),
   },
+  { head: "Description", kind: "text", cell: ({ description }) => description },
   { head: "ID", kind: "extra", cell: ({ id }) => <Id id={id} /> },
   { head: "Created", kind: "number", cell: ({ created }) => <Time at={created * 1_000} /> },
   {
@@ -41,11 +45,13 @@ const columnsOf = (all: readonly rimrock.Token[]): readonly Column<rimrock.Token
     cell: ({ expires }) => (expires ? <Time at={expires * 1_000} /> : "never"),
   },
   {
-    head: "Action",
+    head: "Actions",
+    kind: "actions",
     cell: (token) => (
-      <button type="button" class="link danger" onClick={() => confirmRevoke(token, all)}>
-        Revoke…
-      </button>
+      <RowActions
+        of={token.machine ?? token.principal}
+        actions={[{ verb: "Revoke", isDestructive: true, run: () => confirmRevoke(token, all) }]}
+      />
     ),
   },
 ];
@@ -56,6 +62,7 @@ export function TokensPage() {
   const found = (read.data?.tokens ?? [])
     .filter((token) => Object.values(token).join(" ").includes(text))
     .reverse();
+  const rest = found.length > SHOWN ? ` The newest ${SHOWN} are listed; search for others.` : "";
   const create = {
     label: "New token…",
     title: "Create a token",
@@ -65,8 +72,7 @@ export function TokensPage() {
   return (
     <Page
       title="Tokens"
-      heading={read.data && formatCount(found.length, "credential")}
-      summary={found.length > SHOWN && `The newest ${SHOWN} are shown; search for others.`}
+      summary={found.length > 0 && `${formatCount(found.length, "credential")}.${rest}`}
       command={["token", "list"]}
       actions={read.data ? [create] : []}
     >
@@ -84,9 +90,17 @@ export function TokensPage() {
               rows={found.slice(0, SHOWN)}
               keyOf={({ id }) => id}
             />
-          ) : (
+          ) : text ? (
             <Empty>
-              No credentials found. Create a token to give a person or a framework access.
+              No credential matches <Chips names={["text"]} />
+            </Empty>
+          ) : (
+            <Empty
+              icon={KeyRound}
+              title="No tokens"
+              command={["token", "create", "--kind", "viewer", "--principal", "alice"]}
+            >
+              A token gives a person, a framework or a new machine access to this cluster.
             </Empty>
           )
         }

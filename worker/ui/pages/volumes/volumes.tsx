@@ -1,0 +1,109 @@
+/** The persistent volumes of services, a page at a time. */
+import { HardDrive } from "lucide";
+import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
+import { formatAmount, formatCount } from "../../../std/readable.ts";
+import { get } from "../../client/api.ts";
+import { agentLink, serviceLink } from "../../client/links.ts";
+import { useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { useStore } from "../../client/store.ts";
+import { Chips, FilterBar } from "../../parts/list/filter-bar.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Page } from "../../parts/page.tsx";
+import { usePager } from "../../parts/pager.tsx";
+import { RowActions } from "../../parts/row-actions.tsx";
+import { State } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { type FilterNames, filterFlags, filtersIn } from "../../text/filters.ts";
+import type { Mark } from "../../text/states.ts";
+import { actionsOf, changes, hostOf, openNewVolume } from "./actions.tsx";
+
+const FILTERS: FilterNames<"GET /volumes"> = ["text", "state", "service", "agent"];
+/** Creating, attaching and deleting a volume make no event. */
+const POLL_MS = 5_000;
+
+const MARKS: { readonly [S in VolumeState]: Mark } = {
+  "in-use": "running",
+  idle: "idle",
+  creating: "waiting",
+  kept: "away",
+  detached: "away",
+};
+
+const NOTES: { readonly [S in VolumeState]?: string } = {
+  idle: "Its instance is not running.",
+  kept: "Orphaned until its service is deployed again.",
+  detached: "Orphaned: no instance owns it.",
+};
+
+const columns: readonly Column<Volume>[] = [
+  { head: "State", cell: ({ state }) => <State state={state} mark={MARKS[state]} /> },
+  { head: "Name", kind: "name", cell: ({ name }) => name },
+  {
+    head: "Service",
+    cell: ({ service, state, member }) => (
+      <span>
+        {state === "kept" ? service : <a href={serviceLink(service)}>{service}</a>}
+        {member !== undefined && <span class="muted">{` member ${member}`}</span>}
+      </span>
+    ),
+  },
+  { head: "Agent", cell: (volume) => <a href={agentLink(volume.agent_id)}>{hostOf(volume)}</a> },
+  { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
+  { head: "Note", kind: "text", cell: ({ why, state }) => why ?? NOTES[state] },
+  {
+    head: "Actions",
+    kind: "actions",
+    cell: (volume) => <RowActions of={volume.name} actions={actionsOf(volume)} />,
+  },
+];
+
+export function VolumesPage() {
+  const parameters = useParameters();
+  const filters = filtersIn(parameters, FILTERS);
+  const pager = usePager(filters);
+  const query = { ...filters, cursor: pager.cursor, limit: 100 };
+  const read = useRead(() => get("GET /volumes", query), {
+    keys: [query, useStore(changes)],
+    on: { types: ["service"] },
+    everyMs: POLL_MS,
+  });
+  const { count, size_mb = 0, states } = read.data ?? {};
+  const empty =
+    Object.keys(filters).length > 0 ? (
+      <Empty>
+        No volume matches <Chips names={FILTERS} />
+      </Empty>
+    ) : (
+      <Empty icon={HardDrive} title="No volumes">
+        A volume keeps a service's data when its instance restarts. To get one, add{" "}
+        <code>{"volumes: [{name: data, size: 1G}]"}</code> to a service.
+      </Empty>
+    );
+  return (
+    <Page
+      title="Volumes"
+      summary={
+        count ? `${formatCount(count, "volume")}, ${formatAmount("disk", size_mb)} reserved` : ""
+      }
+      command={["volume", "list", ...filterFlags(filtersIn(parameters, ["service", "agent"]))]}
+      actions={[
+        { label: "New volume…", title: "Create a volume", keys: ["n"], run: openNewVolume },
+      ]}
+    >
+      <FilterBar what="volumes" names={FILTERS} states={states} marks={MARKS} />
+      <Loaded
+        read={read}
+        what="the volumes"
+        show={({ volumes }) =>
+          volumes.length === 0 ? (
+            empty
+          ) : (
+            <Table label="Volumes" columns={columns} rows={volumes} keyOf={({ id }) => id} />
+          )
+        }
+      />
+      {pager.buttons(read)}
+    </Page>
+  );
+}
