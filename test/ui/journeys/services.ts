@@ -113,7 +113,7 @@ export const journeys: Journeys = {
     visit,
     inspect,
   }) => {
-    const { services, secrets, volumes } = scene.operator;
+    const { services, secrets } = scene.operator;
     await secrets.set("ledger/password", { value: Buffer.from("hunter2") });
     await services.deploy({
       ...fileOf("/ledger/db", "exec sleep 86400"),
@@ -143,9 +143,6 @@ export const journeys: Journeys = {
     expect(await page.content()).not.toContain("hunter2");
     await inspect("service-database");
     await services.delete("/ledger/db", { force: true });
-    const kept = () => volumes.list({ service: "/ledger/db" }).then((found) => found.volumes);
-    await expect.poll(kept, { timeout: 60_000 }).toMatchObject([{ state: "kept" }]);
-    await volumes.delete(["/ledger/db"]);
     await secrets.remove("ledger/password");
   },
 

@@ -48,7 +48,7 @@ export function updateText(spec: RunSpec): string {
   return parts.filter(Boolean).join(", ");
 }
 
-/** The path or name of each mount that is neither a persistent volume nor a secret, and its source. */
+/** The path and source of each mount that is neither a persistent volume nor a secret. */
 export function otherMountsOf(spec: RunSpec): readonly (readonly [string, string])[] {
   if (isPod(spec)) {
     return spec.volumes

@@ -21,7 +21,8 @@ export function ReadyCount({ service }: { readonly service: ListedService }) {
           { mark: "idle", count: wanted - ready, label: "not ready" },
         ]}
       />
-      {`${formatNumber(ready)} of ${formatNumber(wanted)}`}
+      {`${formatNumber(Math.min(ready, wanted))} of ${formatNumber(wanted)}`}
+      {ready > wanted && `, ${formatNumber(ready - wanted)} extra`}
     </span>
   );
 }

@@ -1,6 +1,6 @@
 /** The services, a page at a time. */
 
-import { useState } from "hono/jsx/dom";
+import { useEffect, useState } from "hono/jsx/dom";
 import { Layers } from "lucide";
 import type { ListedService } from "../../../protocol/services/answers.ts";
 import { troubledStates } from "../../../sdk/attention/services.ts";
@@ -78,11 +78,14 @@ function ServiceTable({ services }: { readonly services: readonly ListedService[
 export function ServicesPage() {
   const filters = filtersIn(useParameters(), FILTERS);
   const pager = usePager(filters);
+  // No event reports that a deployment is stuck: only time makes its service pending.
+  const [isDeploying, setIsDeploying] = useState(false);
   const read = useServices(
     "GET /services",
     { ...filters, order: "state", cursor: pager.cursor, limit: 100 },
-    60_000,
+    isDeploying ? 5_000 : 60_000,
   );
+  useEffect(() => setIsDeploying(Boolean(read.data?.states.deploying)), [read.data]);
   const onlyFaults = (): void =>
     setParameters({ state: filters.state ? "" : troubledStates.map(shownState).join() });
   useActions([
