@@ -5,7 +5,7 @@ import { EditorView } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 
 const LINE = "1px solid var(--line)";
-const PROSE = { font: "inherit", fontFamily: "var(--sans, system-ui)", fontSize: "12px" };
+const PROSE = { font: `12px / 20px ${getComputedStyle(document.body).fontFamily}` };
 
 const colors = HighlightStyle.define([
   { tag: tags.propertyName, color: "light-dark(#1f55b5, #82a8f0)" },
