@@ -126,6 +126,12 @@ describe("the cluster's errors", () => {
   });
 });
 
+test("a definition opens with its name first, and with short lists on one line", () => {
+  expect(yamlOf({ args: [], constraints: [["a", "UNIQUE"]], id: "/a" })).toBe(
+    "id: /a\nargs: []\nconstraints:\n  - [a, UNIQUE]\n",
+  );
+});
+
 test("a definition that opens as YAML reads back unchanged", async () => {
   const check = async (definition: object) => {
     expect(JSON.parse(await jsonOfFile(yamlOf(definition)))).toEqual(definition);

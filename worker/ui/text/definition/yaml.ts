@@ -10,7 +10,8 @@ export function yamlOf(definition: object): string {
   visit(document, {
     // A constraint reads better on one line.
     Seq(_, list, parents) {
-      list.flow = isSeq(parents.at(-1)) && !list.items.some((item) => /\n/.test(String(item)));
+      const isInner = isSeq(parents.at(-1));
+      if (isInner && !list.items.some((item) => /\n/.test(String(item)))) list.flow = true;
     },
     // Unquoted, this key would merge its value into the object.
     Pair(_, { key }) {
