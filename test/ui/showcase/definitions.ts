@@ -66,6 +66,15 @@ export const SERVICES: readonly object[] = [
   },
   {
     kind: "service",
+    name: "/ops/wiki",
+    role: "ops",
+    cpus: 0.25,
+    mem: "512M",
+    command: logs("saved page $n"),
+    volumes: [{ name: "pages", size: "5G" }],
+  },
+  {
+    kind: "service",
     name: "/ops/node-exporter",
     role: "ops",
     cpus: 0.25,

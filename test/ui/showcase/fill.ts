@@ -53,6 +53,7 @@ export class Showcase {
     ]);
     const ready = join(this.#folder, "ready");
     await this.#apply([mix.web("2.3.0", "256M"), ...mix.SERVICES, ...mix.JOBS], "--wait");
+    await this.#rimrock("volume", "create", "ops/wiki", "--agent", "node-2");
     await this.#apply([mix.checkout(ready)]);
     for (const run of mix.FIRST_RUNS) await this.#rimrock("run", "--detach", ...run);
     for (const service of mix.TROUBLED_SERVICES) await this.#apply([service], "--anyway");

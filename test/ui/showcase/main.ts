@@ -11,7 +11,7 @@ for (const signal of ["SIGINT", "SIGTERM"])
 try {
   const { url } = await startCluster({ agents: 0, port: Number(process.argv[2] ?? 0) });
   const agents = [16, 16, 16, 16, 32].map((cpus, index) => {
-    const ports = `ports:[${30_000 + index * 100}-${30_099 + index * 100}]`;
+    const ports = `ports:[${30_500 + index * 100}-${30_599 + index * 100}]`;
     return startAgent(url, newFolder(), [
       ...["--hostname", `node-${index + 1}`, "--ip", "127.0.0.1"],
       ...["--attributes", `rack:r${1 + Math.floor(index / 2)}`],
