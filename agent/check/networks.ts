@@ -2,6 +2,7 @@
 
 import { describeNetworks } from "../../worker/protocol/networks.ts";
 import { readNetworks, reportedNetworks } from "../containerizer/network/networks.ts";
+import { findProgram } from "../containerizer/supervisor/host-tools.ts";
 import type { Check } from "./machine.ts";
 
 export const networksCheck: Check = {
@@ -15,6 +16,12 @@ export const networksCheck: Check = {
     const networks = reportedNetworks(found);
     const isFine = found.skipped.length === 0 && networks.every(({ problem }) => !problem);
     const detail = [describeNetworks(networks), ...found.skipped].join(". ");
+    if (networks.some(({ maps_ports }) => maps_ports) && !findProgram("conntrack")) {
+      const advice =
+        "install conntrack; without it, UDP clients of an ended task's mapped port may not reach " +
+        "the next task on that port";
+      return { state: "LACKING", detail: `${detail}. The program conntrack is missing`, advice };
+    }
     return isFine ? { state: "OK", detail } : { state: "LACKING", detail };
   },
 };
