@@ -75,6 +75,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "container_id",
       "parent_container_id",
       "resources",
+      "measured",
       "labels",
       "launched",
       "status",

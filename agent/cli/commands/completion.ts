@@ -11,7 +11,7 @@ import {
 } from "../toolkit/command.ts";
 import { commandStart, GLOBAL_FLAGS, parseCommandLine } from "../toolkit/parse.ts";
 import { chooseTarget, connect } from "../toolkit/target.ts";
-import { kinds } from "./top/model.ts";
+import { kinds } from "./top/view.ts";
 
 const ASK = "rimrock completion --candidates --";
 

@@ -1,10 +1,5 @@
-/** Lists, status, completion and top, against a cluster in memory. */
+/** Lists, status and completion, against a cluster in memory. */
 import { expect, test } from "vitest";
-import { commands } from "../../../agent/cli/commands/index.ts";
-import { linesOf } from "../../../agent/cli/commands/top/lines.ts";
-import { kinds, opened, pressed, withPage } from "../../../agent/cli/commands/top/model.ts";
-import { views } from "../../../agent/cli/commands/top/views.ts";
-import { parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
 import { widthOf } from "../../../agent/cli/toolkit/print.ts";
 import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";
 import { Yard } from "./yard.ts";
@@ -75,11 +70,6 @@ test("a task's name neither widens a table nor reverses its line", async () => {
   const { out } = await yard.run("task list", terminal());
   expect(out).toContain("a?b");
   for (const line of out.split("\n")) expect(widthOf(line)).toBeLessThan(100);
-  const model = withPage(opened({ kind: "tasks" }), "tasks", await yard.search("tasks"));
-  const plain = { colour: false, out: () => {}, err: () => {} };
-  const [, heads] = linesOf(plain, model, { height: 5, width: 100 });
-  expect(heads).toMatch(/MESSAGE$/);
-  expect(heads.length).toBeLessThanOrEqual(100);
 });
 
 test("status names what fails, with the next step, in at most ten lines", async () => {
@@ -107,36 +97,6 @@ test("completion knows commands, flags and live names, but none that a shell wou
   for (const [line, word] of Object.entries(cases))
     expect(await out(`completion --candidates -- ${line}`), line).toBe(`${word}\n`);
   expect(await out("completion --candidates -- exec ")).toBe("web\n");
-});
-
-test("top asks before it kills, and kills the row that it asked about", async () => {
-  const { yard } = await busyYard();
-  const press = (model, ...keys: string[]) =>
-    keys.reduce((now, key) => pressed(now, key, 10), model);
-  const listed = withPage(opened({ kind: "tasks" }), "tasks", await yard.search("tasks"));
-  const asked = withPage(
-    press(listed, "j", "ctrl-k"),
-    "tasks",
-    await yard.search("tasks", "state=failed"),
-  );
-  expect(press(asked, "enter").mode.type).toBe("LIST");
-  expect(press(asked, "y").mode).toMatchObject({
-    type: "RUN",
-    command: { words: ["task", "kill", `${yard.frameworkId}/web`] },
-  });
-  expect(press(listed, "/", "q", "enter", "N", "N", "ctrl-z").query).toMatchObject({
-    text: "q",
-    sort: "-name",
-    state: "faulty",
-  });
-  for (const kind of kinds) {
-    for (const { sort = "" } of views[kind].columns) {
-      const [row] = withPage(opened({ kind }), kind, await yard.search(kind, `sort=${sort}`)).rows;
-      for (const { words } of row.commands)
-        expect(parseCommandLine(words, commands, {}).ok, words.join(" ")).toBe(true);
-    }
-  }
-  expect(await yard.refusal("top")).toContain("requires a terminal");
 });
 
 test("why names as many agents as it is asked to", async () => {

@@ -88,6 +88,26 @@ export class Yard extends Scene {
     await this.call("ACKNOWLEDGE", { acknowledge: await this.report(...reported) });
   }
 
+  /** Sends one sample for each task: its cores and megabytes. */
+  async measure(uses: Readonly<Record<string, readonly [number, number]>>): Promise<void> {
+    const clock_ms = this.site.clock.nowMs;
+    const tasks = this.tables.task.rows().flatMap(({ id, frameworkId, run }) => {
+      if (!uses[id]) return [];
+      const [cpus, mem] = uses[id];
+      const task = {
+        framework_id: { value: frameworkId },
+        task_id: { value: id },
+        run_number: BigInt(run),
+      };
+      return { task, samples: [{ clock_ms, cpus, mem, used: { cpu_seconds: 1 } }] };
+    });
+    const from = { agent_id: { value: this.agentId }, session_id: this.#agent.sessionId };
+    await this.#fromRelay({
+      type: "REPORT",
+      report: { ...from, report_number: 1, usage: { clock_ms, tasks } },
+    });
+  }
+
   loseAgent(): Promise<void> {
     return this.#fromRelay({
       type: "SILENT",

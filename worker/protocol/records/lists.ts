@@ -12,6 +12,8 @@ export type Counts<State extends string = string> = { readonly [S in State]?: nu
 export interface ListedTask extends TaskRecord {
   /** The master has let go of it, so it changes no more. */
   readonly completed: boolean;
+  /** Its latest sample, if it runs and that is recent. Only if `fields` names it. */
+  readonly measured?: Measured | undefined;
 }
 
 interface Holding {
@@ -89,8 +91,8 @@ export type SortKey<K extends ListKind> = (typeof sortKeys)[K][number];
 
 /** These sort by what follows a dot: `free.cpus`, `attributes.rack`. */
 export const sortMaps = {
-  tasks: ["resources"],
-  agents: ["total", "allocated", "offered", "free", "attributes"],
+  tasks: ["resources", "measured"],
+  agents: ["total", "allocated", "offered", "free", "measured", "attributes"],
   frameworks: ["allocated", "offered"],
 } as const;
 export type SortMap<K extends ListKind> = (typeof sortMaps)[K][number];

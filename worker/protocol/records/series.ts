@@ -70,7 +70,7 @@ export interface SummedSeries {
   readonly mem: SummedColumns;
 }
 
-/** The sum of the latest samples of an agent's tasks. */
+/** The latest sample of a task, or the sum of those of an agent's tasks. */
 export interface Measured {
   readonly time: Time;
   readonly cpus: number;

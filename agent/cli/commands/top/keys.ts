@@ -10,8 +10,9 @@ export class Keys {
   /** Names keys like "j", "G", "enter" or "ctrl-k". The end of the input counts as Ctrl-C. */
   constructor(keyboard: Keyboard, onKey: (key: string) => void) {
     emitKeypressEvents(this.#own);
-    this.#own.on("keypress", (text: string | undefined, { name = "", ctrl }: Key) => {
+    this.#own.on("keypress", (text: string | undefined, { name = "", ctrl, shift }: Key) => {
       if (ctrl) onKey(`ctrl-${name}`);
+      else if (shift && name === "tab") onKey("shift-tab");
       else onKey(text && !/\p{Cc}/u.test(text) ? text : name.replace("return", "enter"));
     });
     const pump = async (): Promise<void> => {

@@ -1,77 +1,85 @@
 /** What `rimrock top` shows, and what each key does to it. */
-import type { ListKind, WholePage } from "../../../../worker/protocol/records/lists.ts";
-import { type RowCommand, type View, views } from "./views.ts";
-
-export interface Row {
-  readonly key: string;
-  readonly id: string;
-  readonly cells: readonly string[];
-  readonly commands: readonly RowCommand[];
-}
-
-export interface Query {
-  readonly kind: ListKind;
-  readonly text?: string | undefined;
-  readonly sort?: string | undefined;
-  readonly state?: string | undefined;
-  readonly agent?: string;
-  readonly framework?: string;
-  readonly offset: number;
-}
+import { type Kind, kinds, type Page, type Query, type Row, type RowCommand } from "./view.ts";
+import { views } from "./views.ts";
 
 export interface Model {
   readonly query: Query;
   /** One screenful, from `query.offset` on. */
   readonly rows: readonly Row[];
-  readonly count: number;
+  /** Undefined until the first page has arrived. */
+  readonly count?: number | undefined;
+  readonly isPartial?: boolean | undefined;
   readonly selected: number;
   readonly mode:
     | { readonly type: "LIST" | "FILTER" | "HELP" | "QUIT" }
     | { readonly type: "GOTO"; readonly typed: string }
-    | { readonly type: "ASK" | "RUN"; readonly command: RowCommand };
+    | { readonly type: "ASK"; readonly command: RowCommand; readonly typed: string }
+    | { readonly type: "RUN"; readonly command: RowCommand };
   /** Why the rows are not current. */
   readonly problem?: string | undefined;
+  /** The table that Enter came from, and Esc returns to. */
+  readonly parent?: Model | undefined;
 }
 
-export const kinds: readonly ListKind[] = ["tasks", "agents", "frameworks"];
 export const LIST = { type: "LIST" } as const;
 
-export function opened(query: Omit<Query, "offset">): Model {
-  return { query: { ...query, offset: 0 }, rows: [], count: 0, selected: 0, mode: LIST };
+/** What a Kubernetes user types. */
+const ALIASES: readonly (readonly [RegExp, Kind])[] = [
+  [/^po/, "tasks"],
+  [/^no/, "agents"],
+  [/^(svc|dp|deploy|sts|statefulset)/, "services"],
+  [/^(cj|cron)/, "jobs"],
+];
+
+export function kindNamed(word: string): Kind | undefined {
+  return (
+    kinds.find((kind) => kind.startsWith(word)) ?? ALIASES.find(([alias]) => alias.test(word))?.[1]
+  );
+}
+
+export function opened(kind: Kind): Model {
+  return { query: { kind, scope: "active", offset: 0 }, rows: [], selected: 0, mode: LIST };
+}
+
+function requeried({ query, parent }: Model, change: Partial<Query>): Model {
+  return { ...opened(query.kind), query: { ...query, ...change, offset: 0 }, parent };
 }
 
 /** The selection stays with its row while others come and go. */
-export function withPage<K extends ListKind>(model: Model, kind: K, page: WholePage<K>): Model {
-  const view: View<K> = views[kind];
-  const rows = page[kind].map((row) => ({
-    key: `${row.id}/${"run" in row ? row.run : ""}`,
-    id: row.id,
-    cells: view.columns.map(({ cell }) => cell(row)),
-    commands: view.commands(row),
-  }));
+export function withPage(model: Model, { rows, count, isPartial }: Page): Model {
   const kept = rows.findIndex(({ key }) => key === model.rows[model.selected]?.key);
   const selected = kept >= 0 ? kept : Math.max(0, Math.min(model.selected, rows.length - 1));
-  return { ...model, rows, selected, count: page.count, problem: undefined };
+  return { ...model, rows, selected, count, isPartial, problem: undefined };
 }
 
 /** `height` is the number of rows on the screen. */
 export function pressed(model: Model, key: string, height: number): Model {
   const { mode, query } = model;
   if (key === "ctrl-c") return { ...model, mode: { type: "QUIT" } };
-  if (mode.type === "ASK") return { ...model, mode: key === "y" ? { ...mode, type: "RUN" } : LIST };
+  if (mode.type === "ASK") return { ...model, mode: answered(mode, key) };
   if (mode.type === "FILTER" && key !== "enter") {
     const text = key === "escape" ? "" : edited(query.text ?? "", key);
-    return { ...opened({ ...query, text }), mode: key === "escape" ? LIST : mode };
+    return {
+      ...requeried(model, { text: text || undefined }),
+      mode: key === "escape" ? LIST : mode,
+    };
   }
   if (mode.type === "GOTO" && key !== "escape") {
     if (key !== "enter") return { ...model, mode: { ...mode, typed: edited(mode.typed, key) } };
-    const typed = mode.typed.replace(/^po.*/, "tasks").replace(/^no.*/, "agents");
-    const kind = kinds.find((name) => name.startsWith(typed));
-    return kind ? opened({ kind }) : { ...model, mode: typed === "q" ? { type: "QUIT" } : LIST };
+    const kind = kindNamed(mode.typed);
+    return kind ? opened(kind) : { ...model, mode: mode.typed === "q" ? { type: "QUIT" } : LIST };
   }
   return mode.type === "LIST"
     ? (moved(model, key, height) ?? inList(model, key))
     : { ...model, mode: LIST };
+}
+
+function answered(mode: Extract<Model["mode"], { type: "ASK" }>, key: string): Model["mode"] {
+  const { command, typed } = mode;
+  if (!command.asksCount) return key === "y" ? { type: "RUN", command } : LIST;
+  if (/^(\d|backspace)$/.test(key)) return { ...mode, typed: edited(typed, key) };
+  if (key !== "enter" || typed === "") return LIST;
+  return { type: "RUN", command: { ...command, words: [...command.words, typed] } };
 }
 
 function edited(text: string, key: string): string {
@@ -80,7 +88,7 @@ function edited(text: string, key: string): string {
 }
 
 function moved(model: Model, key: string, height: number): Model | undefined {
-  const { query, count } = model;
+  const { query, count = 0 } = model;
   const by = {
     j: 1,
     down: 1,
@@ -110,19 +118,37 @@ const modes: Readonly<Record<string, Model["mode"]>> = {
 };
 
 function inList(model: Model, key: string): Model {
-  const { query } = model;
-  const { kind } = query;
-  const { columns, faults } = views[kind];
+  const { query, parent } = model;
+  const { kind, scope } = query;
   const row = model.rows[model.selected];
   if (modes[key]) return { ...model, mode: modes[key] };
-  if (key === "escape") return opened({ kind, sort: query.sort });
-  if (key === "tab") return opened({ kind: kinds[kinds.indexOf(kind) + 1] ?? "tasks" });
-  if (key === "ctrl-z") return opened({ ...query, state: query.state ? undefined : faults });
-  const sort = columns.find((column) => column.key === key)?.sort;
+  const other = kindAfter(kind, key);
+  if (other) return opened(other);
+  if (key === "escape") {
+    if (parent && !query.text && scope !== "problems") return parent;
+    return requeried(model, { text: undefined, scope: "active" });
+  }
+  if (key === "ctrl-z")
+    return requeried(model, { scope: scope === "problems" ? "active" : "problems" });
+  if (key === "a") return requeried(model, { scope: scope === "all" ? "active" : "all" });
+  const sort = views[kind].columns.find((column) => column.key === key)?.sort;
   if (sort)
-    return opened({ ...query, sort: query.sort === sort ? `-${sort}`.replace("--", "") : sort });
-  if (key === "enter" && row && kind !== "tasks")
-    return opened({ kind: "tasks", [kind === "agents" ? "agent" : "framework"]: row.id });
+    return requeried(model, { sort: query.sort === sort ? `-${sort}`.replace("--", "") : sort });
+  if (key === "enter" && row?.owner) {
+    // Jobs and runs mostly have no active task, and their finished ones are what matters.
+    const shown = kind === "jobs" || kind === "runs" ? "all" : "active";
+    return { ...requeried(opened("tasks"), { owner: row.owner, scope: shown }), parent: model };
+  }
   const command = row?.commands.find((each) => each.key === (key === "enter" ? "d" : key));
-  return command ? { ...model, mode: { type: command.question ? "ASK" : "RUN", command } } : model;
+  if (command === undefined) return model;
+  return {
+    ...model,
+    mode: command.question ? { type: "ASK", command, typed: "" } : { type: "RUN", command },
+  };
+}
+
+function kindAfter(kind: Kind, key: string): Kind | undefined {
+  const at = kinds.indexOf(kind);
+  if (key === "tab") return kinds[(at + 1) % kinds.length];
+  return key === "shift-tab" ? kinds.at(at - 1) : kinds[Number(key) - 1];
 }

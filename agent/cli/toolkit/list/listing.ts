@@ -82,7 +82,9 @@ function forPeople(column: readonly string[]): readonly string[] {
 }
 
 export function stateColour(state: string): Colour {
-  if (/FAIL|ERROR|LOST|DROPPED|UNREACHABLE|UNHEALTHY|OBSTRUCTED|DISCONNECTED/i.test(state))
+  if (
+    /FAIL|TIMED_OUT|ERROR|LOST|DROPPED|UNREACHABLE|UNHEALTHY|OBSTRUCTED|DISCONNECTED/i.test(state)
+  )
     return "red";
   if (/RUNNING|^ACTIVE|^CONNECTED/i.test(state)) return "cyan";
   return /FINISHED|SUCCEEDED|SCHEDULED|IDLE|KILLED|COMPLETED|REMOVED|GONE/i.test(state)

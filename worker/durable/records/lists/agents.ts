@@ -26,6 +26,7 @@ import {
   type List,
   type ListEntry,
   type ListQuery,
+  measuredKey,
   pairsTest,
 } from "./list.ts";
 import { searchList } from "./search.ts";
@@ -50,18 +51,15 @@ export function* searchAgents(
   const rows =
     sees?.({ type: "VIEW_AGENT" }) === false ? [] : [...agent.rows(), ...goneAgent.rows()];
   const heldOn = yield* heldBy("agentId", state, sees);
-  // Reads a row, so it runs only for the page, and only where there can be a sum.
-  const measuredOf = ({ row, held }: AgentEntry) => {
-    if (!row || held.tasks.length === 0 || query.fields?.includes("measured") === false)
-      return undefined;
-    return followers.samples.measuredOn(row, nowMs);
-  };
+  // Reads a row, so it runs only for the page or the order, and only where there can be a sum.
+  const measuredOf = ({ row, held }: AgentEntry) =>
+    row && held.tasks.length > 0 ? followers.samples.measuredOn(row, nowMs) : undefined;
   const claims = new ClaimView(state, sees);
   const list: AgentList = {
     batches: inBatches(rows, AGENTS_AT_ONCE, (row) => entryOf(row, heldOn(row.id), sees)),
     tests: testsOf(state, query.filter, sees),
     groups: { ...groups, held: ({ id }) => state.index.holdsOfAgent(id).length > 0 },
-    sorts: sortsOf(sees),
+    sorts: { ...sortsOf(sees), measured: (entry, name) => measuredKey(measuredOf(entry), name) },
     hasWord,
     recorder: (entry) => () =>
       Object.assign(
@@ -72,7 +70,7 @@ export function* searchAgents(
           holds: claims.holdsOn(entry.id),
           lacks: entry.row && lacksIn(state.tables, entry.row),
           networks: entry.row?.networks,
-          measured: measuredOf(entry),
+          measured: query.fields?.includes("measured") === false ? undefined : measuredOf(entry),
         },
       ),
   };
@@ -125,7 +123,7 @@ const groups: Omit<AgentList["groups"], "held"> = {
   faulty: ({ state }) => state === "UNREACHABLE" || state === "OBSTRUCTED",
 };
 
-function sortsOf(sees: Sight | undefined): AgentList["sorts"] {
+function sortsOf(sees: Sight | undefined): Omit<AgentList["sorts"], "measured"> {
   return {
     ...commonSorts,
     registered: ({ row }) => row?.registeredMs ?? 0,

@@ -10,6 +10,7 @@ import type {
   SortMap,
   StateGroup,
 } from "../../../protocol/records/lists.ts";
+import type { Measured } from "../../../protocol/records/series.ts";
 
 export type SortValue = string | number;
 
@@ -101,4 +102,9 @@ export function pairsTest(wanted: readonly string[]): (pairs: Pairs | undefined)
       ([key = "", value]) =>
         Object.hasOwn(pairs, key) && (value === undefined || pairs[key] === value),
     );
+}
+
+/** What has no sample sorts below what uses nothing. */
+export function measuredKey(measured: Measured | undefined, name: string): number {
+  return measured && (name === "cpus" || name === "mem") ? measured[name] : -1;
 }

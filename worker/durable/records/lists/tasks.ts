@@ -19,6 +19,7 @@ import {
   type FoundList,
   type List,
   type ListQuery,
+  measuredKey,
   type Pairs,
   pairsTest,
 } from "./list.ts";
@@ -42,6 +43,9 @@ export function* searchTasks(
   const completed = new CompletedTasks(packs, log.cursor.life, parsed);
   const { filter, fields } = query;
   const hasStatuses = (filter.id ?? filter.run ?? fields) !== undefined;
+  const sampleOf = followers.samples.taskReader(nowMs);
+  const measuredOf = ({ source }: Pick<TaskEntry, "source">) =>
+    typeof source === "number" ? undefined : sampleOf(source);
   function* batches() {
     yield* live.batches();
     yield* completed.batches();
@@ -56,6 +60,7 @@ export function* searchTasks(
           ...record,
           statuses: hasStatuses ? record.statuses : undefined,
           completed: isCompleted,
+          measured: fields?.includes("measured") ? measuredOf({ source }) : undefined,
         }
       );
     };
@@ -64,7 +69,7 @@ export function* searchTasks(
       batches: batches(),
       tests: testsOf(context, filter),
       groups,
-      sorts,
+      sorts: { ...sorts, measured: (task, name) => measuredKey(measuredOf(task), name) },
       hasWord,
       recorder,
     };
@@ -95,7 +100,7 @@ const groups: TaskList["groups"] = {
   faulty: (task) => FAULTY.has(task.state) || task.verdict.healthy === false,
 };
 
-const sorts: TaskList["sorts"] = {
+const sorts: Omit<TaskList["sorts"], "measured"> = {
   ...commonSorts,
   launched: ({ launchedMs }) => launchedMs,
   role: ({ role }) => role,

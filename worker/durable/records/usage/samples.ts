@@ -19,7 +19,7 @@ import { isCurrent, Latest } from "./latest.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Series } from "./series.ts";
 import { ratesOf } from "./tally.ts";
-import { addSample, newTrack, type Track, thin, trackEndMs } from "./track.ts";
+import { addSample, newTrack, type Track, type TrackPoint, thin, trackEndMs } from "./track.ts";
 import { AgentText, keepTracks } from "./track-texts.ts";
 
 /** Points of one task. On a crowded agent, the tasks share `perAgent`. */
@@ -53,6 +53,21 @@ export class Samples implements Follower {
   measuredOn({ seq }: AgentRow, nowMs: number): Measured | undefined {
     const { measured } = new AgentText(this.#context.state.cold, seq).head();
     return measured && isCurrent(measured, nowMs) ? measured : undefined;
+  }
+
+  /** Returns a reader of tasks' latest samples, for one query. It reads one row per agent. */
+  taskReader(nowMs: number): (task: TaskRow) => Measured | undefined {
+    const { tables, cold } = this.#context.state;
+    const byAgent = new Map<number, ReadonlyMap<number, TrackPoint>>();
+    return (task) => {
+      const seq = tables.agent.get(task.agentId)?.seq;
+      if (seq === undefined || !holdsResources(task)) return undefined;
+      const points = byAgent.get(seq) ?? new AgentText(cold, seq).latestPoints();
+      byAgent.set(seq, points);
+      const point = points.get(task.seq);
+      const measured = point && { time: timeOf(point[0]), cpus: point[1], mem: point[2] };
+      return measured && isCurrent(measured, nowMs) ? measured : undefined;
+    };
   }
 
   /** Has the agent send its samples now, and frequently for a while. */

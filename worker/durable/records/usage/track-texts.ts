@@ -6,7 +6,7 @@ import type { ColdReader } from "../../../core/state/cold.ts";
 import type { Measured } from "../../../protocol/records/series.ts";
 import { textHash } from "../../../std/text-hash.ts";
 import type { FollowedTurn } from "../follower.ts";
-import type { Track } from "./track.ts";
+import type { Track, TrackPoint } from "./track.ts";
 
 /** Buckets have the numbers below this; an agent's text has this plus the seq of its row. */
 const BUCKETS = 8_191;
@@ -46,6 +46,18 @@ export class AgentText {
     const at = this.#text?.indexOf(`\n${JSON.stringify({ id, run }).slice(0, -1)},`) ?? -1;
     const line = at < 0 ? undefined : this.#text?.slice(at).split("\n", 2)[1];
     return line && JSON.parse(line);
+  }
+
+  /** The last point of each track, by run. It leaves the many earlier points unparsed. */
+  latestPoints(): Map<number, TrackPoint> {
+    const points = new Map<number, TrackPoint>();
+    for (const line of this.#text?.split("\n").slice(1) ?? []) {
+      // Quotes within strings are escaped, so no name can imitate these keys.
+      const end = line.lastIndexOf(']],"clockMs":') + 1;
+      const run = Number(/,"run":(\d+)/.exec(line)?.[1]);
+      if (end > 0) points.set(run, JSON.parse(line.slice(line.lastIndexOf("[", end), end)));
+    }
+    return points;
   }
 
   replace(head: AgentHead, tracks: readonly Track[], write: FollowedTurn["write"]): void {
