@@ -1,4 +1,3 @@
-import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import job from "../../docs/schemas/job.json";
 import service from "../../docs/schemas/service.json";
@@ -10,6 +9,7 @@ import { formatOf, jsonOfFile } from "../../worker/ui/text/definition/format.ts"
 import { rejectedPlaces, syntaxProblem } from "../../worker/ui/text/definition/problems.ts";
 import { yamlOf } from "../../worker/ui/text/definition/yaml.ts";
 import { SAMPLES } from "../frameworks/model/samples.ts";
+import { fc } from "../support/search.ts";
 
 /** `|` is the cursor. */
 const suggest = (file: string, schema = service) =>
@@ -141,6 +141,6 @@ test("a definition that opens as YAML reads back unchanged", async () => {
   const text = fc.string({ unit: fc.constantFrom(..." \n\r\t#:-'\"\\|a1\u2028\u0085\ufeff") });
   await fc.assert(
     fc.asyncProperty(text, (it) => check({ cmd: it, env: { [it]: it }, constraints: [[it]] })),
-    { numRuns: 50, seed: 1 },
+    { numRuns: 50 },
   );
 });

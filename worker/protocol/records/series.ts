@@ -2,7 +2,6 @@
  * Values over time, in columns of one length as charts take them. `time` is in seconds since 1970.
  * A value is the mean over the interval that ends at its time, in cores or megabytes.
  */
-import type { ListFilter } from "./lists.ts";
 import type { AgentRef, Amounts, FrameworkRef, TaskUse, Time } from "./records.ts";
 
 export const seriesSteps = ["minute", "hour"] as const;
@@ -51,7 +50,12 @@ export interface TaskSeries {
 }
 
 /** Which tasks to add up. `framework` and `agent` take an ID or a name. */
-export type SummedTasks = Pick<ListFilter, "framework" | "agent" | "id_prefix">;
+export interface SummedTasks {
+  readonly framework?: string | undefined;
+  readonly agent?: string | undefined;
+  /** The beginning of the tasks' IDs. */
+  readonly id_prefix?: string | undefined;
+}
 
 export interface SummedColumns {
   /** What the tasks requested. */

@@ -24,9 +24,7 @@ interface PageProps {
   readonly badge?: Child;
   /** The key facts, in a strip below the title. */
   readonly properties?: Labeled | undefined;
-  /** The page's verdict: "3 tasks keep failing". Absent while it loads. */
-  readonly heading?: Child;
-  /** One line below the heading. */
+  /** One line below the title. */
   readonly summary?: Child;
   /** The words after `rimrock` that show the same. */
   readonly command: readonly string[];
@@ -36,7 +34,7 @@ interface PageProps {
 }
 
 export function Page(props: PageProps) {
-  const { title, badge, heading, summary, properties, command, actions = [], children } = props;
+  const { title, badge, summary, properties, command, actions = [], children } = props;
   useActions(actions);
   useEffect(() => {
     document.title = `${title} · Rimrock`;
@@ -46,7 +44,7 @@ export function Page(props: PageProps) {
     <div class="page">
       <header class="page-head">
         <div class="page-title">
-          <h1>{heading ?? title}</h1>
+          <h1>{title}</h1>
           <span class="badge">{badge}</span>
         </div>
         <Command words={command} />
