@@ -39,6 +39,13 @@ test("the largest roles are stacked by name, and the rest is one band", () => {
   ]);
 });
 
+test("a role that held a trace in the past gets no band, and one that holds it now does", () => {
+  const roles = { big: [80, 80], past: [0.01, 0], present: [0, 0.01] };
+  const { named, other } = roleBands(roles, [80.01, 80.01], 6);
+  expect(named.map(([role]) => role)).toEqual(["big", "present"]);
+  expect(other).toEqual([0, 0]);
+});
+
 test("a role keeps its color, and eight roles that are shown together all differ", () => {
   const color = roleColor("web", ["web"]);
   expect(roleColor("web", ["ci", "ml", "web"])).toBe(color);

@@ -45,7 +45,7 @@ const MARKS = {
   capacity: { colour: "--muted", dash: [5, 4] },
   requested: { colour: "--muted", dash: [5, 4] },
   guarantee: { colour: "--text", dash: [2, 3] },
-  limit: { colour: "--failed", dash: [9, 4] },
+  limit: { colour: "--failed", dash: [8, 3] },
 };
 
 /** A dashed line to compare with. A number holds for the whole of `time`. */
@@ -88,10 +88,7 @@ export function Chart(props: ChartProps) {
   );
   const entry = (line: Line, value: number | null | undefined) => (
     <div key={line.label + line.colour}>
-      <i
-        class={line.isFilled ? "" : "stroke"}
-        style={{ color: `var(${line.colour})`, borderTopStyle: borderOf(line) }}
-      />
+      <Swatch {...line} />
       <span>{line.label}</span> <b>{amountText(resource, value)}</b>
     </div>
   );
@@ -159,9 +156,15 @@ function usePlot(drawing: Drawing, data: Plot.AlignedData) {
   return { box, pointer };
 }
 
-function borderOf({ dash }: Line): string {
-  if (dash === undefined) return "solid";
-  return (dash[0] ?? 0) > 2 ? "dashed" : "dotted";
+function Swatch({ colour, dash, isFilled }: Line) {
+  const style = { color: `var(${colour})` };
+  return isFilled ? (
+    <i style={style} />
+  ) : (
+    <svg class="stroke" width="14" height="8" style={style} aria-hidden="true">
+      <path d="M0 4h14" stroke-dasharray={dash?.join(" ")} />
+    </svg>
+  );
 }
 
 /** Beside the pointer, on the side that has more room. */
@@ -234,7 +237,8 @@ function optionsOf(
       },
       {
         ...axis,
-        size: resource === "mem" || resource === "disk" ? 54 : 40,
+        // The same for every resource, so that the times of charts above each other line up.
+        size: 54,
         space: 1,
         grid: { stroke: resolved("color-mix(in srgb, var(--line) 70%, transparent)"), width: 1 },
         splits: (_, __, ___, most) => amountTicks(resource, most),

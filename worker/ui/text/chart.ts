@@ -77,14 +77,17 @@ export interface RoleBands {
   readonly other: readonly number[];
 }
 
-/** The `most` roles with the largest areas. */
+/** The `most` roles with the largest areas. A past band that is too thin to see is left out. */
 export function roleBands(
   roles: Readonly<Record<string, readonly number[]>>,
   whole: readonly number[],
   most: number,
 ): RoleBands {
   const area = (values: readonly number[]): number => values.reduce((sum, each) => sum + each, 0);
+  const thinnest = peakOf(whole) / 200;
+  const isShown = (values: Values): boolean => Boolean(values.at(-1)) || peakOf(values) > thinnest;
   const named = Object.entries(roles)
+    .filter(([, values]) => isShown(values))
     .sort(([, a], [, b]) => area(b) - area(a))
     .slice(0, most)
     .sort(([a], [b]) => (a < b ? -1 : 1));
@@ -93,5 +96,5 @@ export function roleBands(
     // Each value is rounded to thousandths.
     return rest > 0.001 * named.length ? rest : 0;
   });
-  return { named, other };
+  return { named, other: isShown(other) ? other : other.map(() => 0) };
 }
