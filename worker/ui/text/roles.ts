@@ -74,6 +74,26 @@ export function dominantShare(amounts: Amounts, total: Amounts): number {
   );
 }
 
+/**
+ * A role's largest share, and its quota of that same resource, as fractions of the cluster. A role
+ * that holds nothing is measured by the largest part of its quota.
+ */
+export function largestShare({ held, quota }: RoleNode, total: Amounts) {
+  const [resource = ""] = [held, quota.guarantee, quota.limit].flatMap((amounts) => {
+    const most = dominantShare(amounts, total);
+    return Object.entries(amounts)
+      .filter(([kind, amount]) => most > 0 && amount / (total[kind] ?? 0) === most)
+      .map(([kind]) => kind);
+  });
+  const share = ({ [resource]: amount }: Amounts): number | undefined =>
+    amount === undefined ? undefined : amount / (total[resource] ?? 1);
+  return {
+    allocated: share(held) ?? 0,
+    guarantee: share(quota.guarantee),
+    limit: share(quota.limit),
+  };
+}
+
 /** "cpus=2 mem=4GB" */
 export function parseAmounts(text: string): Result<Amounts, string> {
   const amounts = new Map<string, number>();

@@ -15,7 +15,14 @@ import { QuotaBar, QuotaKey } from "../../parts/quota-bar.tsx";
 import { roleColor } from "../../parts/role-color.ts";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
-import { blankRole, dominantShare, type RoleNode, roleTree, settingsOf } from "../../text/roles.ts";
+import {
+  blankRole,
+  dominantShare,
+  largestShare,
+  type RoleNode,
+  roleTree,
+  settingsOf,
+} from "../../text/roles.ts";
 import { Editor } from "./editor.tsx";
 
 async function readRoles() {
@@ -104,8 +111,6 @@ const percent = (fraction: number): string => `${Math.round(100 * fraction)}%`;
 
 function columnsOf(nodes: readonly RoleNode[], total: Amounts): readonly Column<RoleNode>[] {
   const names = nodes.filter(({ held }) => ifAny(held)).map(({ name }) => name);
-  const shareIn = (amounts: Amounts): number | undefined =>
-    ifAny(amounts) ? dominantShare(amounts, total) : undefined;
   return [
     {
       head: "Role",
@@ -118,13 +123,11 @@ function columnsOf(nodes: readonly RoleNode[], total: Amounts): readonly Column<
     },
     {
       head: "Largest share",
-      cell: ({ name, held, quota }) => (
+      cell: (node) => (
         <QuotaBar
           total={1}
-          allocated={dominantShare(held, total)}
-          guarantee={shareIn(quota.guarantee)}
-          limit={shareIn(quota.limit)}
-          color={ifAny(held) ? roleColor(name, names) : "inherit"}
+          {...largestShare(node, total)}
+          color={ifAny(node.held) ? roleColor(node.name, names) : "inherit"}
         />
       ),
     },
@@ -158,11 +161,16 @@ function columnsOf(nodes: readonly RoleNode[], total: Amounts): readonly Column<
 function Quota({ node }: { readonly node: RoleNode }) {
   const [guarantee, limit] = [ifAny(node.quota.guarantee), ifAny(node.quota.limit)];
   const lent = node.rimrock.lends ? " (lends)" : "";
-  const parts = [guarantee && `guarantee ${guarantee}${lent}`, limit && `limit ${limit}`];
+  const line = (label: string, text: string) => (
+    <div>
+      <span class="muted">{label}</span> {text}
+    </div>
+  );
   return (
-    <span>
-      {parts.filter(Boolean).join("; ")}{" "}
+    <div>
+      {guarantee && line("guarantee", guarantee + lent)}
+      {limit && line("limit", limit)}
       {limitReached(node) && <State state="waiting" word="limit reached" />}
-    </span>
+    </div>
   );
 }
