@@ -1,4 +1,5 @@
 /** The work that waits for resources, in the order in which it will start. */
+import "./queue-table.css";
 import type { Child } from "hono/jsx/dom";
 import {
   type ClaimFilter,

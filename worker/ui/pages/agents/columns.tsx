@@ -17,7 +17,7 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
   {
     head: "Host",
     kind: "name",
-    width: "3.6fr",
+    width: "3fr",
     sort: "name",
     cell: ({ id, hostname }) => (
       <a href={agentLink(id)} title={hostname}>

@@ -39,7 +39,7 @@ const columns: readonly ListColumn<ListedFramework>[] = [
     cell: ({ tasks }) => formatNumber(tasks),
   },
   {
-    head: "CPUs",
+    head: "CPU",
     kind: "number",
     width: "60px",
     sort: "-allocated.cpus",
@@ -53,7 +53,7 @@ const columns: readonly ListColumn<ListedFramework>[] = [
     cell: ({ allocated }) => formatAmount("mem", allocated.mem),
   },
   {
-    head: "Dominant share",
+    head: "Largest share",
     kind: "number",
     width: "110px",
     sort: "-share",
