@@ -9,7 +9,11 @@ async function openCluster() {
   cluster.onLaunch = (task) => {
     launch(task);
     if (task.info.command?.value === "crash")
-      task.end("TASK_FAILED", "Command exited with status 3");
+      task.report({
+        state: "TASK_FAILED",
+        reason: "REASON_COMMAND_EXECUTOR_FAILED",
+        message: "Command exited with status 3",
+      });
   };
   const small = { cpus: 0.1, role: "team" };
   await deploy([
@@ -105,6 +109,13 @@ test.each([
   const json = JSON.parse((await shell.rimrock(`why ${name} --json`)).out);
   expect(json.healthy).toBe(healthy);
   expect([json.reason, ...json.details].join("\n")).toContain(reason);
+});
+
+test("why words a task's cause for people, and keeps its code for programs", async () => {
+  const { out } = await shell.rimrock("why task CRASHED");
+  expect([out.includes("Command failed"), out.includes("REASON_")]).toEqual([true, false]);
+  const { details } = JSON.parse((await shell.rimrock("why task CRASHED --json")).out);
+  expect(details.at(-1)).toBe("REASON_COMMAND_EXECUTOR_FAILED");
 });
 
 test("why explains offers for an agent, a role and a size", async () => {

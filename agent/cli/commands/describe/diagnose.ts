@@ -32,6 +32,8 @@ interface Diagnosis {
   readonly healthy: boolean;
   readonly reason: string | undefined;
   readonly facts?: Page["facts"];
+  /** Replaces facts in `--json`, where programs expect codes instead of words. */
+  readonly codes?: Page["facts"];
   readonly rows?: Page["tables"][number];
   readonly next: readonly Next[];
 }
@@ -50,9 +52,9 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
   if (kind === "secret" || kind === "hook")
     fail(`"rimrock why" does not apply to a ${kind}. Run: rimrock describe ${kind} ${id}`);
   const diagnosis = await DIAGNOSERS[kind](context, id);
-  const { name = id, state, healthy, reason, facts, rows, next } = diagnosis;
+  const { name = id, state, healthy, reason, facts, codes, rows, next } = diagnosis;
   const commands = next.map(([command, purpose]) => ({ command: `rimrock ${command}`, purpose }));
-  const details = Object.values(facts ?? {}).filter(Boolean);
+  const details = Object.values({ ...facts, ...codes }).filter(Boolean);
   return printPage(
     {
       title: `${kind} ${name} ${verbFor(state)} ${state}${healthy ? ": no problems found" : ""}`,
@@ -186,6 +188,7 @@ const DIAGNOSERS: {
         message: isUnhealthy || TASK_STATES[state] ? message : undefined,
         cause: reason && reasonText(reason),
       },
+      codes: { cause: reason },
       next: applicable([
         [true, `logs ${id}`, "show its output"],
         [!isGood, `task show ${id}`, "show its status history"],
