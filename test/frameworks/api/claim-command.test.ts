@@ -7,8 +7,8 @@ import { openShell } from "./shell.ts";
 const AGENT = { resources: "cpus:4;mem:4096;ports:[31000-31100]" };
 
 /** Two agents, each with a task of the role `batch` that takes 3 of its 4 CPUs for 10 minutes. */
-async function busyCluster({ secure = false } = {}) {
-  const shell = await openShell({ agents: [AGENT, AGENT], secure, nowMs: Date.now() });
+async function busyCluster({ secure = false, agent = AGENT } = {}) {
+  const shell = await openShell({ agents: [agent, agent], secure, nowMs: Date.now() });
   const { cluster, start } = shell;
   const clock = vi.spyOn(Date, "now").mockImplementation(() => cluster.nowMs());
   onTestFinished(() => clock.mockRestore());
@@ -125,6 +125,15 @@ test("the victims of a claim are listed and counted", async () => {
   await cluster.advance(31_000);
   const { text } = await cluster.request("GET", "/metrics?shard=master");
   expect(text).toContain("rimrock_preemptions_total 1\n");
+});
+
+test("an agent's holds leave out what is reserved for a hidden role", async () => {
+  const agent = { resources: "cpus(batch):4;mem:4096;disk:9000" };
+  const { cluster, submit, holds } = await busyCluster({ secure: true, agent });
+  await submit({ name: "large", role: "batch", cpus: 4 });
+  expect(await holds()).toMatchObject([{ holds: [{ wanted: { cpus: 4 }, held: { cpus: 1 } }] }]);
+  const bob = await cluster.token({ kind: "framework", principal: "bob", roles: ["lab"] });
+  expect(await holds(bob)).toEqual([{ holds: [{ wanted: { mem: 64 }, held: { mem: 64 } }] }]);
 });
 
 test("a tenant sees its own claims, and no name of another's", async () => {

@@ -2,7 +2,7 @@
 
 import type { Sight } from "../../api/rights/actions.ts";
 import { seesClaim, seesTask } from "../../api/rights/seen-records.ts";
-import { isRoleSeen } from "../../api/rights/seen-roles.ts";
+import { isRoleSeen, resourcesSeen } from "../../api/rights/seen-roles.ts";
 import type {
   AgentHold,
   ClaimRecord,
@@ -114,8 +114,8 @@ export class ClaimView {
       const seen = row && this.record(row);
       return {
         claim: seen && { id: seen.id, name: seen.name, framework: seen.framework, role: seen.role },
-        wanted: amountsOf(quantitiesOf(hold.wanted)),
-        held: amountsOf(quantitiesOf(hold.resources)),
+        wanted: amountsOf(quantitiesOf(resourcesSeen(this.#sees, hold.wanted))),
+        held: amountsOf(quantitiesOf(resourcesSeen(this.#sees, hold.resources))),
       };
     });
     return holds.length > 0 ? holds : undefined;
