@@ -102,7 +102,9 @@ test(
       // Nothing has ended in the lab; `records/history/contract.ts` covers these two.
       "GET /history/tasks",
       "GET /history/operations",
+      // Sums contain no names; `records/usage/routes.test.ts` covers what these two hide.
       "GET /series/resources",
+      "GET /series/tasks",
       "GET /volumes",
       "GET /isolation",
       "operator GET_MAINTENANCE_STATUS",

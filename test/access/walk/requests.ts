@@ -173,7 +173,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/metrics/targets": [get()],
     "/history/usage": [get("?by=role,framework,agent")],
     "/series/resources": [get()],
-    "/series/tasks": [get(`?framework=${frameworkId}`)],
+    "/series/tasks": [get()],
     "/series/task": [get(`?framework=${frameworkId}&task=${TASK}`)],
     "/teardown": [form({ frameworkId })],
     "/quota": [get(), post(quota), remove(`/${role}`)],
