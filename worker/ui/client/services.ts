@@ -11,10 +11,24 @@ export function useServices<R extends Extract<ReadRoute, `GET /services${string}
   parameters: ParametersOf<R>,
   everyMs?: number,
 ): Read<ResponseOf<R>> {
-  return useRead(() => get(route, parameters), {
+  return useRead(() => getOrUnordered(route, parameters), {
     keys: [route, parameters],
     on: [{ types: ["service", "agent"] }, { types: ["task"], framework: SERVICES_FRAMEWORK }],
     isOfFramework: true,
     everyMs,
   });
+}
+
+/** For some minutes after an upgrade, the previous release may answer, which lacks `order`. */
+async function getOrUnordered<R extends ReadRoute>(
+  route: R,
+  parameters: ParametersOf<R>,
+): Promise<ResponseOf<R>> {
+  try {
+    return await get(route, parameters);
+  } catch (error) {
+    if (!(error instanceof Error && error.message.startsWith("Unknown query parameter 'order'")))
+      throw error;
+    return await get(route, { ...parameters, order: undefined });
+  }
 }
