@@ -8,10 +8,12 @@ export function runClaimId(runId: string): string {
   return `run:${runId}`;
 }
 
-/** The id of the run that launched a task. */
-export function runOf({
-  framework,
-  labels,
-}: Pick<TaskRecord, "framework" | "labels">): string | undefined {
-  return framework.principal === builtInPrincipal(RUNS_FRAMEWORK) ? labels?.run : undefined;
+/**
+ * The id of the run that launched a task. It begins the task's id, has no dot, and ends in 8 hex
+ * digits. The run's name may contain such digits too, as in `etl-20260301`.
+ */
+export function runOf({ id, framework }: Pick<TaskRecord, "id" | "framework">): string | undefined {
+  return framework.principal === builtInPrincipal(RUNS_FRAMEWORK)
+    ? /^[^.]+-[0-9a-f]{8}(?=[._]|$)/.exec(id)?.[0]
+    : undefined;
 }

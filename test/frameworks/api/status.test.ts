@@ -249,3 +249,12 @@ test.each([
   expect(err).toContain("    |     at Main\n");
   expect(err.match(/a task failed/g)).toHaveLength(1);
 });
+
+test("status names a failing run whose name has a date in it", async () => {
+  const { cluster, operator, rimrock, crash } = await openCluster();
+  const run = { name: "etl-20260301.sh", command: "work", cpus: 0.1, instances: 2 };
+  const { id } = await operator.runs.create(run);
+  await cluster.advance(5_000);
+  await crash("etl-");
+  expect((await rimrock("status")).out).toContain(`rimrock runs show ${id}\n`);
+});

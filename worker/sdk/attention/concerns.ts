@@ -5,7 +5,7 @@ import type { Counts, ListedAgent, ListedFramework } from "../../protocol/record
 import { type TaskRecord, type Time, timeOf } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
-import { runOf } from "../../protocol/run-of.ts";
+import { runOf } from "../../protocol/run-tasks.ts";
 import { formatAmount, formatCount, formatSpan } from "../../std/readable.ts";
 
 export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "framework" | "status">;

@@ -3,7 +3,7 @@
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
-import { runOf } from "../../protocol/run-of.ts";
+import { runOf } from "../../protocol/run-tasks.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Clock, systemClock } from "../clock.ts";
@@ -14,8 +14,8 @@ import {
   type Concern,
   type FaultyTask,
   frameworkConcerns,
-  outboxConcerns,
   isRunning,
+  outboxConcerns,
   roleConcerns,
   runConcerns,
   taskConcerns,
@@ -83,7 +83,10 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   const concerns = [
     ...agentConcerns(agents.agents, agents.count),
     ...known,
-    ...runConcerns(faulty.filter((task) => !isRunning(task)), nowMs),
+    ...runConcerns(
+      faulty.filter((task) => !isRunning(task)),
+      nowMs,
+    ),
     ...claimConcerns(claims, { known, nowMs }),
     ...taskConcerns(others.filter((task) => isRunning(task) || isCurrent(task))),
     ...outboxConcerns(metrics ?? {}),
@@ -93,12 +96,22 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   return {
     concerns: concerns.sort((a, b) => rankOf(a) - rankOf(b)),
     unchecked,
-    counts: { services: services?.states, jobs: jobs?.states, tasks: tasks.states, agents: agents.states, frameworks: frameworks.states },
+    counts: {
+      services: services?.states,
+      jobs: jobs?.states,
+      tasks: tasks.states,
+      agents: agents.states,
+      frameworks: frameworks.states,
+    },
   };
 }
 
 /** The unhealthy tasks, and those of `page` that failed recently. */
-async function currentFaults(get: Get, page: ListPage<"tasks", keyof FaultyTask>, nowMs: number): Promise<FaultyTask[]> {
+async function currentFaults(
+  get: Get,
+  page: ListPage<"tasks", keyof FaultyTask>,
+  nowMs: number,
+): Promise<FaultyTask[]> {
   const recent = page.tasks.filter(
     (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
   );
