@@ -116,11 +116,21 @@ test("the role tree adds parents, and shares by weight among roles with framewor
 
 test("a quota's way back restores what it was", () => {
   const back = (before?: string) =>
-    wayBack({ subject: "role a", field: "quota", before })?.join(" ");
+    wayBack({ subject: "role a", field: "quota", before }, [], [])?.join(" ");
   expect(back("guarantees cpus:2;mem:64, limits cpus:4")).toBe(
     "quota set a --guarantee cpus=2 --guarantee mem=64 --limit cpus=4",
   );
   expect(back()).toBe("quota remove a");
+});
+
+test("a quota's way back does not end or begin the lending of its guarantee", () => {
+  const change = { subject: "role a", field: "quota", before: "guarantees cpus:2" };
+  const lends = { subject: "role a", field: "lends" };
+  expect(wayBack(change, [], ["a"])).toContain("--lend");
+  expect(wayBack(change, [{ ...lends, before: "true" }], [])).toContain("--lend");
+  expect(wayBack(change, [{ ...lends, after: "true" }], ["a"])).not.toContain("--lend");
+  expect(wayBack({ ...change, before: "limits cpus:4" }, [], ["a"])).not.toContain("--lend");
+  expect(wayBack(change, [], undefined)).toBeUndefined();
 });
 
 test("one failure is no concern; two of a name, or one unhealthy task, are", () => {

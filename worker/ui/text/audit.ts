@@ -12,8 +12,15 @@ export function changeText({ field, before, after }: AuditChange): string {
     : `${field} changed from ${before} to ${after}`;
 }
 
-/** The words after `rimrock`, where one command does it. */
-export function wayBack({ subject, field, before }: AuditChange): readonly string[] | undefined {
+/**
+ * The words after `rimrock`, where one command does it. `quota set` ends lending unless it has
+ * `--lend`, so a quota needs the entry's other `changes`, and the roles that lend now, if known.
+ */
+export function wayBack(
+  { subject, field, before }: AuditChange,
+  changes: readonly AuditChange[],
+  lenders: readonly string[] | undefined,
+): readonly string[] | undefined {
   const [, name = ""] = subject.split(" ");
   if (field === "weight") return ["weight", "set", `${name}=${before ?? 1}`];
   if (field === "priority") return ["role", "priority", `${name}=${before ?? 0}`];
@@ -26,5 +33,9 @@ export function wayBack({ subject, field, before }: AuditChange): readonly strin
     ([, flag, amounts = ""]) =>
       amounts.split(";").flatMap((amount) => [`--${flag}`, amount.replace(":", "=")]),
   );
-  return ["quota", "set", name, ...flags];
+  const lending = changes.find((it) => it.subject === subject && it.field === "lends");
+  const lends = lending ? lending.before === "true" : lenders?.includes(name);
+  if (lends === undefined) return undefined;
+  const lend = lends && flags.includes("--guarantee") ? ["--lend"] : [];
+  return ["quota", "set", name, ...flags, ...lend];
 }

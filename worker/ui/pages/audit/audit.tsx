@@ -33,7 +33,7 @@ import { filterFlags, filtersIn } from "../../text/filters.ts";
 
 const names: FilterNames<"GET /history/audit"> = [...historyParameters.audit, "since", "until"];
 
-const columns: readonly Column<HistoryEntry<"audit">>[] = [
+const columnsOf = (lenders?: readonly string[]): readonly Column<HistoryEntry<"audit">>[] => [
   {
     head: "Time",
     cell: ({ time }) => (
@@ -62,7 +62,7 @@ const columns: readonly Column<HistoryEntry<"audit">>[] = [
           </span>
         )}
         {changes.map((change) => (
-          <Change change={change} />
+          <Change change={change} back={wayBack(change, changes, lenders)} />
         ))}
         {left_out && `and ${left_out} more`}
       </div>
@@ -78,6 +78,8 @@ export function AuditPage() {
     keys: [asked],
     on: { types: ["audit"] },
   });
+  const roles = useRead(() => get("GET /roles", {}), { on: { types: ["quota"] } });
+  const lenders = roles.data?.roles.filter(({ rimrock }) => rimrock.lends).map(({ name }) => name);
   const show = ({ audit }: HistoryPage<"audit">) =>
     audit.length === 0 ? (
       <Empty icon={ScrollText} title="No audit entries">
@@ -88,7 +90,7 @@ export function AuditPage() {
     ) : (
       <Table
         label="Audit"
-        columns={columns}
+        columns={columnsOf(lenders)}
         rows={audit}
         keyOf={({ event }) => event.time + event.number}
       />
@@ -108,7 +110,12 @@ export function AuditPage() {
   );
 }
 
-function Change({ change }: { readonly change: AuditChange }) {
+interface ChangeProps {
+  readonly change: AuditChange;
+  readonly back: readonly string[] | undefined;
+}
+
+function Change({ change, back }: ChangeProps) {
   const [kind = "", id = ""] = change.subject.split(" ");
   const href = new Map([
     ["role", roleLink],
@@ -119,7 +126,6 @@ function Change({ change }: { readonly change: AuditChange }) {
     ["run", runLink],
   ]).get(kind)?.(id);
   const shown = shownChange(change);
-  const back = wayBack(change);
   return (
     <div>
       {href ? <a href={href}>{shown.subject}</a> : shown.subject}: {changeText(shown)}.{" "}
