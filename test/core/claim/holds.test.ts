@@ -1,6 +1,7 @@
 /** Claims, one rule at a time. Agents have 4 cpus. */
 import { expect, test } from "vitest";
 import { blockingTasks } from "../../../worker/core/claim/standing.ts";
+import { ClaimView } from "../../../worker/core/records/claim.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
 import type * as sharing from "../../../worker/protocol/rimrock/sharing.ts";
 import { cpusIn, Market, type Work } from "./market.ts";
@@ -226,6 +227,16 @@ test("a what-if leaves the planner as it was", () => {
   const stamped = { turn: 1, nowMs, seed: 1, principal: {}, input };
   expect(whatIf(state, stamped, () => market.delivered("lab").length)).toBe(1);
   expect([state.claims, state.tables.hold.rows()]).toEqual(before);
+});
+
+test("the task that decides the start is listed first, however many end before it", () => {
+  const brief = Array.from({ length: 32 }, () => ({ cpus: 0.125, limitSeconds: 60 }));
+  const market = busy(brief, [{ cpus: 4, limitSeconds: 600 }]);
+  market.claim("lab", GANG);
+  const { state, nowMs } = market.host;
+  const listed = new ClaimView(state, undefined).details(market.standing("lab"), nowMs);
+  expect(listed.blocker_count).toBe(33);
+  expect(listed.blockers[0]).toMatchObject({ hostname: "a2", ends: listed.expected_start });
 });
 
 function lending(limitSeconds: number | undefined): Market {

@@ -75,9 +75,10 @@ export class ClaimView {
   details(standing: ClaimStanding, nowMs: number): Omit<ListedClaim, keyof ClaimRecord> {
     const { place, status, holds } = standing;
     const victims = this.#victimsOf(standing.claim);
-    const blockers = blockingTasks(this.#state, standing).filter(
-      (it) => !isVictimOf(standing.claim, it),
-    );
+    // The task that ends last decides the start, so it must survive the cut to `NAMED_MAX`.
+    const blockers = blockingTasks(this.#state, standing)
+      .filter((it) => !isVictimOf(standing.claim, it))
+      .sort((a, b) => endMsOf(this.#state, b) - endMsOf(this.#state, a));
     const shortage = holdShortage(this.#state, standing, [...blockers, ...victims]);
     const isTried = "obstacle" in status && (place !== undefined || status.state === "NEVER_FITS");
     const cause = isTried ? status.obstacle : shortage;

@@ -61,7 +61,7 @@ export interface ListedClaim extends ClaimRecord {
   /** The first of the agents that are chosen for the claim. */
   readonly agents: readonly { readonly id: string; readonly hostname: string }[];
   readonly blocker_count: number;
-  /** The first of the tasks that the claim waits for, without those hidden from the caller. */
+  /** The first of the tasks that it waits for, latest end first, without hidden ones. */
   readonly blockers: readonly ClaimTask[];
   readonly victim_count: number;
   /** The first of the tasks that the claim preempts, without those hidden from the caller. */
