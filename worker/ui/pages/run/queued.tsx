@@ -35,7 +35,7 @@ export function Queued({ run: { id, role, why, priority } }: { readonly run: Run
           facts={{
             Place:
               entry &&
-              `${formatNumber(entry.place)} in role ${role}${claim?.place ? `, ${formatNumber(claim.place)} in the cluster` : ""}`,
+              `${formatNumber(entry.place)} among the runs of role ${role}${claim?.place ? `, ${formatNumber(claim.place)} in the whole queue` : ""}`,
             "Expected start": start ? (
               <span>
                 <strong>{startText(start, nowMs)}</strong> <small>{exactTime(start)}</small>
