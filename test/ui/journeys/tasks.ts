@@ -27,7 +27,8 @@ export const journeys: Journeys = {
     await inspect("overview");
     expect(await page.locator(".uplot + .uplot").count()).toBe(0);
     await concern.getByRole("link").click();
-    await page.getByText(/Failed after .*: exit code 7/).waitFor();
+    await page.locator(".problem", { hasText: /^Failed after .*: exit code 7\.\s*$/ }).waitFor();
+    expect(await page.getByRole("table", { name: "Timeline" }).innerText()).not.toMatch(/REASON_/);
     for (const line of [MARKUP, "fatal: no such table"])
       await page.getByRole("log").getByText(line).waitFor();
     await inspect("failed-task");

@@ -1,6 +1,7 @@
 /** A task's story: its verdict, and where the time went. */
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
+import { statusText } from "../../protocol/records/status-text.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { isAway, isTerminal } from "../../protocol/task-state.ts";
 import { formatSpan } from "../../std/readable.ts";
@@ -24,6 +25,14 @@ export function taskVerdict({ state, status, launched }: TaskRecord): string | u
       ? ` after ${formatSpan(Date.parse(status.time) - Date.parse(launched))}`
       : "";
   return `${word}${after}${state === "TASK_FAILED" && status?.exit_code ? `: exit code ${status.exit_code}` : ""}`;
+}
+
+/** What the task's status adds to its verdict. */
+export function verdictDetail({ state, status }: TaskRecord): string | undefined {
+  const text = statusText(status);
+  const isSaid =
+    state === "TASK_FAILED" && text === `Command exited with status ${status?.exit_code}`;
+  return isSaid ? undefined : text;
 }
 
 export interface Step extends StatusRecord {

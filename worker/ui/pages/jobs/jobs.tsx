@@ -1,5 +1,5 @@
 /** The jobs with their last and next runs, a page at a time. */
-
+import "./jobs.css";
 import { CalendarClock } from "lucide";
 import type { JobPage, ListedJob } from "../../../protocol/jobs/answers.ts";
 import { useActions } from "../../client/actions.ts";
@@ -48,7 +48,12 @@ const columns: readonly Column<ListedJob>[] = [
   {
     head: "Reason",
     kind: "text",
-    cell: ({ last_run, why = last_run?.why }) => why && <OneLine text={why} />,
+    cell: ({ last_run, why = last_run?.why }) =>
+      why && (
+        <span class="job-reason" title={why}>
+          {why}
+        </span>
+      ),
   },
 ];
 
@@ -87,7 +92,7 @@ export function JobsPage() {
       command={["job", "list", ...filterFlags(filters)]}
       actions={[{ label: "New job…", title: "Create a job", keys: ["n"], run: () => openEditor() }]}
     >
-      <div class="with-reasons">
+      <div class="job-list">
         <FilterBar what="jobs" names={FILTERS} states={read.data?.states} marks={jobMarks} />
         <Loaded read={read} what="the jobs" show={show} />
         {pager.buttons(read)}

@@ -1,6 +1,7 @@
 /** A task's last output, its timeline, what it takes, and its siblings. */
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import type { TaskSeries } from "../../../protocol/records/series.ts";
+import { statusText } from "../../../protocol/records/status-text.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
@@ -17,7 +18,7 @@ import { TaskState } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, useNowMs } from "../../parts/time.tsx";
 import { resourceTitle } from "../../text/chart.ts";
-import { type Step, stepsOf, taskVerdict } from "../../text/task-verdict.ts";
+import { type Step, stepsOf, taskVerdict, verdictDetail } from "../../text/task-verdict.ts";
 
 export interface OfTask {
   readonly task: TaskRecord;
@@ -31,16 +32,7 @@ const stepColumns: readonly Column<Step>[] = [
     kind: "number",
     cell: ({ lastedMs }) => lastedMs !== undefined && formatSpan(lastedMs),
   },
-  {
-    head: "Message",
-    kind: "text",
-    cell: ({ message, reason }) =>
-      (message || reason) && (
-        <span>
-          {message} <small>{reason}</small>
-        </span>
-      ),
-  },
+  { head: "Message", kind: "text", cell: statusText },
 ];
 
 export function Summary({ task }: OfTask) {
@@ -51,7 +43,7 @@ export function Summary({ task }: OfTask) {
       <div>
         {verdict && (
           <p class={task.state === "TASK_KILLED" ? "warning" : "problem"}>
-            <strong>{verdict}.</strong> {task.status?.message}
+            <strong>{verdict}.</strong> {verdictDetail(task)}
           </p>
         )}
       </div>
