@@ -28,7 +28,6 @@ export const journeys: Journeys = {
     expect(await page.locator(".uplot + .uplot").count()).toBe(0);
     await concern.getByRole("link").click();
     await page.locator(".problem", { hasText: /^Failed after .*: exit code 7\.\s*$/ }).waitFor();
-    expect(await page.getByRole("table", { name: "Timeline" }).innerText()).not.toMatch(/REASON_/);
     for (const line of [MARKUP, "fatal: no such table"])
       await page.getByRole("log").getByText(line).waitFor();
     await inspect("failed-task");
@@ -106,5 +105,8 @@ export const journeys: Journeys = {
     await keyboard.press("Enter");
     await page.getByRole("button", { name: "Kill 1 task" }).press("Enter");
     await handsOn(page).badge("killed");
+    await handsOn(page).follow("Summary");
+    const end = page.getByRole("table", { name: "Timeline" }).getByRole("row", { name: /^killed/ });
+    expect(await end.innerText()).not.toContain("REASON_");
   },
 };

@@ -92,7 +92,7 @@ export function JobsPage() {
       command={["job", "list", ...filterFlags(filters)]}
       actions={[{ label: "New job…", title: "Create a job", keys: ["n"], run: () => openEditor() }]}
     >
-      <div class="job-list">
+      <div class="with-reasons">
         <FilterBar what="jobs" names={FILTERS} states={read.data?.states} marks={jobMarks} />
         <Loaded read={read} what="the jobs" show={show} />
         {pager.buttons(read)}

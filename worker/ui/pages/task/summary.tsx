@@ -116,12 +116,13 @@ function Use({ task }: OfTask) {
       ]}
     />
   );
+  const used = [notes.cpus, notes.mem].filter(Boolean).join(" and ");
   const none = (
     <p class="muted">
       {isTerminal(state)
         ? "No usage samples are stored for this task."
         : "Waiting for the first usage sample from the agent."}
-      {[notes.cpus, notes.mem].map((note) => note && ` It used ${note}.`)}
+      {used && ` It used ${used}.`}
     </p>
   );
   return (
