@@ -12,7 +12,8 @@ import {
   type Concern,
   type FaultyTask,
   type Findings,
-  NO_MESSAGE, isRunning,
+  isRunning,
+  NO_MESSAGE,
   quietAtMs,
   tasksBy,
 } from "./concerns.ts";

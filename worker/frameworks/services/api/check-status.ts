@@ -51,7 +51,10 @@ function checksOf(spec: RunSpec): readonly DefinedCheck[] {
   const health = (check: DefinedCheck["check"], at: number): DefinedCheck => ({
     kind: "health",
     check,
-    resultOf: ({ health }) => ({ passes: health[at]?.isAlive, cause: health[at]?.lastFailureCause }),
+    resultOf: ({ health }) => ({
+      passes: health[at]?.isAlive,
+      cause: health[at]?.lastFailureCause,
+    }),
   });
   const reports = (check: DefinedCheck["check"] | undefined): DefinedCheck[] =>
     check ? [{ kind: "report", check, resultOf: reportedResult }] : [];

@@ -29,8 +29,16 @@ const newService = async () => (await import("../service/editor.tsx")).openEdito
 
 export function FirstSteps({ counts }: Survey) {
   const agents = totalOf(counts.agents) - totalOf(counts.agents, ["GONE", "REMOVED"]);
-  const done = [agents > 0, totalOf(counts.tasks, ["TASK_FINISHED"]) > 0, totalOf(counts.services) > 0];
-  const step = (at: number) => ({ at, isDone: done[at] === true, isNext: done.indexOf(false) === at });
+  const done = [
+    agents > 0,
+    totalOf(counts.tasks, ["TASK_FINISHED"]) > 0,
+    totalOf(counts.services) > 0,
+  ];
+  const step = (at: number) => ({
+    at,
+    isDone: done[at] === true,
+    isNext: done.indexOf(false) === at,
+  });
   const button = (at: number, label: string, open: () => Promise<void>) => (
     <button
       type="button"

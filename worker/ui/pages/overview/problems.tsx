@@ -23,7 +23,12 @@ const SHOWN = 6;
 export function Problems({ concerns }: { readonly concerns: readonly Concern[] }) {
   const [isOpen, setOpen] = useState(false);
   const toggle = concerns.length > SHOWN && (
-    <button type="button" class="link" aria-expanded={String(isOpen)} onClick={() => setOpen(!isOpen)}>
+    <button
+      type="button"
+      class="link"
+      aria-expanded={String(isOpen)}
+      onClick={() => setOpen(!isOpen)}
+    >
       {isOpen ? "Show fewer" : `Show all ${formatNumber(concerns.length)}`}
     </button>
   );

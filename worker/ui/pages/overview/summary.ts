@@ -31,18 +31,24 @@ export async function readSummary(): Promise<Summary> {
     concerns.some(({ about }) => about.kind.startsWith(kind));
   // A read of services or jobs would start their framework in a cluster that has none.
   const [serviceRows, jobRows, agentRows] = await Promise.all([
-    firstOf(({ id }) => id, [
-      totalOf(counts.services, troubledStates) > 0 && services(troubledStates),
-      totalOf(counts.services) > 0 && services(),
-    ]),
-    firstOf(({ name }) => name, [
-      isTroubled("job") && jobs(["troubled"]),
-      totalOf(counts.jobs) > 0 && jobs(),
-    ]),
-    firstOf(({ id }) => id, [
-      isTroubled("agent") && agents(["faulty", "away"]),
-      totalOf(counts.agents) > 0 && agents(["live"]),
-    ]),
+    firstOf(
+      ({ id }) => id,
+      [
+        totalOf(counts.services, troubledStates) > 0 && services(troubledStates),
+        totalOf(counts.services) > 0 && services(),
+      ],
+    ),
+    firstOf(
+      ({ name }) => name,
+      [isTroubled("job") && jobs(["troubled"]), totalOf(counts.jobs) > 0 && jobs()],
+    ),
+    firstOf(
+      ({ id }) => id,
+      [
+        isTroubled("agent") && agents(["faulty", "away"]),
+        totalOf(counts.agents) > 0 && agents(["live"]),
+      ],
+    ),
   ]);
   return { ...found, services: serviceRows, jobs: jobRows, agents: agentRows };
 }
@@ -55,6 +61,9 @@ async function firstOf<Row>(
   return [...new Map(rows.map((row) => [keyOf(row), row])).values()].slice(0, ROWS);
 }
 
-export function totalOf(counts: Counts = {}, states: readonly string[] = Object.keys(counts)): number {
+export function totalOf(
+  counts: Counts = {},
+  states: readonly string[] = Object.keys(counts),
+): number {
   return states.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
 }

@@ -81,7 +81,10 @@ export function rejectedPlaces(file: string, error: string): readonly Problem[] 
     problems.push(
       last
         ? { ...last, message: `${last.message} ${sentence}` }
-        : { ...visible(file, range.from, range.to), message: sentence.replace(/^\[\d+\][.:] ?/, "") },
+        : {
+            ...visible(file, range.from, range.to),
+            message: sentence.replace(/^\[\d+\][.:] ?/, ""),
+          },
     );
   }
   return problems;
