@@ -111,6 +111,12 @@ export class BusyMaster {
     });
   }
 
+  /** Afterwards the frameworks hold offers of all that is free. */
+  offerAll(): void {
+    for (const { id } of this.state.tables.framework.rows()) this.call(id, { type: "REVIVE" });
+    this.#settle();
+  }
+
   /** One small task on each of the agents, unless the master refuses it. */
   launchOn(frameworkId: string, agents: readonly AgentRow[], facts: Partial<mesos.TaskInfo>): void {
     const resources = [{ name: "mem", type: "SCALAR", scalar: { value: 512 } } as const];
@@ -179,6 +185,10 @@ export class BusyMaster {
   #inCommits<T>(items: readonly T[], run: (portion: readonly T[]) => void): void {
     for (let at = 0; at < items.length; at += AGENTS_PER_COMMIT)
       this.#store.together(() => run(items.slice(at, at + AGENTS_PER_COMMIT)));
+    this.#settle();
+  }
+
+  #settle(): void {
     this.pass(DEFAULT_REFUSE_MS);
     while (this.#hasWork) this.pass(0);
   }

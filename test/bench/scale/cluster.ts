@@ -55,7 +55,7 @@ export async function withScaleCluster<T>(
   }
 }
 
-async function startAgents(flags: readonly string[]): Promise<PaperAgents> {
+export async function startAgents(flags: readonly string[]): Promise<PaperAgents> {
   const line = ["test/support/run.mjs", "bench/paper-agents", ...flags];
   const agents = startProcess(process.execPath, line);
   const tookMs = await until(() => /registered in (\d+)/.exec(agents.out.join())?.[1], {
@@ -66,7 +66,7 @@ async function startAgents(flags: readonly string[]): Promise<PaperAgents> {
   return { ...agents, registrationMs: Number(tookMs) };
 }
 
-function cpuMsIn(stat: string): number {
+export function cpuMsIn(stat: string): number {
   const [user, system] = stat
     .slice(stat.lastIndexOf(")") + 2)
     .split(" ")

@@ -83,6 +83,8 @@ interface Round {
 export class Launcher {
   readonly client: Client;
   readonly #offers: mesos.Offer[] = [];
+  /** Of all rounds: an update that an agent has repeated may arrive during the next one. */
+  readonly #arrived = new Set<string>();
   #launch = (): void => {};
   #count = (_: mesos.TaskStatus): void => {};
 
@@ -99,10 +101,10 @@ export class Launcher {
   /** Resolves when that state of every task is acknowledged. */
   run({ tasks, command, until }: Round): Promise<void> {
     return new Promise((resolve, reject) => {
-      const arrived = new Set<string>();
+      const goal = this.#arrived.size + tasks;
       let launched = 0;
       this.#count = ({ state, task_id }) => {
-        if (state === until && arrived.add(task_id.value).size === tasks) resolve();
+        if (state === until && this.#arrived.add(task_id.value).size === goal) resolve();
       };
       this.#launch = () => {
         for (const offer of this.#offers.splice(0, tasks - launched)) {

@@ -5,8 +5,10 @@ import { burst } from "./burst.ts";
 import { cycle } from "./cycle.ts";
 import { floors } from "./floor.ts";
 import { heaps, teardown } from "./heap.ts";
+import { heapInWorkerd } from "./heap-workerd.ts";
 import { launches } from "./launches.ts";
 import { idling, killed } from "./links.ts";
+import { masterThread } from "./master-thread.ts";
 import { nodeMonth } from "./node-month.ts";
 import { paperExperiment } from "./paper-experiment.ts";
 
@@ -17,10 +19,12 @@ export const scaleParts: readonly Benchmark[] = [
   killed,
   nodeMonth,
   ...launches,
+  ...masterThread,
   ...floors,
   ...paperExperiment,
   burst,
   ...heaps,
+  heapInWorkerd,
   teardown,
   cycle,
 ];
