@@ -2,6 +2,7 @@
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
 import { Scheduler } from "../../../worker/sdk/index.ts";
+import type { Transport } from "../../../worker/sdk/transport.ts";
 import { RawFramework } from "../raw-framework.ts";
 
 /** A plain client has so many calls in flight at most, each on a connection of its own. */
@@ -48,11 +49,11 @@ export function plainClient(master: string, listener: Listener, connections = CO
   return client;
 }
 
-export const sdkClient: Connect = (master, listener) => {
+export function sdkClient(master: string, listener: Listener, transport?: Transport): Client {
   const framework = { user: "root", name: "bench" };
   // Only an explicit acknowledgement shows when it is answered.
   const options = { acknowledge: "EXPLICIT", callTimeoutMs: 120_000 } as const;
-  const sdk = new Scheduler({ master, framework, ...options });
+  const sdk = new Scheduler({ master, framework, transport, ...options });
   const abort = new AbortController();
   const client: Client = {
     launch: (offer, command) => sdk.accept(acceptOf(offer, command)),
@@ -70,7 +71,7 @@ export const sdkClient: Connect = (master, listener) => {
     abort,
   );
   return client;
-};
+}
 
 let tasks = 0;
 

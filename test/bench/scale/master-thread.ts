@@ -4,10 +4,11 @@
  * over many.
  */
 import { workerSettings } from "../../../agent/dev/control-plane.ts";
+import { httpTransport } from "../../../worker/sdk/transport.ts";
 import { endEverything, freePort, ROOT } from "../../e2e/harness.ts";
 import type { Benchmark, Measured } from "../figure.ts";
 import { bundleWorker, startWorkerd, type Workerd } from "./bare-workerd.ts";
-import { plainClient, sdkClient } from "./clients.ts";
+import { type Connect, plainClient, sdkClient } from "./clients.ts";
 import { startAgents } from "./cluster.ts";
 import { Launcher } from "./launches.ts";
 
@@ -15,9 +16,13 @@ const AGENTS = 2_000;
 /** After one that warms up. Each runs one task on every agent. */
 const ROUNDS = 2;
 
+/** A busy workerd drops the request on a connection that it takes for idle, so none is reused. */
+const batchingClient: Connect = (master, listener) =>
+  sdkClient(master, listener, httpTransport({ headers: { Connection: "close" } }));
+
 const kinds = [
   { name: "plain", title: "a plain v1 client", connect: plainClient },
-  { name: "sdk", title: "the SDK's batched calls", connect: sdkClient },
+  { name: "sdk", title: "the SDK's batched calls", connect: batchingClient },
 ];
 
 type Sums = Readonly<Record<string, number>>;
