@@ -17,6 +17,7 @@ export interface Figure {
     | "calls"
     | "commands"
     | "requests"
+    | "round trips"
     | "rows"
     | "processes"
     | "us"

@@ -19,6 +19,7 @@ import { cost } from "./cost.ts";
 import { costOfDeclines } from "./cost-declines.ts";
 import { costOfDns } from "./cost-dns.ts";
 import { declines } from "./decline.ts";
+import { distant } from "./distant.ts";
 import { unpackCommit } from "./earlier-commit.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
 import { historyEvents } from "./history/events.ts";
@@ -63,6 +64,7 @@ const benchmarks: readonly Benchmark[] = [
   allocatorInWorkerd,
   memory,
   tasks,
+  distant,
   agent,
   restart,
   supervisor,

@@ -1,0 +1,133 @@
+/**
+ * Counts the round trips that commands wait for, one after another, when both the user and the
+ * agent are far from the control plane. Each command runs with two delays, and the difference
+ * leaves out the time that does not depend on the network.
+ */
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Operator } from "../../worker/sdk/operator.ts";
+import { defined } from "../../worker/std/assert.ts";
+import {
+  endEverything,
+  newFolder,
+  ROOT,
+  rimrock,
+  startCluster,
+  startProcess,
+  succeed,
+  type TestProcess,
+  textOf,
+} from "../e2e/harness.ts";
+import { finished } from "../frameworks/reach/balanced.ts";
+import { type DelayingProxy, delayingProxy } from "./delaying-proxy.ts";
+import { type Benchmark, type Figure, PLAIN_NODE } from "./figure.ts";
+
+const NEAR_MS = 100;
+const FAR_MS = 300;
+const ROUNDS = 2;
+
+const trips = (name: string, atMost?: number): Figure => ({
+  name,
+  unit: "round trips",
+  budget: atMost === undefined ? undefined : { atMost },
+});
+const figures = {
+  process: trips("rimrock run → its process runs"),
+  output: trips("rimrock run → first output", 6),
+  run: trips("rimrock run, whole command"),
+  logs: trips("rimrock logs -f → first output"),
+  exec: trips("rimrock exec → first output"),
+  deploy: trips("rimrock service deploy --wait, whole command"),
+};
+type Step = keyof typeof figures;
+
+export const distant: Benchmark = {
+  name: "distant",
+  comparable: true,
+  async measure({ root = ROOT }) {
+    const proxies: DelayingProxy[] = [];
+    try {
+      const { url } = await startCluster({ agents: 0, root });
+      const [proxy, agentProxy] = [await delayingProxy(url), await delayingProxy(url)];
+      proxies.push(proxy, agentProxy);
+      const operator = new Operator({ master: url });
+      await startTalker(operator, { root, master: agentProxy.url });
+      const timeWith = (roundTripMs: number): Promise<Record<Step, number>> => {
+        for (const each of proxies) each.roundTripMs = roundTripMs;
+        return timeCommands(operator, { proxy, root });
+      };
+      // The first launch and the first command are slower than later ones.
+      await timeWith(0);
+      const rounds: Record<"near" | "far", Record<Step, number>>[] = [];
+      for (let round = 0; round < ROUNDS; round++)
+        rounds.push({ near: await timeWith(NEAR_MS), far: await timeWith(FAR_MS) });
+      // `Object.keys` forgets the keys' type.
+      return (Object.keys(figures) as Step[]).map((step) => ({
+        figure: figures[step],
+        samples: rounds.map(({ near, far }) =>
+          Math.round((far[step] - near[step]) / (FAR_MS - NEAR_MS)),
+        ),
+      }));
+    } finally {
+      for (const proxy of proxies) proxy.close();
+      await endEverything();
+    }
+  },
+};
+
+/** Starts an agent, and on it the service that `logs` and `exec` use. */
+async function startTalker(
+  { services }: Operator,
+  { root, master }: { readonly root: string; readonly master: string },
+): Promise<void> {
+  startProcess(process.execPath, [
+    join(root, "agent/bin/rimrock-agent.mjs"),
+    ...["--master", master, "--work-dir", newFolder(), "--containerizer", "process"],
+  ]);
+  const talker = { id: "/talker", cmd: "echo hello; exec sleep 600", cpus: 0.1, mem: 32 };
+  await finished(services, await services.deploy(talker, { anyway: true }));
+}
+
+/** Milliseconds from each command's first connection, because the time before it varies most. */
+async function timeCommands(
+  { services }: Operator,
+  { proxy, root }: { readonly proxy: DelayingProxy; readonly root: string },
+): Promise<Record<Step, number>> {
+  const command = (name: readonly string[], rest: readonly string[]): TestProcess => {
+    proxy.openedMs.length = 0;
+    return rimrock([...name, "--master", proxy.url, ...rest], { ...PLAIN_NODE, root });
+  };
+  const elapsed = (untilMs = Date.now()): number =>
+    untilMs - defined(proxy.openedMs[0], "the command has connected");
+  const firstOutputOf = async (started: TestProcess): Promise<number> => {
+    await untilOutput(started);
+    const ms = elapsed();
+    started.child.kill("SIGKILL");
+    await started.ended;
+    return ms;
+  };
+
+  const run = command(["run"], ["--cpus", "0.1", "--", "date", "+%s%3N"]);
+  await untilOutput(run);
+  const output = elapsed();
+  await succeed(run);
+  const ofRun = { process: elapsed(Number(run.out[0])), output, run: elapsed() };
+
+  const logs = await firstOutputOf(command(["logs"], ["-f", "talker"]));
+  const exec = await firstOutputOf(command(["exec"], ["talker", "--", "echo", "hello"]));
+
+  const file = join(newFolder(), "web.json");
+  writeFileSync(file, JSON.stringify({ id: "/web", cmd: "exec sleep 600", cpus: 0.1, mem: 32 }));
+  await succeed(command(["service", "deploy"], [file, "--wait"]));
+  const deploy = elapsed();
+  await finished(services, await services.delete("/web"));
+  return { ...ofRun, logs, exec, deploy };
+}
+
+/** Throws if the command ends with nothing on stdout. */
+async function untilOutput(started: TestProcess): Promise<void> {
+  const stdout = defined(started.child.stdout, "it is a pipe");
+  const first = await Promise.race([once(stdout, "data"), started.ended]);
+  if (!Array.isArray(first)) throw new Error(`ended without output:\n${textOf(started)}`);
+}
