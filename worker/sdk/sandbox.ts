@@ -7,6 +7,7 @@ import { sleep } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
 import type { Operator } from "./operator.ts";
 import { type RotatedFile, RotatedLog } from "./rotated-log.ts";
+import { abortable } from "./transport.ts";
 
 /** An answer of so many bytes may have been cut short. */
 const FULL_BYTES = 32 * 1024;
@@ -27,6 +28,11 @@ export interface FollowOptions {
   readonly pollMs: { readonly initial: number; readonly max: number };
   /** How long to keep retrying failed reads after the task has exited. */
   readonly graceMs: number;
+  /**
+   * A promise that you resolve when the task has started, if you follow it from its launch. Until
+   * then, the file is read only once, a failure is ignored, and nothing is yielded.
+   */
+  readonly started?: Promise<void>;
   /** A promise that you resolve when the task exits. The rest of the file is then read. */
   readonly ended: Promise<void>;
   /** Stops following the file. */
@@ -78,6 +84,7 @@ async function* pieces(
   const { agentId, path, offset = 0, older, pollMs, signal, onGap = () => {} } = options;
   const writer = watchEnd(options.ended, signal);
   const log = new RotatedLog(operator, { agentId, path, offset, older, signal, onGap });
+  if (options.started !== undefined) yield* earlyPieces(log, options.started, signal);
   let waitMs = pollMs.initial;
   let failedSinceMs: number | undefined;
   while (!signal.aborted) {
@@ -106,6 +113,26 @@ async function* pieces(
     else if (failedSinceMs !== undefined) await sleep(operator.clock, waitMs, signal);
     waitMs = Math.min(waitMs * (waitMs < SLOW_GROWTH_FROM_MS ? 1.5 : 1.1), pollMs.max);
   }
+}
+
+/** Reads once without waiting for the task's start, and returns after that start. */
+async function* earlyPieces(
+  log: RotatedLog,
+  started: Promise<void>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void> {
+  const startedOrAborted = abortable(started, signal).catch(() => {});
+  try {
+    for await (const data of log.next(false)) {
+      await startedOrAborted;
+      if (signal.aborted) return;
+      yield data;
+    }
+  } catch (error) {
+    // The agent may not know the task yet. The next read reports a failure that lasts.
+    if (!SchedulerError.is(error)) throw error;
+  }
+  await startedOrAborted;
 }
 
 /** Turns a task's end into a signal that can interrupt a pause. */

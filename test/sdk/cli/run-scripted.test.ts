@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { outputPath } from "../../../worker/sdk/sandbox.ts";
 import { anOffer } from "../scripted-master.ts";
+import { gate } from "../start-scheduler.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 // The end of every task's id in this file.
@@ -219,4 +220,89 @@ test("--timeout kills what still runs and exits with 124", async () => {
   });
   expect(await done.exitCode).toBe(124);
   expect(cli.err).toContain("timed out after 0.1 s; killing the tasks");
+});
+
+describe("round trips", () => {
+  const TASK = "true-5e1f00";
+
+  /** Launches one task, and resolves when the agent has responded to a read of each stream. */
+  async function readEarly(prepare: (cli: FakeCli) => void) {
+    const cli = new FakeCli();
+    prepare(cli);
+    const done = { exitCode: cli.run("run", "--", "true") };
+    await cli.master.until(() => cli.master.connected);
+    const requests = vi.spyOn(cli.files, "answer");
+    cli.master.offer(anOffer("O1"));
+    await cli.master.until(() => requests.mock.settledResults.length >= 2);
+    return { cli, done };
+  }
+
+  test("connections for the later calls are opened before the first offer", async () => {
+    const cli = new FakeCli();
+    const paths: string[] = [];
+    cli.master.other = (request) => {
+      paths.push(new URL(request.url).pathname);
+      throw new TypeError("fetch failed");
+    };
+    const exitCode = cli.run("run", "--", "true");
+    await cli.master.until(() => cli.master.connected && paths.length === 3);
+    expect([...paths, cli.err]).toEqual(["/health", "/health", "/health", ""]);
+    cli.interrupt();
+    expect(await exitCode).toBe(130);
+  });
+
+  test("updates are handled while SUPPRESS is under way, but REVIVE waits for it", async () => {
+    const suppressed = gate();
+    const { cli, done } = await readEarly((cli) => {
+      cli.transport = {
+        send: async (request, signal) => {
+          if ((await request.clone().text()).includes('"SUPPRESS"')) await suppressed.opened;
+          return cli.master.transport.send(request, signal);
+        },
+      };
+    });
+    cli.master.update("orphan", "TASK_RUNNING");
+    cli.master.update(TASK, "TASK_DROPPED", { reason: "REASON_INVALID_OFFERS" });
+    await cli.master.until(() => cli.master.callsOf("KILL").length === 1);
+    suppressed.open();
+    await cli.master.until(() => cli.master.callsOf("REVIVE").length === 1);
+    const types = cli.master.calls.map(({ type }) => type);
+    expect(types.slice(0, types.indexOf("REVIVE"))).toContain("SUPPRESS");
+    cli.master.offer(anOffer("O2"));
+    await cli.master.until(() => launched(cli).length === 2);
+    live(cli, `${TASK}.2`, 0, "second\n");
+    expect([await done.exitCode, cli.out, cli.err]).toEqual([0, "second\n", ""]);
+  });
+
+  test("output is read before the first update, and shown once after it", async () => {
+    const { cli, done } = await readEarly((cli) => cli.files.write(stdout(TASK), "early\n"));
+    expect(cli.out).toBe("");
+    live(cli, TASK, 0, "late\n");
+    expect([await done.exitCode, cli.out, cli.err]).toEqual([0, "early\nlate\n", ""]);
+  });
+
+  test("an agent that refuses the read before it knows the task is asked again", async () => {
+    const { cli, done } = await readEarly((cli) => {
+      cli.files.failWith = 403;
+    });
+    cli.files.failWith = undefined;
+    live(cli, TASK, 0, "out\n");
+    expect([await done.exitCode, cli.out, cli.err]).toEqual([0, "out\n", ""]);
+  });
+
+  test("a task that never starts shows no output, and none is reported as missing", async () => {
+    const { cli, done } = await readEarly((cli) => cli.files.write(stdout(TASK), "unwanted"));
+    cli.master.update(TASK, "TASK_ERROR");
+    expect([await done.exitCode, cli.out]).toEqual([125, ""]);
+    expect(cli.err).not.toContain("incomplete");
+  });
+
+  test("output that was rotated before the first read is shown", async () => {
+    const { cli, done } = await readEarly((cli) => {
+      cli.files.write(stdout(TASK), "one\n");
+      cli.files.rotate(stdout(TASK), 2);
+    });
+    live(cli, TASK, 0, "two\n");
+    expect([await done.exitCode, cli.out]).toEqual([0, "one\ntwo\n"]);
+  });
 });

@@ -51,7 +51,8 @@ export function runPrinter(
       );
     const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, onGap, ...until };
     try {
-      for await (const bytes of followFile(operator, follow)) sink.write(bytes);
+      // The task is new, so all of its rotated files are still to be read.
+      for await (const bytes of followFile(operator, { ...follow, older: [] })) sink.write(bytes);
       sink.end();
     } catch (error) {
       sink.end();

@@ -36,6 +36,7 @@ import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
 import { imageOf, pairs, taskFlags, taskName, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
+import { openSpareConnections } from "../../toolkit/spare-connections.ts";
 import { submitRun } from "../runs.ts";
 import { gangFlags, gangSettings } from "./gang-flags.ts";
 import { type RunPrinter, runPrinter } from "./printer.ts";
@@ -52,6 +53,8 @@ const TIMEOUT_MAX_MS = 24 * 86_400_000;
 const DIRECT_INSTANCES_MAX = 1_000;
 /** Hex digits that distinguish the task ids of runs with the same name. */
 const SUFFIX_LENGTH = 6;
+/** Besides the event stream: for stdout, for stderr, and for calls to the master. */
+const CONNECTIONS = 3;
 
 export const run = defineCommand({
   name: "run",
@@ -213,6 +216,7 @@ async function runAttached(
   const idSuffix = `-${crypto.randomUUID().slice(0, SUFFIX_LENGTH)}`;
   const [command, container] = [commandInfo(task, user), containerInfo(task)];
   const abilities = containerAbilities(container);
+  openSpareConnections(context, CONNECTIONS);
   if (container !== undefined) await requireCapableAgent(context, abilities);
   const printer = runPrinter(context, { areMany: instances > 1 });
   const framework = new RunFramework({
@@ -237,6 +241,7 @@ async function runAttached(
     idSuffix,
     demand: { wanted: { cpus, mem, disk }, attributes, abilities },
     listener: printer,
+    readsEarly: instances === 1,
   });
   const code = await watched(framework, printer, { context, timeoutMs });
   printer.exit(code);

@@ -55,7 +55,7 @@ export interface RunListener {
   output(
     place: TaskPlace,
     stream: OutputStream,
-    until: Pick<FollowOptions, "ended" | "signal">,
+    until: Pick<FollowOptions, "started" | "ended" | "signal">,
   ): Promise<void>;
   launched?(count: number, agentId: string): void;
   status(instance: string, status: mesos.TaskStatus): void;
@@ -84,6 +84,8 @@ interface RunRequest {
   readonly tasksPerAgentMax?: number;
   readonly demand: Demand;
   readonly listener: RunListener;
+  /** Calls `listener.output` at the launch, a round trip before the task's first update. */
+  readonly readsEarly?: boolean;
 }
 
 interface Instance {
@@ -94,10 +96,19 @@ interface Instance {
   /** True once its task showed a sign of life. */
   hasRun: boolean;
   agentId?: string;
-  /** Resolves `ended` of the output, when it has begun. */
-  endOutput?: () => void;
-  drained?: Promise<unknown>;
+  /** The current task's output, once reading has begun. */
+  output?: Output;
   end?: InstanceEnd;
+}
+
+interface Output {
+  /** The task has shown a sign of life. */
+  start(): void;
+  /** The task has exited. */
+  end(): void;
+  /** The task has never run, so there is nothing to read. */
+  cancel(): void;
+  readonly drained: Promise<unknown>;
 }
 
 export class RunFramework {
@@ -118,6 +129,8 @@ export class RunFramework {
   #isStopping = false;
   #hasLeft = false;
   #finishing: Promise<void> | undefined;
+  /** The last SUPPRESS. Never rejects. */
+  #suppressing: Promise<void> | undefined;
   /** Why writing the output failed (a full disk, say). The run then stops waiting for tasks. */
   #outputError: unknown;
 
@@ -125,7 +138,7 @@ export class RunFramework {
     const { master, transport, framework } = request;
     this.#request = request;
     this.#scheduler = new Scheduler({ master, transport, framework });
-    // Each instance adds two listeners, one per output stream.
+    // Each instance adds a listener for its output.
     setMaxListeners(0, this.#leave.signal);
     this.#tasksPerCall = Math.min(...request.instances.map(tasksPerCall));
     this.#instances = request.instances.map((task) => ({ task, launches: 0, hasRun: false }));
@@ -229,7 +242,11 @@ export class RunFramework {
       return decline(fitting.error.isPermanent ? REFUSE_LONG_SECONDS : REFUSE_SECONDS);
     }
     await this.#launch(offer, pending, fitting.value);
-    if (this.#pending().length === 0) await this.#scheduler.suppress();
+    if (this.#pending().length > 0) return;
+    // Awaiting this would hold up the task's updates.
+    this.#suppressing = this.#scheduler.suppress().catch(() => {
+      // Offers that still come are declined, and `run` throws what ends the subscription.
+    });
   }
 
   async #launch(
@@ -253,6 +270,8 @@ export class RunFramework {
     const filters = { refuse_seconds: isCut ? 0 : REFUSE_SECONDS };
     try {
       await this.#scheduler.launch(offer, tasks, { filters });
+      if (this.#request.readsEarly)
+        for (const instance of pending.slice(0, tasks.length)) this.#beginOutput(instance);
     } catch (error) {
       // The scheduler now reconciles these tasks, and updates will report their fate.
       if (!SchedulerError.is(error) || !error.retryable) throw error;
@@ -270,7 +289,8 @@ export class RunFramework {
     instance.agentId = status.agent_id?.value ?? instance.agentId;
     if (status.state === "TASK_STARTING" || status.state === "TASK_RUNNING") {
       instance.hasRun = true;
-      this.#beginOutput(instance, status);
+      this.#beginOutput(instance, status.executor_id?.value);
+      instance.output?.start();
     }
     if (isFinal(status.state) && status.state !== "TASK_FINISHED")
       this.#failedOn.add(instance.agentId);
@@ -288,32 +308,44 @@ export class RunFramework {
       return this.#finishIfDone();
     }
     instance.taskId = undefined;
-    await this.#scheduler.revive();
+    instance.output?.cancel();
+    instance.output = undefined;
+    // A SUPPRESS that arrived after the REVIVE would stop the offers for good.
+    await this.#suppressing;
+    if (!this.#isStopping) await this.#scheduler.revive();
   }
 
-  #beginOutput(instance: Instance, status: mesos.TaskStatus): void {
+  #beginOutput(instance: Instance, executorId?: string): void {
     const { task, taskId, agentId } = instance;
     const frameworkId = this.#scheduler.frameworkId;
-    if (instance.endOutput !== undefined || taskId === undefined) return;
+    if (instance.output !== undefined || taskId === undefined) return;
     if (agentId === undefined || frameworkId === undefined) return;
-    const executorId = status.executor_id?.value ?? taskId;
-    const ended = new Promise<void>((resolve) => {
-      instance.endOutput = resolve;
-    });
-    const place = { instance: task.name, taskId, frameworkId, agentId, executorId };
-    const { signal } = this.#leave;
+    const [started, ended] = [latch(), latch()];
+    const ids = { taskId, frameworkId, agentId, executorId: executorId ?? taskId };
+    const place = { instance: task.name, ...ids };
+    const reading = new AbortController();
+    const cancel = (): void => reading.abort();
+    if (this.#leave.signal.aborted) cancel();
+    this.#leave.signal.addEventListener("abort", cancel, { once: true });
+    const until = {
+      started: instance.hasRun ? undefined : started.opened,
+      ended: ended.opened,
+      signal: reading.signal,
+    };
     const shown = (["stdout", "stderr"] as const).map((stream) =>
-      this.#request.listener.output(place, stream, { ended, signal }),
+      this.#request.listener.output(place, stream, until),
     );
-    instance.drained = Promise.all(shown).catch((error: unknown) => {
+    const drained = Promise.all(shown).catch((error: unknown) => {
       this.#outputError ??= error;
       return this.leaveNow();
     });
+    instance.output = { start: started.open, end: ended.open, cancel, drained };
   }
 
   #ended(instance: Instance, status: mesos.TaskStatus | undefined): void {
     instance.end = { instance: instance.task.name, status };
-    instance.endOutput?.();
+    if (instance.hasRun) instance.output?.end();
+    else instance.output?.cancel();
   }
 
   /** The event loop does not await this: it must keep reading while the output drains. */
@@ -322,7 +354,7 @@ export class RunFramework {
     this.#finishing ??= (async () => {
       // Let the event loop acknowledge the last task's terminal update first.
       await new Promise((resolve) => setTimeout(resolve, 0));
-      await Promise.all(this.#instances.map(({ drained }) => drained));
+      await Promise.all(this.#instances.map(({ output }) => output?.drained));
       await this.#tearDown();
     })();
     // Awaited by `run`; until then a failure must not count as unhandled.
@@ -360,6 +392,14 @@ export class RunFramework {
       // A kill is retried until the subscription ends, and `run` throws that error.
     });
   }
+}
+
+function latch(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let open = (): void => {};
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return { opened, open };
 }
 
 function tasksPerCall({ command }: InstanceTask): number {
