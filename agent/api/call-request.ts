@@ -108,9 +108,10 @@ async function answerDecoded(
 }
 
 function negotiate(call: agent.CallType, { header, signal }: AgentRequest): Checked<Exchange> {
-  const type = answerType(header("accept"), [...ENCODINGS, RECORD_IO]);
+  const accept = header("accept");
+  const type = answerType(accept, [...ENCODINGS, RECORD_IO]);
   if (!type.ok) return type;
-  const common = { signal, traceparent: parseTraceparent(header("traceparent")) };
+  const common = { signal, accept, traceparent: parseTraceparent(header("traceparent")) };
   if (type.value !== RECORD_IO) {
     if (header("message-accept") !== undefined) return err(agentErrors.MESSAGE_ACCEPT_UNEXPECTED());
     return ok({ encoding: type.value, asRecords: false, ...common });

@@ -11,18 +11,16 @@
  * session's container ends with its connection.
  */
 
-import { fileErrors } from "../../worker/api/agent-errors.ts";
-import { DONE, errorAnswer } from "../../worker/api/answer.ts";
+import { DONE } from "../../worker/api/answer.ts";
 import { resourcesSeen } from "../../worker/api/rights/seen-roles.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { taskWithHistory } from "../core/task.ts";
-import { readSandboxFile } from "../shell/files.ts";
 import { containerCalls } from "./container-calls.ts";
 import { getContainers } from "./containers.ts";
 import type { CallHandlers } from "./exchange.ts";
 import { type ShownFramework, shownFrameworks, type TaskStage } from "./executors.ts";
-import { listFiles } from "./files.ts";
+import { listFiles, readFile } from "./files.ts";
 import { flagsOf } from "./flags.ts";
 import { metricsOf } from "./metrics.ts";
 import { type AgentView, agentId, filesRoot } from "./view.ts";
@@ -78,12 +76,7 @@ export const handlers: CallHandlers = {
     get_resource_providers: {},
   }),
   LIST_FILES: ({ path }, view, { encoding }) => listFiles(filesRoot(view), path, encoding),
-  READ_FILE: async ({ path, offset, length }, view) => {
-    const read = await readSandboxFile(filesRoot(view), { path, offset, length });
-    return read.ok
-      ? { type: "READ_FILE", read_file: read.value }
-      : errorAnswer(fileErrors, read.error);
-  },
+  READ_FILE: (call, view, exchange) => readFile(filesRoot(view), call, exchange),
 };
 
 function getAgent({ state, sees }: AgentView): agent.ResponseGetAgent {

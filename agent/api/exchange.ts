@@ -32,6 +32,8 @@ export interface Exchange extends Pick<AgentRequest, "signal"> {
   readonly encoding: MessageEncoding;
   /** The client asked for application/recordio by name. */
   readonly asRecords: boolean;
+  /** The request's `Accept` header. */
+  readonly accept: string | undefined;
   readonly traceparent: string | undefined;
 }
 

@@ -4,10 +4,11 @@
  */
 import { basename, extname } from "node:path";
 import { fileErrors } from "../../worker/api/agent-errors.ts";
-import { type Answer, type ErrorAnswer, errorAnswer } from "../../worker/api/answer.ts";
+import { type Answer, answerOf, type ErrorAnswer, errorAnswer } from "../../worker/api/answer.ts";
 import type { Query } from "../../worker/api/request.ts";
 import { asLine, requestErrors } from "../../worker/api/request-errors.ts";
 import { modeText } from "../../worker/protocol/file-mode.ts";
+import { UNROTATED_TYPE } from "../../worker/protocol/task-output.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { MessageEncoding } from "../../worker/protocol/wire/encoding.ts";
@@ -32,7 +33,7 @@ import {
   readSandboxFile,
 } from "../shell/files.ts";
 import { sandboxPath } from "../shell/sandbox.ts";
-import type { AgentAnswer, Handled } from "./exchange.ts";
+import type { AgentAnswer, Exchange, Handled } from "./exchange.ts";
 import { shownFrameworks } from "./executors.ts";
 import { type AgentView, agentId, filesRoot } from "./view.ts";
 
@@ -174,8 +175,27 @@ async function* protobufListing(listing: Listing): AsyncGenerator<Uint8Array, vo
 }
 
 /** The client must name the type; a wildcard does not count. */
+function namesType(accept: string | undefined, type: string): boolean {
+  return accept?.split(",").some((range) => range.trim().toLowerCase() === type) ?? false;
+}
+
 export function acceptsRawFile(accept: string | undefined): boolean {
-  return accept?.split(",").some((range) => range.trim().toLowerCase() === FILE_TYPE) ?? false;
+  return namesType(accept, FILE_TYPE);
+}
+
+export async function readFile(
+  root: FilesRoot,
+  { path, offset, length }: agent.CallReadFile,
+  { accept }: Exchange,
+): Promise<Handled> {
+  const read = await readSandboxFile(root, { path, offset, length });
+  if (!read.ok) return errorAnswer(fileErrors, read.error);
+  const response = { type: "READ_FILE", read_file: read.value } as const;
+  if (!namesType(accept, UNROTATED_TYPE)) return response;
+  // A rotation makes this file before it empties the log, so look for it only after the read.
+  const older = await readSandboxFile(root, { path: `${path}.1`, offset: 0n, length: 0n });
+  if (older.ok || older.error.code !== "NOT_FOUND") return response;
+  return answerOf(UNROTATED_TYPE, encodeJson("mesos.v1.agent.Response", response));
 }
 
 /** Stops at the file's current size, because a growing file would never end. */

@@ -1,4 +1,5 @@
 /** The files of agents, as the master answers: READ_FILE with the real one's cap, LIST_FILES. */
+import { UNROTATED_TYPE } from "../../worker/protocol/task-output.ts";
 import { decodeJson, encodeJson } from "../../worker/protocol/wire/json.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 
@@ -15,6 +16,8 @@ export class FakeFiles {
 
   /** As agents do that send a file as it is, to who accepts that. */
   sendsStreams = false;
+  /** As agents do that say when a log has no rotated file. */
+  checksRotation = false;
   /** The next stream breaks off after so many bytes. */
   breaksAfter: number | undefined;
 
@@ -99,6 +102,9 @@ export class FakeFiles {
     }
     const data = file.slice(from, from + Math.min(Number(length), READ_BYTES_MAX));
     const read_file = { size: BigInt(file.length), data };
-    return new Response(encodeJson("mesos.v1.agent.Response", { type: "READ_FILE", read_file }));
+    const body = encodeJson("mesos.v1.agent.Response", { type: "READ_FILE", read_file });
+    const isAsked = this.checksRotation && request.headers.get("Accept")?.includes(UNROTATED_TYPE);
+    const isUnrotated = isAsked && !this.#files.has(`${path}.1`);
+    return new Response(body, { headers: isUnrotated ? { "Content-Type": UNROTATED_TYPE } : {} });
   }
 }

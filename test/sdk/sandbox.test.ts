@@ -198,3 +198,35 @@ test("a log that is split when its task ends is shown once", async () => {
   await done;
   expect([seen.text, gaps]).toEqual(["one\ntwo\nthree\nfour\n", 0]);
 });
+
+test.each([
+  { agent: "a newer", checksRotation: true, requests: 1 },
+  { agent: "an older", checksRotation: false, requests: 2 },
+])("a new log's first bytes take $requests requests to $agent agent", async (each) => {
+  const files = new FakeFiles();
+  files.checksRotation = each.checksRotation;
+  files.write(PATH, "one\n");
+  const requests = vi.spyOn(files, "answer");
+  const { abort, done, shows } = follow(files, { older: [], pollMs: { initial: 6e4, max: 6e4 } });
+  await shows("one\n");
+  expect(requests).toHaveBeenCalledTimes(each.requests);
+  abort.abort();
+  await done;
+});
+
+test("an agent's word that a log is not rotated holds for that read only", async () => {
+  const files = new FakeFiles();
+  files.checksRotation = true;
+  files.write(PATH, "");
+  const start = gate();
+  const requests = vi.spyOn(files, "answer");
+  const { seen, done, endWriter } = follow(files, { older: [], started: start.opened });
+  await vi.waitFor(() => expect(requests).toHaveResolvedTimes(1), { interval: 1 });
+  files.write(PATH, "one\n");
+  files.rotate(PATH, 2);
+  files.write(PATH, "two\n");
+  start.open();
+  endWriter();
+  await done;
+  expect(seen.text).toBe("one\ntwo\n");
+});

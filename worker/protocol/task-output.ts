@@ -19,6 +19,12 @@ export const OUTPUT_OWNER_BYTES = 1_024;
 /** On an answer of `/task-output`: how many bytes the sandbox had before the tail. */
 export const SKIPPED_HEADER = "Rimrock-Skipped-Bytes";
 
+/**
+ * If READ_FILE accepts this type besides JSON, the agent gives it to a JSON response when it has
+ * found no `<path>.1` after reading. That saves the reader of a log a listing of the folder.
+ */
+export const UNROTATED_TYPE = "application/vnd.rimrock.unrotated+json";
+
 /** The agent's own log in its file API, as in Mesos. */
 export const AGENT_LOG_PATH = "/slave/log";
 

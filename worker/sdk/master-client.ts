@@ -116,9 +116,20 @@ export class MasterClient {
     post: PostOptions<N> & { readonly answer: A },
     options: CallOptions,
   ): Promise<Messages[A]> {
+    return (await this.askAccepting(post, "application/json", options)).message;
+  }
+
+  /** As `ask`, for a choice of JSON types. `type` is the response's. */
+  askAccepting<N extends MessageName, A extends MessageName>(
+    post: PostOptions<N> & { readonly answer: A },
+    accept: string,
+    options: CallOptions,
+  ): Promise<{ readonly message: Messages[A]; readonly type: string | null }> {
     return this.#timed(options.signal, async (signal) => {
-      const headers = { ...post.headers, Accept: "application/json" };
-      return this.decoded(post, await (await this.open({ ...post, headers }, signal)).text());
+      const headers = { ...post.headers, Accept: accept };
+      const response = await this.open({ ...post, headers }, signal);
+      const message = this.decoded(post, await response.text());
+      return { message, type: response.headers.get("Content-Type") };
     });
   }
 

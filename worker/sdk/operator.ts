@@ -7,6 +7,7 @@ import type { OfTask, OutputParameters } from "../protocol/http/cluster.ts";
 import type { ResponseOf } from "../protocol/http/contract.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
+import { UNROTATED_TYPE } from "../protocol/task-output.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { Acls, Isolation, Issuers, Secrets, Sessions, Tokens } from "./access.ts";
@@ -280,21 +281,25 @@ export class Operator extends UntypedCalls {
 
   /**
    * Reads up to `length` bytes at `offset` from a file on an agent. `data` is empty at the end of
-   * the file, and `size` is the size of the whole file in bytes.
+   * the file, and `size` is the size of the whole file in bytes. With `checksRotation`, a newer
+   * agent sets `isUnrotated` if it has found no `<path>.1` after reading.
    */
   async readFile(
     agentId: string,
     file: { readonly path: string; readonly offset: number; readonly length: number },
-    options: CallOptions = {},
-  ): Promise<{ readonly data: Uint8Array; readonly size: number }> {
+    options: CallOptions & { readonly checksRotation?: boolean } = {},
+  ): Promise<{ readonly data: Uint8Array; readonly size: number; readonly isUnrotated?: true }> {
     const { path, offset, length } = file;
     const read_file = { path, offset: BigInt(offset), length: BigInt(length) };
-    const answer = await this.askAgent(agentId, { type: "READ_FILE", read_file }, options);
+    const call = agentCall(agentId, { type: "READ_FILE", read_file });
+    const accept = `${options.checksRotation ? `${UNROTATED_TYPE}, ` : ""}application/json`;
+    const { message: answer, type } = await this.#client.askAccepting(call, accept, options);
     if (answer.read_file === undefined) {
       const problem = `agent ${agentId} sent an unexpected READ_FILE response: ${answer.type ?? "empty"}`;
       throw new SchedulerError("PROTOCOL", problem);
     }
-    return { data: answer.read_file.data, size: Number(answer.read_file.size) };
+    const { data, size } = answer.read_file;
+    return { data, size: Number(size), ...(type === UNROTATED_TYPE && { isUnrotated: true }) };
   }
 }
 

@@ -36,6 +36,12 @@ export interface RotatedFile {
   readonly id: string;
 }
 
+interface Piece {
+  readonly data: Uint8Array;
+  /** The agent has found no numbered file after reading. Older agents do not look. */
+  readonly isUnrotated: boolean;
+}
+
 /** The numbered files of a log among the files of its folder, newest first. */
 export function rotatedFiles(path: string, folder: readonly FileInfo[]): readonly RotatedFile[] {
   const name = (of: string): string => of.slice(of.lastIndexOf("/") + 1);
@@ -94,10 +100,11 @@ export class RotatedLog {
   async *next(hasEnded: boolean): AsyncGenerator<Uint8Array, void> {
     this.#isAtEnd = false;
     this.#known ??= new Set(await this.#older());
-    const live = await this.#read(0, this.#offset, this.#tail);
-    if (live === undefined) return yield* this.#moved();
-    // With no bytes to compare, the listing shows whether the file was rotated.
-    const isSure = this.#tail.length > 0 || (live.length === 0 && !hasEnded);
+    const piece = await this.#read(0, this.#offset, this.#tail);
+    if (piece === undefined) return yield* this.#moved();
+    const { data: live, isUnrotated } = piece;
+    // With no bytes to compare, the agent or else a listing shows whether the file was rotated.
+    const isSure = this.#tail.length > 0 || isUnrotated || (live.length === 0 && !hasEnded);
     if (!isSure && (await this.#hasFresh())) return yield* this.#moved();
     this.#isAtEnd = live.length === 0;
     this.#advance(live);
@@ -155,7 +162,7 @@ export class RotatedLog {
     for (;;) {
       const number = (await this.#older()).indexOf(id) + 1;
       if (number === 0) return this.#options.onGap();
-      const data = await this.#read(number, this.#offset, this.#tail);
+      const data = (await this.#read(number, this.#offset, this.#tail))?.data;
       // The file was rotated again meanwhile.
       if (data === undefined) continue;
       if (data.length === 0) return;
@@ -180,14 +187,15 @@ export class RotatedLog {
   }
 
   /** Reads from `offset`; undefined unless `tail` precedes it. `number` 0 is the newest file. */
-  async #read(number: number, offset: number, tail: Uint8Array): Promise<Uint8Array | undefined> {
+  async #read(number: number, offset: number, tail: Uint8Array): Promise<Piece | undefined> {
     const { agentId, path, signal } = this.#options;
     const from = offset - tail.length;
     const file = { path: number === 0 ? path : `${path}.${number}`, offset: from };
     const read = { ...file, length: PIECE_BYTES };
-    const { data, size } = await this.#operator.readFile(agentId, read, { signal });
-    if (size < offset) return undefined;
-    return tail.every((byte, at) => data[at] === byte) ? data.subarray(tail.length) : undefined;
+    const options = { signal, checksRotation: number === 0 && tail.length === 0 };
+    const { data, size, isUnrotated } = await this.#operator.readFile(agentId, read, options);
+    if (size < offset || !tail.every((byte, at) => data[at] === byte)) return undefined;
+    return { data: data.subarray(tail.length), isUnrotated: isUnrotated === true };
   }
 
   async #hasFresh(): Promise<boolean> {

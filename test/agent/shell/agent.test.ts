@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { REMOVED_BY_MASTER } from "../../../agent/shell/exit-codes.ts";
+import { UNROTATED_TYPE } from "../../../worker/protocol/task-output.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
 import {
@@ -248,6 +249,23 @@ describe("long responses", () => {
     expect(decoded.ok && decoded.value.list_files?.file_infos).toHaveLength(1_202);
     const json = decodeJson("mesos.v1.agent.Response", (await master.call(call)).body);
     expect(json).toEqual(decoded);
+  });
+
+  test("a client that asks learns from a read's type that the log has no rotated file", async () => {
+    const { master } = await joined();
+    master.run("t1", "echo new; echo old >stderr.1");
+    await master.state("t1", "TASK_FINISHED");
+    const read = (name: string, accept: string) =>
+      master.call(
+        { type: "READ_FILE", read_file: { path: `${latest}/${name}`, offset: 0n } },
+        { accept },
+      );
+    const either = `${UNROTATED_TYPE}, application/json`;
+    const [plain, checked] = [await read("stdout", "*/*"), await read("stdout", either)];
+    expect([plain.type, checked.type]).toEqual(["application/json", UNROTATED_TYPE]);
+    expect(checked.body).toBe(plain.body);
+    expect((await read("stderr", either)).type).toBe("application/json");
+    expect((await read("missing", either)).status).toBe(404);
   });
 
   test("a client that explicitly accepts it gets the raw file, from its offset", async () => {

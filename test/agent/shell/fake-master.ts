@@ -122,7 +122,7 @@ export class FakeMaster {
       timeoutMs,
       ...more
     }: { readonly timeoutMs?: number } & Pick<link.CommandCall, "accept" | "upgrade"> = {},
-  ): Promise<{ status: number; body: string; bytes: Buffer; pieces: number }> {
+  ): Promise<{ status: number; body: string; bytes: Buffer; pieces: number; type?: string }> {
     const call_id = `call-${++this.#number}`;
     this.sendVolatile({ type: "CALL", call: { call_id, call, ...more } });
     const answered = (): readonly link.CallReply[] | undefined => {
@@ -136,6 +136,7 @@ export class FakeMaster {
       body: bytes.toString("utf8"),
       bytes,
       pieces: replies.length,
+      type: replies[0]?.content_type,
     };
   }
 
