@@ -7,9 +7,10 @@ import { loadCommands } from "./load-commands.ts";
 import { runCli } from "./toolkit/cli.ts";
 import type { Keyboard, Terminal } from "./toolkit/command.ts";
 
-// The HTTP parser of `fetch` is WebAssembly. Optimising it takes longer than most commands do, and
-// the process cannot exit meanwhile.
-setFlagsFromString("--liftoff-only");
+// These commands use `fetch`, whose HTTP parser is WebAssembly. Optimizing it takes long, and the
+// process cannot exit meanwhile. Others avoid the flag: V8 rejects cached code once a flag changes.
+if (process.argv.some((word) => ["start", "demo", "check"].includes(word)))
+  setFlagsFromString("--liftoff-only");
 waitForFarHosts();
 
 /** Undefined: the command has nothing to clean up. */

@@ -1,18 +1,15 @@
-/** The SDK's transport over node:http, through our proxy and with our certificates. */
+/** Sends a `Request` over node:http, through our proxy and with our certificates. */
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import type { ReadableStream as NodeReadableStream } from "node:stream/web";
-import type { Transport } from "../../worker/sdk/transport.ts";
-import { Outward } from "./outward.ts";
+import type { Outward } from "./outward.ts";
 
-/** `certificates`: PEM, trusted besides the public ones. */
-export function nodeTransport(certificates: string | undefined): Transport {
-  const outward = new Outward({ certificates, keepAlive: true });
-  return { send: (request, signal) => sendByNode(request, signal, outward) };
-}
-
-function sendByNode(request: Request, signal: AbortSignal, outward: Outward): Promise<Response> {
+export function sendByNode(
+  request: Request,
+  signal: AbortSignal,
+  outward: Outward,
+): Promise<Response> {
   const url = new URL(request.url);
   const send = url.protocol === "https:" ? httpsRequest : httpRequest;
   return new Promise((resolve, reject) => {

@@ -1,7 +1,14 @@
-/** The SDK's transport. Uses node:http where `fetch` would ignore our proxy or certificates. */
+/**
+ * The SDK's transport. The SDK's own requests go over node:http, and never load `fetch`. Other
+ * requests use `fetch`, unless it would ignore our proxy or certificates.
+ */
 import { readFileSync } from "node:fs";
-import { httpTransport, type Transport } from "../../worker/sdk/transport.ts";
+import { Agent } from "node:http";
+import type { RequestMaker, Transport } from "../../worker/sdk/transport.ts";
+import type { Outward } from "./outward.ts";
+import { PlainRequest } from "./plain-messages.ts";
 import { proxyFor } from "./proxy.ts";
+import { sendPlain } from "./send-plain.ts";
 
 /** `caFile`: certificates to trust besides the public ones. Throws a sentence. */
 export function openTransport(caFile?: string): Transport {
@@ -11,18 +18,42 @@ export function openTransport(caFile?: string): Transport {
   throw new Error(`${caFile} contains no PEM certificate`);
 }
 
+/** Like `fetch`, closes an idle connection before a Node server does, which is after 5 s. */
+const IDLE_MS = 4_000;
+/** Shared, as the connections of `fetch` are. */
+const directAgent = new Agent({ keepAlive: true, timeout: IDLE_MS });
+
 /** `certificates`: PEM, trusted besides the public ones. */
-export function outwardTransport(certificates?: string): Transport {
-  const direct = httpTransport();
-  let byNode: Promise<Transport> | undefined;
+export function outwardTransport(certificates?: string): RequestMaker {
+  let loading: Promise<Outward> | undefined;
+  // Loading TLS and the proxy's agent would delay every command for a local cluster.
+  const outward = (): Promise<Outward> => {
+    loading ??= import("./outward.ts").then(
+      (it) => new it.Outward({ certificates, keepAlive: true }),
+    );
+    return loading;
+  };
   return {
-    send: async (request, signal) => {
+    // The casts hold because only the SDK calls `newRequest`, and it uses no other members.
+    newRequest: (url, init) =>
+      (PlainRequest.from(url, init) as Request | undefined) ?? new Request(url, init),
+    send: async (request: Request | PlainRequest, signal) => {
       const url = new URL(request.url);
-      const needsNode = url.protocol === "https:" || proxyFor(url) !== undefined;
-      if (!needsNode) return await direct.send(request, signal);
-      // Loading TLS and the proxy's agent would delay every command for a local cluster.
-      byNode ??= import("./node-transport.ts").then((it) => it.nodeTransport(certificates));
-      return await (await byNode).send(request, signal);
+      const isDirect = url.protocol !== "https:" && proxyFor(url) === undefined;
+      if (request instanceof PlainRequest) {
+        if (isDirect) addFetchDefaults(request);
+        const agent = isDirect ? directAgent : (await outward()).agentFor(url);
+        return (await sendPlain(request, signal, agent)) as unknown as Response;
+      }
+      if (isDirect) return await fetch(request, { signal });
+      const { sendByNode } = await import("./node-transport.ts");
+      return await sendByNode(request, signal, await outward());
     },
   };
+}
+
+function addFetchDefaults({ headers }: PlainRequest): void {
+  if (!headers.has("accept")) headers.set("accept", "*/*");
+  if (headers.has("accept-encoding")) return;
+  headers.set("accept-encoding", headers.has("range") ? "identity" : "gzip");
 }

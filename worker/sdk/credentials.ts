@@ -1,7 +1,7 @@
 /** Adds a caller's credentials and headers to the requests for one origin, and to no others. */
 import { encodeBase64 } from "../protocol/wire/base64.ts";
 import { SchedulerError } from "./error.ts";
-import type { Transport } from "./transport.ts";
+import type { RequestMaker } from "./transport.ts";
 
 /**
  * A bearer token, or a principal and password. `token` can be a function, which is called for every
@@ -41,13 +41,14 @@ export function credentialsFromEnvironment(
 }
 
 export function withAccess(
-  transport: Transport,
+  transport: RequestMaker,
   { master, credentials, headers = {} }: AccessOptions & { readonly master: string },
-): Transport {
+): RequestMaker {
   const extra = Object.entries(headers);
   if (credentials === undefined && extra.length === 0) return transport;
   const origin = `${new URL(master).origin}/`;
   return {
+    newRequest: transport.newRequest,
     send: async (request, signal) => {
       if (!request.url.startsWith(origin)) return transport.send(request, signal);
       // A browser that follows a redirect to another origin drops Authorization, but no others.

@@ -13,7 +13,7 @@ import { retryAfterMsOf } from "./back-off.ts";
 import { type ClockOptions, sleep, type Timing, timingOf } from "./clock.ts";
 import { type AccessOptions, withAccess } from "./credentials.ts";
 import { InterceptedError, responseError, SchedulerError } from "./error.ts";
-import { abortable, type Transport } from "./transport.ts";
+import { abortable, type RequestMaker, type Transport } from "./transport.ts";
 
 /** Mesos redirects once, to the leader; more than this is a loop. */
 const REDIRECTS_MAX = 5;
@@ -51,7 +51,7 @@ export interface CallOptions {
 export class MasterClient {
   readonly timing: Timing;
   readonly #configured: string;
-  readonly #transport: Transport;
+  readonly #transport: RequestMaker;
   readonly #callTimeoutMs: number;
   /** Restarts the time limit that aborts a signal. */
   readonly #timeLimits = new WeakMap<AbortSignal, () => void>();
@@ -200,8 +200,10 @@ export class MasterClient {
   }
 
   async #send(url: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
-    const send = (redirect: "manual" | "follow"): Promise<Response> =>
-      abortable(this.#transport.send(newRequest(url, { ...init, redirect }), signal), signal);
+    const send = (redirect: "manual" | "follow"): Promise<Response> => {
+      const request = newRequest(this.#transport, url, { ...init, redirect });
+      return abortable(this.#transport.send(request, signal), signal);
+    };
     try {
       const response = await send("manual");
       // Browsers hide where a redirect leads behind a status 0; the platform has to follow it by
@@ -325,8 +327,8 @@ function isPageForCall({ status, headers }: Response, { method = "GET" }: Reques
 }
 
 /** A browser keeps its own User-Agent: another would be dropped, or need a preflight request. */
-function newRequest(url: string, init: RequestInit): Request {
-  const request = new Request(url, init);
+function newRequest(transport: RequestMaker, url: string, init: RequestInit): Request {
+  const request = transport.newRequest?.(url, init) ?? new Request(url, init);
   const own: unknown = Reflect.get(globalThis, "navigator")?.userAgent;
   if (!String(own).startsWith("Mozilla/")) request.headers.set("User-Agent", USER_AGENT);
   return request;

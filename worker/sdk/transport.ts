@@ -13,6 +13,11 @@ export interface Transport {
   send(request: Request, signal: AbortSignal): Promise<Response>;
 }
 
+/** A transport that makes its own requests, because Node takes long to load `Request`. */
+export interface RequestMaker extends Transport {
+  newRequest?: ((url: string, init: RequestInit) => Request) | undefined;
+}
+
 /** The options of `httpTransport`. */
 export interface HttpTransportOptions {
   /** Sent with every request, even after a redirect to another origin, unlike `AccessOptions`. */

@@ -11,7 +11,7 @@ import { withAccess } from "../../../worker/sdk/credentials.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { pathOf } from "../../../worker/sdk/paths.ts";
-import { abortable, type Transport } from "../../../worker/sdk/transport.ts";
+import { abortable, type RequestMaker, type Transport } from "../../../worker/sdk/transport.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { readTextFile } from "../../options/text-files.ts";
 import { writeWholeFile } from "../../shell/whole-file.ts";
@@ -78,7 +78,7 @@ export function withSignOn(
   transport: Transport,
   place: Place & Pick<StoredContext, "issuer">,
   file: string,
-): Transport {
+): RequestMaker {
   let current = { token: "", untilMs: 0 };
   let refreshing: Promise<void> | undefined;
   const refresh = async (): Promise<void> => {
@@ -99,6 +99,7 @@ export function withSignOn(
     credentials: { token: () => current.token },
   });
   return {
+    newRequest: sender.newRequest,
     send: async (request, signal) => {
       if (Date.now() >= current.untilMs) {
         refreshing ??= locked(file, refresh).finally(() => {

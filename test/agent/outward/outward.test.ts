@@ -17,6 +17,7 @@ import {
 import { Outward } from "../../../agent/outward/outward.ts";
 import { outwardTransport } from "../../../agent/outward/transport.ts";
 import { createPoster } from "../../../agent/shell/link/poster.ts";
+import { MasterClient } from "../../../worker/sdk/master-client.ts";
 import { type Authority, makeAuthority } from "../../support/authority.ts";
 import { startProxy, type TestProxy } from "../../support/http-proxy.ts";
 import { requirement } from "../../support/require.ts";
@@ -233,6 +234,21 @@ test("the command's transport goes the same way, bodies and statuses as they are
   expect(answer.headers.get("x-path")).toBe("/p?q=1");
   expect(await answer.text()).toBe(body);
   expect(proxy.asked).toEqual([`CONNECT ${HOST}:${port}`]);
+});
+
+test("the SDK's own requests use the proxy and the certificates too", async () => {
+  vi.stubEnv("HTTPS_PROXY", proxy.url);
+  const port = await serveSecurely();
+  const master = `https://${HOST}:${port}`;
+  const echo = (ca?: string): Promise<string> =>
+    new MasterClient({ master, transport: outwardTransport(ca), callTimeoutMs: 60_000 }).exchange(
+      "/p",
+      { method: "POST", body: "hi" },
+      (response) => response.text(),
+    );
+  expect(await echo(authority.ca)).toBe("hi");
+  expect(proxy.asked).toEqual([`CONNECT ${HOST}:${port}`]);
+  await expect(echo()).rejects.toThrow(/verify the first certificate/);
 });
 
 test("the command's transport is ended by its signal, before and within an answer", async () => {
