@@ -1,15 +1,33 @@
 import { expect, test } from "vitest";
 import { commands } from "../../../agent/cli/commands/index.ts";
-import { loadCommands } from "../../../agent/cli/load-commands.ts";
+import { LOADERS, loadCommands } from "../../../agent/cli/load-commands.ts";
 
-test("a service command loads only its kind", async () => {
-  const own = commands.filter(({ name }) => name.startsWith("service "));
-  expect(await loadCommands(["service", "deploy", "web.json"])).toEqual(own);
+const startingWith = (noun: string) => commands.filter(({ name }) => name.split(" ")[0] === noun);
+
+test("a command loads all commands with its first word, and no others", async () => {
+  for (const noun of LOADERS.keys()) {
+    const own = startingWith(noun);
+    expect(own, noun).not.toEqual([]);
+    for (const { name } of own) expect(await loadCommands(name.split(" ")), name).toEqual(own);
+  }
 });
 
-test.each(["service", "service rm web", "svc ls", "help service deploy", "--json service list"])(
-  "the line '%s' loads every command",
-  async (line) => {
-    expect(await loadCommands(line.split(" "))).toBe(commands);
-  },
-);
+test.each([
+  ["service deploy web.json", "service"],
+  ["--json service list", "service"],
+  ["--master task run -- list", "run"],
+])("the line '%s' loads only '%s'", async (line, noun) => {
+  expect(await loadCommands(line.split(" "))).toEqual(startingWith(noun));
+});
+
+test.each([
+  "service",
+  "service rm web",
+  "svc ls",
+  "help service deploy",
+  "run list",
+  "describe web",
+  "constructor",
+])("the line '%s' loads every command", async (line) => {
+  expect(await loadCommands(line.split(" "))).toBe(commands);
+});
