@@ -1,16 +1,12 @@
 /** The process of the `rimrock` command. */
 import { writeSync } from "node:fs";
-import { setFlagsFromString } from "node:v8";
 import { waitForFarHosts } from "../outward/proxy.ts";
 import { openTransport } from "../outward/transport.ts";
 import { loadCommands } from "./load-commands.ts";
 import { runCli } from "./toolkit/cli.ts";
 import type { Keyboard, Terminal } from "./toolkit/command.ts";
+import { commandStart } from "./toolkit/parse.ts";
 
-// These commands use `fetch`, whose HTTP parser is WebAssembly. Optimizing it takes long, and the
-// process cannot exit meanwhile. Others avoid the flag: V8 rejects cached code once a flag changes.
-if (process.argv.some((word) => ["start", "demo", "check"].includes(word)))
-  setFlagsFromString("--liftoff-only");
 waitForFarHosts();
 
 /** Undefined: the command has nothing to clean up. */
@@ -23,25 +19,31 @@ const readerGone = (): void => {
   cleanUp();
 };
 
-const argv = process.argv.slice(2);
-const exitCode = await runCli(argv, await loadCommands(argv), {
-  terminal: processTerminal(readerGone),
-  keyboard: processKeyboard(),
-  environment: process.env,
-  transport: openTransport,
-  onReaderGone: (listener) => {
-    cleanUp = listener;
-  },
-  onInterrupt: (listener) => {
-    const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-    for (const signal of signals) process.on(signal, listener);
-    return () => {
-      for (const signal of signals) process.off(signal, listener);
-    };
-  },
-});
-// Exit explicitly, or keep-alive connections would keep the process running.
-process.exit(isReaderGone ? 0 : exitCode);
+export async function main(): Promise<never> {
+  const argv = process.argv.slice(2);
+  // These commands use `fetch`, whose HTTP parser is WebAssembly. Optimizing it takes long, and the
+  // process cannot exit meanwhile. Others avoid the flag: V8 rejects cached code after any change.
+  if (["start", "demo", "cluster"].includes(argv[commandStart(argv)] ?? ""))
+    (await import("node:v8")).setFlagsFromString("--liftoff-only");
+  const exitCode = await runCli(argv, await loadCommands(argv), {
+    terminal: processTerminal(readerGone),
+    keyboard: processKeyboard(),
+    environment: process.env,
+    transport: openTransport,
+    onReaderGone: (listener) => {
+      cleanUp = listener;
+    },
+    onInterrupt: (listener) => {
+      const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+      for (const signal of signals) process.on(signal, listener);
+      return () => {
+        for (const signal of signals) process.off(signal, listener);
+      };
+    },
+  });
+  // Exit explicitly, or keep-alive connections would keep the process running.
+  process.exit(isReaderGone ? 0 : exitCode);
+}
 
 function processKeyboard(): Keyboard {
   const { stdin, stdout } = process;

@@ -29,7 +29,19 @@ const SOURCE_LIST = join(CACHE, "sources.json");
 const KEEP_MS = 7 * 24 * 3_600_000;
 
 /** Output name → entry. All lie side by side: each finds the others next to its own file. */
-const COMMAND_ENTRIES = { rimrock: "agent/cli/main.ts" };
+const COMMAND_ENTRIES = { rimrock: "agent/cli/boot.ts" };
+/** A script whose value is a function, which `boot.ts` compiles with a code cache and calls. */
+const COMMAND_SCRIPT = {
+  entryPoints: { "rimrock-main": "agent/cli/main.ts" },
+  outExtension: {},
+  format: "cjs",
+  // Turns `import()` into `require`. Bundled modules still run only when they are imported.
+  supported: { "dynamic-import": false },
+  banner: {
+    js: '(function (require, RIMROCK_URL, RIMROCK_IMPORT) {"use strict"; const module = {};',
+  },
+  footer: { js: "return module.exports; })" },
+};
 const NODE_ENTRIES = {
   "rimrock-agent": "agent/main.ts",
   "front-door": "agent/dev/proxy-process.ts",
@@ -124,8 +136,12 @@ export async function bundleInto(folder, { withLibraries }) {
   };
   const [uiSources, ...builds] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
-    // Node parses a whole file before it runs any of it. The agent must stay one file.
-    build({ ...forNode, entryPoints: COMMAND_ENTRIES, splitting: true }),
+    build({ ...forNode, entryPoints: COMMAND_ENTRIES, banner: {} }),
+    build({
+      ...forNode,
+      ...COMMAND_SCRIPT,
+      define: { ...common.define, "import.meta.url": "RIMROCK_URL" },
+    }),
     build({ ...forNode, entryPoints: NODE_ENTRIES, define }),
     launcher,
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),
@@ -134,9 +150,19 @@ export async function bundleInto(folder, { withLibraries }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
+  escapeNonAscii(join(folder, "rimrock-main.js"));
   return [
     ...new Set([...uiSources, ...builds.flatMap(({ metafile }) => Object.keys(metafile.inputs))]),
   ].sort();
+}
+
+/**
+ * One character beyond Latin-1 doubles a script's size in memory, and slows down reading it.
+ * esbuild leaves such characters in comments and regular expressions, where an escape is the same.
+ */
+function escapeNonAscii(path) {
+  const escaped = (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  writeFileSync(path, readFileSync(path, "utf8").replace(/[\u0080-\uffff]/g, escaped));
 }
 
 async function buildIntoCache() {

@@ -1,6 +1,7 @@
-import { statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
 import {
   endEverything,
   newFolder,
@@ -43,4 +44,23 @@ test("nothing is bundled while no source has changed", async () => {
   const builtMs = statSync(list).mtimeMs;
   await run();
   expect(statSync(list).mtimeMs).toBe(builtMs);
+});
+
+test("commands that start together leave a code cache, which the next one uses", async () => {
+  // Outside a checkout's own cache folder, the bundles behave as a package's do.
+  const installed = newFolder();
+  const bundles = await bundleIntoCache();
+  for (const name of ["rimrock.mjs", "rimrock-main.js"])
+    cpSync(join(bundles, name), join(installed, name));
+  const env = { XDG_CACHE_HOME: newFolder() };
+  const run = (): Promise<TestProcess> =>
+    succeed(startProcess(process.execPath, [join(installed, "rimrock.mjs"), "help"], { env }));
+  const [first] = await Promise.all([run(), run(), run()]);
+  const folder = join(env.XDG_CACHE_HOME, "rimrock/code");
+  const files = () => readdirSync(folder).map((name) => statSync(join(folder, name)).ino);
+  const written = files();
+  expect(written).toHaveLength(1);
+  expect(textOf(await run())).toBe(textOf(first));
+  expect(files()).toEqual(written);
+  expect(readdirSync(installed)).toHaveLength(2);
 });

@@ -7,6 +7,11 @@ import type { Plugin } from "esbuild";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { decodeText } from "../../options/text-files.ts";
 
+/** The bundle is a cached script, which cannot use `import()`, so `boot.ts` passes its own. */
+declare const RIMROCK_IMPORT: ((url: string) => Promise<{ default?: unknown }>) | undefined;
+const importModule =
+  typeof RIMROCK_IMPORT === "undefined" ? (url: string) => import(url) : RIMROCK_IMPORT;
+
 /** esbuild itself reads only UTF-8. */
 const anyEncoding: Plugin = {
   name: "any-encoding",
@@ -20,8 +25,8 @@ const anyEncoding: Plugin = {
 export async function runModule(path: string): Promise<Result<unknown, string>> {
   try {
     const code = await bundle(resolve(path));
-    const module = await import(
-      `data:text/javascript;base64,${Buffer.from(code).toString("base64")}`
+    const module = await importModule(
+      `data:text/javascript;base64,${Buffer.from(code).toString("base64")}`,
     );
     return module.default === undefined
       ? err('it has no default export; write: export default { id: "web", ... }')
