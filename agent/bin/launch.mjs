@@ -9,6 +9,8 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 /** What package.json's "engines" says. */
 const NEEDED = [20, 19];
+/** The commands that start a cluster, and so run the other bundles too. */
+const STARTERS = ["start", "demo"];
 
 /** `name`: of a file in dist/, without its ending. */
 export async function launch(name) {
@@ -17,8 +19,9 @@ export async function launch(name) {
   let folder = new URL("../../dist/", import.meta.url);
   if (existsSync(fileURLToPath(bundler))) {
     try {
-      const { bundleIntoCache } = await import(bundler.href);
-      folder = pathToFileURL(`${await bundleIntoCache()}/`);
+      const { bundleCommandIntoCache, bundleIntoCache } = await import(bundler.href);
+      const runsOthers = name !== "rimrock" || process.argv.some((word) => STARTERS.includes(word));
+      folder = pathToFileURL(`${await (runsOthers ? bundleIntoCache : bundleCommandIntoCache)()}/`);
     } catch (error) {
       // esbuild has printed what is wrong in which source.
       fail(`${name}: the sources cannot be bundled: ${error.message}`);

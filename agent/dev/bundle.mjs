@@ -18,14 +18,13 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { join, relative } from "node:path";
+import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { buildFacts } from "./build-facts.mjs";
-import { bundleUi } from "./bundle-ui.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CACHE = join(ROOT, "node_modules", ".cache", "rimrock");
 const SOURCE_LIST = join(CACHE, "sources.json");
+const COMMAND_LIST = join(CACHE, "command.json");
 const KEEP_MS = 7 * 24 * 3_600_000;
 
 /** Output name → entry. All lie side by side: each finds the others next to its own file. */
@@ -89,7 +88,7 @@ const REQUIRE_BANNER =
 
 /** The folder with the bundles of the sources as they are now. */
 export async function bundleIntoCache() {
-  const known = readSourceList();
+  const known = readList(SOURCE_LIST);
   if (known !== undefined) {
     const folder = join(CACHE, fingerprint(known));
     if (isFolder(folder)) return folder;
@@ -97,12 +96,22 @@ export async function bundleIntoCache() {
   return await buildIntoCache();
 }
 
+/** A folder in which the CLI's own bundle is current. Checks less than half of the sources. */
+export async function bundleCommandIntoCache() {
+  const known = readList(COMMAND_LIST);
+  const isCurrent = known !== undefined && fingerprint(known.sources) === known.fingerprint;
+  const folder = isCurrent ? join(CACHE, known.folder) : undefined;
+  return isCurrent && isFolder(folder) ? folder : await bundleIntoCache();
+}
+
 /**
- * Writes every bundle of the npm package into `folder`; answers with the sources, relative to the
- * root.
+ * Writes every bundle of the npm package into `folder`. Returns the sources of all, and those of
+ * the CLI, relative to the root.
  */
 export async function bundleInto(folder, { withLibraries }) {
   const { build, stop } = await import("esbuild");
+  const { buildFacts } = await import("./build-facts.mjs");
+  const { bundleUi } = await import("./bundle-ui.mjs");
   const common = {
     absWorkingDir: ROOT,
     outdir: folder,
@@ -134,7 +143,7 @@ export async function bundleInto(folder, { withLibraries }) {
     ...common.define,
     RIMROCK_GANG_LAUNCHER: JSON.stringify(launcher.outputFiles[0].text),
   };
-  const [uiSources, ...builds] = await Promise.all([
+  const [uiSources, boot, main, ...others] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
     build({ ...forNode, entryPoints: COMMAND_ENTRIES, banner: {} }),
     build({
@@ -151,9 +160,9 @@ export async function bundleInto(folder, { withLibraries }) {
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
   escapeNonAscii(join(folder, "rimrock-main.js"));
-  return [
-    ...new Set([...uiSources, ...builds.flatMap(({ metafile }) => Object.keys(metafile.inputs))]),
-  ].sort();
+  const inputsOf = (builds) => builds.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const command = inputsOf([boot, main]);
+  return { all: [...uiSources, ...command, ...inputsOf(others)], command };
 }
 
 /**
@@ -170,8 +179,14 @@ async function buildIntoCache() {
   const fresh = join(CACHE, `building-${process.pid}-${Date.now()}`);
   try {
     const inputs = await bundleInto(fresh, { withLibraries: false });
-    const sources = [...EXTRA_SOURCES, ...inputs.filter((path) => !path.includes("node_modules/"))];
+    const sources = ownSources(inputs.all);
     const folder = join(CACHE, fingerprint(sources));
+    const command = ownSources(inputs.command);
+    const commandList = {
+      sources: command,
+      fingerprint: fingerprint(command),
+      folder: basename(folder),
+    };
     try {
       renameSync(fresh, folder);
     } catch (error) {
@@ -181,11 +196,18 @@ async function buildIntoCache() {
     const list = `${fresh}.json`;
     writeFileSync(list, JSON.stringify(sources));
     renameSync(list, SOURCE_LIST);
+    writeFileSync(list, JSON.stringify(commandList));
+    renameSync(list, COMMAND_LIST);
     dropOldBundles(folder);
     return folder;
   } finally {
     rmSync(fresh, { recursive: true, force: true });
   }
+}
+
+function ownSources(inputs) {
+  const own = [...new Set(inputs)].filter((path) => !path.includes("node_modules/"));
+  return [...EXTRA_SOURCES, ...own.sort()];
 }
 
 function makeCacheFolder() {
@@ -199,9 +221,9 @@ function makeCacheFolder() {
   }
 }
 
-function readSourceList() {
+function readList(path) {
   try {
-    return JSON.parse(readFileSync(SOURCE_LIST, "utf8"));
+    return JSON.parse(readFileSync(path, "utf8"));
   } catch {
     // No build yet, or a list that was cut off: build.
     return undefined;

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
@@ -6,6 +6,7 @@ import {
   endEverything,
   newFolder,
   ROOT,
+  rimrock,
   startProcess,
   succeed,
   type TestProcess,
@@ -44,6 +45,34 @@ test("nothing is bundled while no source has changed", async () => {
   const builtMs = statSync(list).mtimeMs;
   await run();
   expect(statSync(list).mtimeMs).toBe(builtMs);
+});
+
+test("a command notices a change to its own sources, and `start` to the control plane's", async () => {
+  const root = newFolder();
+  for (const name of [
+    "agent",
+    "worker",
+    "migrations",
+    "docs/schemas",
+    "package.json",
+    "tsconfig.json",
+  ])
+    cpSync(join(ROOT, name), join(root, name), { recursive: true });
+  mkdirSync(join(root, "node_modules"));
+  for (const name of readdirSync(join(ROOT, "node_modules")).filter((it) => !it.startsWith(".")))
+    symlinkSync(join(ROOT, "node_modules", name), join(root, "node_modules", name));
+  await succeed(rimrock(["help"], { root }));
+  const expectError = async (args: readonly string[], source: string): Promise<void> => {
+    const refused = rimrock(args, { root });
+    expect(await refused.ended).toBe(1);
+    expect(textOf(refused)).toContain(source);
+  };
+  writeFileSync(join(root, "worker/index.ts"), "(");
+  await succeed(rimrock(["help"], { root }));
+  await expectError(["start", "--help"], "worker/index.ts");
+  cpSync(join(ROOT, "worker/index.ts"), join(root, "worker/index.ts"));
+  writeFileSync(join(root, "agent/cli/commands/help.ts"), "(");
+  await expectError(["help"], "commands/help.ts");
 });
 
 test("commands that start together leave a code cache, which the next one uses", async () => {

@@ -6,5 +6,5 @@ import { execFileSync } from "node:child_process";
 import { ROOT } from "../e2e/harness.ts";
 
 export function setup(): void {
-  execFileSync(process.execPath, ["agent/bin/rimrock.mjs", "--version"], { cwd: ROOT });
+  execFileSync(process.execPath, ["agent/bin/rimrock-agent.mjs", "--help"], { cwd: ROOT });
 }
