@@ -14,6 +14,7 @@ import { allocator } from "./allocator.ts";
 import { allocatorInWorkerd } from "./allocator-workerd.ts";
 import { measureApart, type Outcome, reportOutcome } from "./apart.ts";
 import { auth } from "./auth.ts";
+import { cli } from "./cli.ts";
 import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
 import { costOfDeclines } from "./cost-declines.ts";
@@ -65,6 +66,7 @@ const benchmarks: readonly Benchmark[] = [
   memory,
   tasks,
   distant,
+  cli,
   agent,
   restart,
   supervisor,

@@ -1,0 +1,55 @@
+/** Whole commands against a local cluster, which mostly measures how fast the CLI starts. */
+import { readFileSync } from "node:fs";
+import { endEverything, rimrock, startCluster, succeed } from "../e2e/harness.ts";
+import { type Benchmark, type Measured, PLAIN_NODE } from "./figure.ts";
+
+const ROUNDS = 10;
+const LINES = [
+  ["--help", 120],
+  ["agent list", 140],
+  ["run -- true", 240],
+] as const;
+
+export const cli: Benchmark = {
+  name: "cli",
+  comparable: true,
+  async measure({ root }): Promise<readonly Measured[]> {
+    try {
+      const cluster = await startCluster({ root });
+      const env = { ...PLAIN_NODE.env, RIMROCK_MASTER: cluster.url };
+      const measured: Measured[] = [];
+      for (const [line, atMost] of LINES) {
+        const run = () => succeed(rimrock(line.split(" "), { env, root }));
+        // The first run writes the code cache.
+        await run();
+        const samples: number[] = [];
+        const cpuBeforeMs = childrenCpuMs();
+        for (let round = 0; round < ROUNDS; round++) {
+          const startMs = performance.now();
+          await run();
+          samples.push(performance.now() - startMs);
+        }
+        const cpuMs = (childrenCpuMs() - cpuBeforeMs) / ROUNDS;
+        const name = `rimrock ${line}`;
+        measured.push(
+          { figure: { name, unit: "ms", budget: { atMost } }, samples },
+          {
+            figure: { name: `${name}, its CPU time`, unit: "ms", budget: undefined },
+            samples: [cpuMs],
+          },
+        );
+      }
+      return measured;
+    } finally {
+      await endEverything();
+    }
+  },
+};
+
+/** Of the children that have exited: `cutime` and `cstime` in proc(5), in ticks of 10 ms. */
+function childrenCpuMs(): number {
+  const fields = readFileSync("/proc/self/stat", "utf8")
+    .replace(/^.*\) /s, "")
+    .split(" ");
+  return (Number(fields[13]) + Number(fields[14])) * 10;
+}
