@@ -20,6 +20,7 @@ import { parseTrustedProxies } from "../proxy/trusted-proxies.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import { bridgeHistory } from "./history-bridge.ts";
+import { collectGarbageSoon } from "./idle-collector.ts";
 import { LOCAL_HOST, type LocalAgents, localAgentArguments } from "./local-agent.ts";
 import { type PortBlocks, reservePortBlocks } from "./port-blocks.ts";
 import type { FromFrontDoor, ToFrontDoor } from "./proxy-process.ts";
@@ -260,6 +261,7 @@ class SupervisedCluster implements Cluster {
           this.#upstreamPort = port;
           this.#publishUpstream();
           this.#publishProcesses();
+          collectGarbageSoon();
         },
       });
       this.#publishProcesses();

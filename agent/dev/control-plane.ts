@@ -16,9 +16,9 @@
 import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
+import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
@@ -33,7 +33,7 @@ import { passV8Flags } from "./v8-flags.ts";
 export interface ControlPlaneOptions {
   /** The bundled Worker. */
   readonly script: string;
-  /** For the strict mode: the bundle that wraps the Worker. */
+  /** For the strict mode: the bundle that imports `script` as "./worker.mjs", and wraps it. */
   readonly strictScript?: string | undefined;
   /** The bundled agent, for machines that install it from here. */
   readonly agentScript: string;
@@ -197,14 +197,14 @@ class MiniflareControlPlane implements ControlPlane {
 
   #settings(): MiniflareOptions {
     const { script, strictScript, folder, variables } = this.#options;
-    const moduleOf = (path: string, file: string) =>
-      ({ type: "ESModule", path, contents: readFileSync(file, "utf8") }) as const;
     // The first module is the entry point.
-    const wrappers = strictScript ? [moduleOf("strict-worker.mjs", strictScript)] : [];
+    const files = strictScript ? [strictScript, script] : [script];
     return {
       name: WORKER_NAME,
       ...workerSettings,
-      modules: [...wrappers, moduleOf("worker.mjs", script)],
+      // Paths only: Miniflare would keep their contents in memory for as long as it runs.
+      modules: files.map((path) => ({ type: "ESModule", path })),
+      modulesRoot: dirname(script),
       bindings: { ...variables, ...(strictScript && { RIMROCK_VERSION: this.#version }) },
       defaultPersistRoot: folder,
       serviceBindings: {

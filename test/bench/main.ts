@@ -52,6 +52,7 @@ import { realGangs } from "./sharing/real-gangs.ts";
 import { simulatedGangs } from "./sharing/simulated-gangs.ts";
 import { strictRestarts } from "./strict-restarts.ts";
 import { supervisor } from "./supervisor.ts";
+import { supervisorMemory } from "./supervisor-memory.ts";
 import { tasks } from "./tasks.ts";
 import { testingBugs } from "./testing/bugs.ts";
 import { testingSeeds, testingSpeed } from "./testing/kit.ts";
@@ -70,6 +71,7 @@ const benchmarks: readonly Benchmark[] = [
   agent,
   restart,
   supervisor,
+  supervisorMemory,
   testingSpeed,
   testingSeeds,
   testingBugs,

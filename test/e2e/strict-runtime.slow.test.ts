@@ -1,5 +1,5 @@
 /** The strict mode's imitation of the runtime, around a Worker that tries each limit. */
-import { readFileSync } from "node:fs";
+import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
@@ -20,9 +20,13 @@ beforeAll(async () => {
   const upstream = createUpstream();
   const strict = new StrictNetwork(upstream);
   logFile = join(folder, "log");
+  const script = join(folder, "worker.mjs");
+  const strictScript = join(folder, "strict-worker.mjs");
+  copyFileSync(join(ROOT, "test/e2e/strict-probe.mjs"), script);
+  copyFileSync(join(await bundleIntoCache(), "strict-worker.mjs"), strictScript);
   controlPlane = await startControlPlane({
-    script: join(ROOT, "test/e2e/strict-probe.mjs"),
-    strictScript: join(await bundleIntoCache(), "strict-worker.mjs"),
+    script,
+    strictScript,
     agentScript: "",
     folder,
     variables: { RIMROCK_FRONT_DOOR_KEY: "key" },
