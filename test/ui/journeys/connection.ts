@@ -31,7 +31,7 @@ export const journeys: Journeys = {
     await startCluster({ agents: 0, dataDir, port: Number(new URL(url).port) });
     await weigh("after");
     await page.getByRole("link", { name: "after" }).waitFor();
-    await late.getByRole("heading", { name: "No maintenance is scheduled" }).waitFor();
+    await late.getByText("No maintenance is scheduled").first().waitFor();
     await page.getByText("live", { exact: true }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
     await page.getByRole("heading", { name: "Three steps to your first service" }).waitFor();

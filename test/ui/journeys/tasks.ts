@@ -86,8 +86,13 @@ export const journeys: Journeys = {
     await visit("usage");
     await page.getByText("core-hours").first().waitFor();
     await keyboard.type("gt");
+    // The list draws only the rows on screen, and other journeys add newer tasks.
+    await page.getByRole("link", { name: "sleeper", exact: true }).waitFor();
+    await keyboard.type("/shop\n");
     await page.getByRole("link", { name: MARKUP, exact: true }).waitFor();
     await inspect("tasks");
+    await keyboard.press("Escape");
+    await page.getByRole("link", { name: "sleeper", exact: true }).waitFor();
     await keyboard.type("/sleeper\n");
     await page.getByText(/^1 matching task/).waitFor();
     await keyboard.type("js");
