@@ -13,6 +13,7 @@ import { createApp } from "./http/app.ts";
 import { Bucket } from "./http/bucket.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { asClientSent, bypassesProxy } from "./http/routes/front-door.ts";
+import { CallRouter } from "./objects/call-router.ts";
 import { EdgeMeter } from "./objects/charges.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./objects/env.ts";
 import { probeObjects } from "./objects/probe-steps.ts";
@@ -49,15 +50,18 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     );
   }
   const address = { hasAddress: hasAddress(env), isGuessed: env.RIMROCK_ADDRESS_GUESSED === "yes" };
-  const meter = new EdgeMeter({ isLocal: frontDoorKey !== undefined });
+  const meter = new EdgeMeter();
   const stubs = new Recent<string, Stubs>(CACHED_CLUSTERS);
+  const routers = new Recent<string, CallRouter>(CACHED_CLUSTERS);
   const deployment: Deployment = {
     directory: directoryOf(env),
     cluster: (id) => clusterOf(stubsOf(env, id), address),
     meter: (request) => {
       const { charged, end } = meter.begin(request);
-      const cluster = (id: string) =>
-        clusterOf(charged(stubs.of(id, () => stubsOf(env, id))), address);
+      const cluster = (id: string) => {
+        const router = routers.of(id, () => new CallRouter(Date.now));
+        return clusterOf(charged(stubs.of(id, () => stubsOf(env, id))), { ...address, router });
+      };
       return { cluster, end };
     },
   };

@@ -7,21 +7,22 @@
  *                                 bare GET or HEAD, or else 502
  *
  * The body stays unread until workerd connects, so a waiting request needs no buffer. Only a short
- * scheduler call is read first, and `calls.ts` sends it.
+ * scheduler call is read first, and is then sent even if its client has gone.
  */
 import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { createGzip, gzip } from "node:zlib";
 import { RequestBody } from "./body.ts";
-import {
-  type CallMerger,
-  type HeldCall,
-  isForScheduler,
-  isShortCall,
-  streamIdOf,
-} from "./calls.ts";
 import { type Refusal, refuse } from "./errors.ts";
 import { endToEnd, headOf, type RequestHead, shouldGzip, withoutHeader } from "./head.ts";
+import {
+  isForScheduler,
+  isShortCall,
+  type OpenCalls,
+  SHORT_CALL_BYTES,
+  streamIdOf,
+  wasNotRead,
+} from "./open-calls.ts";
 import { RecordChunks } from "./records.ts";
 import type { StrictNetwork } from "./strict.ts";
 import type { Attempt, UpstreamOptions } from "./upstream.ts";
@@ -34,7 +35,7 @@ const GZIP_WHOLE_MAX_BYTES = 4 * 1024 * 1024;
 interface ExchangeOptions extends FrontDoorOptions {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  readonly merger: CallMerger;
+  readonly openCalls: OpenCalls;
 }
 
 /** A streamed body is forwarded as it arrives, so it needs no limit. */
@@ -56,8 +57,10 @@ export class Exchange {
   #repeated = false;
   #sent = false;
   #answered = false;
-  #refused = false;
   #ended = false;
+  /** Set while a short scheduler call waits for its response. */
+  #closeCall: (() => void) | undefined;
+  #isAbandoned = false;
   #answeredListener: (() => void) | undefined;
   #endedListener: (() => void) | undefined;
 
@@ -76,7 +79,8 @@ export class Exchange {
     if (Number(request.headers["content-length"]) > this.#bytesMax) this.refuse("BODY_TOO_LARGE");
     else if (heldBytes > 0)
       this.#requestBody().readAhead(Math.min(heldBytes, this.#bytesMax), () => this.#connect());
-    else if (!strict && this.#head.kind === "HEAD" && isShortCall(request)) this.#hold(this.#head);
+    else if (isShortCall(request))
+      this.#requestBody().readAhead(SHORT_CALL_BYTES + 1, () => this.#openCall());
     else this.#connect();
     return this;
   }
@@ -102,24 +106,10 @@ export class Exchange {
     this.#end();
   }
 
-  #hold({ path, headers }: RequestHead & { readonly kind: "HEAD" }): void {
-    const { request, response, merger } = this.#options;
-    const pieces: Buffer[] = [];
-    request.on("data", (piece: Buffer) => pieces.push(piece));
-    request.on("end", () => {
-      if (this.#refused) return;
-      const body = Buffer.concat(pieces);
-      const call: HeldCall = {
-        body,
-        streamId: streamIdOf(request),
-        answer: (status, answerHeaders, text) => {
-          response.writeHead(status, answerHeaders).end(text);
-          this.#markAnswered();
-        },
-        refuse: (refusal) => this.refuse(refusal),
-      };
-      merger.add({ path, headers, type: request.headers["content-type"] ?? "" }, call);
-    });
+  #openCall(): void {
+    const { openCalls, request } = this.#options;
+    this.#closeCall = openCalls.add(streamIdOf(request));
+    this.#connect();
   }
 
   #connect(): void {
@@ -142,7 +132,7 @@ export class Exchange {
     }
     const { outgoing } = attempt;
     this.#outgoing = outgoing;
-    outgoing.on("error", () => void this.#lost(attempt));
+    outgoing.on("error", (error) => void this.#lost(attempt, error));
     outgoing.on("response", (incoming) => {
       if (!this.#ended) {
         this.#answer(incoming);
@@ -206,12 +196,13 @@ export class Exchange {
     return this.#body;
   }
 
-  async #lost({ outgoing, wasUnseen }: Attempt): Promise<void> {
+  async #lost({ outgoing, wasUnseen }: Attempt, error: Error): Promise<void> {
     // Once a response exists, its own end shows whether it is complete.
     if (this.#ended || this.#answered || outgoing !== this.#outgoing) return;
     this.#outgoing = undefined;
     this.#body?.suspend();
-    const canStartOver = !this.#sent || (this.#body?.isRepeatable !== false && (await wasUnseen()));
+    const hadNoEffect = !this.#sent || (this.#closeCall !== undefined && wasNotRead(error));
+    const canStartOver = hadNoEffect || (this.#body?.isRepeatable !== false && (await wasUnseen()));
     if (this.#ended || this.#answered) return;
     const { request } = this.#options;
     const repeatable = !this.#hasBody && (request.method === "GET" || request.method === "HEAD");
@@ -307,7 +298,6 @@ export class Exchange {
   /** Sends an error response, or aborts a response that has already started. */
   refuse(refusal: Refusal): void {
     const { response, lingerMs } = this.#options;
-    this.#refused = true;
     this.#body?.discard();
     clearTimeout(this.#retryTimer);
     this.#outgoing?.destroy();
@@ -316,10 +306,10 @@ export class Exchange {
     this.#markAnswered();
   }
 
-  /** The master would refuse the framework's last calls, which may still wait for their batch. */
+  /** The master would refuse the framework's last calls, which may still wait in a merger. */
   async #hangUp(outgoing: ClientRequest): Promise<void> {
     const streamId = this.#incoming && streamIdOf(this.#incoming);
-    if (streamId) await this.#options.merger.answered(streamId);
+    if (streamId) await this.#options.openCalls.answered(streamId);
     this.#reportHangUp(this.#incoming);
     reset(outgoing);
   }
@@ -339,10 +329,14 @@ export class Exchange {
     this.#answered = true;
     this.#answeredListener?.();
     this.#answeredListener = undefined;
+    this.#closeCall?.();
+    this.#closeCall = undefined;
+    if (this.#isAbandoned) this.#end();
   }
 
   #end(): void {
-    if (this.#ended) return;
+    this.#isAbandoned = this.#closeCall !== undefined;
+    if (this.#ended || this.#isAbandoned) return;
     this.#ended = true;
     clearTimeout(this.#retryTimer);
     const outgoing = this.#outgoing;

@@ -15,27 +15,26 @@
  *    head.
  * 5. A slow reader slows workerd down; memory here is bounded by socket buffers, one record, and
  *    the body of a request that has no answer yet.
- * 6. A client that goes away ends its request to workerd at once; a response that breaks off in
- *    workerd breaks off at the client.
+ * 6. A client that goes away ends its request to workerd at once, except for a whole scheduler
+ *    call; a response that breaks off in workerd breaks off at the client.
  * 7. While workerd is away, requests of which nothing was sent wait a moment, then get 503. A
  *    request that a busy workerd dropped is sent again; no call reaches the Worker twice.
  * 8. A request that has begun arrives within a bounded time, or is refused with 408; a malformed or
  *    oversized one gets its 4xx after the answers to those before it. Only a RecordIO body, which
  *    carries interactive input, has no time limit.
  * 9. Only a few pipelined requests are read ahead; the rest wait in the socket.
- * 10. Concurrent scheduler calls of one machine reach workerd in batches.
  *
- * In the strict mode (`strict.ts`) it merges no calls, reports no hang-ups, holds back the start
- * of each body and cuts streams.
+ * In the strict mode (`strict.ts`) it reports no hang-ups, holds back the start of each body and
+ * cuts streams.
  *
  * It reads no message of Mesos.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { CallMerger } from "./calls.ts";
 import { endConnection, refuse, refuseTunnel, TOO_SLOW } from "./errors.ts";
 import { Exchange, type FrontDoorOptions, isEndless } from "./exchange.ts";
+import { OpenCalls } from "./open-calls.ts";
 import { DoorRequest, Tunnels } from "./tunnel.ts";
 
 /** How often to check for requests that have timed out. */
@@ -64,7 +63,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   server.timeout = 0;
   // The size limit already bounds the headers; Node would silently drop those over a count.
   server.maxHeadersCount = 0;
-  const merger = new CallMerger(options);
+  const openCalls = new OpenCalls();
   const tunnels = new Tunnels(options);
   const lanes = new WeakMap<Duplex, Lane>();
   server.on("connection", (socket) => lanes.set(socket, openLane(socket, options)));
@@ -73,7 +72,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
     if (lane === undefined) throw new Error("a request arrived on a connection that never opened");
     if (options.strict?.serve(request, response)) return;
     if (!isEndless(request)) watchBody(request, lane, requestTimeoutMs);
-    lane.enter(() => new Exchange({ request, response, merger, ...options }).start());
+    lane.enter(() => new Exchange({ request, response, openCalls, ...options }).start());
   };
   server.on("request", accept);
   server.on("checkContinue", (request, response) => {

@@ -1,11 +1,10 @@
 import { expect, test } from "vitest";
 import { costReport } from "../../worker/http/cost-report.ts";
-import { chargesIn, EdgeMeter } from "../../worker/objects/charges.ts";
+import { chargesIn, EdgeMeter, ForwardedCharges } from "../../worker/objects/charges.ts";
 import type { Charge } from "../../worker/objects/meter.ts";
 import type { Stubs } from "../../worker/objects/stubs.ts";
 import type { Cause } from "../../worker/ports/meter.ts";
 import { type BilledUsage, billedUsage, monthlyBill } from "../../worker/protocol/billing.ts";
-import { MERGED_HEADER } from "../../worker/protocol/front-door.ts";
 
 const HOUR_MS = 3_600_000;
 const usage = (given: Partial<BilledUsage>) => billedUsage((item) => given[item] ?? 0);
@@ -67,7 +66,7 @@ function visit(meter: EdgeMeter, request: Request, ...calls: [string, ...unknown
   const see = (...args: unknown[]) => carried.push(chargesIn(args, "other"));
   const fetch = (url: string, init: RequestInit) =>
     carried.push(chargesIn(new Request(url, init), "other"));
-  const stub = { admit: see, applyCalls: see, fetch };
+  const stub = { admit: see, applyCalls: see, merge: see, fetch };
   const { charged, end } = meter.begin(request);
   const master = charged({ master: () => stub } as unknown as Stubs).master();
   for (const [method, ...args] of calls) Reflect.get(master, method)(...args);
@@ -76,7 +75,7 @@ function visit(meter: EdgeMeter, request: Request, ...calls: [string, ...unknown
 }
 
 test("a request counts once, and one without a call travels with the next call", () => {
-  const meter = new EdgeMeter({ isLocal: false });
+  const meter = new EdgeMeter();
   const headers = { "User-Agent": "curl/8.5" };
   visit(meter, new Request("https://h/agent-link/v1/relay/relay-7/poll"));
   visit(meter, new Request("https://h/é|x"));
@@ -91,15 +90,29 @@ test("a request counts once, and one without a call travels with the next call",
   ]);
 });
 
-test.each([
-  { isLocal: true, isMerged: true, requests: 3 },
-  { isLocal: true, isMerged: false, requests: 1 },
-  { isLocal: false, isMerged: true, requests: 1 },
-])("a batch of three calls, %o", ({ isLocal, isMerged, requests }) => {
-  const headers = new Headers(isMerged ? { [MERGED_HEADER]: "yes" } : {});
-  const request = new Request("https://h/api/v1/scheduler", { headers });
-  const call = { call: { type: "DECLINE", framework_id: { value: "f|1" } } };
-  expect(
-    visit(new EdgeMeter({ isLocal }), request, ["applyCalls", {}, "s", [call, call, call]]),
-  ).toEqual([[["framework|f1|DECLINE", requests, requests]]]);
+const decline = { call: { type: "DECLINE", framework_id: { value: "f|1" } } };
+
+test.each<[string, ...unknown[]]>([
+  ["applyCalls", {}, "s", [decline, decline, decline]],
+  ["merge", {}, { type: "SCHEDULER_CALL", ...decline }],
+])("a request with scheduler calls counts once for its framework: %s", (...call) => {
+  const request = new Request("https://h/api/v1/scheduler");
+  expect(visit(new EdgeMeter(), request, call)).toEqual([[["framework|f1|DECLINE", 1, 1]]]);
+});
+
+test("a merger forwards each charge once, and adds one for each batch", () => {
+  const forwarded = new ForwardedCharges();
+  forwarded.add([["framework|f|KILL", 1, 1]]);
+  forwarded.add([
+    ["framework|f|KILL", 1, 1],
+    ["agents|poll", 2, 0],
+  ]);
+  expect([forwarded.take(), forwarded.take()]).toEqual([
+    [
+      ["framework|f|KILL", 0, 1],
+      ["framework|f|KILL", 2, 2],
+      ["agents|poll", 2, 0],
+    ],
+    [["framework|f|KILL", 0, 1]],
+  ]);
 });

@@ -69,7 +69,7 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   for (const name of ["master", "relay-1", "jobs"])
     expect(objects.find((it) => it.name === name)?.counted.object_requests).toBeGreaterThan(1);
 
-  // The local proxy merges these calls, but Cloudflare would bill each.
+  // Most of these calls go through a merger, whose batches are billed too.
   const offers: mesos.Offer[] = [];
   const client = plainClient(cluster.url, { offered: (it) => offers.push(it), acknowledged() {} });
   const { id } = await until(() => offers[0], { what: () => "an offer comes" });
@@ -77,11 +77,10 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   await whileAsking(Promise.all(Array.from({ length: 2_000 }, decline)));
   const declines = async () =>
     (await report()).causes.find((it) => it.description === "DECLINE calls of framework 'raw'");
-  expect((await declines())?.counted).toMatchObject({
-    worker_requests: 2_000,
-    object_requests: 2_000,
-  });
-  expect((await uncounted()).workerRequests).toBeLessThan(before.workerRequests);
+  const { worker_requests, object_requests } = (await declines()).counted;
+  expect(worker_requests).toBe(2_000);
+  expect(object_requests).toBeGreaterThan(2_000);
+  await expect.poll(uncounted, patience).toEqual(before);
   const { out, err } = await command("cost");
   expect(out.join("\n")).toMatch(/largest cause +DECLINE calls of framework 'raw'\n.*SUPPRESS/);
   expect(err.join()).toContain("the counts cover only");

@@ -1,15 +1,16 @@
-/** The front door merges a client's concurrent scheduler calls. */
+/** The local proxy loses none of a framework's last calls. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { createConnection } from "node:net";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { createUpstream } from "../../agent/proxy/upstream.ts";
 import { bodyOf, closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } from "./door.ts";
 
 afterEach(closeDoors);
 
-async function call(port: number, body: string, own = {}): Promise<string> {
-  const usual = { "Content-Type": "application/json", "Mesos-Stream-Id": "s", Authorization: "1" };
-  const headers = { ...usual, ...own };
+async function call(port: number, body: string): Promise<string> {
+  const headers = { "Content-Type": "application/json", "Mesos-Stream-Id": "s" };
   const url = `http://127.0.0.1:${port}/api/v1/scheduler`;
   const answer = await fetch(url, { method: "POST", headers, body });
   return `${answer.status} ${answer.headers.get("Retry-After") ?? "-"} ${await answer.text()}`;
@@ -27,61 +28,36 @@ function nextRead(port: number): Promise<void> {
   });
 }
 
-/** Calls "b" and "é" arrive while "a" is unanswered, and so does another caller's "x". */
-async function behindOneCall(answerBatch: (response: ServerResponse) => void, lastStream = "s") {
-  const seen: string[] = [];
-  let release = (): void => {};
-  const released = new Promise<void>((resolve) => {
-    release = resolve;
-  });
+test("concurrent calls reach workerd one by one, as on the platform", async () => {
+  const bodies: string[] = [];
   const port = await doorBefore(async (request, response) => {
-    const body = await bodyOf(request);
-    seen.push(`${request.headers["mesos-stream-id"]} ${body}`);
-    if (request.headers["message-content-type"] === "application/json")
-      return answerBatch(response);
-    if (body === "a") await released;
+    bodies.push(await bodyOf(request));
+    await vi.waitUntil(() => bodies.length === 3, { timeout: 30_000, interval: 5 });
     response.writeHead(202).end();
   });
-  const calls: Promise<string>[] = [];
-  for (const body of ["a", "b", "é"]) {
-    const read = nextRead(port);
-    calls.push(call(port, body, body === "é" ? { "Mesos-Stream-Id": lastStream } : {}));
-    await read;
-  }
-  expect(await call(port, "x", { Authorization: "2" })).toBe("202 - ");
-  release();
-  const answers = (await Promise.all(calls)).slice(1);
-  return { answers, seen: seen.toSorted() };
-}
+  await Promise.all(["a", "b", "é"].map((body) => call(port, body)));
+  expect(bodies.toSorted()).toEqual(["a", "b", "é"]);
+});
 
-test("calls with the same head share a request, and each gets its own answer", async () => {
-  const listed = [
-    { status: 202 },
-    { status: 429, headers: { "Retry-After": "3" }, body: "später" },
-  ];
-  expect(await behindOneCall((response) => response.end(JSON.stringify(listed)))).toEqual({
-    seen: ["s 1\nb2\né", "s a", "s x"],
-    answers: ["202 - ", "429 3 später"],
+test("a call arrives although its client has gone before workerd accepts it", async () => {
+  const later = await unusedPort();
+  const port = await doorTo(later, { unavailableWaitMs: 60_000 });
+  const read = nextRead(port);
+  const client = createConnection(port, "127.0.0.1");
+  client.write(
+    "POST /api/v1/scheduler HTTP/1.1\r\nHost: h\r\nMesos-Stream-Id: s\r\nContent-Length: 8\r\n\r\nTEARDOWN",
+  );
+  await read;
+  await once(client.resetAndDestroy(), "close");
+  // By this response, the local proxy has seen the reset.
+  await fetch(`http://127.0.0.1:${port}`, { method: "POST", body: "x".repeat(200_000) });
+  const bodies: string[] = [];
+  const workerd = standIn(async (request, response) => {
+    bodies.push(await bodyOf(request));
+    response.writeHead(202).end();
   });
-});
-
-test.each([
-  ["t", ["s a", "s x", "s,t 1\nb2\né"]],
-  ["t,u", ["s a", "s b", "s x", "t,u é"]],
-])("a batch lists its calls' streams if they are plain ids: %s", async (stream, seen) => {
-  const answerBatch = (response) => response.end('[{"status":202},{"status":202}]');
-  expect(await behindOneCall(answerBatch, stream)).toEqual({ seen, answers: ["202 - ", "202 - "] });
-});
-
-test.each<[string, number, (response: ServerResponse) => void]>([
-  ["is refused", 401, (response) => response.writeHead(401).end()],
-  ["is lost", 502, (response) => response.destroy()],
-  ["gets half an answer", 502, (response) => response.write("[", () => response.destroy())],
-  ["gets too few answers", 502, (response) => response.end('[{"status":202}]')],
-])("if a batch %s, each call gets %i and none is repeated", async (_, status, answerBatch) => {
-  const { answers, seen } = await behindOneCall(answerBatch);
-  expect(answers.map((answer) => Number.parseInt(answer, 10))).toEqual([status, status]);
-  expect(seen).toHaveLength(3);
+  await listen(workerd, later);
+  await expect.poll(() => bodies).toEqual(["TEARDOWN"]);
 });
 
 test("a call whose connection is reset unread is sent again", async () => {
@@ -93,14 +69,14 @@ test("a call whose connection is reset unread is sent again", async () => {
   expect(await call(port, "a")).toBe("202 - ");
 });
 
-test("a hang-up waits for the stream's call that waits behind another's", async () => {
+test("a hang-up waits for the response to the stream's last call", async () => {
   const seen = [];
   let held: ServerResponse | undefined;
   const server = standIn(async (request, response) => {
     const body = await bodyOf(request);
     if (body === "SUBSCRIBE") return response.writeHead(200, { "Mesos-Stream-Id": "s" }).write("1");
     if (request.url !== "/health") seen.push(body || "hang-up");
-    if (body === "other") held = response;
+    if (body === "TEARDOWN") held = response;
     else response.writeHead(202).end();
   });
   const upstream = createUpstream();
@@ -108,17 +84,15 @@ test("a hang-up waits for the stream's call that waits behind another's", async 
   const port = await doorTo(0, { upstream });
   const url = `http://127.0.0.1:${port}`;
   const stream = await fetch(`${url}/api/v1/scheduler`, { method: "POST", body: "SUBSCRIBE" });
-  const other = call(port, "other", { "Mesos-Stream-Id": "t" });
-  await vi.waitUntil(() => held);
-  const read = nextRead(port);
   const last = call(port, "TEARDOWN");
-  await read;
+  await vi.waitUntil(() => held);
   await stream.body.cancel();
   // A hang-up that left at once would arrive within these.
   for (let round = 0; round < 5; round++) await fetch(`${url}/health`);
+  expect(seen).toEqual(["TEARDOWN"]);
   held.writeHead(202).end();
-  await Promise.all([other, last]);
-  await expect.poll(() => seen).toEqual(["other", "TEARDOWN", "hang-up"]);
+  await last;
+  await expect.poll(() => seen).toEqual(["TEARDOWN", "hang-up"]);
   upstream.close();
 });
 

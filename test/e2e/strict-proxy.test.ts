@@ -58,7 +58,7 @@ test("a held request whose client leaves never arrives", async () => {
 });
 
 test.each([0, 1_000])(
-  "with %i bytes held, concurrent calls are not merged",
+  "with %i bytes held, concurrent calls do not wait for each other",
   async (heldBodyBytes) => {
     const bodies: string[] = [];
     const { url } = await strictDoor(async (request, response) => {

@@ -28,6 +28,7 @@ import type { Input, MachineInput, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
+import type { MergedCall, WithMergers } from "../ports/merging.ts";
 import type {
   Applied,
   EdgeInput,
@@ -36,7 +37,6 @@ import type {
   RestrictedRelay,
   RimrockAnswer,
   ShortRead,
-  SizedCall,
 } from "../ports/ports.ts";
 import type { MasterRpc, ObjectRequest } from "../ports/rpc.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
@@ -44,14 +44,13 @@ import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { traceFields } from "../protocol/trace.ts";
 import type * as master from "../protocol/v1/master.ts";
-import { ifRoom } from "../runtime/reservation.ts";
-import type { Served } from "../runtime/runtime.ts";
-import { type ObjectPorts, type Runtime, stackOf } from "../runtime/runtime.ts";
+import { type ObjectPorts, type Runtime, type Served, stackOf } from "../runtime/runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { least } from "../std/least.ts";
-import { NO_ROOM_REFUSAL, refusal } from "./answers.ts";
+import { refusal } from "./answers.ts";
 import { type ArrivalPorts, Arrivals } from "./arrivals.ts";
 import { BuiltInLinks, type BuiltInPorts } from "./built-in-links.ts";
+import { EdgeCalls } from "./edge-calls.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
@@ -87,6 +86,7 @@ export class MasterHost implements Served<MasterRpc> {
   readonly #outbox: Outbox;
   readonly #timers: Timers;
   readonly #gate: Gate;
+  readonly #calls: EdgeCalls;
   readonly #reads: ReadService;
   readonly #subscriptions: SubscriptionHost;
   readonly #arrivals = new Arrivals({
@@ -135,6 +135,7 @@ export class MasterHost implements Served<MasterRpc> {
       audit: (principal, callName, error) =>
         this.#turn(principal, { type: "CALLER_REFUSED", callName, error }),
     });
+    this.#calls = new EdgeCalls(runtime, this.#arrivals, (...call) => this.#apply(...call));
     this.#subscriptions = {
       runtime,
       streams: this.#streams,
@@ -157,18 +158,16 @@ export class MasterHost implements Served<MasterRpc> {
     this.#current().vitals.fetched(this.#runtime.monotonicMs() - beganMs);
   }
 
-  apply(claimed: Principal, input: EdgeInput): Promise<Applied> {
-    const apply = () => this.#arrivals.one(() => this.#apply(claimed, input));
-    return ifRoom(this.#runtime, claimed.reserved, apply) ?? Promise.resolve(NO_ROOM_REFUSAL);
+  apply(claimed: Principal, input: EdgeInput): Promise<WithMergers> {
+    return this.#calls.one(claimed, input);
   }
 
-  applyCalls(
-    ...[claimed, batchStreamId, calls]: Parameters<MasterRpc["applyCalls"]>
-  ): Promise<readonly Applied[]> {
-    const apply = ({ call, bytes, streamId = batchStreamId }: SizedCall): Applied =>
-      this.#apply({ ...claimed, bytes }, { type: "SCHEDULER_CALL", streamId, call });
-    const applied = ifRoom(this.#runtime, claimed.reserved, () => this.#arrivals.all(calls, apply));
-    return applied ?? Promise.resolve(calls.map(() => NO_ROOM_REFUSAL));
+  applyCalls(...batch: Parameters<MasterRpc["applyCalls"]>): Promise<readonly Applied[]> {
+    return this.#calls.batch(...batch);
+  }
+
+  applyMerged(calls: readonly MergedCall[]): Promise<readonly WithMergers[]> {
+    return this.#calls.merged(calls);
   }
 
   #apply(claimed: Principal, input: EdgeInput | MachineInput | Subscription): Applied {

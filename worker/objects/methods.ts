@@ -5,6 +5,7 @@
 
 import type { KeeperPort } from "../ports/backup.ts";
 import type { FrameworkRpc } from "../ports/built-in.ts";
+import type { MergerRpc } from "../ports/merging.ts";
 import type { MeterPort } from "../ports/meter.ts";
 import type { DirectoryPort } from "../ports/ports.ts";
 import type { MasterRpc, RelayRpc } from "../ports/rpc.ts";
@@ -21,6 +22,7 @@ export const MASTER_METHODS = methodsOf<MasterRpc>()(
   "applyCalls",
   "applyEverywhere",
   "applyIfServed",
+  "applyMerged",
   "ask",
   "askIfServed",
   "serves",
@@ -53,6 +55,8 @@ export const RELAY_METHODS = methodsOf<RelayRpc>()(
   "fromMaster",
   "endpointsChanged",
 );
+
+export const MERGER_METHODS = methodsOf<MergerRpc>()("merge");
 
 export const FRAMEWORK_METHODS = methodsOf<Omit<FrameworkRpc, "wipe">>()(
   "exchange",

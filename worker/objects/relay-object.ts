@@ -1,4 +1,7 @@
-/** Runs a relay's host in a Durable Object. Its whole prototype is open to RPC. */
+/**
+ * Runs a relay's host, or a merger, in a Durable Object. Its whole prototype is open to RPC. A
+ * separate class for mergers would prevent rolling back a deployment.
+ */
 
 import { DurableObject } from "cloudflare:workers";
 import { settingsOf } from "../config/config.ts";
@@ -6,15 +9,16 @@ import { CLUSTER_DELETED } from "../ports/backup.ts";
 import type { RelayPort } from "../ports/ports.ts";
 import { MESSAGES_PER_REQUEST } from "../protocol/billing.ts";
 import { PING, PONG } from "../protocol/link/frames.ts";
+import { Merger } from "../relay/merger.ts";
 import { RelayHost, type RelayPorts } from "../relay/relay-host.ts";
 import type { SocketPorts } from "../relay/sockets.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { CallDepth, DEPTH_OF_EVENT } from "./call-depth.ts";
-import { chargesIn, stubsWithCharges } from "./charges.ts";
+import { chargesIn, ForwardedCharges, stubsWithCharges } from "./charges.ts";
 import { depthOfRequest, stubsWithDepth } from "./depth-stubs.ts";
 import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "./env.ts";
 import { ALARM, type Meter } from "./meter.ts";
-import { expose, METER_METHODS, RELAY_METHODS } from "./methods.ts";
+import { expose, MERGER_METHODS, METER_METHODS, RELAY_METHODS } from "./methods.ts";
 import { meterOf } from "./object-meter.ts";
 import { Probe, type ProbeCall, type ProbeReply } from "./probe.ts";
 
@@ -22,6 +26,8 @@ const AGENTS = "agents|messages";
 
 export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "wipe"> {
   readonly #host: RelayHost;
+  readonly #merger: Merger;
+  readonly #forwarded = new ForwardedCharges();
   readonly #depth: CallDepth;
   readonly #meter: Meter;
   readonly #probe: Probe;
@@ -30,6 +36,10 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
     expose(RelayObject.prototype, RELAY_METHODS, (self, call, depth, args) =>
       self.#serve(args, depth, () => call(self.#host)),
     );
+    expose(RelayObject.prototype, MERGER_METHODS, (self, call, depth, args) => {
+      self.#forwarded.add(chargesIn(args, "other"));
+      return self.#depth.serve(depth, () => call(self.#merger));
+    });
     expose(RelayObject.prototype, METER_METHODS, (self, call, depth, args) =>
       self.#serve(args, depth, () => call(self.#meter)),
     );
@@ -45,9 +55,13 @@ export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "
     const { runtime } = this.#meter;
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
     this.#probe = new Probe(ctx, env, { clusterId, depth: this.#depth });
-    const stubs = stubsWithCharges(stubsWithDepth(stubsOf(env, clusterId), this.#depth), () => [
-      [AGENTS, 0, 1],
-    ]);
+    const uncharged = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
+    const stubs = stubsWithCharges(uncharged, () => [[AGENTS, 0, 1]]);
+    const forwarding = stubsWithCharges(uncharged, () => this.#forwarded.take());
+    this.#merger = new Merger({
+      callMaster: (calls) => forwarding.master().applyMerged(calls),
+      pause: (durationMs) => scheduler.wait(durationMs),
+    });
     const ports: RelayPorts = {
       runtime,
       store: ctx.storage,

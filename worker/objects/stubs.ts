@@ -5,6 +5,7 @@ import { addressIn } from "../config/config.ts";
 import type { Principal } from "../core/state/input.ts";
 import { CLUSTER_DELETED, type KeeperPort } from "../ports/backup.ts";
 import type { FrameworkPort, FrameworkRpc } from "../ports/built-in.ts";
+import { isMergeable, type MergerRpc } from "../ports/merging.ts";
 import type { MeterPort } from "../ports/meter.ts";
 import {
   type Applied,
@@ -45,6 +46,7 @@ import {
 } from "../runtime/reservation.ts";
 import { systemRuntime } from "../runtime/runtime.ts";
 import { Recent } from "../std/recent.ts";
+import type { CallRouter } from "./call-router.ts";
 import {
   DIRECTORY_METHODS,
   FRAMEWORK_METHODS,
@@ -63,7 +65,7 @@ interface Fetchable {
 }
 
 type MasterStub = MasterRpc & KeeperPort & MeterPort & Fetchable;
-type RelayStub = RelayRpc & Pick<RelayPort, "wipe"> & MeterPort & Fetchable;
+type RelayStub = RelayRpc & MergerRpc & Pick<RelayPort, "wipe"> & MeterPort & Fetchable;
 
 /** A stub is broken after its first failed call, so each use gets a new one. */
 export interface Stubs {
@@ -75,15 +77,18 @@ export interface Stubs {
 /** Building a port costs more than a call through it. Relay names come from requests. */
 const CACHED_PORTS = 1_000;
 
-interface AddressOptions {
+interface ClusterOptions {
   /** The deployment configures the address at which clients reach it. */
   readonly hasAddress: boolean;
   /** That address is one of several that it listens on, and some clients may not reach it. */
   readonly isGuessed?: boolean;
+  /** Absent: no scheduler call goes through a merger. */
+  readonly router?: CallRouter;
 }
 
-export function clusterOf(stubs: Stubs, { hasAddress, isGuessed }: AddressOptions): Cluster {
-  const master = masterPort(stubs);
+export function clusterOf(stubs: Stubs, options: ClusterOptions): Cluster {
+  const { hasAddress, isGuessed, router } = options;
+  const master = masterPort(stubs, router);
   const relays = new Recent<RelayId, RelayPort>(CACHED_PORTS);
   const frameworks = new Recent<BuiltInName, FrameworkPort>(CACHED_PORTS);
   const cluster = {
@@ -103,7 +108,7 @@ function hasOutwardIp(url: string): boolean {
   return ip !== "" && !ip.startsWith("127.");
 }
 
-function masterPort(stubs: Stubs): MasterPort {
+function masterPort(stubs: Stubs, router: CallRouter | undefined): MasterPort {
   const rpc = forwarders("master", () => stubs.master(), [
     ...MASTER_METHODS,
     ...KEEPER_METHODS,
@@ -119,6 +124,11 @@ function masterPort(stubs: Stubs): MasterPort {
   return {
     ...rpc,
     apply: (principal, input) => {
+      if (router !== undefined && isMergeable(principal, input))
+        return router.send({
+          direct: () => rpc.apply(principal, input),
+          merged: (id) => reach(id, () => stubs.relay(id).merge(principal, input)),
+        });
       const type = callTypeOf(input);
       if (type === undefined || ALWAYS_SERVED.has(type))
         return whenRoom(() => rpc.apply(principal, input));

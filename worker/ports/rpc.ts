@@ -8,6 +8,7 @@ import type { AgentId, RelayId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import type { ExportCall, KeeperPort } from "./backup.ts";
+import type { MergedCall, WithMergers } from "./merging.ts";
 import type { MeterPort } from "./meter.ts";
 import type {
   Applied,
@@ -33,6 +34,8 @@ export interface MasterRpc
     | keyof KeeperPort
     | keyof MeterPort
   > {
+  /** From a merger: like `apply` for each call in turn. */
+  applyMerged(calls: readonly MergedCall[]): Promise<readonly WithMergers[]>;
   /** Like `apply`, but answers only when the relays have received the turn's messages. */
   applyEverywhere: MasterPort["apply"];
   /** `apply` or `applyEverywhere`. Undefined: this release does not serve the Rimrock call. */

@@ -10,8 +10,6 @@ export interface BatcherOptions<Item> {
   readonly size?: { readonly max: number; of(item: Item): number };
   /** Must call `done` once, and must not throw. */
   send(items: readonly Item[], done: () => void): void;
-  /** Nothing waits or is in flight any more. */
-  onIdle?(): void;
 }
 
 export class Batcher<Item> {
@@ -29,11 +27,11 @@ export class Batcher<Item> {
   }
 
   #send(): void {
-    const { inFlightMax, send, onIdle } = this.#options;
+    const { inFlightMax, send } = this.#options;
     while (this.#inFlight < inFlightMax && this.#waiting.length > 0) {
       this.#inFlight++;
       send(this.#waiting.splice(0, this.#nextCount()), () => {
-        if (--this.#inFlight === 0 && this.#waiting.length === 0) onIdle?.();
+        this.#inFlight--;
         this.#send();
       });
     }

@@ -7,6 +7,8 @@ import { realms } from "../../../worker/api/realms.ts";
 import { createApp } from "../../../worker/http/app.ts";
 import { clusterOfObject, directoryOf, type Env, stubsOf } from "../../../worker/objects/env.ts";
 import { clusterOf } from "../../../worker/objects/stubs.ts";
+import { CLUSTER_DELETED } from "../../../worker/ports/backup.ts";
+import { mergerId } from "../../../worker/ports/merging.ts";
 import { ClusterDeleted } from "../../../worker/ports/ports.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";
 import { masterStub } from "../cluster.ts";
@@ -15,6 +17,7 @@ afterEach(reset);
 
 const bindings = env as unknown as Env;
 const relayId = "relay-1" as RelayId;
+const framework_id = { value: "unknown" };
 const sender = { agent_id: { value: "a" }, session_id: "first" };
 
 /** A cluster with one agent, behind an edge of its own: the Worker's would remember the listing. */
@@ -89,12 +92,16 @@ test("without a name or a stored id, only the default cluster's objects know the
 
 test("a deleted cluster's objects are empty, and late calls do not bring them back", async () => {
   const { blue, directory, send } = await begin();
-  expect(await directory.relaysOf("blue~1")).toEqual([relayId]);
+  const merger = () => stubsOf(bindings, "blue~1").relay(mergerId(0));
+  const revive = { type: "SCHEDULER_CALL", call: { type: "REVIVE", framework_id } } as const;
+  expect(await merger().merge({}, revive)).toMatchObject({ reply: { type: "REFUSED" } });
+  expect((await directory.relaysOf("blue~1")).toSorted()).toEqual([mergerId(0), relayId]);
   await blue.framework("runs").stage({ digest: "d", records: "[]" });
   await send("/clusters/blue", undefined, "DELETE");
   await expect(blue.master.passwordOf({}, "")).rejects.toThrow(ClusterDeleted);
   // A relay refuses only if it has lost its stored cluster id.
   await expect(blue.relay(relayId).callerHungUp(relayId, "")).rejects.toThrow(ClusterDeleted);
+  await expect(async () => await merger().merge({}, revive)).rejects.toThrow(CLUSTER_DELETED);
   for (const object of [
     bindings.MASTER.getByName("blue~1"),
     bindings.FRAMEWORK.getByName("blue~1/runs"),

@@ -14,6 +14,7 @@ import {
   FRAMEWORK_METHODS,
   KEEPER_METHODS,
   MASTER_METHODS,
+  MERGER_METHODS,
   METER_METHODS,
   RELAY_METHODS,
 } from "../../../worker/objects/methods.ts";
@@ -41,7 +42,15 @@ describe.each([
     name: "default/relay-1",
     object: RelayObject,
     hosts: [RelayHost],
-    open: [...RELAY_METHODS, ...METER_METHODS, "wipe", ...HANDLERS, ...SOCKET_HANDLERS, "probe"],
+    open: [
+      ...RELAY_METHODS,
+      ...MERGER_METHODS,
+      ...METER_METHODS,
+      "wipe",
+      ...HANDLERS,
+      ...SOCKET_HANDLERS,
+      "probe",
+    ],
   },
   {
     binding: "FRAMEWORK",

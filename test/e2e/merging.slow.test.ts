@@ -1,0 +1,62 @@
+/** A client without batches, under so much load that its calls are merged. */
+import { afterEach, expect, test } from "vitest";
+import { endEverything, killAndAwaitRestart, startCluster, until } from "./harness.ts";
+
+afterEach(endEverything);
+
+test("no merged call that was answered is lost by kill -9", async () => {
+  const cluster = await startCluster({ agents: 0 });
+  const post = (path, body, headers = {}) =>
+    fetch(cluster.url + path, {
+      method: "POST",
+      headers: { "Content-Type": "application/json", ...headers },
+      body: JSON.stringify(body),
+    });
+  const framework_info = { user: "root", name: "0", failover_timeout: 3_600 };
+  const clients = await Promise.all(
+    Array.from({ length: 32 }, async () => {
+      const stream = await post("/api/v1/scheduler", {
+        type: "SUBSCRIBE",
+        subscribe: { framework_info },
+      });
+      const { value } = await stream.body.getReader().read();
+      const [, id] = /"framework_id":\{"value":"(.*?)"/.exec(Buffer.from(value).toString());
+      return { id: { value: id }, streamId: stream.headers.get("Mesos-Stream-Id"), answered: 0 };
+    }),
+  );
+  // Each framework counts upwards in its name, until the crash ends its stream.
+  const counting = clients.map(async (client) => {
+    for (;;) {
+      const info = { ...framework_info, id: client.id, name: `${client.answered + 1}` };
+      const response = await post(
+        "/api/v1/scheduler",
+        {
+          framework_id: client.id,
+          type: "UPDATE_FRAMEWORK",
+          update_framework: { framework_info: info },
+        },
+        { "Mesos-Stream-Id": client.streamId },
+      );
+      await response.text();
+      if (!response.ok) return;
+      client.answered++;
+    }
+  });
+  // Only a merger's batches cost object requests without a Worker request.
+  const batches = async () => {
+    const { causes } = await (await fetch(`${cluster.url}/cost`)).json();
+    return causes
+      .filter(({ kind }) => kind === "framework")
+      .reduce((sum, { counted }) => sum + counted.object_requests - counted.worker_requests, 0);
+  };
+  await until(async () => (await batches()) > 20, { what: () => "calls are merged" });
+  await killAndAwaitRestart(cluster, "control-plane");
+  await Promise.all(counting);
+  const { get_frameworks } = await (await post("/api/v1", { type: "GET_FRAMEWORKS" })).json();
+  const stored = new Map(
+    get_frameworks.frameworks.map(({ framework_info: it }) => [it.id.value, Number(it.name)]),
+  );
+  // The last call may have been stored without a response.
+  for (const { id, answered } of clients)
+    expect([answered, answered + 1]).toContain(stored.get(id.value));
+});

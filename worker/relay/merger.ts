@@ -1,0 +1,58 @@
+/**
+ * Forwards scheduler calls to the master in batches, because a request costs the master more than
+ * the call in it. Each call keeps its own principal, and gets the response that it would get alone.
+ *
+ * It never repeats a call. If a batch is lost, all of its callers get that error.
+ */
+
+import type { MergedCall, MergerRpc, WithMergers } from "../ports/merging.ts";
+import type { MasterRpc } from "../ports/rpc.ts";
+import { defined } from "../std/assert.ts";
+import { Batcher, distanceMs } from "../std/batcher.ts";
+
+/** One commit of the master, and at most 1 MB. */
+const CALLS_PER_BATCH = 250;
+
+export interface MergerPorts {
+  readonly callMaster: MasterRpc["applyMerged"];
+  pause(durationMs: number): Promise<void>;
+}
+
+interface Waiting {
+  readonly call: MergedCall;
+  resolve(applied: WithMergers): void;
+  reject(error: unknown): void;
+}
+
+export class Merger implements MergerRpc {
+  readonly #ports: MergerPorts;
+  readonly #batcher = new Batcher<Waiting>({
+    // The master has one thread, so a second batch would only wait there.
+    inFlightMax: 1,
+    itemsMax: CALLS_PER_BATCH,
+    send: (batch, done) => {
+      const waitMs = distanceMs(batch.length);
+      void Promise.allSettled([this.#send(batch), waitMs && this.#ports.pause(waitMs)]).then(done);
+    },
+  });
+
+  constructor(ports: MergerPorts) {
+    this.#ports = ports;
+  }
+
+  merge(...[principal, input]: MergedCall): Promise<WithMergers> {
+    return new Promise((resolve, reject) => {
+      this.#batcher.add([{ call: [principal, input], resolve, reject }]);
+    });
+  }
+
+  async #send(batch: readonly Waiting[]): Promise<void> {
+    try {
+      const applied = await this.#ports.callMaster(batch.map(({ call }) => call));
+      for (const [at, { resolve }] of batch.entries())
+        resolve(defined(applied[at], "each call is answered"));
+    } catch (error) {
+      for (const { reject } of batch) reject(error);
+    }
+  }
+}
