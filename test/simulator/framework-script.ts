@@ -4,6 +4,7 @@
  */
 
 import type { MasterPort } from "../../worker/ports/ports.ts";
+import { skipsStarting } from "../../worker/protocol/skip-starting.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
@@ -256,7 +257,7 @@ export class FrameworkScript {
 
   #updated(status: mesos.TaskStatus): void {
     const { truth, clock } = this.#world;
-    truth.frameworkSaw(this.client.id ?? "", status);
+    truth.frameworkSaw(this.client.id ?? "", status, { skipsStarting: skipsStarting(this.#info) });
     this.#world.checkTruth();
     const task = this.#tasks.get(status.task_id.value);
     if (task !== undefined) task.state = status.state;

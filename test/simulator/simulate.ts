@@ -5,6 +5,7 @@
  */
 
 import { linkModes } from "../../agent/shell/link/socket-transport.ts";
+import { skippingStarting } from "../../worker/protocol/skip-starting.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { leftOver } from "../control-plane/checks.ts";
 import { clusterLink } from "./agent-link.ts";
@@ -195,7 +196,7 @@ function frameworkInfo(name: string, at: number): mesos.FrameworkInfo {
   ];
   const capabilities = types[at % types.length] ?? [];
   const multiRole = capabilities.includes("MULTI_ROLE");
-  return {
+  const info = {
     user: "root",
     name,
     // The second is removed while it is away, now and then.
@@ -203,4 +204,5 @@ function frameworkInfo(name: string, at: number): mesos.FrameworkInfo {
     ...(multiRole ? { roles: [`r${at}`, `shared`] } : {}),
     capabilities: capabilities.map((type) => ({ type })),
   };
+  return at % 3 === 0 ? skippingStarting(info) : info;
 }

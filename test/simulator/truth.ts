@@ -146,7 +146,11 @@ export class Truth {
   }
 
   /** A framework received an UPDATE. */
-  frameworkSaw(frameworkId: string, status: mesos.TaskStatus): void {
+  frameworkSaw(
+    frameworkId: string,
+    status: mesos.TaskStatus,
+    { skipsStarting = false } = {},
+  ): void {
     if (status.reason === "REASON_AGENT_REMOVED") {
       this.toldUnreachable.add(`${frameworkId}/${status.task_id.value}`);
     }
@@ -160,7 +164,12 @@ export class Truth {
     }
     const at = run.updates.findIndex((update) => update.uuid === uuid);
     if (at < run.seen) return;
-    if (at > run.seen) this.problems.push(`${name(run)}: ${status.state} overtook another update`);
+    const isSkipped =
+      skipsStarting &&
+      status.state === "TASK_RUNNING" &&
+      run.updates[run.seen]?.state === "TASK_STARTING";
+    if (at > run.seen + Number(isSkipped))
+      this.problems.push(`${name(run)}: ${status.state} overtook another update`);
     run.seen = at + 1;
     if (run.told !== undefined) {
       this.problems.push(`${name(run)}: told ${status.state} after the terminal ${run.told}`);

@@ -15,6 +15,7 @@ export const SCHEDULER_DEFAULTS = {
   backOff: { initialMs: 200, maxMs: 15_000 },
   reconcileBackOff: RECONCILE_BACK_OFF,
   reportsReconciled: false,
+  skipsStarting: false,
   callTimeoutMs: 15_000,
   subscribeTimeoutMs: 30_000,
   heartbeatsMissedMax: 5,
@@ -44,6 +45,11 @@ export interface SchedulerOptions<Metadata = unknown> extends AccessOptions, Clo
    * update more than once.
    */
   readonly acknowledge?: "AUTOMATIC" | "EXPLICIT";
+  /**
+   * If true, a task's TASK_STARTING is not delivered when the master already has its TASK_RUNNING,
+   * which then arrives one round trip sooner. Mesos and older masters deliver both.
+   */
+  readonly skipsStarting?: boolean;
   /** The delays between attempts to reconnect or to repeat a call. */
   readonly backOff?: BackOffOptions;
   /** The delays between requests for the state of tasks that the master has not reported yet. */

@@ -21,6 +21,7 @@
  */
 
 import type { FrameworkId } from "../protocol/ids.ts";
+import { skippingStarting } from "../protocol/skip-starting.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
@@ -57,7 +58,7 @@ import { httpTransport } from "./transport.ts";
 export class Scheduler<Metadata = unknown> {
   /** The `clock` option, or the real time. Use it for your own timers, so tests control them. */
   readonly clock: Clock;
-  readonly #options: Pick<SchedulerOptions, "acknowledge">;
+  readonly #options: Pick<SchedulerOptions, "acknowledge" | "skipsStarting">;
   readonly #client: MasterClient;
   readonly #connection: Connection;
   readonly #reconciliation: Reconciliation;
@@ -80,7 +81,7 @@ export class Scheduler<Metadata = unknown> {
     this.#options = all;
     this.clock = all.clock;
     this.#record = options.store && new FrameworkRecord(options.store);
-    this.#framework = wireFramework(options.framework);
+    this.#framework = this.#infoOf(options.framework);
     this.#offerConstraints = options.offerConstraints;
     this.#client = new MasterClient(all);
     this.#connection = new Connection({
@@ -307,7 +308,7 @@ export class Scheduler<Metadata = unknown> {
   ): Promise<void> {
     const { offerConstraints = this.#offerConstraints, ...callOptions } = options;
     const id = this.frameworkId;
-    const framework_info = { ...wireFramework(framework), ...(id && { id: { value: id } }) };
+    const framework_info = { ...this.#infoOf(framework), ...(id && { id: { value: id } }) };
     const update_framework = { framework_info, ...this.#offerSettings(offerConstraints) };
     await this.#connection.repeated({ type: "UPDATE_FRAMEWORK", update_framework }, callOptions);
     this.#framework = framework_info;
@@ -402,6 +403,11 @@ export class Scheduler<Metadata = unknown> {
       ...(id && { framework_id: id }),
       subscribe: { framework_info, ...this.#offerSettings(this.#offerConstraints) },
     };
+  }
+
+  #infoOf(framework: PlainIds<mesos.FrameworkInfo>): mesos.FrameworkInfo {
+    const info = wireFramework(framework);
+    return this.#options.skipsStarting ? skippingStarting(info) : info;
   }
 
   #roles(): readonly string[] {

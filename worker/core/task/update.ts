@@ -2,11 +2,15 @@
  * Status updates: the framework gets them in order, each until it acknowledges it
  * (semantics.md#updates). The agent sends all it has, so an acknowledgement releases the next
  * update without a round trip. The rows are volatile: the agent resends them after a restart.
+ *
+ * For a framework that asks for it, the master itself acknowledges a TASK_STARTING that is already
+ * outdated. The task's row records it like a delivered update.
  */
 
 import type { TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { taskUseOf } from "../../protocol/link/usage.ts";
+import { skipsStarting } from "../../protocol/skip-starting.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
@@ -14,8 +18,11 @@ import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { assert } from "../../std/assert.ts";
 import { isRegistered } from "../facts/agent.ts";
+import { frameworkInfo } from "../facts/framework.ts";
 import { shownState } from "../facts/task.ts";
+import { KEPT_STATUS_LENGTH } from "../state/constants.ts";
 import { countValidity } from "../state/counters.ts";
+import { statusTexts } from "../state/kept-statuses.ts";
 import type { AgentRow, FrameworkRow, TaskRow, UpdateRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
@@ -41,8 +48,15 @@ export function updatesReported(
   agent: AgentRow,
   updates: readonly link.StatusUpdate[],
 ): void {
-  const report: ReportProgress = { delivered: new Set(), deferred: new Set(), ends: new Map() };
-  for (const { framework_id, status } of updates) {
+  const report: ReportProgress = {
+    delivered: new Set(),
+    deferred: new Set(),
+    ends: new Map(),
+    running: new Map(),
+  };
+  for (const { framework_id, status, run_number } of updates) {
+    if (status.state === "TASK_RUNNING")
+      report.running.set(taskKey(framework_id.value, status.task_id.value), run_number);
     if (!isTerminal(status.state)) continue;
     report.ends.set(taskKey(framework_id.value, status.task_id.value), status);
   }
@@ -56,13 +70,15 @@ interface ReportProgress {
   readonly deferred: Set<string>;
   /** Terminal statuses, collected first: an earlier update's `latest_state` may end the task. */
   readonly ends: Map<string, mesos.TaskStatus>;
+  /** The run for which the report has a TASK_RUNNING. */
+  readonly running: Map<string, link.StatusUpdate["run_number"]>;
 }
 
 function updateReported(
   turn: Turn,
   agent: AgentRow,
   update: link.StatusUpdate,
-  { delivered, deferred, ends }: ReportProgress,
+  { delivered, deferred, ends, running }: ReportProgress,
 ): void {
   const { status } = update;
   const uuid = status.uuid;
@@ -89,6 +105,12 @@ function updateReported(
       acknowledgeToAgent(turn, agent, task.frameworkId, task.id, uuid);
       return;
     }
+    const isRunning = running.get(key) === update.run_number;
+    const isFirst = rows.length === 0 && !deferred.has(key);
+    if (skipStarting(turn, task, update, { uuid: text, isFirst, isRunning })) {
+      acknowledgeToAgent(turn, agent, task.frameworkId, task.id, uuid);
+      return;
+    }
     if (deferred.has(key) || !queueUpdate(turn, task, update, { uuid: text, ahead: rows.length })) {
       deferred.add(key);
       return;
@@ -111,6 +133,31 @@ function updateReported(
   if (sinceMs >= REDELIVER_AFTER_MS) deliver(turn, head);
 }
 
+/**
+ * False if the update must be delivered. The task's statuses show which one has been skipped, so
+ * a copy is recognized even after a restart.
+ */
+function skipStarting(
+  turn: Turn,
+  task: TaskRow,
+  update: link.StatusUpdate,
+  facts: { readonly uuid: string; readonly isFirst: boolean; readonly isRunning: boolean },
+): boolean {
+  const { status } = update;
+  if (status.state !== "TASK_STARTING") return false;
+  const framework = turn.state.tables.framework.get(task.frameworkId);
+  if (framework === undefined || !skipsStarting(frameworkInfo(framework))) return false;
+  const { uuid, isFirst, isRunning } = facts;
+  const isRecorded = statusTexts(task).some((text) => text.includes(`"uuid":"${uuid}"`));
+  if (isRecorded && task.statusUuid !== uuid) return true;
+  // The statuses keep neither data nor long texts, so operators' streams would lose them.
+  if (!isFirst || !isRunning || status.data !== undefined) return false;
+  const text = statusText(task, update);
+  if (text.length > KEPT_STATUS_LENGTH) return false;
+  if (!isRecorded) recordStatus(turn, task, status, { uuid, text });
+  return true;
+}
+
 /** Only the first totals of a task that has ended count. */
 function totalsIn(
   { used, latest_state }: link.StatusUpdate,
@@ -126,12 +173,7 @@ function queueUpdate(
   update: link.StatusUpdate,
   { uuid, ahead }: { readonly uuid: string; readonly ahead: number },
 ): boolean {
-  // An agent cannot report in another agent's name.
-  const agent_id = update.status.agent_id && { value: task.agentId };
-  const status = encodeJson(
-    "mesos.v1.TaskStatus",
-    withKiller(task, { ...update.status, agent_id }),
-  );
+  const status = statusText(task, update);
   const { usage } = turn.state.index;
   const isPlain = ahead < PLAIN_UPDATES.count && status.length <= PLAIN_UPDATES.length;
   const chargedTo = isPlain ? undefined : { holder: usage.holderOf(task) };
@@ -148,6 +190,25 @@ function queueUpdate(
     ...(chargedTo && { chargedTo }),
   });
   return true;
+}
+
+function statusText(task: TaskRow, { status }: link.StatusUpdate): string {
+  // An agent cannot report in another agent's name.
+  const agent_id = status.agent_id && { value: task.agentId };
+  return encodeJson("mesos.v1.TaskStatus", withKiller(task, { ...status, agent_id }));
+}
+
+function recordStatus(
+  { state }: Turn,
+  task: TaskRow,
+  status: mesos.TaskStatus,
+  { uuid, text }: { readonly uuid: string; readonly text: string },
+): void {
+  state.tables.task.put({
+    ...withShortStatuses(state, appendStatus(task, status, text)),
+    statusState: status.state,
+    statusUuid: uuid,
+  });
 }
 
 /** Sends the update to its framework and records it in the task's row. */
@@ -167,13 +228,8 @@ function deliver(turn: Turn, row: UpdateRow): void {
     return;
   }
   const status = decodeStatus(row.status);
-  if (task.statusUuid !== row.uuid) {
-    tables.task.put({
-      ...withShortStatuses(turn.state, appendStatus(task, status, row.status)),
-      statusState: row.state,
-      statusUuid: row.uuid,
-    });
-  }
+  if (task.statusUuid !== row.uuid)
+    recordStatus(turn, task, status, { uuid: row.uuid, text: row.status });
   if (streamId === undefined) return;
   tables.update.put({ ...row, deliveredMs: turn.nowMs, streamId });
   // The agent may not have known the framework's current capabilities.

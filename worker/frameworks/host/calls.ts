@@ -5,6 +5,7 @@ import { validateSchedulerCall } from "../../api/validate.ts";
 import type { AuthoredCall } from "../../ports/built-in.ts";
 import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
 import { OPERATIONS_PER_CALL, ROLES_PER_FRAMEWORK } from "../../protocol/limits.ts";
+import { skippingStarting } from "../../protocol/skip-starting.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { decodeJson, encodeJson } from "../../protocol/wire/json.ts";
@@ -41,7 +42,7 @@ export function frameworkRequest(
   const wanted = new Set(wanting);
   return {
     framework_info: {
-      ...info,
+      ...skippingStarting(info),
       capabilities: [
         ...(info.capabilities ?? []),
         { type: "GPU_RESOURCES" },

@@ -152,6 +152,7 @@ async function runTasks(
     framework: longLived({ user: "", name: "rimrock demo", roles: ["*"], failover_timeout: 30 }),
     instances: demoTasks().map(({ id, command }) => ({ name: id, command: { value: command } })),
     idSuffix: "",
+    skipsStarting: true,
     tasksPerAgentMax: Math.ceil(TASKS / agents),
     demand: { wanted: { cpus: 0.04, mem: 16 }, attributes: new Map() },
     listener,

@@ -231,6 +231,8 @@ async function runAttached(
       checkpoint: true,
       labels: { labels: [{ key: AGENT_LIMITS_LABEL, value: "true" }] },
     }),
+    // The JSON output lists every state.
+    skipsStarting: !context.json,
     instances: Array.from({ length: instances }, (_, at) => {
       const env = runVariables(task, { runId: name + idSuffix, number: at + 1 });
       // The instances share the files, which are large.

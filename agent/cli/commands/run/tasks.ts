@@ -86,6 +86,8 @@ interface RunRequest {
   readonly listener: RunListener;
   /** Calls `listener.output` at the launch, a round trip before the task's first update. */
   readonly readsEarly?: boolean;
+  /** The listener does not need the TASK_STARTING of a task that is already running. */
+  readonly skipsStarting?: boolean;
 }
 
 interface Instance {
@@ -135,9 +137,9 @@ export class RunFramework {
   #outputError: unknown;
 
   constructor(request: RunRequest) {
-    const { master, transport, framework } = request;
+    const { master, transport, framework, skipsStarting } = request;
     this.#request = request;
-    this.#scheduler = new Scheduler({ master, transport, framework });
+    this.#scheduler = new Scheduler({ master, transport, framework, skipsStarting });
     // Each instance adds a listener for its output.
     setMaxListeners(0, this.#leave.signal);
     this.#tasksPerCall = Math.min(...request.instances.map(tasksPerCall));

@@ -23,6 +23,7 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
     unknownTask(turn, status);
     return;
   }
+  reportSkippedStart(turn, before, old, status);
   const gauges = before.launch.stop ? undefined : status.rimrock?.gauges;
   const task = withReadings(withStatus(old, status, turn.nowMs), gauges, turn.nowMs);
   if (isTerminal(old.state) || isSameJson(old, task)) return;
@@ -82,6 +83,22 @@ function isPreempted(status: mesos.TaskStatus): boolean {
 /** The agent is drained, or taken down for maintenance. */
 function takesAgentAway({ state, reason }: mesos.TaskStatus): boolean {
   return state === "TASK_LOST" || (isTerminal(state) && reason === "REASON_AGENT_DRAINING");
+}
+
+/** The master skips an outdated TASK_STARTING, but clients of Marathon's event stream expect it. */
+function reportSkippedStart(
+  turn: Turn,
+  instance: InstanceRow,
+  old: Task,
+  status: mesos.TaskStatus,
+): void {
+  const { launch } = instance;
+  const isSkipped = old.state === "TASK_STAGING" && status.state === "TASK_RUNNING" && status.uuid;
+  if (!isSkipped || launch === undefined) return;
+  const task = withStatus(old, { ...status, state: "TASK_STARTING" }, turn.nowMs);
+  const tasks = launch.tasks.map((each) => (each === old ? task : each));
+  if (shownState(instance, old) === shownState(instance, task)) return;
+  notifyOfTask(turn, { ...instance, launch: { ...launch, tasks } }, task, { type: "TASK_CHANGED" });
 }
 
 function reportChanges(
