@@ -37,7 +37,7 @@ import {
 } from "./complete.ts";
 
 /** Agents retry after 10 s or more; an earlier copy only accompanies a new update. */
-const REDELIVER_AFTER_MS = 5_000;
+const REDELIVER_AFTER_MS = { min: 5_000, perQueuedUpdate: 10, max: 120_000 };
 /** The total of tasks covers this many queued updates of a task, of this length. */
 const PLAIN_UPDATES = { count: 4, length: 2_000 };
 /** Acknowledged uuids that are remembered for each task, to recognize them in a stale report. */
@@ -130,7 +130,16 @@ function updateReported(
   delivered.add(key);
   // Reports include all unacknowledged updates of a run; skip one that was just delivered.
   const sinceMs = turn.nowMs - (head.deliveredMs ?? Number.NEGATIVE_INFINITY);
-  if (sinceMs >= REDELIVER_AFTER_MS) deliver(turn, head);
+  if (sinceMs >= redeliverAfterMs(turn)) deliver(turn, head);
+}
+
+/**
+ * While many updates are queued, a missing acknowledgement is probably just late. Each copy would
+ * be acknowledged too, and so delay the others until they are repeated as well.
+ */
+function redeliverAfterMs({ state }: Turn): number {
+  const { min, perQueuedUpdate, max } = REDELIVER_AFTER_MS;
+  return Math.min(Math.max(state.tables.update.size * perQueuedUpdate, min), max);
 }
 
 /**
