@@ -159,7 +159,7 @@ export async function bundleInto(folder, { withLibraries }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
-  escapeNonAscii(join(folder, "rimrock-main.js"));
+  for (const name of ["rimrock-main.js", "worker.mjs"]) escapeNonAscii(join(folder, name));
   const inputsOf = (builds) => builds.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const command = inputsOf([boot, main]);
   return { all: [...uiSources, ...command, ...inputsOf(others)], command };
@@ -168,6 +168,7 @@ export async function bundleInto(folder, { withLibraries }) {
 /**
  * One character beyond Latin-1 doubles a script's size in memory, and slows down reading it.
  * esbuild leaves such characters in comments and regular expressions, where an escape is the same.
+ * It is not the same in `String.raw`, whose templates must therefore be ASCII.
  */
 function escapeNonAscii(path) {
   const escaped = (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;

@@ -160,7 +160,7 @@ download() {
     fail "$url does not match the checksum in this script (a new version may have been deployed); download and run the script again"
 }
 
-# The options as pairs "name value" → JSON; what this machine has of it stays when none is given.
+# Converts pairs "name value" to JSON; what this machine has of it stays when none is given.
 configuration() {
   "$node" -e '
     const [ca, ...pairs] = process.argv.slice(1);
