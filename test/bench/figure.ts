@@ -51,6 +51,10 @@ export interface Benchmark {
   readonly name: string;
   /** It measures the checkout at `root`. Otherwise `--beside` runs that commit's own version. */
   readonly comparable?: boolean;
+  /** It downloads programs, so a run of all benchmarks leaves it out. */
+  readonly onlyByName?: boolean;
+  /** Its figures as a Markdown table, which is printed last. */
+  table?(measured: readonly Measured[]): string;
   measure(options: MeasureOptions): Promise<readonly Measured[]>;
 }
 
@@ -65,6 +69,8 @@ export interface MeasureOptions {
   readonly chart?: boolean | undefined;
   /** The length of a real job, in place of the benchmark's own. */
   readonly jobSeconds?: number | undefined;
+  /** One round at a tiny size, to check that the benchmark works. */
+  readonly quick?: boolean | undefined;
 }
 
 export function median(samples: readonly number[]): number {
@@ -84,6 +90,10 @@ export function keepsBudget({ figure, samples }: Measured): boolean {
 export function budgetText({ budget }: Figure): string {
   if (budget === undefined) return "";
   return "atMost" in budget ? `≤ ${budget.atMost}` : `≥ ${budget.atLeast}`;
+}
+
+export function numberText(value: number): string {
+  return value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
 }
 
 /** For timing a command: Node parses extra certificates for up to 0.2 s before it begins. */

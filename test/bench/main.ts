@@ -22,7 +22,14 @@ import { costOfDns } from "./cost-dns.ts";
 import { declines } from "./decline.ts";
 import { distant } from "./distant.ts";
 import { unpackCommit } from "./earlier-commit.ts";
-import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
+import {
+  type Benchmark,
+  budgetText,
+  keepsBudget,
+  type Measured,
+  median,
+  numberText,
+} from "./figure.ts";
 import { historyEvents } from "./history/events.ts";
 import { historyOutbox } from "./history/outbox.ts";
 import { historyReads } from "./history/reads.ts";
@@ -38,6 +45,7 @@ import { offers } from "./offers.ts";
 import { paperLocality } from "./paper/locality.ts";
 import { paperOverhead } from "./paper/overhead.ts";
 import { paperSharing } from "./paper/sharing.ts";
+import { peers } from "./peers/peers.ts";
 import { reads } from "./reads.ts";
 import { restart } from "./restart.ts";
 import { scaleParts } from "./scale/parts.ts";
@@ -107,6 +115,7 @@ const benchmarks: readonly Benchmark[] = [
   manyAgents,
   ...limitHeaps,
   ...scaleParts,
+  peers,
 ];
 
 const { values, positionals } = parseArgs({
@@ -117,6 +126,7 @@ const { values, positionals } = parseArgs({
     agents: { type: "string" },
     chart: { type: "boolean", default: false },
     "job-seconds": { type: "string" },
+    quick: { type: "boolean", default: false },
     // Only for the processes that this one starts: the checkout to measure.
     root: { type: "string" },
     json: { type: "boolean", default: false },
@@ -135,6 +145,7 @@ if (values.help || unknown !== undefined) {
   console.log("For scale: [--agents N[,N…]]");
   console.log("For paper: [--chart] redraws docs/images/paper.svg; [--job-seconds N], default 60");
   console.log("For cost/restarts: [--job-seconds N], default 600");
+  console.log("For peers, which downloads Nomad and runs only by name: [--quick] is a short trial");
   process.exit(values.help ? 0 : 2);
 }
 
@@ -151,20 +162,22 @@ if (!/^[1-9]\d*$/.test(jobSeconds ?? "1")) {
   console.error("--job-seconds needs a number from 1");
   process.exit(2);
 }
-if (values.beside !== undefined && (values.chart || jobSeconds !== undefined)) {
-  console.error("--beside cannot be combined with --chart or --job-seconds");
+if (values.beside !== undefined && (values.chart || values.quick || jobSeconds !== undefined)) {
+  console.error("--beside cannot be combined with --chart, --quick or --job-seconds");
   process.exit(2);
 }
 const options = {
   folder: values.folder,
   agents: values.agents?.split(",").map(Number),
   chart: values.chart,
+  quick: values.quick,
   jobSeconds: jobSeconds === undefined ? undefined : Number(jobSeconds),
 };
 const root = values.beside && unpackCommit(values.beside);
 
 const measured: Measured[] = [];
 const failures: string[] = [];
+const tables: string[] = [];
 
 process.once("uncaughtException", (error) => {
   // The earlier benchmarks may have taken many minutes.
@@ -177,10 +190,13 @@ process.once("uncaughtException", (error) => {
 });
 
 for (const benchmark of benchmarks) {
-  if (positionals.length > 0 && !positionals.some((name) => isNamed(benchmark, name))) continue;
+  const isWanted = positionals.some((name) => isNamed(benchmark, name));
+  if (!isWanted && (positionals.length > 0 || benchmark.onlyByName)) continue;
+  const from = measured.length;
   if (!values.json) console.error(`measuring ${benchmark.name} …`);
   if (root) await compare(benchmark, root);
   else measured.push(...(await benchmark.measure({ ...options, root: values.root })));
+  if (benchmark.table) tables.push(benchmark.table(measured.slice(from)));
 }
 if (values.root !== undefined) await reportOutcome(ok(measured));
 else if (values.json) printJson(measured);
@@ -274,15 +290,12 @@ function print(all: readonly Measured[]): void {
       printSamples(beside, `at ${values.beside}${compared}`);
     }
   }
+  for (const table of tables) console.log(`\n${table}`);
 }
 
 function printSamples({ figure, samples, facts = {} }: Measured, remark: string): void {
-  const range = `[${text(Math.min(...samples))} … ${text(Math.max(...samples))}], ${samples.length}`;
-  console.log(`       ${text(median(samples))} ${figure.unit} ${range}; ${remark}`);
-  const named = Object.entries(facts).map(([name, fact]) => `${name} ${text(fact)}`);
+  const range = `[${numberText(Math.min(...samples))} … ${numberText(Math.max(...samples))}], ${samples.length}`;
+  console.log(`       ${numberText(median(samples))} ${figure.unit} ${range}; ${remark}`);
+  const named = Object.entries(facts).map(([name, fact]) => `${name} ${numberText(fact)}`);
   if (named.length > 0) console.log(`       ${named.join(", ")}`);
-}
-
-function text(value: number): string {
-  return value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
 }
