@@ -97,30 +97,33 @@ async function expectWeights(answered: number): Promise<void> {
   );
 }
 
-test("a cluster of format 6 stays whole through checkpoints, kill -9 and an earlier release", async () => {
-  const folder = unpacked(6);
-  await start(folder);
-  await expectOldAnswers(folder);
-  let answered = 1;
-  for (let round = 0; round < 2; round++) {
-    for (let call = 0; call < 40; call++) expect(await weigh(++answered)).toBe(200);
-    const [before, last] = [starts, weigh(answered + 1).catch(() => {})];
-    await (await fetch(`${url}/health`)).text();
-    process.kill(defined(plane?.identity(), "workerd runs").pid, "SIGKILL");
-    if ((await last) === 200) answered++;
-    await expect.poll(() => starts, { timeout: 60_000 }).toBeGreaterThan(before);
+test.each([6, 10])(
+  "a cluster of format %i stays whole through checkpoints, kill -9 and an earlier release",
+  async (format) => {
+    const folder = unpacked(format);
+    await start(folder);
+    await expectOldAnswers(folder);
+    let answered = 1;
+    for (let round = 0; round < 2; round++) {
+      for (let call = 0; call < 40; call++) expect(await weigh(++answered)).toBe(200);
+      const [before, last] = [starts, weigh(answered + 1).catch(() => {})];
+      await (await fetch(`${url}/health`)).text();
+      process.kill(defined(plane?.identity(), "workerd runs").pid, "SIGKILL");
+      if ((await last) === 200) answered++;
+      await expect.poll(() => starts, { timeout: 60_000 }).toBeGreaterThan(before);
+      await expectWeights(answered);
+    }
+
+    const earlier = join(folder, "earlier.mjs");
+    writeFileSync(earlier, stored("570e928-worker.mjs"));
+    await start(folder, earlier);
+    expect(await weigh(1_000)).toBeGreaterThanOrEqual(500);
+    await expect
+      .poll(() => readFileSync(join(folder, "log"), "utf8"))
+      .toContain("a newer release of Rimrock");
+
+    await start(folder);
     await expectWeights(answered);
-  }
-
-  const earlier = join(folder, "earlier.mjs");
-  writeFileSync(earlier, stored("570e928-worker.mjs"));
-  await start(folder, earlier);
-  expect(await weigh(1_000)).toBeGreaterThanOrEqual(500);
-  await expect
-    .poll(() => readFileSync(join(folder, "log"), "utf8"))
-    .toContain("a newer release of Rimrock");
-
-  await start(folder);
-  await expectWeights(answered);
-  await expectOldAnswers(folder, ["/weights", "/audit"]);
-});
+    await expectOldAnswers(folder, ["/weights", "/audit"]);
+  },
+);

@@ -95,6 +95,10 @@ test("a framework runs its tasks on `wrangler dev`, which serves the agent too",
   expect(ends.get("good")?.state).toBe("TASK_FINISHED");
   expect(ends.get("bad")?.message).toBe("Command exited with status 7");
   await batch.end();
+  // A commit of this size is compressed, by a module that Wrangler's bundle must leave reachable.
+  const weights = Array.from({ length: 200 }, (_, at) => ({ role: `role-${at}`, weight: 2 }));
+  const weighed = await fetch(`${url}/weights`, { method: "PUT", body: JSON.stringify(weights) });
+  expect(weighed.status).toBe(200);
 });
 
 // In this file because it builds dist/ too, and tests of one file run in turn.

@@ -4,8 +4,9 @@
  *
  * The key is an SQLite rowid, so there is no second index whose writes would be billed. The core
  * alone knows what is in a row, and adding a field needs no migration. SQL cannot change rows: they
- * are packed, and the latest are in the log. A text that is too long for one value goes on in
- * `longText`. Migrations are generated from this file into `migrations/master` and are append only.
+ * are packed, and the latest are in the log. A large text is a compressed BLOB, and one that is too
+ * long for one value goes on in `longText`. Migrations are generated from this file into
+ * `migrations/master` and are append only.
  *
  * After a change: copy this file into an empty folder and `migrations/master` to `./master` there,
  * `npm i drizzle-kit@0.31.11 drizzle-orm@0.45.4` (drizzle-kit finds drizzle-orm only beside

@@ -3,6 +3,7 @@
 import { getTableName, type Table } from "drizzle-orm";
 import { defined } from "../../std/assert.ts";
 import type { Cells, CellTable, Entry, Neighbours } from "./cells.ts";
+import { compress, decompress, isWorthCompressing } from "./compression.ts";
 import { LongTexts } from "./long-texts.ts";
 import * as schema from "./schema.ts";
 
@@ -19,6 +20,9 @@ const tables: { readonly [T in CellTable]: Table | undefined } = {
   relayWatch: undefined,
 };
 
+/** A BLOB is a compressed text. */
+type Value = string | ArrayBuffer;
+
 export class SqlCells implements Cells {
   readonly #storage: DurableObjectStorage;
   readonly #longTexts: LongTexts;
@@ -32,8 +36,8 @@ export class SqlCells implements Cells {
   get(table: CellTable, number: number): string | undefined {
     const name = sqlName(table);
     const query = `SELECT text FROM ${name} WHERE rowid = ?`;
-    const [found] = this.#storage.sql.exec<{ text: string }>(query, number).toArray();
-    return found && this.#longTexts.join(name, number, found.text);
+    const [found] = this.#storage.sql.exec<{ text: Value }>(query, number).toArray();
+    return found && this.#textOf(name, number, found.text);
   }
 
   around(table: CellTable, number: number): Neighbours {
@@ -51,14 +55,16 @@ export class SqlCells implements Cells {
     if (tables[table] === undefined) return;
     const name = sqlName(table);
     const found = this.#storage.sql.exec(`SELECT rowid, text FROM ${name} ORDER BY rowid`);
-    for (const [number, text] of found.raw<[number, string]>())
-      yield [number, this.#longTexts.join(name, number, text)];
+    for (const [number, value] of found.raw<[number, Value]>())
+      yield [number, this.#textOf(name, number, value)];
   }
 
   put(table: CellTable, number: number, text: string): void {
     const name = sqlName(table);
     const put = `INSERT INTO ${name} VALUES (?, ?) ON CONFLICT DO UPDATE SET text = excluded.text`;
-    this.#run(put, number, this.#longTexts.put(name, number, text));
+    // This also deletes the parts of a long text that the cell had before.
+    const start = this.#longTexts.put(name, number, text);
+    this.#run(put, number, isWorthCompressing(text) ? compress(text) : start);
   }
 
   delete(table: CellTable, number: number): void {
@@ -81,7 +87,13 @@ export class SqlCells implements Cells {
     }
   }
 
-  #run(statement: string, ...parameters: (string | number)[]): void {
+  #textOf(name: string, number: number, value: Value): string {
+    return typeof value === "string"
+      ? this.#longTexts.join(name, number, value)
+      : decompress(value);
+  }
+
+  #run(statement: string, ...parameters: (string | number | Uint8Array)[]): void {
     const cursor = this.#storage.sql.exec(statement, ...parameters);
     cursor.toArray();
     this.rowsWritten += cursor.rowsWritten;
