@@ -1,12 +1,12 @@
 /** Sums the offers of a turn into one event per framework and verb. */
 
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
-import type { Amounts } from "../../protocol/records/records.ts";
+import type { Amounts, FrameworkRef } from "../../protocol/records/records.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { increment } from "../state/counters.ts";
 import type { OfferRow } from "../state/rows.ts";
 import type { TurnView } from "./turn-view.ts";
-import { amountsOf } from "./values.ts";
+import { amountsIn, amountsOf } from "./values.ts";
 
 interface Sum {
   readonly roles: Set<string>;
@@ -35,22 +35,31 @@ export function offerEvents(view: TurnView): readonly EventBody[] {
     if (after && !before) add("offer.made", after);
     if (before && !after) add(answered.has(before.id) ? answerType : "offer.rescinded", before);
   }
-  return [...sums].flatMap(([type, ofType]) =>
-    [...ofType].map(([id, { roles, counts }]) => ({
-      type,
-      offers: { framework: view.framework(id), roles: [...roles], ...totalOf(counts) },
-    })),
-  );
+  const events: EventBody[] = [];
+  for (const [type, ofType] of sums)
+    for (const [id, sum] of ofType) events.push(offerEvent(type, view.framework(id), sum));
+  return events;
 }
 
-function totalOf(counts: Sum["counts"]): { count: number; resources: Amounts } {
-  const total = new Map<string, number>();
+function offerEvent(
+  type: TypeOf<"offer">,
+  framework: FrameworkRef,
+  { roles, counts }: Sum,
+): EventBody {
   let count = 0;
+  for (const times of counts.values()) count += times;
+  // An ACCEPT mostly names one offer.
+  const [only] = count === 1 ? counts.keys() : [];
+  const resources = only === undefined ? totalOf(counts) : amountsIn(only);
+  return { type, offers: { framework, roles: [...roles], count, resources } };
+}
+
+function totalOf(counts: Sum["counts"]): Amounts {
+  const total = new Map<string, number>();
   for (const [resources, times] of counts) {
-    count += times;
     for (const resource of resources) {
       if (resource.kind === "SCALAR") increment(total, resource.name, resource.thousandths * times);
     }
   }
-  return { count, resources: amountsOf(Object.fromEntries(total)) };
+  return amountsOf(Object.fromEntries(total));
 }

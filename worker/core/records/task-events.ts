@@ -15,9 +15,7 @@ export function taskEvents(
 ): readonly EventBody[] {
   if (after === undefined)
     return before ? [{ type: "task.completed", task: view.task(before) }] : [];
-  return before?.state === after.state
-    ? []
-    : [{ ...stateEvent(view.task(after)), previous_state: before?.state }];
+  return before?.state === after.state ? [] : [stateEvent(view.task(after), before?.state)];
 }
 
 /** New statuses of unchanged states: a check, or an end whose state came with a registration. */
@@ -49,6 +47,6 @@ export function refusalEvents(refused: RefusedTask, view: TurnView): readonly Ev
 // Every state has a verb of its name.
 const typeOfState = memoized((state) => state.toLowerCase().replace("_", ".") as TypeOf<"task">);
 
-function stateEvent(task: TaskRecord): EventBody<"task"> {
-  return { type: typeOfState(task.state), task: { ...task, statuses: undefined } };
+function stateEvent(task: TaskRecord, previous_state?: TaskRecord["state"]): EventBody<"task"> {
+  return { type: typeOfState(task.state), task: { ...task, statuses: undefined }, previous_state };
 }

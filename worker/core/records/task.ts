@@ -40,6 +40,7 @@ export function taskRecord(
   const { id, state, role, user, launchedMs } = row;
   const messages = statusMessages(row, updates);
   const statuses = messages.map(statusRecord);
+  const containerId = containerIdIn(messages);
   return {
     id,
     run: row.seq,
@@ -51,7 +52,8 @@ export function taskRecord(
     user,
     author: row.author,
     executor_id: executorOf(row),
-    ...containerIdsIn(messages),
+    container_id: containerId?.value,
+    parent_container_id: containerId?.parent?.value,
     resources: amountsIn(row.resources),
     labels: labelsInBody(body),
     launched: launchedMs === undefined ? statuses[0]?.time : timeOf(launchedMs),
@@ -102,6 +104,7 @@ export function completedTaskRecord(
 ): TaskRecord {
   const { resources = [], statuses: messages = [] } = task;
   const statuses = messages.map(statusRecord);
+  const containerId = containerIdIn(messages);
   return {
     id: task.task_id.value,
     name: shortText(task.name),
@@ -111,7 +114,8 @@ export function completedTaskRecord(
     agent: agentRef(state, task.agent_id.value),
     user: task.user,
     executor_id: task.executor_id?.value,
-    ...containerIdsIn(messages),
+    container_id: containerId?.value,
+    parent_container_id: containerId?.parent?.value,
     resources: amountsAsked(resources),
     labels: labelsOf(task),
     launched: statuses[0]?.time,
@@ -129,11 +133,8 @@ export function latestStatus(
   return message && statusRecord(message);
 }
 
-function containerIdsIn(
-  messages: readonly StatusFields[],
-): Pick<TaskRecord, "container_id" | "parent_container_id"> {
-  const id = messages.map((status) => status.container_status?.container_id).find(Boolean);
-  return { container_id: id?.value, parent_container_id: id?.parent?.value };
+function containerIdIn(messages: readonly StatusFields[]): mesos.ContainerID | undefined {
+  return messages.map((status) => status.container_status?.container_id).find(Boolean);
 }
 
 export function labelsInBody(body: string | undefined): TaskRecord["labels"] {

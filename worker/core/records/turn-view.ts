@@ -27,14 +27,21 @@ export type TableChange<T extends TableName = TableName> = {
   };
 }[T];
 
+/** Rows that the step has deleted. */
+interface Deleted {
+  readonly frameworks: Map<string, FrameworkRow>;
+  readonly agents: Map<string, AgentRow>;
+  readonly updates: Map<string, UpdateRow[]>;
+}
+
 export class TurnView {
   readonly state: MasterState;
   readonly stamped: StampedInput;
   readonly changes: readonly TableChange[];
-  readonly #frameworks = new Map<string, FrameworkRow>();
-  readonly #agents = new Map<string, AgentRow>();
-  readonly #updates = new Map<string, UpdateRow[]>();
-  readonly #bodies = new Map<number, string>();
+  readonly #coldChanges: readonly ColdChange[];
+  /** Both are made on demand, because most turns need neither. */
+  #deleted: Deleted | undefined;
+  #bodies: ReadonlyMap<number, string> | undefined;
   #latest: { readonly row: TaskRow; readonly record: TaskRecord } | undefined;
 
   constructor(state: MasterState, { stamped, changes, coldChanges }: Stepped) {
@@ -42,21 +49,20 @@ export class TurnView {
     this.stamped = stamped;
     // The table name determines the row type.
     this.changes = changes as readonly unknown[] as readonly TableChange[];
-    for (const change of this.changes) if (change.after === undefined) this.#keep(change);
-    for (const { table, number, after } of coldChanges) {
-      if (table === "taskBody" && after !== undefined) this.#bodies.set(number, after);
-    }
+    this.#coldChanges = coldChanges;
   }
 
   framework(id: string): FrameworkRef {
     const { framework, completedFramework } = this.state.tables;
-    const row = framework.get(id) ?? this.#frameworks.get(id) ?? completedFramework.get(id);
+    const row =
+      framework.get(id) ?? this.#deletedRows().frameworks.get(id) ?? completedFramework.get(id);
     // An operation can outlast all knowledge of its framework.
     return row === undefined ? { id, name: "", user: "" } : frameworkRef(row);
   }
 
   agent(id: string): AgentRef {
-    return { id, hostname: (this.state.tables.agent.get(id) ?? this.#agents.get(id))?.hostname };
+    const row = this.state.tables.agent.get(id) ?? this.#deletedRows().agents.get(id);
+    return { id, hostname: row?.hostname };
   }
 
   /** A teardown ends and completes thousands of tasks; the two events of each share a record. */
@@ -69,22 +75,40 @@ export class TurnView {
     const { tables, index, cold } = this.state;
     const key = taskKey(row.frameworkId, row.id);
     const isLive = tables.task.get(key)?.seq === row.seq;
+    this.#bodies ??= bodiesIn(this.#coldChanges);
     return taskRecord(row, {
       framework: this.framework(row.frameworkId),
       agent: this.agent(row.agentId),
       body: this.#bodies.get(row.seq) ?? cold.get("taskBody", row.seq),
-      updates: isLive ? index.updatesOfTask(key) : (this.#updates.get(key) ?? []),
+      updates: isLive ? index.updatesOfTask(key) : (this.#deletedRows().updates.get(key) ?? []),
     });
   }
 
-  #keep({ table, before }: TableChange): void {
-    if (table === "framework" && before) this.#frameworks.set(before.id, before);
-    else if (table === "agent" && before) this.#agents.set(before.id, before);
-    else if (table === "update" && before) {
+  #deletedRows(): Deleted {
+    this.#deleted ??= deletedBy(this.changes);
+    return this.#deleted;
+  }
+}
+
+function deletedBy(changes: readonly TableChange[]): Deleted {
+  const deleted: Deleted = { frameworks: new Map(), agents: new Map(), updates: new Map() };
+  for (const { table, before, after } of changes) {
+    if (before === undefined || after !== undefined) continue;
+    if (table === "framework") deleted.frameworks.set(before.id, before);
+    else if (table === "agent") deleted.agents.set(before.id, before);
+    else if (table === "update") {
       const key = taskKey(before.frameworkId, before.taskId);
-      const rows = this.#updates.get(key) ?? [];
+      const rows = deleted.updates.get(key) ?? [];
       rows.push(before);
-      this.#updates.set(key, rows);
+      deleted.updates.set(key, rows);
     }
   }
+  return deleted;
+}
+
+function bodiesIn(changes: readonly ColdChange[]): ReadonlyMap<number, string> {
+  const bodies = new Map<number, string>();
+  for (const { table, number, after } of changes)
+    if (table === "taskBody" && after !== undefined) bodies.set(number, after);
+  return bodies;
 }

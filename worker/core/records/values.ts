@@ -5,6 +5,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { cutText } from "../../std/cut-text.ts";
+import { Recent } from "../../std/recent.ts";
 
 const TEXT_LENGTH = 1_000;
 
@@ -14,13 +15,11 @@ export function amountsOf(quantities: Quantities): Amounts {
   );
 }
 
-/** Equal resources are one object, and tasks that follow each other mostly have the same. */
-let latest: { readonly resources: Resources; readonly amounts: Amounts } | undefined;
+/** Equal resources are one object, and tasks and offers that follow each other have few. */
+const recentAmounts = new Recent<Resources, Amounts>(16);
 
 export function amountsIn(resources: Resources): Amounts {
-  if (latest?.resources !== resources)
-    latest = { resources, amounts: amountsOf(quantitiesOf(resources)) };
-  return latest.amounts;
+  return recentAmounts.of(resources, () => amountsOf(quantitiesOf(resources)));
 }
 
 /** Sums scalars that may not have passed validation. */

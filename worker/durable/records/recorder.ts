@@ -45,14 +45,18 @@ export class Recorder {
 
   /** Returns what must be saved with the step. */
   record(stepped: Stepped): readonly ColdChange[] {
-    const { nowMs } = stepped.stamped;
+    const { stamped, changes, coldChanges, refusedTasks } = stepped;
+    const { nowMs } = stamped;
     const life = clusterId(this.#state).slice(0, LIFE_LENGTH);
     const isNewLife = life !== this.log.cursor.life;
     const events = eventsOf(this.#state, stepped);
     if (isNewLife) events.push(...this.#unloggedAudit());
     const writes: ColdChange[] = [];
     const turn: FollowedTurn = {
-      ...stepped,
+      stamped,
+      changes,
+      coldChanges,
+      refusedTasks,
       events,
       write: (table, number, after) => void writes.push({ table, number, after }),
     };

@@ -8,7 +8,7 @@ import type { EventBody } from "../../../protocol/records/events.ts";
 import { least } from "../../../std/least.ts";
 import { AGENTS_PER_BOOK, Book, type Measurement } from "./book.ts";
 import type { Stranding } from "./stranded.ts";
-import { allocatedRates, offeredRates, ratesOf } from "./tally.ts";
+import { allocatedRates, allocatedRatesOf, offeredRates } from "./tally.ts";
 
 /** Agents' books have the numbers below this one, which is for offers without an agent. */
 export const LAST_BOOK = 256;
@@ -61,7 +61,7 @@ export class Books {
       this.#change(agent.id, timeMs, ({ unsaved, sinceMs = timeMs }) =>
         unsaved.accrue(
           account,
-          ratesOf("allocated", resources),
+          allocatedRatesOf(resources),
           { fromMs: sinceMs, toMs: timeMs },
           -gained,
         ),

@@ -10,6 +10,7 @@ import {
   SAMPLES_MAX,
   WATCH_MS,
 } from "../../../protocol/link/usage.ts";
+import type { EventBody } from "../../../protocol/records/events.ts";
 import { type TaskRecord, type TaskUse, timeOf } from "../../../protocol/records/records.ts";
 import type { Measured } from "../../../protocol/records/series.ts";
 import type { Span } from "../../../std/periods.ts";
@@ -79,7 +80,10 @@ export class Samples implements Follower {
   }
 
   follow(turn: FollowedTurn): void {
-    this.#noteEnds(turn);
+    const { events, changes, stamped } = turn;
+    const hasEnds = events.some(({ type }) => type === "task.completed");
+    if (hasEnds || changes.some(({ table }) => table === "agent")) this.#noteEnds(turn);
+    if (stamped.input.type !== "RELAY_BATCH" && this.#news.size === 0) return;
     const due = this.#noteBatches(turn);
     for (const seq of this.#news.keys()) if (due.add(seq).size >= TIDIED_PER_TURN) break;
     if (due.size === 0) return;
@@ -113,15 +117,17 @@ export class Samples implements Follower {
       if (table === "agent" && before && !after) removed.set(key, before.seq);
     }
     for (const seq of removed.values()) this.#newsOf(seq);
-    const ended = events.flatMap((event, at) => {
-      if (event.type !== "task.completed" || event.task.run === undefined) return [];
+    const ended: { seq: number; at: number; event: EventBody<"task"> }[] = [];
+    for (const [at, event] of events.entries()) {
+      if (event.type !== "task.completed" || event.task.run === undefined) continue;
       const seq = tables.agent.get(event.task.agent.id)?.seq ?? removed.get(event.task.agent.id);
-      return seq === undefined ? [] : [{ seq, at, event }];
-    });
-    const texts = new Recent<number, AgentText>(1);
+      if (seq !== undefined) ended.push({ seq, at, event });
+    }
+    let latest: { readonly seq: number; readonly text: AgentText } | undefined;
     for (const { seq, at, event } of ended.sort((a, b) => a.seq - b.seq)) {
       const { task } = event;
-      const track = texts.of(seq, () => new AgentText(cold, seq)).track(task);
+      if (latest?.seq !== seq) latest = { seq, text: new AgentText(cold, seq) };
+      const track = latest.text.track(task);
       this.#chartRest(task, track, stamped.nowMs);
       if (track === undefined) continue;
       this.#newsOf(seq).ends.set(track.run, task.used);

@@ -18,6 +18,7 @@ export function strandingsIn(
 ): readonly Stranding[] {
   // The table name determines the row type.
   const changes = all as readonly unknown[] as readonly TableChange[];
+  if (!changes.some(({ table }) => table === "agent" || table === "executor")) return [];
   const wasAway = new Map<string, boolean>();
   for (const { table, before } of changes) {
     if (table === "agent" && before && !wasAway.has(before.id))

@@ -20,6 +20,14 @@ export function ratesOf(measure: string, amounts: Amounts): Rates {
   ]);
 }
 
+let latest: { readonly amounts: Amounts; readonly rates: Rates } | undefined;
+
+/** Successive events mostly share their amounts, and V8 must intern each new column name. */
+export function allocatedRatesOf(amounts: Amounts): Rates {
+  if (latest?.amounts !== amounts) latest = { amounts, rates: ratesOf("allocated", amounts) };
+  return latest.rates;
+}
+
 /** Equal resources are mostly one object, so the function remembers its results. */
 export function resourceRates(measure: string): (resources: Resources) => Rates {
   const known = new WeakMap<Resources, Rates>();

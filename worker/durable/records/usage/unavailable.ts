@@ -25,6 +25,7 @@ export class Unavailable {
 
   /** Reads the state after the Changes. */
   follow(changes: readonly Change[]): void {
+    if (this.#ofAgent.size === 0 && !changes.some(({ table }) => table === "agent")) return;
     const touched = new Set<string>();
     for (const { table, before, after } of changes) {
       const row = after ?? before;
