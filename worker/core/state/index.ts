@@ -117,9 +117,10 @@ export class Index {
     const due = dueMs[table] as ((row: Row) => number | undefined) | undefined;
     if (due === undefined) return;
     const at = change.after === undefined ? undefined : due(change.after);
-    if (at === undefined) this.due.delete(`${table}|${change.key}`);
     // `join` makes a flat string; concatenation would keep both halves in memory.
-    else this.due.set([table, change.key].join("|"), at);
+    if (at !== undefined) this.due.set([table, change.key].join("|"), at);
+    else if (change.before && due(change.before) !== undefined)
+      this.due.delete(`${table}|${change.key}`);
   }
 
   victims(): TaskRow[] {

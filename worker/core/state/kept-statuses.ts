@@ -3,6 +3,8 @@
  * values only, so tasks share the rest as a pattern. The store gets the plain texts, by `toJSON`.
  */
 
+import { Recent } from "../../std/recent.ts";
+
 /** TaskStatus as wire JSON. Read them with `statusTexts`. */
 export type KeptStatuses = readonly string[] | PackedStatuses;
 
@@ -13,9 +15,9 @@ interface Owner {
 }
 
 /** It decides only how much is saved: whatever it matches comes back unchanged. */
-const VARYING = /("(?:value|uuid|timestamp|ip_address|executor_pid)":"?)([^",}]*)/g;
-/** A tab and a value's number. Wire JSON has neither tabs nor line feeds. */
-const GAP = /\t(\d+)/g;
+const VARYING = /("(?:value|uuid|timestamp|ip_address|executor_pid)":"?)([^",}\n]*)/g;
+/** A tab, a value's number and the following text. Wire JSON has neither tabs nor line feeds. */
+const GAP = /\t(\d+)([^\t]*)/g;
 /** Patterns stay in a cache after their tasks. */
 const PACKED_LENGTH_MAX = 3_000;
 
@@ -58,6 +60,27 @@ class PackedStatuses {
 
   toJSON(): readonly string[] {
     const values = [this.taskId, this.agentId, ...this.values.split(",")];
-    return this.pattern.replace(GAP, (_, at: string) => values[Number(at)] ?? "").split("\n");
+    return templatesOf(this.pattern).map(({ start, gaps }) => {
+      const parts = [start];
+      for (const { at, after } of gaps) parts.push(values[at] ?? "", after);
+      return parts.join("");
+    });
   }
+}
+
+/** One status of a pattern. Each gap has a value's number, and the text up to the next gap. */
+interface Template {
+  readonly start: string;
+  readonly gaps: readonly { readonly at: number; readonly after: string }[];
+}
+
+const recentTemplates = new Recent<string, readonly Template[]>(16);
+
+function templatesOf(pattern: string): readonly Template[] {
+  return recentTemplates.of(pattern, () =>
+    pattern.split("\n").map((line) => ({
+      start: line.split("\t", 1)[0] ?? "",
+      gaps: Array.from(line.matchAll(GAP), ([, at, after = ""]) => ({ at: Number(at), after })),
+    })),
+  );
 }

@@ -155,7 +155,7 @@ function taskText(texts: BodyTexts, task: TaskRow): string {
 }
 
 function taskWith(texts: BodyTexts, task: TaskRow, statuses: mesos.TaskStatus[]): mesos.Task {
-  const info = taskInfo(texts, task);
+  const info = shownInfo(texts, task);
   const executorId = executorOf(task);
   return {
     name: task.name,
@@ -189,10 +189,20 @@ export function decodeStatus(text: string): mesos.TaskStatus {
   return decodeStored("mesos.v1.TaskStatus", text);
 }
 
-/** Undefined for a task adopted after the master lost its disk. */
-function taskInfo({ cold }: BodyTexts, task: TaskRow): mesos.TaskInfo | undefined {
+/** What a Task shows of its TaskInfo beyond the row, besides users and zero amounts. */
+const SHOWN_FIELDS = ["labels", "discovery", "container", "health_check", "kill_policy"] as const;
+const HAS_SHOWN = new RegExp(`"(?:${SHOWN_FIELDS.join("|")}|user)":|"value":-?0(?:\\.0)?}`);
+
+type ShownInfo = Pick<
+  mesos.TaskInfo,
+  (typeof SHOWN_FIELDS)[number] | "resources" | "command" | "executor"
+>;
+
+/** Undefined if there is nothing to show, or the master adopted the task after losing its disk. */
+function shownInfo({ cold }: BodyTexts, task: TaskRow): ShownInfo | undefined {
   const body = cold.get("taskBody", task.seq);
-  if (body === undefined) return undefined;
+  // Searching the text is far cheaper than decoding it.
+  if (body === undefined || !HAS_SHOWN.test(body)) return undefined;
   return decodeStored("mesos.v1.TaskInfo", body);
 }
 

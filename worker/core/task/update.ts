@@ -130,7 +130,8 @@ function updateReported(
   delivered.add(key);
   // Reports include all unacknowledged updates of a run; skip one that was just delivered.
   const sinceMs = turn.nowMs - (head.deliveredMs ?? Number.NEGATIVE_INFINITY);
-  if (sinceMs >= redeliverAfterMs(turn)) deliver(turn, head);
+  if (sinceMs < redeliverAfterMs(turn)) return;
+  deliver(turn, head, known === undefined ? shownStatus(task, update) : undefined);
 }
 
 /**
@@ -196,15 +197,22 @@ function queueUpdate(
     uuid,
     status,
     state: update.status.state,
+    // A spread is several times slower if it adds fields, as the delivery would.
+    deliveredMs: undefined,
+    streamId: undefined,
     ...(chargedTo && { chargedTo }),
   });
   return true;
 }
 
-function statusText(task: TaskRow, { status }: link.StatusUpdate): string {
+function statusText(task: TaskRow, update: link.StatusUpdate): string {
+  return encodeJson("mesos.v1.TaskStatus", shownStatus(task, update));
+}
+
+function shownStatus(task: TaskRow, { status }: link.StatusUpdate): mesos.TaskStatus {
   // An agent cannot report in another agent's name.
   const agent_id = status.agent_id && { value: task.agentId };
-  return encodeJson("mesos.v1.TaskStatus", withKiller(task, { ...status, agent_id }));
+  return withKiller(task, { ...status, agent_id });
 }
 
 function recordStatus(
@@ -220,8 +228,11 @@ function recordStatus(
   });
 }
 
-/** Sends the update to its framework and records it in the task's row. */
-function deliver(turn: Turn, row: UpdateRow): void {
+/**
+ * Sends the update to its framework and records it in the task's row. `arrived`: the row's status,
+ * if the caller still has it decoded.
+ */
+function deliver(turn: Turn, row: UpdateRow, arrived?: mesos.TaskStatus): void {
   const { tables } = turn.state;
   const key = taskKey(row.frameworkId, row.taskId);
   const task = tables.task.get(key);
@@ -236,7 +247,7 @@ function deliver(turn: Turn, row: UpdateRow): void {
     turn.state.outflow.enqueueNews(streamId, [row.taskId]);
     return;
   }
-  const status = decodeStatus(row.status);
+  const status = arrived ?? decodeStatus(row.status);
   if (task.statusUuid !== row.uuid)
     recordStatus(turn, task, status, { uuid: row.uuid, text: row.status });
   if (streamId === undefined) return;
