@@ -159,7 +159,8 @@ export async function bundleInto(folder, { withLibraries }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
-  for (const name of ["rimrock-main.js", "worker.mjs"]) escapeNonAscii(join(folder, name));
+  for (const name of ["rimrock-main.js", "rimrock-agent.mjs", "worker.mjs"])
+    escapeNonAscii(join(folder, name));
   const inputsOf = (builds) => builds.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const command = inputsOf([boot, main]);
   return { all: [...uiSources, ...command, ...inputsOf(others)], command };
