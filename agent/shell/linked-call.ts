@@ -55,6 +55,11 @@ const LOST_MS = 60_000;
 const BACKOFF_CAP_MS = 2_000;
 /** A call that is answered sooner than that costs no request beside its answer. */
 const LISTEN_AFTER_MS = 1_000;
+/**
+ * The head tells the caller that it is connected, so it cannot wait long for data. But data that
+ * misses it waits for a round trip to the relay.
+ */
+const HEAD_WAIT_MS = 20;
 /** Shorter than the 30 s of silence after which a relay gives up a call. */
 const REPLY_TIMEOUT_MS = 20_000;
 
@@ -157,13 +162,13 @@ class LinkedCall {
   }
 
   async sendStream({ status, headers, pieces }: CallStream): Promise<void> {
-    // Send the head first, so that the caller knows it is connected.
-    if (!(await this.#send({ status, headers }, new Uint8Array(), false))) return;
     const outbox = new Outbox();
     const filling = outbox.fill(pieces(this.signal));
-    for (;;) {
-      const { data, last } = await outbox.take();
-      if (!(await this.#send(undefined, data, last)) || last) break;
+    let { data, last } = await outbox.take(HEAD_WAIT_MS);
+    let isTaken = await this.#send({ status, headers }, data, last);
+    while (isTaken && !last) {
+      ({ data, last } = await outbox.take());
+      isTaken = await this.#send(undefined, data, last);
     }
     this.close();
     outbox.drop();
@@ -265,12 +270,20 @@ class Outbox {
     this.#onFilled?.();
   }
 
-  async take(): Promise<{ readonly data: Uint8Array; readonly last: boolean }> {
-    while (this.#bytes === 0 && !this.#hasEnded) {
+  /** Waits for data or the end. After `patienceMs`, if given, it returns no data instead. */
+  async take(patienceMs?: number): Promise<{ readonly data: Uint8Array; readonly last: boolean }> {
+    let isLate = false;
+    const giveUp = (): void => {
+      isLate = true;
+      this.#onFilled?.();
+    };
+    const timer = patienceMs === undefined ? undefined : setTimeout(giveUp, patienceMs);
+    while (this.#bytes === 0 && !this.#hasEnded && !isLate) {
       await new Promise<void>((resolve) => {
         this.#onFilled = resolve;
       });
     }
+    clearTimeout(timer);
     const all = Buffer.concat(this.#pieces);
     const data = all.subarray(0, CALL_REPLY_BYTES);
     const rest = all.subarray(data.length);

@@ -85,8 +85,13 @@ async function named(
   route: keyof typeof NAMING,
   word: string,
 ): Promise<readonly mesos.Task[]> {
-  for (const parameter of word === "" ? [] : NAMING[route]) {
-    const found = await search(operator, route, { [parameter]: word });
+  const searches = (word === "" ? [] : NAMING[route]).map((parameter) =>
+    search(operator, route, { [parameter]: word }),
+  );
+  // They run at once, but a later one counts, and may fail, only if the earlier ones find nothing.
+  void Promise.allSettled(searches);
+  for (const searching of searches) {
+    const found = await searching;
     if (found?.length !== 0) return found ?? [];
   }
   const [framework, id] = word.split("/");

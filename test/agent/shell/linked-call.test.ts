@@ -1,6 +1,6 @@
 /** One call through the link, on a scripted relay. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   type CallPort,
   type CallStream,
@@ -89,7 +89,7 @@ test("a long answer comes in several posts, each repeated until it is taken", as
   expect(relay.text()).toBe(body);
 });
 
-test("a stream sends its head at once, then its output, in order and once", async () => {
+test("a stream sends its head without waiting for output, then its output, in order and once", async () => {
   const relay = new FakeRelay();
   let go = (): void => {};
   const going = new Promise<void>((resolve) => {
@@ -101,14 +101,23 @@ test("a stream sends its head at once, then its output, in order and once", asyn
       for (let at = 0; at < 1_000; at++) yield Buffer.from(`${at} `);
     }),
   );
-  await sleep(20);
-  expect(relay.taken).toHaveLength(1);
+  await vi.waitFor(() => expect(relay.taken).toHaveLength(1));
   relay.refusals.push("AGAIN");
   go();
   await serving;
   expect(relay.text()).toBe(Array.from({ length: 1_000 }, (_, at) => `${at} `).join(""));
   expect(relay.taken.map(({ sequence }) => sequence)).toEqual(relay.taken.map((_, at) => at));
   expect(relay.taken.at(-1)?.last).toBe(true);
+});
+
+test("data that is ready travels with a stream's head", async () => {
+  const relay = new FakeRelay();
+  await serveLinkedCall(relay, call, async () =>
+    stream(async function* () {
+      yield Buffer.from("a");
+    }),
+  );
+  expect(relay.taken[0]).toMatchObject({ status: 200, data: Buffer.from("a") });
 });
 
 test("an idle stream notices the caller's disconnect at once", async () => {

@@ -245,8 +245,8 @@ describe("round trips", () => {
       throw new TypeError("fetch failed");
     };
     const exitCode = cli.run("run", "--", "true");
-    await cli.master.until(() => cli.master.connected && paths.length === 3);
-    expect([...paths, cli.err]).toEqual(["/health", "/health", "/health", ""]);
+    await cli.master.until(() => cli.master.connected && paths.length === 4);
+    expect([...paths, cli.err]).toEqual(["/health", "/health", "/health", "/health", ""]);
     cli.interrupt();
     expect(await exitCode).toBe(130);
   });

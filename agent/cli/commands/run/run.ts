@@ -53,8 +53,8 @@ const TIMEOUT_MAX_MS = 24 * 86_400_000;
 const DIRECT_INSTANCES_MAX = 1_000;
 /** Hex digits that distinguish the task ids of runs with the same name. */
 const SUFFIX_LENGTH = 6;
-/** Besides the event stream: for stdout, for stderr, and for calls to the master. */
-const CONNECTIONS = 3;
+/** Besides the event stream: for stdout, for stderr, and for two calls to the master at once. */
+const CONNECTIONS = 4;
 
 export const run = defineCommand({
   name: "run",

@@ -19,6 +19,7 @@ import {
 import { readDefinitions } from "../../toolkit/definition-file.ts";
 import { lastOf } from "../../toolkit/names.ts";
 import { printJson } from "../../toolkit/print.ts";
+import { openSpareConnections } from "../../toolkit/spare-connections.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { printPlan } from "./plan-text.ts";
 import { savedVersionsText } from "./versions.ts";
@@ -53,6 +54,8 @@ export async function change(
     failUsage("--plan cannot be combined with --wait or --timeout");
   if (!plan && !yes && canAsk(context))
     await confirmDeletion(context, await send({ plan: true }), values);
+  // The deployment's events occupy one connection, and the requests after them need another.
+  if (values.wait || values.timeout) openSpareConnections(context, 1);
   const changed = await send({ plan, force, anyway });
   if (!context.json) printPlan(context.terminal, changed.plan);
   if (!plan && !context.json) context.terminal.out(savedVersionsText(changed.plan));
