@@ -10,6 +10,7 @@ import type { Result } from "../worker/std/result.ts";
 import { answerLinkedCall } from "./api/call-request.ts";
 import { Counters } from "./api/counters.ts";
 import type { AgentAnswer } from "./api/exchange.ts";
+import { LogStreams } from "./api/log-streams.ts";
 import { Verbosity } from "./api/verbosity.ts";
 import type { AgentView } from "./api/view.ts";
 import { VolumeTransfers } from "./api/volume-transfers.ts";
@@ -159,6 +160,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     ...parts,
     inputs: new ContainerInputs(parts.containers, parts.inputs),
     forwards: new PortForwards(),
+    logStreams: new LogStreams(state, upkeep.logs),
     isolators,
     version: versionFacts(MESOS_VERSION, buildFacts),
     collector: upkeep.collector,

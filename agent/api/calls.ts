@@ -76,7 +76,7 @@ export const handlers: CallHandlers = {
     get_resource_providers: {},
   }),
   LIST_FILES: ({ path }, view, { encoding }) => listFiles(filesRoot(view), path, encoding),
-  READ_FILE: (call, view, exchange) => readFile(filesRoot(view), call, exchange),
+  READ_FILE: readFile,
 };
 
 function getAgent({ state, sees }: AgentView): agent.ResponseGetAgent {

@@ -8,6 +8,7 @@ import { type Answer, answerOf, type ErrorAnswer, errorAnswer } from "../../work
 import type { Query } from "../../worker/api/request.ts";
 import { asLine, requestErrors } from "../../worker/api/request-errors.ts";
 import { modeText } from "../../worker/protocol/file-mode.ts";
+import { readLogAccept } from "../../worker/protocol/log-stream.ts";
 import { UNROTATED_TYPE } from "../../worker/protocol/task-output.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -184,10 +185,13 @@ export function acceptsRawFile(accept: string | undefined): boolean {
 }
 
 export async function readFile(
-  root: FilesRoot,
   { path, offset, length }: agent.CallReadFile,
+  view: AgentView,
   { accept }: Exchange,
 ): Promise<Handled> {
+  const root = filesRoot(view);
+  const asLog = readLogAccept(accept, Number(offset));
+  if (asLog !== undefined) return await view.logStreams.answer(root, path, asLog);
   const read = await readSandboxFile(root, { path, offset, length });
   if (!read.ok) return errorAnswer(fileErrors, read.error);
   const response = { type: "READ_FILE", read_file: read.value } as const;

@@ -17,6 +17,7 @@ import type { FilesRoot } from "../shell/files.ts";
 import type { History } from "../shell/history.ts";
 import type { SandboxCollector } from "../shell/upkeep/sandbox-collector.ts";
 import type { Counters } from "./counters.ts";
+import type { LogStreams } from "./log-streams.ts";
 import type { Verbosity } from "./verbosity.ts";
 
 export interface AgentView {
@@ -28,6 +29,7 @@ export interface AgentView {
   readonly containers: ClientContainers;
   readonly inputs: ContainerInputs;
   readonly forwards: PortForwards;
+  readonly logStreams: LogStreams;
   readonly config: Config;
   /** The isolators in use, except Docker's. */
   readonly isolators: readonly Isolator[];

@@ -211,7 +211,8 @@ async function withNames(infos: readonly NumberedInfo[]): Promise<readonly mesos
   }));
 }
 
-async function openedPath(file: FileHandle): Promise<string> {
+/** The real path, with one character for each byte. */
+export async function openedPath(file: FileHandle): Promise<string> {
   return await readlink(`/proc/self/fd/${file.fd}`, { encoding: "latin1" });
 }
 

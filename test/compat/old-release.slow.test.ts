@@ -38,6 +38,13 @@ async function exitOf(master: string, ...command: readonly string[]): Promise<un
   return await rimrock(["run", "--master", master, ...command]).ended;
 }
 
+/** The task writes twice, so its output is followed and not just read. */
+async function expectFollowedRun(master: string): Promise<void> {
+  const script = "echo one; sleep 0.3; echo two; exit 3";
+  const run = rimrock(["run", "--master", master, "--", "sh", "-c", script]);
+  expect([await run.ended, run.out]).toEqual([3, ["one", "two"]]);
+}
+
 async function state(master: string, path: string): Promise<Record<string, unknown>> {
   const response = await fetch(`${master}${path}`);
   expect(response.status, path).toBe(200);
@@ -48,7 +55,7 @@ test("an agent of that release registers with today's control plane, runs tasks 
   const cluster = await startCluster({ agents: 0 });
   const line = [unpacked("agent.mjs"), "--master", cluster.url, "--work-dir", newFolder()];
   startProcess(process.execPath, [...line, "--containerizer", "process"]);
-  expect(await exitOf(cluster.url, "--", "sh", "-c", "exit 3")).toBe(3);
+  await expectFollowedRun(cluster.url);
   expect(await exitOf(cluster.url, "--timeout", "2", "--", "sleep", "1000")).toBe(124);
 }, 120_000);
 
@@ -68,7 +75,7 @@ test("an agent of today registers with that release's control plane, runs tasks 
   });
   try {
     const agent = startAgent(url, newFolder(), ["--dns", `127.0.0.1:${await unusedPort()}`]);
-    expect(await exitOf(url, "--", "sh", "-c", "exit 3")).toBe(3);
+    await expectFollowedRun(url);
     expect(await exitOf(url, "--timeout", "2", "--", "sleep", "1000")).toBe(124);
     expect(agent.err.filter((line) => line.includes("DNS reads them instead"))).toHaveLength(1);
     agent.child.kill("SIGTERM");

@@ -199,10 +199,11 @@ test("a log that is split when its task ends is shown once", async () => {
   expect([seen.text, gaps]).toEqual(["one\ntwo\nthree\nfour\n", 0]);
 });
 
+// The first request finds that the agent does not push logs.
 test.each([
-  { agent: "a newer", checksRotation: true, requests: 1 },
-  { agent: "an older", checksRotation: false, requests: 2 },
-])("a new log's first bytes take $requests requests to $agent agent", async (each) => {
+  { agent: "that checks rotation", checksRotation: true, requests: 2 },
+  { agent: "that does not", checksRotation: false, requests: 3 },
+])("polling a new log's first bytes takes $requests requests to an agent $agent", async (each) => {
   const files = new FakeFiles();
   files.checksRotation = each.checksRotation;
   files.write(PATH, "one\n");
@@ -218,14 +219,13 @@ test("an agent's word that a log is not rotated holds for that read only", async
   const files = new FakeFiles();
   files.checksRotation = true;
   files.write(PATH, "");
-  const start = gate();
   const requests = vi.spyOn(files, "answer");
-  const { seen, done, endWriter } = follow(files, { older: [], started: start.opened });
-  await vi.waitFor(() => expect(requests).toHaveResolvedTimes(1), { interval: 1 });
+  const pollMs = { initial: 6e4, max: 6e4 };
+  const { seen, done, endWriter } = follow(files, { older: [], pollMs });
+  await vi.waitFor(() => expect(requests).toHaveResolvedTimes(2), { interval: 1 });
   files.write(PATH, "one\n");
   files.rotate(PATH, 2);
   files.write(PATH, "two\n");
-  start.open();
   endWriter();
   await done;
   expect(seen.text).toBe("one\ntwo\n");

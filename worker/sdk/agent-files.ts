@@ -63,13 +63,18 @@ interface OpenAnswer {
   readonly close: () => void;
 }
 
-async function openAnswer(
+/** Sends a call whose response may be long. Throws a `SchedulerError`. */
+export async function openAnswer(
   operator: Operator,
   agentId: string,
-  { call, accept }: { readonly call: agent.Call; readonly accept: string },
+  request: { readonly call: agent.Call; readonly accept: string; readonly signal?: AbortSignal },
 ): Promise<OpenAnswer> {
+  const { call, accept, signal: caller } = request;
   const silence = new AbortController();
   const { signal } = silence;
+  const abort = (): void => silence.abort(caller?.reason);
+  if (caller?.aborted) abort();
+  caller?.addEventListener("abort", abort, { once: true });
   const giveUp = (): void => {
     const message = `agent ${agentId} has sent nothing for ${SILENCE_MS / 1_000} s`;
     silence.abort(new SchedulerError("UNAVAILABLE", message));
@@ -79,10 +84,13 @@ async function openAnswer(
     cancelTimer();
     cancelTimer = operator.clock.after(SILENCE_MS, giveUp);
   };
+  const done = (): void => {
+    cancelTimer();
+    caller?.removeEventListener("abort", abort);
+  };
   try {
     const response = await operator.openAgentAnswer(agentId, call, { accept, signal });
     resetTimer();
-    const done = (): void => cancelTimer();
     const close = (): void => {
       done();
       response.body?.cancel().catch(() => {});
@@ -90,7 +98,7 @@ async function openAnswer(
     const type = response.headers.get("Content-Type");
     return { type, bytes: bytesOf(response, { signal, resetTimer, done }), close };
   } catch (cause) {
-    cancelTimer();
+    done();
     throw cause;
   }
 }

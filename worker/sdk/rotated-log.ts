@@ -6,6 +6,7 @@
  * missing, we read the new numbered files, oldest first: that file continues ours. (This cannot
  * work for a log whose lines are all identical.)
  */
+import { rotatedFileId } from "../protocol/log-stream.ts";
 import type { FileInfo } from "../protocol/v1/mesos.ts";
 import { sleep } from "./clock.ts";
 import { SchedulerError } from "./error.ts";
@@ -50,12 +51,9 @@ export function rotatedFiles(path: string, folder: readonly FileInfo[]): readonl
   for (let number = 1; ; number++) {
     const file = files.get(`${name(path)}.${number}`);
     if (file === undefined) return rotated;
-    const size = Number(file.size ?? 0n);
-    rotated.push({
-      path: `${path}.${number}`,
-      size,
-      id: `${file.mtime?.nanoseconds ?? 0n} ${size}`,
-    });
+    const { size = 0n, mtime } = file;
+    const id = rotatedFileId({ mtimeNs: mtime?.nanoseconds ?? 0n, size });
+    rotated.push({ path: `${path}.${number}`, size: Number(size), id });
   }
 }
 

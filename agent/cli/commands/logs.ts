@@ -24,6 +24,7 @@ import { failIfNamedRunWaits, failIfWaiting, untilLaunched } from "../toolkit/wa
 
 /** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;
+const EXIT_POLL_MS = 50;
 /** A task that wrote only in its first seconds needs no recorded times. */
 const BRIEF_MS = 5_000;
 
@@ -129,15 +130,20 @@ export async function showLogs(
   wanted: Wanted,
   signal: AbortSignal,
 ): Promise<number> {
+  const drained = new AbortController();
   const ended = wanted.follow
-    ? (wanted.ended ?? endOf(context, wanted.task, signal))
+    ? (wanted.ended ?? endOf(context, wanted.task, { signal, drained: drained.signal }))
     : Promise.resolve();
   const shown = wanted.streams.map((stream) =>
     showStream(context, wanted, stream, { ended, signal }),
   );
   const problems = (await Promise.all(shown)).flatMap((problem) => problem ?? []);
   for (const problem of problems) warn(context, problem);
-  return problems.length === 0 ? 0 : 1;
+  if (problems.length > 0) return 1;
+  // The agent may report the exit before the master does, and the next command asks the master.
+  drained.abort();
+  if (wanted.ended === undefined) await ended;
+  return 0;
 }
 
 /** Returns the problem, or undefined if all that is left of the stream was shown. */
@@ -240,15 +246,22 @@ async function keptInstead(
   }
 }
 
-/** Resolves when the task has ended or the master no longer knows it. */
+/**
+ * Resolves when the task has ended or the master no longer knows it. Asks sooner once `drained`
+ * aborts, which means that the output has ended.
+ */
 async function endOf(
   { operator }: CommandContext,
   task: mesos.Task,
-  signal: AbortSignal,
+  { signal, drained }: { readonly signal: AbortSignal; readonly drained: AbortSignal },
 ): Promise<void> {
   if (isTerminal(task.state)) return;
-  for (;;) {
-    await pause(STATE_POLL_MS, signal);
+  const either = AbortSignal.any([signal, drained]);
+  for (let soonMs = EXIT_POLL_MS; ; ) {
+    if (drained.aborted) {
+      await pause(soonMs, signal);
+      soonMs = Math.min(2 * soonMs, STATE_POLL_MS);
+    } else await pause(STATE_POLL_MS, either);
     // An unreachable master does not mean that the task has ended.
     if (signal.aborted || !(await isAlive(operator, task).catch(() => true))) return;
   }

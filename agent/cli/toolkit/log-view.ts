@@ -1,10 +1,12 @@
 /** Prints a log that is on an agent: all of it or its last lines, and what follows. */
+import type { LogPosition } from "../../../worker/protocol/log-stream.ts";
 import type { OutputMark } from "../../../worker/protocol/output-times.ts";
 import type { AgentPlace } from "../../../worker/sdk/agent-files.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
+import { filesBefore } from "../../../worker/sdk/log-stream.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { listRotated, type RotatedFile } from "../../../worker/sdk/rotated-log.ts";
-import { type FollowOptions, followFile } from "../../../worker/sdk/sandbox.ts";
+import { type FollowOptions, followFile, followPushed } from "../../../worker/sdk/sandbox.ts";
 import type { CommandContext } from "./command.ts";
 import { EXIT_INTERRUPTED } from "./exit-code.ts";
 import { offsetSince, type TimeChoice, timedSink } from "./log-times.ts";
@@ -47,6 +49,17 @@ export async function printLog(
   place: AgentPlace,
   { follow, tail, sink: plain, times, ...watch }: LogView,
 ): Promise<void> {
+  const following = { ...place, ...watch, pollMs: POLL_MS, graceMs: GRACE_MS, endsAtExit: true };
+  let pushed: LogPosition | undefined;
+  if (follow && tail === undefined && times === undefined) {
+    // The agent pushes the rotated files too, so there is no need to list them first.
+    const pieces = followPushed(operator, { ...following, older: [] });
+    async function* all(): AsyncGenerator<Uint8Array, void> {
+      pushed = yield* pieces;
+    }
+    for await (const bytes of all()) plain.write(bytes);
+    if (pushed === undefined) return;
+  }
   const listed = { ...place, signal: watch.signal };
   // Following waits for an unreachable agent, and then looks for rotated files again.
   const older = await listRotated(operator, listed).catch((error) => {
@@ -54,7 +67,9 @@ export async function printLog(
     throw error;
   });
   const last = tail === undefined ? undefined : await findTail(operator, place, tail, older);
-  const start = Math.max(last?.offset ?? 0, times ? offsetSince(times.marks, times.sinceMs) : 0);
+  const start = pushed
+    ? filesBefore(pushed, older ?? []).reduce((sum, { size }) => sum + size, pushed.offset)
+    : Math.max(last?.offset ?? 0, times ? offsetSince(times.marks, times.sinceMs) : 0);
   const sink = times ? timedSink(plain, { marks: times.marks, offset: start }, times) : plain;
   let offset = start;
   for (const { id, size } of older?.toReversed() ?? []) {
@@ -71,7 +86,7 @@ export async function printLog(
     }
     offset = Math.max(0, offset - size);
   }
-  const options = { ...place, ...watch, older, pollMs: POLL_MS, graceMs: GRACE_MS };
+  const options = { ...following, older };
   if (follow) {
     for await (const bytes of followFile(operator, { ...options, offset })) sink.write(bytes);
     return;

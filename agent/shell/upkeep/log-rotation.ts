@@ -26,6 +26,14 @@ export interface LogRotationOptions {
   /** How many rotated files to keep; at least 1. */
   readonly filesMax: number;
   readonly log: Log;
+  /** Awaited before the start of a log is deleted, together with all of its rotated files. */
+  readonly beforeDrop?: (drop: LogDrop) => Promise<void>;
+}
+
+export interface LogDrop {
+  /** Of the log's newest file. */
+  readonly inode: bigint;
+  readonly bytes: number;
 }
 
 const NAMES = ["stdout", "stderr"] as const;
@@ -111,7 +119,7 @@ async function rotate(log: OpenLog, options: LogRotationOptions): Promise<void> 
   const { path, file, size, copy, copyPath } = log;
   const from = size > keptBytesMax(options) ? size - options.filesMax * options.bytesMax : 0;
   // On a full disk, this frees the space for the copy.
-  if (from > 0) await releaseBeginning(file.fd, from);
+  if (from > 0) await release(log, from, options);
   const most = await copyMost(log, { from, bytesMax: keptBytesMax(options) });
   await withLoggerPaused(await file.stat(), async () => {
     const { size: end } = await file.stat();
@@ -126,12 +134,17 @@ async function rotate(log: OpenLog, options: LogRotationOptions): Promise<void> 
 }
 
 async function dropBeginning(log: OpenLog, options: LogRotationOptions): Promise<void> {
-  const { path, file, size, copyPath } = log;
+  const { path, size, copyPath } = log;
   const newBytes = options.filesMax * options.bytesMax;
-  await releaseBeginning(file.fd, size - newBytes);
+  await release(log, size - newBytes, options);
   await copyRange(log, size - newBytes, size);
   await makeRoomForOlder(path, { ...options, newBytes });
   await rename(copyPath, path);
+}
+
+async function release({ file }: OpenLog, bytes: number, options: LogRotationOptions) {
+  await options.beforeDrop?.({ inode: (await file.stat({ bigint: true })).ino, bytes });
+  await releaseBeginning(file.fd, bytes);
 }
 
 async function cutEnded(log: OpenLog, options: LogRotationOptions): Promise<void> {

@@ -11,7 +11,7 @@ import { decodeStored } from "../../core/stored.ts";
 import type { Log } from "../log.ts";
 import { outputFolder, sandboxPath } from "../sandbox.ts";
 import { LaunchWatch, roomOn } from "./launch-watch.ts";
-import { cutEndedLogs, type LogRotationOptions, rotateLogs } from "./log-rotation.ts";
+import { cutEndedLogs, type LogDrop, type LogRotationOptions, rotateLogs } from "./log-rotation.ts";
 import { LogTimes } from "./log-times.ts";
 import type { ImageCollector, SandboxCollector } from "./sandbox-collector.ts";
 
@@ -26,21 +26,20 @@ export interface UpkeepOptions extends LogWatchOptions {
 export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly collector: SandboxCollector;
-  readonly #logs: LogWatch;
+  readonly logs: LogWatch;
   #launches: LaunchWatch | undefined;
   readonly #timers: NodeJS.Timeout[] = [];
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
     this.collector = options.collector;
-    this.#logs = new LogWatch(options);
+    this.logs = new LogWatch(options);
   }
 
   /** The timers do not keep the process alive. For the callback, see `LaunchWatchOptions`. */
   start(reportObstacle: (obstacle: string | undefined) => void): void {
     const { diskWatchMs, images, workDirectory, log } = this.#options;
-    const { collector } = this;
-    const logs = this.#logs;
+    const { collector, logs } = this;
     void this.#guarded(() => collector.scan().then(() => collector.collect()));
     this.#every(diskWatchMs, () => collector.collect());
     if (images !== undefined) this.#every(images.everyMs, () => images.collect());
@@ -65,13 +64,13 @@ export class Upkeep {
   /** Receives every committed Change. */
   follow(changes: readonly Change[]): void {
     this.collector.follow(changes);
-    this.#logs.follow(changes);
+    this.logs.follow(changes);
     if (changes.some(isFailedLaunch)) this.#launches?.launchFailed();
   }
 
   /** Resolves when the rotations that have begun are done. */
   async logsSettled(): Promise<void> {
-    await this.#logs.idle();
+    await this.logs.idle();
   }
 
   async #makeRoom(): Promise<void> {
@@ -131,6 +130,13 @@ const LOG_WATCH_MS = 10_000;
 const GROWTH_WATCH_MS = 1_000;
 const SAMPLE_MS = 1_000;
 
+export interface LogListener {
+  /** Some task or executor has exited. */
+  onExit(): void;
+  /** See `LogRotationOptions`. Must not reject. */
+  beforeDrop(drop: LogDrop): Promise<void>;
+}
+
 export class LogWatch {
   readonly #options: LogWatchOptions;
   /** Serializes the work, because a task may end while its log is being rotated. */
@@ -140,6 +146,7 @@ export class LogWatch {
   readonly #times: LogTimes;
   /** Where the next sample continues among the live tasks. */
   #sampledTo = 0;
+  readonly #listeners = new Set<LogListener>();
 
   constructor(options: LogWatchOptions) {
     this.#options = options;
@@ -158,11 +165,12 @@ export class LogWatch {
   }
 
   async rotateAll(): Promise<void> {
-    const { workDirectory, rotation, log } = this.#options;
+    const { workDirectory } = this.#options;
+    const rotation = this.#rotation();
     if (rotation === undefined) return;
     const sandboxes = new Set(this.#writers().map((sandboxOf) => sandboxOf()));
     for (const [at, sandbox] of [...sandboxes].entries()) {
-      await this.#enqueue(() => rotateLogs(sandbox, { ...rotation, log }));
+      await this.#enqueue(() => rotateLogs(sandbox, rotation));
       if (at % SLICE_SANDBOXES === SLICE_SANDBOXES - 1) await setImmediate();
     }
     this.#roomBytes = (await roomOn(workDirectory)).bytes;
@@ -206,12 +214,34 @@ export class LogWatch {
     await this.#last;
   }
 
-  #cut(sandbox: string): void {
+  /** Runs `work` while no log is being rotated. It must be brief, and must not reject. */
+  betweenRotations<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work);
+    this.#last = result.then(() => {});
+    return result;
+  }
+
+  /** Returns a function that removes the listener. */
+  listen(listener: LogListener): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  #rotation(): LogRotationOptions | undefined {
     const { rotation, log } = this.#options;
+    const beforeDrop = async (drop: LogDrop): Promise<void> => {
+      for (const listener of this.#listeners) await listener.beforeDrop(drop);
+    };
+    return rotation && { ...rotation, log, beforeDrop };
+  }
+
+  #cut(sandbox: string): void {
+    const rotation = this.#rotation();
     void this.#enqueue(async () => {
       this.#times.finish(sandbox, Date.now());
-      if (rotation !== undefined) await cutEndedLogs(sandbox, { ...rotation, log });
+      if (rotation !== undefined) await cutEndedLogs(sandbox, rotation);
     });
+    for (const listener of this.#listeners) listener.onExit();
   }
 
   /** The live tasks and executors. A path costs more than a row, so each is made on demand. */

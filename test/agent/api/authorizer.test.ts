@@ -19,6 +19,7 @@ import {
 } from "../../../worker/api/agent-calls.ts";
 import * as authorizer from "../../../worker/api/authorizer.ts";
 import type { CallEntry } from "../../../worker/api/call.ts";
+import { logAccept } from "../../../worker/protocol/log-stream.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { encodeRecord } from "../../../worker/protocol/wire/record-io.ts";
@@ -131,8 +132,11 @@ test.each(served)("with everything denied, %s shows and does nothing", async (ty
   expectAskedAbout(LINKED);
 });
 
-test("raw files and container input are denied like messages", async () => {
+test("raw files, pushed logs and container input are denied like messages", async () => {
   rules.deniesAll = true;
+  expect((await linked("READ_FILE", { accept: logAccept({ offset: 0, waits: true }) }))[0]).toBe(
+    403,
+  );
   expect((await linked("READ_FILE", { accept: "application/octet-stream" }))[0]).toBe(403);
   const type = "ATTACH_CONTAINER_INPUT";
   const record = { type, attach_container_input: { type: "CONTAINER_ID", container_id } };

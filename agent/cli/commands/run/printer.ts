@@ -17,7 +17,7 @@ import { paint } from "../../toolkit/print.ts";
 import { outputSink } from "../../toolkit/task-place.ts";
 import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./tasks.ts";
 
-/** Each poll takes CPU time on the task's machine, and is a billed request on Cloudflare. */
+/** For agents that do not push output. Each poll is a billed request on Cloudflare. */
 const POLL_MS = { initial: 50, max: 5_000 };
 /** How long to wait for the remaining output of an ended task whose agent is unreachable. */
 const DRAIN_GRACE_MS = 15_000;
@@ -52,7 +52,8 @@ export function runPrinter(
     const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, onGap, ...until };
     try {
       // The task is new, so all of its rotated files are still to be read.
-      for await (const bytes of followFile(operator, { ...follow, older: [] })) sink.write(bytes);
+      const pieces = followFile(operator, { ...follow, older: [], endsAtExit: true });
+      for await (const bytes of pieces) sink.write(bytes);
       sink.end();
     } catch (error) {
       sink.end();

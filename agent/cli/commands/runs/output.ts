@@ -10,7 +10,7 @@ import { type LogChoice, showLogs } from "../logs.ts";
 import { pollRun } from "./status.ts";
 
 const PAGE_LENGTH = 200;
-/** Each polls its agent. The output of further running tasks is shown later. */
+/** Each holds two connections. The output of further running tasks is shown later. */
 const FOLLOWED_MAX = 100;
 /** Ended tasks that are read at once, while following. */
 const READ_AT_ONCE = 8;

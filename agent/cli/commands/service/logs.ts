@@ -12,7 +12,7 @@ import { lookUpTask } from "../../toolkit/task-lookup.ts";
 import { type LogChoice, logChoice, logFlags, showLogs } from "../logs.ts";
 import { allInstances } from "./list.ts";
 
-/** Each stream that is followed costs a request a second. */
+/** Each task that is followed holds two connections, and costs a request every other second. */
 const TASKS_MAX = 20;
 
 /** Task id → the prefix of its lines. */

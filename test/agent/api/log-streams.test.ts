@@ -1,0 +1,313 @@
+/** The SDK follows a log that the agent's API pushes, from real files with real rotations. */
+import { randomBytes } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import { answerLinkedCall } from "../../../agent/api/call-request.ts";
+import { LogStreams, STREAMS_MAX } from "../../../agent/api/log-streams.ts";
+import { filesRoot } from "../../../agent/api/view.ts";
+import { printLog } from "../../../agent/cli/toolkit/log-view.ts";
+import { outputFolder } from "../../../agent/shell/sandbox.ts";
+import { LogWatch } from "../../../agent/shell/upkeep/upkeep.ts";
+import { decodeLogRecord, LOG_PIECE_BYTES } from "../../../worker/protocol/log-stream.ts";
+import { decodeJson } from "../../../worker/protocol/wire/json.ts";
+import { Operator } from "../../../worker/sdk/operator.ts";
+import { type FollowOptions, followFile } from "../../../worker/sdk/sandbox.ts";
+import { inProcessTransport } from "../../../worker/sdk/transport.ts";
+import { until } from "./ask.ts";
+import { addRun, paperView, sandboxOf } from "./paper-view.ts";
+
+const PATH = `${sandboxOf("t")}/stdout`;
+
+/** An agent with one running task. Its logs rotate beyond 10 bytes. */
+function lab({ filesMax = 3 } = {}) {
+  const workDirectory = mkdtempSync(join(tmpdir(), "rimrock-log-streams-"));
+  const leave = new AbortController();
+  setMaxListeners(0, leave.signal);
+  onTestFinished(() => {
+    leave.abort();
+    rmSync(workDirectory, { recursive: true, force: true });
+  });
+  const paper = paperView(workDirectory);
+  const { state } = paper;
+  const run = addRun(paper, "t", {});
+  const sandbox = outputFolder(workDirectory, run);
+  mkdirSync(sandbox, { recursive: true });
+  symlinkSync("t", join(sandbox, "../latest"));
+  writeFileSync(join(sandbox, "stdout"), "");
+  const rotation = { bytesMax: 10, filesMax };
+  const logs = new LogWatch({ workDirectory, state, rotation, log: () => {} });
+  const view = { ...paper, logStreams: new LogStreams(state, logs) };
+  const link = { requests: 0, isDown: false, isOld: false, open: new Set<AbortController>() };
+
+  const transport = inProcessTransport(async (request) => {
+    link.requests++;
+    if (link.isDown) return new Response("away", { status: 503 });
+    const call = decodeJson("mesos.v1.agent.Call", await request.text());
+    if (!call.ok) throw new Error("the SDK sends valid calls");
+    const accept = link.isOld ? "application/json" : (request.headers.get("Accept") ?? "");
+    const gone = new AbortController();
+    const { signal } = gone;
+    const linked = { call: { call_id: "", call: call.value, accept }, body: Readable.from([]) };
+    const answer = await answerLinkedCall(view, { ...linked, signal }, () => {});
+    if (!("pieces" in answer)) return new Response(answer.body, answer);
+    link.open.add(gone);
+    const pieces = answer.pieces(signal)[Symbol.asyncIterator]();
+    const body = new ReadableStream({
+      async pull(controller) {
+        const { done, value } = await pieces.next();
+        if (done) link.open.delete(gone);
+        if (done) controller.close();
+        // A lost connection may end anywhere in a record.
+        else controller.enqueue(link.isDown ? value.subarray(0, -1) : value);
+      },
+      async cancel() {
+        gone.abort();
+        link.open.delete(gone);
+        await pieces.return?.();
+      },
+    });
+    return new Response(body, answer);
+  });
+  const operator = new Operator({ master: "http://master", transport });
+
+  const follow = (options: Partial<FollowOptions> = {}) => {
+    const pieces: Uint8Array[] = [];
+    const done = (async () => {
+      for await (const bytes of followFile(operator, {
+        ...{ agentId: "a", path: PATH, older: [], endsAtExit: true, signal: leave.signal },
+        ...{ pollMs: { initial: 2, max: 20 }, graceMs: 1_000, ended: new Promise(() => {}) },
+        onGap: () => pieces.push(Buffer.from("[gap]")),
+        ...options,
+      })) {
+        pieces.push(bytes);
+      }
+      return Buffer.concat(pieces);
+    })();
+    const shows = (text: string) =>
+      until(`it shows ${text}`, () => String(Buffer.concat(pieces)) === text);
+    return { done, shows };
+  };
+  return {
+    ...{ view, sandbox, link, operator, follow, signal: leave.signal },
+    write: (data: string | Uint8Array) => appendFileSync(join(sandbox, "stdout"), data),
+    rotate: () => logs.rotateAll(),
+    disconnect: () => {
+      link.isDown = true;
+      for (const gone of link.open) gone.abort();
+    },
+    exit: async () => {
+      const after = state.run.put({ ...run, stage: { state: "ENDED", endedMs: 2 } });
+      logs.follow([{ table: "run", before: run, after }]);
+      await logs.idle();
+    },
+  };
+}
+
+test("one request brings all output, across rotations, and ends when the task exits", async () => {
+  const { follow, write, rotate, exit, link } = lab();
+  const { done, shows } = follow();
+  let text = "";
+  // Identical lines do not show a rotation by their content.
+  for (const lines of [6, 7, 8]) {
+    write("y\n".repeat(lines));
+    text += "y\n".repeat(lines);
+    await rotate();
+    await shows(text);
+  }
+  write("the end, which is split off");
+  await exit();
+  expect(String(await done)).toBe(`${text}the end, which is split off`);
+  expect(link.requests).toBe(1);
+});
+
+test("binary output of several records arrives unchanged", async () => {
+  const { follow, write, link } = lab();
+  const data = randomBytes(3 * LOG_PIECE_BYTES + 1);
+  write(data);
+  const { done } = follow({ ended: Promise.resolve() });
+  expect((await done).equals(data)).toBe(true);
+  expect(link.requests).toBe(1);
+});
+
+test.each([1, 3])("a reader continues after rotations that it missed (%i files)", async (files) => {
+  const { follow, write, rotate, exit, link, disconnect } = lab({ filesMax: files });
+  write("first line\n");
+  await rotate();
+  write("one\n");
+  const { done, shows } = follow();
+  await shows("first line\none\n");
+  disconnect();
+  write("two, unseen\n");
+  await rotate();
+  write("three\n");
+  link.isDown = false;
+  await exit();
+  expect(String(await done)).toBe("first line\none\ntwo, unseen\nthree\n");
+});
+
+test("a record that is cut off is read again", async () => {
+  const { follow, write, link, disconnect } = lab();
+  write("one\n");
+  const { shows } = follow();
+  await shows("one\n");
+  link.isDown = true;
+  write("two\n");
+  await new Promise((resolve) => setTimeout(resolve, 100));
+  disconnect();
+  await until("it asks again", () => link.requests > 1);
+  link.isDown = false;
+  await shows("one\ntwo\n");
+});
+
+test("output that is deleted before it is read is reported", async () => {
+  const { follow, write, rotate, link, disconnect } = lab({ filesMax: 1 });
+  write("one\n");
+  const { shows } = follow();
+  await shows("one\n");
+  disconnect();
+  for (const line of ["two, deleted\n", "three, kept\n"]) {
+    write(line);
+    await rotate();
+  }
+  link.isDown = false;
+  await shows("one\n[gap]three, kept\n");
+});
+
+test.each([
+  { read: 25, shown: "y".repeat(45) },
+  { read: 5, shown: `yyyyy[gap]${"y".repeat(30)}` },
+])("when a log's start is deleted after $read bytes, none repeats", async ({ read, shown }) => {
+  const { view, write, rotate, signal } = lab();
+  write("y".repeat(read));
+  const answer = await view.logStreams.answer(filesRoot(view), PATH, { offset: 0, waits: true });
+  if (!("pieces" in answer)) throw new Error("the task is running");
+  let text = "";
+  for await (const bytes of answer.pieces(signal)) {
+    const isFirst = text === "";
+    const record = decodeLogRecord(bytes.subarray(bytes.indexOf(0x0a) + 1));
+    text += `${record?.hasGap ? "[gap]" : ""}${Buffer.from(record?.data ?? [])}`;
+    if (!isFirst) break;
+    write("y".repeat(45 - read));
+    await rotate();
+  }
+  expect(text).toBe(shown);
+});
+
+test("a log that the task truncates is read from its start", async () => {
+  const { follow, write, sandbox } = lab();
+  write("one\n");
+  const { shows } = follow();
+  await shows("one\n");
+  writeFileSync(join(sandbox, "stdout"), "a longer line\n");
+  await shows("one\n[gap]a longer line\n");
+});
+
+test("readers beyond the limit poll, and get the same output", async () => {
+  const { follow, write, exit, link } = lab();
+  write("one\n");
+  const readers = Array.from({ length: STREAMS_MAX + 2 }, () => follow());
+  for (const { shows } of readers) await shows("one\n");
+  await until("the others poll", () => link.requests > STREAMS_MAX + 4);
+  expect(link.open.size).toBe(STREAMS_MAX);
+  write("two\n");
+  await exit();
+  for (const { done } of readers) expect(String(await done)).toBe("one\ntwo\n");
+});
+
+test("an end that the agent does not see still ends the stream, after the rest", async () => {
+  const { follow, write, link } = lab();
+  const writer = new AbortController();
+  const ended = new Promise<void>((resolve) =>
+    writer.signal.addEventListener("abort", () => resolve()),
+  );
+  write("one\n");
+  const { done, shows } = follow({ ended, endsAtExit: false });
+  await shows("one\n");
+  write("two\n");
+  writer.abort();
+  expect(String(await done)).toBe("one\ntwo\n");
+  await until("the stream is closed", () => link.open.size === 0);
+});
+
+test("a reader that leaves closes its stream", async () => {
+  const { follow, link } = lab();
+  const leave = new AbortController();
+  const { done } = follow({ signal: leave.signal });
+  await until("it is connected", () => link.open.size === 1);
+  leave.abort();
+  await done;
+  await until("the stream is closed", () => link.open.size === 0);
+});
+
+test("a stream ends when `latest` leads to another run, which needs its own permission", async () => {
+  const { view, write, sandbox, signal } = lab();
+  write("mine\n");
+  const answer = await view.logStreams.answer(filesRoot(view), PATH, { offset: 0, waits: true });
+  if (!("pieces" in answer)) throw new Error("the task is running");
+  mkdirSync(join(sandbox, "../other"));
+  writeFileSync(join(sandbox, "../other/stdout"), "another user's output\n");
+  rmSync(join(sandbox, "../latest"));
+  symlinkSync("other", join(sandbox, "../latest"));
+  write("more\n");
+  const sent = await Readable.from(answer.pieces(signal)).toArray();
+  expect(sent.map((bytes) => String(Buffer.from(bytes)).split("}\n")[1])).toEqual(["mine\n"]);
+});
+
+test("a rotated file that links out of the sandbox is not read", async () => {
+  const { follow, write, sandbox, exit } = lab();
+  writeFileSync(join(sandbox, "../outside"), "secret\n");
+  symlinkSync("../outside", join(sandbox, "stdout.1"));
+  write("one\n");
+  await exit();
+  expect(String(await follow().done)).toBe("one\n");
+});
+
+test.each(["followFile", "printLog"])("%s polls on after a downgrade of the agent", async (by) => {
+  const { follow, write, rotate, link, disconnect, operator, signal } = lab();
+  write("first line\n");
+  await rotate();
+  write("one\n");
+  const parts: Uint8Array[] = [];
+  if (by === "printLog") {
+    const sink = { write: (bytes: Uint8Array) => void parts.push(bytes), end() {} };
+    const view = {
+      follow: true,
+      tail: undefined,
+      sink,
+      signal,
+      ended: new Promise<void>(() => {}),
+    };
+    void printLog(operator, { agentId: "a", path: PATH }, view);
+  }
+  const shows =
+    by === "printLog"
+      ? (all: string) => until(all, () => String(Buffer.concat(parts)) === all)
+      : follow().shows;
+  await shows("first line\none\n");
+  disconnect();
+  write("two\n");
+  Object.assign(link, { isOld: true, isDown: false });
+  await shows("first line\none\ntwo\n");
+});
+
+test.each([
+  "no line feed",
+  "null\n",
+  '{"state":"MORE"}\n',
+  '{"state":"LATER","position":{"after":"","offset":0}}\n',
+  '{"state":"MORE","position":{"after":"","offset":-1}}\n',
+  '{"state":"MORE","position":{"after":"a\\",b","offset":0}}\n',
+])("the record %j is malformed", (text) => {
+  expect(decodeLogRecord(Buffer.from(text))).toBeUndefined();
+});
