@@ -16,6 +16,7 @@ export interface Figure {
     | "agents"
     | "calls"
     | "commands"
+    | "commits"
     | "requests"
     | "round trips"
     | "rows"

@@ -16,6 +16,7 @@ import { measureApart, type Outcome, reportOutcome } from "./apart.ts";
 import { auth } from "./auth.ts";
 import { cli } from "./cli.ts";
 import { codec } from "./codec.ts";
+import { commits } from "./commits.ts";
 import { cost } from "./cost.ts";
 import { costOfDeclines } from "./cost-declines.ts";
 import { costOfDns } from "./cost-dns.ts";
@@ -75,6 +76,7 @@ const benchmarks: readonly Benchmark[] = [
   memory,
   tasks,
   distant,
+  commits,
   cli,
   agent,
   restart,

@@ -5,6 +5,7 @@
  * 1. One exchange is in flight at most, and only while the stored row says that it does not rest.
  * 2. A failed exchange ends the subscription, like a broken stream. The master then calls until the
  *    framework has subscribed again or is unused.
+ * 3. An early call is applied only directly before an exchange, which reports it to the framework.
  */
 
 import { type BuiltInName, builtInOfPrincipal, principalOfBuiltIn } from "../api/built-ins.ts";
@@ -13,13 +14,14 @@ import {
   builtInOfStream,
   builtInStreamId,
   mayRest,
+  onlyAddsDemand,
   subscriptionOf,
 } from "../core/framework/built-in.ts";
 import type { Reply } from "../core/state/effect.ts";
 import type { Input, Principal } from "../core/state/input.ts";
 import type { FrameworkRow } from "../core/state/rows.ts";
 import type { MasterState } from "../core/state/state.ts";
-import type { AuthoredCall, Collected, Delivered } from "../ports/built-in.ts";
+import type { AuthoredCall, Collected, Delivered, EarlyCall } from "../ports/built-in.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import { type CancelTimer, type Runtime, within } from "../runtime/runtime.ts";
@@ -75,8 +77,8 @@ export class BuiltInLinks {
     }
   }
 
-  collect(name: BuiltInName): void {
-    this.#link(name).want();
+  collect(name: BuiltInName, early?: EarlyCall): void {
+    this.#link(name).want(early);
   }
 
   /** False if the delivery is not for a built-in framework. */
@@ -118,6 +120,8 @@ class Link {
   #isAwaited = false;
   /** The framework gets no events while it has calls left. */
   #hasMore = false;
+  /** Only until the next exchange begins. */
+  #early: EarlyCall | undefined;
   #isWanted = false;
   #isBusy = false;
   #isClosed = false;
@@ -149,9 +153,11 @@ class Link {
     this.want();
   }
 
-  want(): void {
+  want(early?: EarlyCall): void {
     this.#isWanted = true;
-    if (!this.#isBusy) void this.#run();
+    if (this.#isBusy) return;
+    this.#early = early;
+    void this.#run();
   }
 
   close(): void {
@@ -184,6 +190,7 @@ class Link {
     const { runtime, store } = this.#ports;
     const row = this.#master.state.tables.builtIn.get(name);
     if (row?.isResting !== false) this.#turn({ type: "BUILT_IN_RESTS", name, isResting: false });
+    const applied = this.#applyEarlyCall();
     await Promise.all([store.sync(), this.#master.outbox.flushed()]);
     if (this.#isClosed) return undefined;
     const streamId = this.#streamId;
@@ -196,6 +203,7 @@ class Link {
       events,
       announced: row?.announced,
       takesAudit: true as const,
+      applied,
     };
     const collected = await within(
       runtime,
@@ -204,6 +212,19 @@ class Link {
     );
     if (endsPortion && streamId) this.#turn({ type: "STREAM_READ", streamId });
     return collected;
+  }
+
+  /** Returns the call if it took effect. Otherwise the exchange brings it, if still needed. */
+  #applyEarlyCall(): scheduler.Call | undefined {
+    const early = this.#early;
+    const streamId = this.#streamId;
+    this.#early = undefined;
+    if (early === undefined || streamId === undefined || this.#faults.hasAny) return undefined;
+    const { subscription, call } = early;
+    const isSafe =
+      subscription === subscriptionOf(streamId) &&
+      onlyAddsDemand(this.#master.state, streamId, call);
+    return isSafe && this.#call({ call }) ? call : undefined;
   }
 
   /** False if the subscription cannot go on. */

@@ -10,7 +10,6 @@
  */
 
 import { type CallAudit, type RelayedCallType, relayedCalls } from "../api/agent-calls.ts";
-import type { BuiltInName } from "../api/built-ins.ts";
 import type { PasswordHash } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import { masterEndpoints } from "../api/master-endpoints.ts";
@@ -208,8 +207,8 @@ export class MasterHost implements Served<MasterRpc> {
     return { ...this.#gate.admit(...asked), cursor: this.#current().recorder.log.cursor };
   }
 
-  collect(name: BuiltInName): void {
-    this.#builtIns?.collect(name);
+  collect(...asked: Parameters<MasterRpc["collect"]>): void {
+    this.#builtIns?.collect(...asked);
   }
 
   passwordOf(claimed: Principal, guess: string): PasswordHash | RefusedRead | undefined {

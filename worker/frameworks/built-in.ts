@@ -5,7 +5,7 @@ import type { InstanceEntry, ServiceEntry } from "../protocol/link/endpoint-log.
 import type { Traced } from "../protocol/trace.ts";
 import type { Operator } from "../sdk/operator.ts";
 import type { Change } from "../std/table.ts";
-import type { Core, Kinds } from "./core/contract.ts";
+import type { Caller, Core, Kinds } from "./core/contract.ts";
 
 export interface BuiltIn<K extends Kinds> {
   /** The name in its FrameworkInfo. */
@@ -13,6 +13,11 @@ export interface BuiltIn<K extends Kinds> {
   readonly core: Core<K>;
   /** The request's path is relative to the cluster, and keeps its percent escapes. */
   serve(request: Request, visit: Visit<K>): Response | Promise<Response>;
+  /**
+   * The role in which the command will probably need offers. The host asks for them before the
+   * step, so that the master's commit overlaps the step's. A wrong guess costs two calls.
+   */
+  expectedRole?(state: K["state"], caller: Caller, command: K["command"]): string | undefined;
   readonly endpoints?: EndpointSource<K["state"]>;
 }
 

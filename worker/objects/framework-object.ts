@@ -67,10 +67,10 @@ export class FrameworkObject extends DurableObject<Env> implements Pick<Framewor
       master: masterAccessOf(clusterOf(stubs, { hasAddress: hasAddress(env) })),
       reportEndpoints: (relayId) => stubs.relay(relayId).endpointsChanged(relayId),
       // A request that was admitted before its cluster was deleted may write after the wipe.
-      requestExchange: () =>
+      requestExchange: (early) =>
         stubs
           .master()
-          .collect(name)
+          .collect(name, early)
           .catch((error: unknown) =>
             String(error).includes(CLUSTER_DELETED) ? this.wipe() : Promise.reject(error),
           ),

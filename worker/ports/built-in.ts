@@ -19,6 +19,18 @@ export interface Delivered {
   readonly announced: string | undefined;
   /** An older master would take an audit entry for an event. */
   readonly takesAudit?: true;
+  /** The call of an `EarlyCall` that the master has applied since the previous exchange. */
+  readonly applied?: scheduler.Call | undefined;
+}
+
+/**
+ * A call that asks for offers, sent with the request for an exchange so that this exchange already
+ * brings them. It is only a copy: the master may ignore it, as older ones do, and it may be
+ * outdated or precede a step that fails. The framework corrects that when it sees `applied`.
+ */
+export interface EarlyCall {
+  readonly subscription: string;
+  readonly call: scheduler.Call;
 }
 
 export type News = Announcement | { readonly audit: AuditedCommand };

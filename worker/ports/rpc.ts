@@ -8,6 +8,7 @@ import type { AgentId, RelayId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import type { ExportCall, KeeperPort } from "./backup.ts";
+import type { EarlyCall } from "./built-in.ts";
 import type { MergedCall, WithMergers } from "./merging.ts";
 import type { MeterPort } from "./meter.ts";
 import type {
@@ -49,7 +50,7 @@ export interface MasterRpc
   /** Asked before a Rimrock call if the edge or the master is older than the two methods above. */
   serves(type: rimrock.CallType): Promise<boolean>;
   /** A built-in framework asks for an exchange. */
-  collect(name: BuiltInName): Promise<void>;
+  collect(name: BuiltInName, early?: EarlyCall): Promise<void>;
   /** Undefined: the turn failed, and no part of the batch was applied. */
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }

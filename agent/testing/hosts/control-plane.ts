@@ -222,8 +222,8 @@ export class ControlPlane {
         name,
         texts,
         master: masterAccessOf(this.cluster),
-        requestExchange: () =>
-          this.#send(instance, () => this.#stubs.master().collect(name), frameworkNetwork),
+        requestExchange: (early) =>
+          this.#send(instance, () => this.#stubs.master().collect(name, early), frameworkNetwork),
         reportEndpoints: (id) =>
           this.#send(instance, () => this.#stubs.relay(id).endpointsChanged(id), frameworkNetwork),
         observe: observeFramework?.(name, instance),

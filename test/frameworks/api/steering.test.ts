@@ -131,7 +131,7 @@ test("a launch on a busy port is repeated with another, for services and jobs", 
   const tried: number[] = [];
   cluster.onLaunch = (task) => {
     tried.push(portOf(task));
-    if (portOf(task) > 4) task.run();
+    if (tried.length > 3) task.run();
     else task.end("TASK_FAILED", `Failed to launch container: ${busyPortsText([portOf(task)])}`);
   };
   const container = { docker: { image: "x" }, portMappings: [{ containerPort: 80 }] };
@@ -147,9 +147,9 @@ test("a launch on a busy port is repeated with another, for services and jobs", 
   });
   await operator.jobs.run("j");
   await cluster.advance(10_000);
-  expect(cluster.tasks().map(portOf).sort()).toEqual([5, 6]);
-  for (const ports of [ofService, tried]) expect(ports).toEqual([...new Set(ports)]);
-  expect(tried.length).toBeGreaterThan(1);
+  expect(cluster.tasks().map(portOf)).toEqual([ofService[3], tried[3]]);
+  for (const ports of [ofService, tried])
+    expect([ports.length, new Set(ports).size]).toEqual([4, 4]);
 });
 
 test("scaling in keeps instances spread over zones and hosts, whatever their age", async () => {

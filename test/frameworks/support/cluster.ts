@@ -34,7 +34,7 @@ export interface AgentSpec {
 }
 
 export interface ClusterOptions
-  extends Pick<ControlPlaneOptions, "builtIns" | "observeFramework" | "textFaults"> {
+  extends Pick<ControlPlaneOptions, "builtIns" | "observeFramework" | "openStore" | "textFaults"> {
   readonly agents?: number | readonly AgentSpec[];
   /** Callers need credentials. Agents never do. */
   readonly secure?: boolean;

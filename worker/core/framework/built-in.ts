@@ -5,6 +5,7 @@
 
 import { type BuiltInName, builtInNames, builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { StreamId } from "../../protocol/ids.ts";
+import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { BuiltInRow } from "../state/built-in-rows.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -43,6 +44,23 @@ export function mayRest({ tables, outflow }: MasterState, streamId: StreamId): b
     framework !== undefined &&
     framework.suppressedRoles.length === framework.roles.length &&
     outflow.waiting(streamId).length === 0
+  );
+}
+
+/** Such a call does no harm if it is outdated. Leaving a role would drop the role's claims. */
+export function onlyAddsDemand(
+  { tables }: MasterState,
+  streamId: StreamId,
+  { type, update_framework: update }: scheduler.Call,
+): boolean {
+  if (type === "REVIVE") return true;
+  const framework = tables.framework.get(tables.stream.get(streamId)?.frameworkId ?? "");
+  if (type !== "UPDATE_FRAMEWORK" || update === undefined || framework === undefined) return false;
+  const roles = new Set(update.framework_info.roles);
+  const suppressed = new Set(update.suppressed_roles);
+  const wasSuppressed = new Set(framework.suppressedRoles);
+  return framework.roles.every(
+    (role) => roles.has(role) && (wasSuppressed.has(role) || !suppressed.has(role)),
   );
 }
 

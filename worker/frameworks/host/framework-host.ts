@@ -12,6 +12,7 @@ import type { BuiltInName } from "../../api/built-ins.ts";
 import type {
   Collected,
   Delivered,
+  EarlyCall,
   EndpointNews,
   EndpointRead,
   FrameworkRequest,
@@ -29,7 +30,7 @@ import { inProcessTransport } from "../../sdk/transport.ts";
 import { least } from "../../std/least.ts";
 import type { LogFields } from "../../std/log-line.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
-import type { Kinds } from "../core/contract.ts";
+import type { Caller, Kinds } from "../core/contract.ts";
 import { EndpointFeed, type FeedPorts } from "./endpoint-feed.ts";
 import { exportStore } from "./export.ts";
 import { hasStaged, importStaged, rehearseImport, stageLine } from "./import.ts";
@@ -61,7 +62,7 @@ export interface FrameworkPorts<K extends Kinds = Kinds>
   readonly name: BuiltInName;
   readonly texts: Texts;
   readonly master: MasterAccess;
-  requestExchange(): Promise<void>;
+  requestExchange(early: EarlyCall | undefined): Promise<void>;
 }
 
 type Visited = Extract<FrameworkRequest, { readonly type: "VISIT" }>;
@@ -176,6 +177,8 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   async #serve(visited: Visited, bytes: Uint8Array): Promise<Response> {
     const { clusterUrl, path, method, headers, caller } = visited;
     try {
+      // Loading opens a transaction, which the command would join, and its early call wait for.
+      if (method === "POST" && this.#builtIn.expectedRole) this.#loaded();
       const body = bytes.length > 0 ? bytes : null;
       const request = new Request(new URL(clusterUrl).origin + path, { method, headers, body });
       return await this.#builtIn.serve(request, this.#visit(visited));
@@ -202,7 +205,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
       nowMs: () => runtime.nowMs(),
       giveWay: () => new Promise((resolve) => runtime.after(0, resolve)),
       state: () => this.#loaded().state,
-      command: (command) => this.#use((life) => life.apply({ type: "COMMAND", caller, command })),
+      command: (command) => this.#use((life) => this.#command(life, caller, command)),
       stream: (first, textOf, onEnd = () => {}) =>
         method === "HEAD"
           ? new Response(null, { headers: streamHeaders("text/event-stream") })
@@ -212,6 +215,25 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
               onEnd: () => this.#logged("endStream", onEnd),
             }),
     };
+  }
+
+  #command(life: Life<K>, caller: Caller, command: K["command"]): K["reply"] {
+    // The platform holds back a call only for the writes before it.
+    const isIdle = this.#requestAgainMs === undefined;
+    const role = isIdle ? this.#builtIn.expectedRole?.(life.state, caller, command) : undefined;
+    const early = role === undefined ? undefined : life.earlyCallFor(role);
+    if (early !== undefined) this.#requestExchange(early);
+    return life.apply({ type: "COMMAND", caller, command });
+  }
+
+  #requestExchange(early: EarlyCall | undefined): void {
+    const { name, runtime, requestExchange } = this.#ports;
+    this.#requestAgainMs = runtime.nowMs() + RETRY_MS;
+    requestExchange(early).catch((error: unknown) =>
+      runtime.log(
+        `the built-in ${name} scheduler could not reach the master, and retries in ${RETRY_MS / 1_000} s: ${String(error)}`,
+      ),
+    );
   }
 
   #wake(): void {
@@ -245,7 +267,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   }
 
   #proceed(life: Life<K>): void {
-    const { name, runtime, texts, requestExchange, abort } = this.#ports;
+    const { name, runtime, texts, abort } = this.#ports;
     this.#streams
       .publish(life.notices.splice(0), () => texts.sync())
       .catch((error: unknown) =>
@@ -254,14 +276,8 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
         ),
       );
     if (!life.needsExchange) this.#requestAgainMs = undefined;
-    else if ((this.#requestAgainMs ?? 0) <= runtime.nowMs()) {
-      this.#requestAgainMs = runtime.nowMs() + RETRY_MS;
-      requestExchange().catch((error: unknown) =>
-        runtime.log(
-          `the built-in ${name} scheduler could not reach the master, and retries in ${RETRY_MS / 1_000} s: ${String(error)}`,
-        ),
-      );
-    }
+    else if ((this.#requestAgainMs ?? 0) <= runtime.nowMs())
+      this.#requestExchange(life.earlyCall());
     this.#feed?.proceed();
     this.#wakeUp.set(least([life.nextDueMs(), this.#requestAgainMs, this.#feed?.dueMs]));
   }

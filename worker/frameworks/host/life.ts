@@ -3,7 +3,7 @@
  * one transaction. If one throws, nothing was written, and the life is over.
  */
 
-import type { AuthoredCall, Collected, Delivered } from "../../ports/built-in.ts";
+import type { AuthoredCall, Collected, Delivered, EarlyCall } from "../../ports/built-in.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { fromWire } from "../../sdk/event.ts";
@@ -71,6 +71,14 @@ export class Life<K extends Kinds> {
     return !isStanding && (frameworkId !== undefined || this.#demand.roles.length > 0);
   }
 
+  earlyCall(): EarlyCall | undefined {
+    return this.#subscription.earlyCall();
+  }
+
+  earlyCallFor(role: string): EarlyCall | undefined {
+    return this.#subscription.earlyCallFor(role);
+  }
+
   nextDueMs(): number | undefined {
     return this.#core.nextDueMs(this.state);
   }
@@ -103,6 +111,7 @@ export class Life<K extends Kinds> {
         this.#disconnect();
         return { type: "FAILED" };
       }
+      if (delivered.applied) subscription.applied(delivered.applied);
       this.#receive(events);
       const calls = subscription.takeCalls();
       return {

@@ -5,7 +5,9 @@
  * that loses calls loses the subscription too. Once collected, they are the master's concern.
  */
 
-import type { AuthoredCall, Collected } from "../../ports/built-in.ts";
+import type { AuthoredCall, Collected, EarlyCall } from "../../ports/built-in.ts";
+import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import { isSameJson } from "../../std/plain-json.ts";
 import { firstPortion } from "../../std/rough-length.ts";
 import type { ColdTable, Demand } from "../core/contract.ts";
 import { boundedDemand, frameworkRequest } from "./calls.ts";
@@ -92,8 +94,31 @@ export class Subscription {
     const demand = boundedDemand(wanted);
     if (JSON.stringify(demand) === JSON.stringify(this.#current.demand)) return;
     this.#current = { ...this.#current, demand };
-    const update_framework = frameworkRequest(this.#frameworkName, this.#id(), demand);
-    this.send({ call: { type: "UPDATE_FRAMEWORK", update_framework } });
+    this.send({ call: this.#update(demand) });
+  }
+
+  /** The first waiting call, if it asks for offers. Offers must not overtake a claim. */
+  earlyCall(): EarlyCall | undefined {
+    const call = this.#calls[0]?.call;
+    if (call?.type !== "REVIVE" && call?.type !== "UPDATE_FRAMEWORK") return undefined;
+    const hasClaims = this.#calls.some((each) => each.call.request?.rimrock?.claims);
+    return this.#current && !hasClaims ? { subscription: this.#current.name, call } : undefined;
+  }
+
+  /** The call that new work in the role will cause, while no call waits. */
+  earlyCallFor(role: string): EarlyCall | undefined {
+    if (!this.isStanding || this.#current === undefined || this.hasCalls) return undefined;
+    const { roles, wanting } = this.#current.demand;
+    const call: scheduler.Call = wanting.includes(role)
+      ? { type: "REVIVE", revive: { roles: [role] } }
+      : this.#update(boundedDemand({ roles, wanting: [...wanting, role] }));
+    return { subscription: this.#current.name, call: { ...call, framework_id: this.#id() } };
+  }
+
+  /** The master has applied an early call. If that is not the next one, the demand is restored. */
+  applied(call: scheduler.Call): void {
+    if (isSameJson(call, this.#calls[0]?.call)) this.#calls.shift();
+    else if (this.#current) this.send({ call: this.#update(this.#current.demand) });
   }
 
   takeCalls(): readonly AuthoredCall[] {
@@ -108,6 +133,11 @@ export class Subscription {
     const text = JSON.stringify(note);
     if (text !== this.#saved) this.#notes.put("subscription", note);
     this.#saved = text;
+  }
+
+  #update(demand: Demand): scheduler.Call {
+    const update_framework = frameworkRequest(this.#frameworkName, this.#id(), demand);
+    return { type: "UPDATE_FRAMEWORK", update_framework };
   }
 
   #id() {

@@ -30,7 +30,7 @@ import {
   textFailure,
   valid,
 } from "../route.ts";
-import { runRefusal } from "./core/commands.ts";
+import { expectedRole, runRefusal } from "./core/commands.ts";
 import { runsCore } from "./core/core.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import type { RunRow } from "./core/rows.ts";
@@ -100,6 +100,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
 export const runs: BuiltIn<RunsKinds> = {
   frameworkName: RUNS_FRAMEWORK,
   core: runsCore,
+  expectedRole,
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,
     notFound:

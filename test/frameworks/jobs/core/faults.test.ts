@@ -7,7 +7,9 @@ const once = "10 0 * * * *";
 test.each(["call", "answer", "object", "master"])(
   "a run starts once, at whichever exchange the %s is lost",
   async (lost) => {
-    for (let nth = 1; nth <= 6; nth++) {
+    // The last round loses nothing, because the run needs fewer calls.
+    let count = 0;
+    for (let nth = 1; ; nth++) {
       const s = await startScene([{ schedule: once }]);
       const { cluster } = s;
       const { onLaunch } = cluster;
@@ -15,7 +17,7 @@ test.each(["call", "answer", "object", "master"])(
         onLaunch(task);
         task.end("TASK_FAILED", "Command exited with status 3");
       };
-      let count = 0;
+      count = 0;
       cluster.network = async (call) => {
         if (++count !== nth) return call();
         if (lost !== "call") await call();
@@ -24,12 +26,14 @@ test.each(["call", "answer", "object", "master"])(
         throw new Error("the call was lost");
       };
       await s.to(60);
-      expect([count >= nth, s.started.length]).toEqual([true, 1]);
+      expect(s.started).toHaveLength(1);
       expect(s.history()).toMatchObject([
         { state: "FAILED", message: "Command exited with status 3", attempts: [{ exitCode: 3 }] },
       ]);
       expect(s.state().job("a").counters.errorCount).toBe(1);
+      if (count < nth) break;
     }
+    expect(count).toBeGreaterThanOrEqual(4);
   },
 );
 

@@ -56,6 +56,19 @@ export function createRun(
   return ok(run);
 }
 
+/** None for a gang, which states its claim before it takes offers. */
+export function expectedRole(
+  state: State,
+  caller: Caller,
+  command: RunsKinds["command"],
+): string | undefined {
+  if (command.type !== "CREATE") return undefined;
+  const { definition, request } = command;
+  const isRepeated = request && state.runOfRequest(caller.value, request.key);
+  if (definition.gang || isRepeated || runRefusal(caller, definition)) return undefined;
+  return definition.role ?? RUN_DEFAULTS.role;
+}
+
 export function killRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["reply"] {
   const found = findRun(turn.state, caller, id);
   if (!found.ok) return found;
