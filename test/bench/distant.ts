@@ -27,18 +27,18 @@ const NEAR_MS = 100;
 const FAR_MS = 300;
 const ROUNDS = 2;
 
-const trips = (name: string, atMost?: number): Figure => ({
+const trips = (name: string, atMost: number): Figure => ({
   name,
   unit: "round trips",
-  budget: atMost === undefined ? undefined : { atMost },
+  budget: { atMost },
 });
 const figures = {
-  process: trips("rimrock run → its process runs"),
+  process: trips("rimrock run → its process runs", 4),
   output: trips("rimrock run → first output", 6),
-  run: trips("rimrock run, whole command"),
-  logs: trips("rimrock logs -f → first output"),
-  exec: trips("rimrock exec → first output"),
-  deploy: trips("rimrock service deploy --wait, whole command"),
+  run: trips("rimrock run, whole command", 8),
+  logs: trips("rimrock logs -f → first output", 5),
+  exec: trips("rimrock exec → first output", 5),
+  deploy: trips("rimrock service deploy --wait, whole command", 6),
 };
 type Step = keyof typeof figures;
 
