@@ -1,8 +1,7 @@
 /** Two kinds of framework behind one interface: a plain v1 client, and one on the SDK. */
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
-import { Scheduler } from "../../../worker/sdk/index.ts";
-import type { Transport } from "../../../worker/sdk/transport.ts";
+import { Scheduler, type SchedulerOptions } from "../../../worker/sdk/index.ts";
 import { RawFramework } from "../raw-framework.ts";
 
 /** A plain client has so many calls in flight at most, each on a connection of its own. */
@@ -49,11 +48,15 @@ export function plainClient(master: string, listener: Listener, connections = CO
   return client;
 }
 
-export function sdkClient(master: string, listener: Listener, transport?: Transport): Client {
+export function sdkClient(
+  master: string,
+  listener: Listener,
+  own: Pick<SchedulerOptions, "transport" | "skipsStarting"> = {},
+): Client {
   const framework = { user: "root", name: "bench" };
   // Only an explicit acknowledgement shows when it is answered.
   const options = { acknowledge: "EXPLICIT", callTimeoutMs: 120_000 } as const;
-  const sdk = new Scheduler({ master, framework, transport, ...options });
+  const sdk = new Scheduler({ master, framework, ...own, ...options });
   const abort = new AbortController();
   const client: Client = {
     launch: (offer, command) => sdk.accept(acceptOf(offer, command)),

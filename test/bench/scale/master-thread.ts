@@ -1,7 +1,7 @@
 /**
- * What a task costs the master as it is deployed: no local proxy merges calls, and the master's
- * object has a thread to itself. That thread limits a cluster, because the edge and relays spread
- * over many.
+ * What a task costs the master as it is deployed: there is no local proxy, and the master's object
+ * has a thread to itself. That thread limits a cluster, because the other objects and the edge
+ * spread over many.
  */
 import { workerSettings } from "../../../agent/dev/control-plane.ts";
 import { httpTransport } from "../../../worker/sdk/transport.ts";
@@ -17,12 +17,15 @@ const AGENTS = 2_000;
 const ROUNDS = 2;
 
 /** A busy workerd drops the request on a connection that it takes for idle, so none is reused. */
-const batchingClient: Connect = (master, listener) =>
-  sdkClient(master, listener, httpTransport({ headers: { Connection: "close" } }));
+const transport = httpTransport({ headers: { Connection: "close" } });
+const batchingClient: Connect = (master, listener) => sdkClient(master, listener, { transport });
+const skippingClient: Connect = (master, listener) =>
+  sdkClient(master, listener, { transport, skipsStarting: true });
 
 const kinds = [
   { name: "plain", title: "a plain v1 client", connect: plainClient },
   { name: "sdk", title: "the SDK's batched calls", connect: batchingClient },
+  { name: "skipping", title: "the SDK with skipsStarting", connect: skippingClient },
 ];
 
 type Sums = Readonly<Record<string, number>>;
