@@ -25,8 +25,7 @@ async function idleRuns(options: ClusterOptions = {}) {
     if (calls) collected.push(calls.map((each) => each.call.type));
     return response;
   };
-  const { tables } = cluster.plane.state;
-  const standing = () => ({
+  const standing = ({ tables } = cluster.plane.state) => ({
     roles: tables.framework.rows().flatMap(({ roles }) => roles),
     offers: tables.offer.size,
     isResting: tables.builtIn.get("runs")?.isResting,
@@ -105,3 +104,27 @@ test("a forbidden or repeated request asks for no offers", async () => {
   await api.create({ command }, { key: "once" });
   expect([forbidden.status, sent.length]).toEqual([403, 0]);
 });
+
+test.each(["call", "answer", "object", "master"])(
+  "an idle framework's new run starts once, wherever the %s is lost",
+  async (lost) => {
+    for (let nth = 1; nth <= 3; nth++) {
+      const { cluster, api, started, standing } = await idleRuns();
+      cluster.site.expectsErrors = true;
+      let count = 0;
+      cluster.network = async (call) => {
+        if (++count !== nth) return call();
+        if (lost !== "call") await call();
+        if (lost === "object") cluster.restartFramework("runs");
+        if (lost === "master") cluster.plane.master.evict();
+        throw new Error("the call was lost");
+      };
+      await api.create({ command });
+      await cluster.advance(20_000);
+      cluster.tasks()[0]?.end("TASK_FINISHED");
+      await cluster.advance(20_000);
+      expect([count >= nth, started.length, standing()]).toEqual([true, 1, IDLE]);
+      expect(cluster.plane.framework("runs").sleep()).toBe(true);
+    }
+  },
+);
