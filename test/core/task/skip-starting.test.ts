@@ -1,5 +1,5 @@
 /** The master's side of the label `rimrock.skip_starting`. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { KEPT_STATUS_LENGTH } from "../../../worker/core/state/constants.ts";
 import { everyStatus } from "../../../worker/core/task/timeline.ts";
 import { skippingStarting } from "../../../worker/protocol/skip-starting.ts";
@@ -25,9 +25,9 @@ function launched(info: mesos.FrameworkInfo = skippingStarting(PLAIN)) {
   const agent = defined(world.agents.get("a1"), "the agent has registered");
   const id = { value: world.frameworkId("f1") };
 
-  /** One report. Each state has one uuid, so naming it again is a resend. */
+  /** One report. Each name has one uuid, so naming it again is a resend. A digit may follow. */
   function report(states: readonly string[], starting: Partial<mesos.TaskStatus> = {}): string[] {
-    const stateOf = (name: string | undefined) => `TASK_${name}` as mesos.TaskState;
+    const stateOf = (name = "") => `TASK_${name.replace(/\d$/, "")}` as mesos.TaskState;
     const updates = states.map((name) => ({
       framework_id: id,
       run_number: world.runs.get("f1/t1")?.run ?? 0n,
@@ -120,6 +120,25 @@ test("a resent report is acknowledged again, and recorded once", () => {
   play(world, "tick 10secs");
   expect(report(["STARTING", "RUNNING"])).toEqual([ACKNOWLEDGED, sent("RUNNING")]);
   expect(recorded()).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
+});
+
+test("a resent TASK_STARTING does not follow a TASK_RUNNING that waits for a slow reader", () => {
+  const { world, report, acknowledge, recorded } = launched();
+  const hasRoom = vi.spyOn(world.host.state.outflow, "hasRoom").mockReturnValue(false);
+  expect(report(["STARTING", "RUNNING"])).toEqual([ACKNOWLEDGED]);
+  report(["STARTING", "RUNNING"]);
+  hasRoom.mockRestore();
+  expect(play(world, "tick 1secs")).toContain(sent("RUNNING"));
+  expect(acknowledge()).toEqual([ACKNOWLEDGED]);
+  expect(recorded()).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
+});
+
+test("an executor's several TASK_STARTING do not follow TASK_RUNNING when they are resent", () => {
+  const { report, acknowledge } = launched();
+  const states = ["STARTING", "STARTING2", "RUNNING"];
+  expect(report(states)).toContain(sent("RUNNING"));
+  report(states);
+  expect(acknowledge()).toEqual([ACKNOWLEDGED]);
 });
 
 test.each([

@@ -108,6 +108,7 @@ function updateReported(
     const isRunning = running.get(key) === update.run_number;
     const isFirst = rows.length === 0 && !deferred.has(key);
     if (skipStarting(turn, task, update, { uuid: text, isFirst, isRunning })) {
+      noteAcknowledged(turn, task, text);
       acknowledgeToAgent(turn, agent, task.frameworkId, task.id, uuid);
       return;
     }
@@ -270,7 +271,7 @@ export function acknowledge(
   framework: FrameworkRow,
   call: scheduler.CallAcknowledge,
 ): void {
-  const { tables, index, acknowledged } = turn.state;
+  const { tables, index } = turn.state;
   const taskId = call.task_id.value;
   const key = taskKey(framework.id, taskId);
   const task = tables.task.get(key);
@@ -288,11 +289,15 @@ export function acknowledge(
     return;
   }
   if (head !== undefined) {
-    const earlier = acknowledged.get(task.seq)?.split(",") ?? [];
-    acknowledged.set(task.seq, [...earlier.slice(1 - ACKNOWLEDGED_MAX), uuid].join());
+    noteAcknowledged(turn, task, uuid);
     tables.update.delete(String(head.seq));
   }
   deliverNext(turn, framework, task);
+}
+
+function noteAcknowledged({ state: { acknowledged } }: Turn, task: TaskRow, uuid: string): void {
+  const earlier = acknowledged.get(task.seq)?.split(",") ?? [];
+  acknowledged.set(task.seq, [...earlier.slice(1 - ACKNOWLEDGED_MAX), uuid].join());
 }
 
 /** Not stored: if this is lost, the agent retries and is acknowledged again. */
