@@ -17,7 +17,7 @@ import { type Refusal, refuse } from "./errors.ts";
 import { endToEnd, headOf, type RequestHead, shouldGzip, withoutHeader } from "./head.ts";
 import {
   isForScheduler,
-  isShortCall,
+  mayBeShortCall,
   type OpenCalls,
   SHORT_CALL_BYTES,
   streamIdOf,
@@ -79,7 +79,7 @@ export class Exchange {
     if (Number(request.headers["content-length"]) > this.#bytesMax) this.refuse("BODY_TOO_LARGE");
     else if (heldBytes > 0)
       this.#requestBody().readAhead(Math.min(heldBytes, this.#bytesMax), () => this.#connect());
-    else if (isShortCall(request))
+    else if (mayBeShortCall(request))
       this.#requestBody().readAhead(SHORT_CALL_BYTES + 1, () => this.#openCall());
     else this.#connect();
     return this;
@@ -108,7 +108,7 @@ export class Exchange {
 
   #openCall(): void {
     const { openCalls, request } = this.#options;
-    this.#closeCall = openCalls.add(streamIdOf(request));
+    if (request.readableEnded) this.#closeCall = openCalls.add(streamIdOf(request));
     this.#connect();
   }
 

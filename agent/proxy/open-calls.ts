@@ -16,10 +16,11 @@ export function streamIdOf({ headers }: IncomingMessage): string {
   return String(headers["mesos-stream-id"] ?? "");
 }
 
-export function isShortCall(request: IncomingMessage): boolean {
+/** The length of a chunked body shows only while it is read. */
+export function mayBeShortCall(request: IncomingMessage): boolean {
   return (
     streamIdOf(request) !== "" &&
-    Number(request.headers["content-length"]) <= SHORT_CALL_BYTES &&
+    Number(request.headers["content-length"] ?? 0) <= SHORT_CALL_BYTES &&
     isForScheduler(request)
   );
 }

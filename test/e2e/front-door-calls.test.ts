@@ -9,10 +9,10 @@ import { bodyOf, closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } f
 
 afterEach(closeDoors);
 
-async function call(port: number, body: string): Promise<string> {
+async function call(port: number, body: string | ReadableStream): Promise<string> {
   const headers = { "Content-Type": "application/json", "Mesos-Stream-Id": "s" };
   const url = `http://127.0.0.1:${port}/api/v1/scheduler`;
-  const answer = await fetch(url, { method: "POST", headers, body });
+  const answer = await fetch(url, { method: "POST", headers, body, duplex: "half" });
   return `${answer.status} ${answer.headers.get("Retry-After") ?? "-"} ${await answer.text()}`;
 }
 
@@ -60,6 +60,21 @@ test("a call arrives although its client has gone before workerd accepts it", as
   await expect.poll(() => bodies).toEqual(["TEARDOWN"]);
 });
 
+test("a long chunked call is forwarded before its end, and ends with its client", async () => {
+  let forwarded: IncomingMessage | undefined;
+  const port = await doorBefore((request) => {
+    forwarded = request.resume();
+  });
+  const client = createConnection(port, "127.0.0.1");
+  client.write(
+    "POST /api/v1/scheduler HTTP/1.1\r\nHost: h\r\nMesos-Stream-Id: s\r\nTransfer-Encoding: chunked\r\n\r\n",
+  );
+  client.write(`5000\r\n${"x".repeat(0x5000)}\r\n`);
+  await vi.waitUntil(() => forwarded, { timeout: 30_000, interval: 5 });
+  client.resetAndDestroy();
+  await expect.poll(() => forwarded.destroyed).toBe(true);
+});
+
 test("a call whose connection is reset unread is sent again", async () => {
   let resets = 1;
   const port = await doorBefore((request, response) => {
@@ -69,7 +84,10 @@ test("a call whose connection is reset unread is sent again", async () => {
   expect(await call(port, "a")).toBe("202 - ");
 });
 
-test("a hang-up waits for the response to the stream's last call", async () => {
+test.each([
+  ["whole", "TEARDOWN"],
+  ["chunked", new Blob(["TEARDOWN"]).stream()],
+])("a hang-up waits for the response to the stream's last call, sent %s", async (_, teardown) => {
   const seen = [];
   let held: ServerResponse | undefined;
   const server = standIn(async (request, response) => {
@@ -84,7 +102,7 @@ test("a hang-up waits for the response to the stream's last call", async () => {
   const port = await doorTo(0, { upstream });
   const url = `http://127.0.0.1:${port}`;
   const stream = await fetch(`${url}/api/v1/scheduler`, { method: "POST", body: "SUBSCRIBE" });
-  const last = call(port, "TEARDOWN");
+  const last = call(port, teardown);
   await vi.waitUntil(() => held);
   await stream.body.cancel();
   // A hang-up that left at once would arrive within these.
