@@ -278,7 +278,7 @@ function strictBanner(url: string): string {
   time     ${callLatencyMs} ms each way to an object, ${commitLatencyMs} ms per commit; the clock stops while code runs
   objects  evicted after ${evictAfterMs / 1_000} s without events, even with timers
   network  streams are cut about every ${cutAfterMs / 60_000} min, the first ${heldBodyBytes / 1_024} kB of a body are held back,
-           calls are not merged, and disconnects are noticed late
+           and disconnects are noticed late
   Counts and settings: ${url}${STRICT_PATH}
 
 `;
