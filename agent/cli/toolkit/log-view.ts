@@ -49,7 +49,9 @@ export async function printLog(
   place: AgentPlace,
   { follow, tail, sink: plain, times, ...watch }: LogView,
 ): Promise<void> {
-  const following = { ...place, ...watch, pollMs: POLL_MS, graceMs: GRACE_MS, endsAtExit: true };
+  // Until a task has its own sandbox, `latest` may lead to an earlier task with the same ID.
+  const endsAtExit = !place.path.includes("/runs/latest/");
+  const following = { ...place, ...watch, pollMs: POLL_MS, graceMs: GRACE_MS, endsAtExit };
   let pushed: LogPosition | undefined;
   if (follow && tail === undefined && times === undefined) {
     // The agent pushes the rotated files too, so there is no need to list them first.

@@ -264,6 +264,27 @@ test("a stream ends when `latest` leads to another run, which needs its own perm
   expect(sent.map((bytes) => String(Buffer.from(bytes)).split("}\n")[1])).toEqual(["mine\n"]);
 });
 
+test("printLog follows `latest` past the exit of an earlier run with the same task ID", async () => {
+  const { write, exit, sandbox, operator, signal } = lab();
+  write("earlier\n");
+  await exit();
+  let text = "";
+  const sink = {
+    write(bytes: Uint8Array) {
+      text += Buffer.from(bytes);
+    },
+    end() {},
+  };
+  const view = { follow: true, tail: undefined, sink, signal, ended: new Promise<void>(() => {}) };
+  void printLog(operator, { agentId: "a", path: PATH }, view);
+  await until("it shows the earlier run", () => text === "earlier\n");
+  mkdirSync(join(sandbox, "../next"));
+  writeFileSync(join(sandbox, "../next/stdout"), "the wanted run\n");
+  rmSync(join(sandbox, "../latest"));
+  symlinkSync("next", join(sandbox, "../latest"));
+  await until("it shows the wanted run", () => text === "earlier\nthe wanted run\n");
+});
+
 test("a rotated file that links out of the sandbox is not read", async () => {
   const { follow, write, sandbox, exit } = lab();
   writeFileSync(join(sandbox, "../outside"), "secret\n");
