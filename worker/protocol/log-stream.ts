@@ -5,6 +5,7 @@
  * The response is RecordIO. Each record is a `LogProgress` as a line of JSON, followed by the data.
  */
 import { encodeRecord } from "./wire/record-io.ts";
+import { decodeUtf8, encodeUtf8 } from "./wire/utf8.ts";
 
 export const LOG_TYPE = "application/vnd.rimrock.log";
 /** The most data in one record. With its header, it fits one piece of a relayed response. */
@@ -76,7 +77,7 @@ const LINE_FEED = 0x0a;
 const WORD = /^[\w-]{0,64}$/;
 
 export function encodeLogRecord({ data, ...progress }: LogRecord): Uint8Array {
-  const line = new TextEncoder().encode(`${JSON.stringify(progress)}\n`);
+  const line = encodeUtf8(`${JSON.stringify(progress)}\n`);
   const content = new Uint8Array(line.length + data.length);
   content.set(line);
   content.set(data, line.length);
@@ -88,9 +89,7 @@ export function decodeLogRecord(content: Uint8Array): LogRecord | undefined {
   const end = content.indexOf(LINE_FEED);
   if (end < 0) return undefined;
   try {
-    const { position, state, hasGap } = JSON.parse(
-      new TextDecoder().decode(content.subarray(0, end)),
-    );
+    const { position, state, hasGap } = JSON.parse(decodeUtf8(content.subarray(0, end)) ?? "");
     const { after, offset, check } = position;
     const isValid =
       STATES.includes(state) &&
