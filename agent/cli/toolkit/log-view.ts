@@ -50,7 +50,7 @@ export async function printLog(
   { follow, tail, sink: plain, times, ...watch }: LogView,
 ): Promise<void> {
   // Until a task has its own sandbox, `latest` may lead to an earlier task with the same ID.
-  const endsAtExit = !place.path.includes("/runs/latest/");
+  const endsAtExit = !place.path.split("/").includes("latest");
   const following = { ...place, ...watch, pollMs: POLL_MS, graceMs: GRACE_MS, endsAtExit };
   let pushed: LogPosition | undefined;
   if (follow && tail === undefined && times === undefined) {
