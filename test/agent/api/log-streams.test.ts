@@ -48,7 +48,13 @@ function lab({ filesMax = 3 } = {}) {
   const rotation = { bytesMax: 10, filesMax };
   const logs = new LogWatch({ workDirectory, state, rotation, log: () => {} });
   const view = { ...paper, logStreams: new LogStreams(state, logs) };
-  const link = { requests: 0, isDown: false, isOld: false, open: new Set<AbortController>() };
+  const link = {
+    requests: 0,
+    cuts: 0,
+    isDown: false,
+    isOld: false,
+    open: new Set<AbortController>(),
+  };
 
   const transport = inProcessTransport(async (request) => {
     link.requests++;
@@ -67,6 +73,7 @@ function lab({ filesMax = 3 } = {}) {
       async pull(controller) {
         const { done, value } = await pieces.next();
         if (done) link.open.delete(gone);
+        else if (link.isDown) link.cuts++;
         if (done) controller.close();
         // A lost connection may end anywhere in a record.
         else controller.enqueue(link.isDown ? value.subarray(0, -1) : value);
@@ -163,7 +170,7 @@ test("a record that is cut off is read again", async () => {
   await shows("one\n");
   link.isDown = true;
   write("two\n");
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await until("a record is cut off", () => link.cuts > 0);
   disconnect();
   await until("it asks again", () => link.requests > 1);
   link.isDown = false;
