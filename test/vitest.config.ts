@@ -1,10 +1,10 @@
 import { mkdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
-import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { resultsReporter } from "./ci/results.ts";
+import { inWorkerd } from "./worker/project.ts";
 
 // wrangler.toml names this folder, and refuses to do without it; the tests need nothing inside.
 mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive: true });
@@ -44,27 +44,6 @@ const realPrograms = {
 const slow = ["test/**/*.slow.test.ts"];
 const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
 
-// wrangler.toml makes the cluster look hosted; these tests check the timing that Mesos has.
-const bindings = { RIMROCK_MIN_FAILOVER_TIMEOUT: "none", RIMROCK_MAX_OFFER_BACKOFF: "none" };
-
-const inWorkerd = (files: { name: string; include: string[]; exclude?: string[] }) => ({
-  plugins: [
-    cloudflareTest({
-      wrangler: { configPath: "./wrangler.toml" },
-      miniflare: { cf: false, bindings },
-    }),
-  ],
-  test: {
-    ...files,
-    expect,
-    // An object that a test has aborted may still log, but cannot send the line to vitest.
-    disableConsoleIntercept: true,
-    setupFiles: ["test/worker/uncaught.ts"],
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
-  },
-});
-
 /** Vitest starts large files first. These are small, but the run would end waiting for them. */
 const LONG =
   /\/(?:built-ins|clients|storage|containerizer|docker-contract|suspended|mesos-go|java-driver|package|journeys|workloads)\.[\w.]+$/;
@@ -97,8 +76,8 @@ export default defineConfig({
           exclude: slow,
         },
       },
-      inWorkerd({ name: "worker", include: ["test/worker/*.test.ts"], exclude: slow }),
-      inWorkerd({ name: "slow-worker", include: ["test/worker/*.slow.test.ts"] }),
+      inWorkerd({ name: "worker", expect, include: ["test/worker/*.test.ts"], exclude: slow }),
+      inWorkerd({ name: "slow-worker", expect, include: ["test/worker/*.slow.test.ts"] }),
       {
         // The agent's parts on this machine's kernel: processes, cgroups, images.
         test: {
