@@ -21,6 +21,7 @@ const [MARK_NAME = "", MARK_VALUE = ""] = MARK.split("=");
 /** Keeps commands away from the logins of the user who runs the tests. */
 const XDG_CONFIG_HOME = join(tmpdir(), `rimrock-test-${MARK_VALUE}`);
 const folders: string[] = [];
+const cleanups: (() => Promise<unknown>)[] = [];
 
 export interface TestProcess {
   readonly child: ChildProcess;
@@ -232,6 +233,11 @@ export function runningProcesses(within: readonly string[] = folders): readonly 
     });
 }
 
+/** Makes the next `endEverything` run `cleanup`, once the processes have ended. */
+export function atEnd(cleanup: () => Promise<unknown>): void {
+  cleanups.push(cleanup);
+}
+
 /** Ends all that tests started and removes their folders. For `afterEach`. */
 export async function endEverything(): Promise<void> {
   const end = (): boolean => {
@@ -248,6 +254,7 @@ export async function endEverything(): Promise<void> {
   await until(end, { what: () => `all have ended: ${JSON.stringify(runningProcesses())}` });
   for (const folder of [...folders.splice(0), XDG_CONFIG_HOME])
     rmSync(folder, { recursive: true, force: true });
+  await Promise.all(cleanups.splice(0).map((cleanup) => cleanup()));
 }
 
 function readProc(pid: number, file: string): string {
