@@ -28,7 +28,7 @@ export function buildOf(options: Options, environment: Ports["environment"]): Wa
   for (const flag of ["rotate-secret", "retire-secret"] as const) {
     if (!options[flag]) continue;
     failUsage(
-      `--${flag} does not run in Workers Builds, whose log must contain no token. See docs/guides/deploy-button.md.`,
+      `--${flag} does not run in Workers Builds, whose log must contain no token. See docs/guides/deploying.md.`,
     );
   }
   const worker = environment.WRANGLER_CI_OVERRIDE_NAME || undefined;

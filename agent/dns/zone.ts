@@ -1,4 +1,4 @@
-/** What the names below `mesos` stand for (service-discovery.md#dns). */
+/** What the names below `mesos` stand for (guides/networking.md#dns). */
 
 import { isIPv4 } from "node:net";
 import {

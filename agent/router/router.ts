@@ -1,6 +1,6 @@
 /**
- * `--router`: serves the hostnames of services (urls.md). The router runs in a thread with its own
- * event loop and heap, so that no traffic can delay the agent's work or use up its memory.
+ * `--router`: serves the hostnames of services (ingress.md). The router runs in a thread with its
+ * own event loop and heap, so that no traffic can delay the agent's work or use up its memory.
  */
 
 import { join } from "node:path";

@@ -13,7 +13,7 @@ test("the reference lists every event type", async () => {
   ]);
   const page = [
     "# Event types",
-    "Filters for [events](../guides/events.md) and [webhooks](../guides/webhooks.md) accept a type, or a subject to select all of its types. The [OpenAPI document](http-api.md) describes the fields of each event.",
+    "Filters for [events](../guides/events.md) and [webhooks](../guides/events.md#webhooks) accept a type, or a subject to select all of its types. The [OpenAPI document](http-api.md) describes the fields of each event.",
     table(["Subject", "Types"], rows),
   ];
   await expectCurrent("reference/event-types.md", page.join("\n\n"));

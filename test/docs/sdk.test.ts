@@ -44,7 +44,7 @@ test("the test kit's reference has the current signature of every export", async
     [
       "# Test kit reference",
       `This page lists what \`rimrock/testing\` exports. [Testing your framework](../guides/testing.md) and
-[Testing on a real local cluster](../guides/testing-locally.md) show how to use it. Other types are in the
+[Testing on a real local cluster](../guides/testing.md#on-a-real-local-cluster) show how to use it. Other types are in the
 [SDK reference](sdk.md).`,
       "## Classes",
       ...classes,

@@ -84,7 +84,7 @@ test("a LocalCluster that nobody closes ends with its process or its worker thre
 
 test.skipIf(python.missing)(python.title("the guide's Python program gets a cluster"), async () => {
   const TMPDIR = newFolder();
-  const program = blocksOf("docs/guides/testing-locally.md", "python")
+  const program = blocksOf("docs/guides/testing.md", "python")
     .join("")
     .replace("node_modules/.bin/rimrock", "agent/bin/rimrock.mjs");
   const { out } = await succeed(startProcess("python3", ["-c", program], { env: { TMPDIR } }));

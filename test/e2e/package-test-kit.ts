@@ -21,7 +21,7 @@ export async function expectWorkingTestKit(folder: string): Promise<void> {
   const suite = `import { cases } from "./cases.mjs";
     for (const [name, run] of Object.entries(cases)) test(name, run);`;
   write("node.mjs", `import { test } from "node:test"; ${suite}`);
-  write("guide.mjs", blocksOf("docs/guides/testing-locally.md", "js").join(""));
+  write("guide.mjs", blocksOf("docs/guides/testing.md", "js").join(""));
   write("kit.test.mjs", suite);
   const vitest = join(ROOT, "node_modules/vitest/vitest.mjs");
   const [underNode, underVitest] = await Promise.all([

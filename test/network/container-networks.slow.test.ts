@@ -18,7 +18,7 @@ const machines = requirement("test-bed");
 const needs = machines.missing ? machines : requirement("cni");
 const title = needs.title("container networks");
 
-const GUIDE = readFileSync(join(ROOT, "docs/guides/container-networks.md"), "utf8");
+const GUIDE = readFileSync(join(ROOT, "docs/guides/networking.md"), "utf8");
 const LAN = defined(/```json\n(.*?)```/s.exec(GUIDE)?.[1], "the guide has a configuration");
 /** From Mesos' docs/cni.md. */
 const MESOS_FILE = {

@@ -1,5 +1,5 @@
 /**
- * How an agent announces its HTTP router (urls.md). It uses attributes, so that placement
+ * How an agent announces its HTTP router (ingress.md). It uses attributes, so that placement
  * constraints can select agents with a router, and control planes of every release pass them on.
  */
 

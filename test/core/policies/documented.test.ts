@@ -6,7 +6,7 @@ import { Cluster } from "./cluster.ts";
 import { memory } from "./memory.ts";
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
-const page = read("../../../docs/guides/policies.md");
+const page = read("../../../docs/guides/sharing.md");
 
 test("the example is the tested file, as it would be in the directory of policies", () => {
   const file = read("./memory.ts")

@@ -1,4 +1,4 @@
-/** Where services can be reached: the answers of `/services/endpoints` (service-discovery.md). */
+/** Where services can be reached: the answers of `/services/endpoints` (guides/networking.md). */
 
 export interface EndpointFilter {
   /** Services or groups. Absent or empty: all services. */

@@ -39,10 +39,10 @@ admin-token in that directory.
 
 With --temporary, the cluster is for one test run. It uses a temporary directory and free ports,
 and prints one line of JSON with its "url" once all agents have joined. When it is stopped, or the
-program that started it ends, it removes its tasks and files. See docs/guides/testing-locally.md.
+program that started it ends, it removes its tasks and files. See docs/guides/testing.md.
 
 The first agent runs an HTTP router on 127.0.0.1, at which each service with a TCP port gets a URL
-such as http://web.localhost:${DEFAULT_ROUTER_PORT}. See docs/guides/urls.md.
+such as http://web.localhost:${DEFAULT_ROUTER_PORT}. See docs/guides/ingress.md.
 
 On a loopback address, authentication is disabled by default. --credentials or RIMROCK_OPEN=no
 requires it for every API; each --authenticate_http_* flag requires it for one API only, as in

@@ -1,4 +1,4 @@
-/** The two ways to write a policy; see docs/guides/policies.md. */
+/** The two ways to write a policy; see docs/guides/sharing.md. */
 import type { Arrange, Compare, Policy } from "../policy.ts";
 
 export type { ArrangeContext, TreeNode } from "../policy.ts";

@@ -1,6 +1,6 @@
 /**
  * The variables with the addresses of the other services in a task's group, for tasks that cannot
- * use DNS (service-discovery.md#environment-variables). They come from the framework's own state,
+ * use DNS (guides/networking.md#environment-variables). They come from the framework's own state,
  * because an agent's copy of the endpoints may not have a database that has just become ready.
  */
 
