@@ -1,19 +1,19 @@
 /**
  * Real processes for tests: a local cluster, agents, commands. Nothing outlives its test: every
  * process has this run's marker in its environment and its folder under one temporary folder, and
- * `endEverything` (after each test) kills every process that matches either.
+ * `endEverything` (after each test) kills every process that matches either, and its descendants.
  */
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { ProcessList } from "../../agent/dev/data-folder.ts";
-import { identifyProcess } from "../../agent/dev/supervised-process.ts";
+import { findProcesses, killProcesses, type RunningProcess } from "../support/processes.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const MARK = `RIMROCK_TEST=${randomUUID()}`;
@@ -214,61 +214,16 @@ export async function until<T>(
   }
 }
 
-export interface RunningProcess {
-  readonly pid: number;
-  readonly command: string;
-}
-
 /** All running processes that a test started, directly or indirectly, tasks included. */
 export function runningProcesses(within: readonly string[] = folders): readonly RunningProcess[] {
-  return readdirSync("/proc")
-    .map(Number)
-    .filter((pid) => pid > 0 && pid !== process.pid)
-    .flatMap((pid) => {
-      const seen = [`environ`, `cmdline`].map((file) => readProc(pid, file));
-      seen.push(cwdOf(pid));
-      const ours = [MARK, ...within].some((sign) => seen.some((text) => text.includes(sign)));
-      const alive = ours && identifyProcess(pid) !== undefined;
-      return alive ? [{ pid, command: (seen[1] ?? "").replaceAll("\0", " ").trim() }] : [];
-    });
-}
-
-/** Makes the next `endEverything` run `cleanup`, once the processes have ended. */
-export function atEnd(cleanup: () => Promise<unknown>): void {
-  cleanups.push(cleanup);
+  return findProcesses([MARK, ...within]);
 }
 
 /** Ends all that tests started and removes their folders. For `afterEach`. */
 export async function endEverything(): Promise<void> {
-  const end = (): boolean => {
-    const running = runningProcesses();
-    for (const { pid } of running) {
-      try {
-        process.kill(pid, "SIGKILL");
-      } catch {
-        // It ended a moment ago.
-      }
-    }
-    return running.length === 0;
-  };
+  const end = (): boolean => killProcesses([MARK, ...folders]) === 0;
   await until(end, { what: () => `all have ended: ${JSON.stringify(runningProcesses())}` });
   for (const folder of [...folders.splice(0), XDG_CONFIG_HOME])
     rmSync(folder, { recursive: true, force: true });
   await Promise.all(cleanups.splice(0).map((cleanup) => cleanup()));
-}
-
-function readProc(pid: number, file: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${file}`, "latin1");
-  } catch {
-    return "";
-  }
-}
-
-function cwdOf(pid: number): string {
-  try {
-    return readlinkSync(`/proc/${pid}/cwd`);
-  } catch {
-    return "";
-  }
 }

@@ -20,6 +20,7 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { killProcesses } from "./processes.ts";
 
 export const TEST_IMAGE = "rimrock-test:1";
 const CONTAINERD_PID = "exec/containerd/containerd.pid";
@@ -86,7 +87,8 @@ export async function startDockerDaemon(
   const remove = async (): Promise<void> => {
     await removeContainers(call).catch(() => {});
     await stop("SIGTERM");
-    endContainerd(folder);
+    // A daemon that was killed leaves containerd, its shims and their containers.
+    killProcesses([join(folder, "exec")]);
     unmountBelow(folder);
     rmSync(folder, { recursive: true, force: true });
   };

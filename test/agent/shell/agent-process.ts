@@ -1,9 +1,10 @@
 /** Real agent processes, each in a work directory of its own. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
+import { killProcesses } from "../../support/processes.ts";
 
 const made: string[] = [];
 const started: AgentProcess[] = [];
@@ -68,29 +69,8 @@ export async function cleanUp(release: () => void = () => {}): Promise<void> {
     if (child.exitCode === null && child.signalCode === null) child.kill("SIGKILL");
     await ended;
   }
-  endAllOf(made);
+  // Tasks outlive their agent; their supervisors have its folder in their arguments.
+  killProcesses(made.map((folder) => `${folder}/`));
   release();
   for (const path of made.splice(0)) rmSync(path, { recursive: true, force: true });
-}
-
-/** Tasks outlive their agent; they and their supervisors have its folder in their arguments. */
-function endAllOf(folders: readonly string[]): void {
-  for (const name of readdirSync("/proc")) {
-    if (!/^\d+$/.test(name) || Number(name) === process.pid) continue;
-    const words = wordsOf(name, "cmdline") + wordsOf(name, "environ");
-    if (!folders.some((folder) => words.includes(`${folder}/`))) continue;
-    try {
-      process.kill(Number(name), "SIGKILL");
-    } catch {
-      // It has ended meanwhile.
-    }
-  }
-}
-
-function wordsOf(pid: string, file: "cmdline" | "environ"): string {
-  try {
-    return readFileSync(`/proc/${pid}/${file}`, "latin1");
-  } catch {
-    return "";
-  }
 }
