@@ -219,6 +219,11 @@ export function runningProcesses(within: readonly string[] = folders): readonly 
   return findProcesses([MARK, ...within]);
 }
 
+/** Makes the next `endEverything` run `cleanup`, once the processes have ended. */
+export function atEnd(cleanup: () => Promise<unknown>): void {
+  cleanups.push(cleanup);
+}
+
 /** Ends all that tests started and removes their folders. For `afterEach`. */
 export async function endEverything(): Promise<void> {
   const end = (): boolean => killProcesses([MARK, ...folders]) === 0;
