@@ -25,6 +25,8 @@ import { knownFailures } from "./known-failures.ts";
 const mesosGo = requirement("mesos-go");
 const sources = join(ROOT, "test/compat/mesos-go");
 const encodings = ["protobuf", "json"] as const;
+/** With an empty cache on a busy machine, compiling mesos-go takes minutes. */
+const BUILD_MS = 600_000;
 
 /**
  * The Go tests by name, read from the sources, so that none is forgotten. `TestMain` is where Go
@@ -52,7 +54,7 @@ describe.skipIf(mesosGo.missing)(mesosGo.title("mesos-go"), () => {
   beforeAll(async () => {
     program = await build();
     cluster = await startCluster({ agents: 2, args: ["--cpus", "4", "--mem", "2048"] });
-  });
+  }, BUILD_MS);
   afterAll(endEverything);
 
   for (const encoding of encodings) {

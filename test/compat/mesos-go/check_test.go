@@ -43,7 +43,8 @@ func TestACheckTellsItsOutcome(t *testing.T) {
 	f := subscribe(t, frameworkInfo("checks"))
 	offer := f.awaitOffer()
 	script := "test -f ready && exit 7; exit 1"
-	task := newTask(offer, "checked", "sleep 0.5; touch ready; exec sleep 600")
+	wait, open := newGate(t)
+	task := newTask(offer, "checked", wait+"; touch ready; exec sleep 600")
 	task.Check = &mesos.CheckInfo{
 		Type:            mesos.CheckInfo_COMMAND,
 		Command:         &mesos.CheckInfo_Command{Command: mesos.CommandInfo{Value: &script}},
@@ -70,5 +71,6 @@ func TestACheckTellsItsOutcome(t *testing.T) {
 			t.Errorf("the status is %v", status)
 		}
 		f.acknowledge(status)
+		open()
 	}
 }

@@ -37,10 +37,11 @@ func TestTheLoggingLevelIsSetForATime(t *testing.T) {
 		return read(t, calls.GetLoggingLevel()).GetGetLoggingLevel().Level
 	}
 	before := level()
-	change(t, calls.SetLoggingLevel(before+1, time.Second))
+	change(t, calls.SetLoggingLevel(before+1, time.Hour))
 	if level() != before+1 {
 		t.Error("the level was not set")
 	}
+	change(t, calls.SetLoggingLevel(before+1, 100*time.Millisecond))
 	deadline := time.Now().Add(patience)
 	for level() != before {
 		if time.Now().After(deadline) {

@@ -269,6 +269,16 @@ func newTask(offer mesos.Offer, id string, script string) mesos.TaskInfo {
 	}
 }
 
+// newGate returns a shell command that blocks until the test calls open.
+func newGate(t *testing.T) (wait string, open func()) {
+	file := t.TempDir() + "/open"
+	return "until test -f '" + file + "'; do sleep 0.05; done", func() {
+		if err := os.WriteFile(file, nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func (f *framework) launch(offer mesos.Offer, tasks ...mesos.TaskInfo) {
 	f.t.Helper()
 	operations := calls.OfferOperations{calls.OpLaunch(tasks...)}

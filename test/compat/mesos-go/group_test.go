@@ -19,8 +19,9 @@ func TestATaskGroupEndsTogether(t *testing.T) {
 		FrameworkID: &mesos.FrameworkID{Value: f.id},
 		Resources:   append(newTask(offer, "", "").Resources, resources.NewDisk(16).Resource),
 	}
+	wait, open := newGate(t)
 	group := schedulercalls.OpLaunchGroup(executor,
-		newTask(offer, "fails", "sleep 0.3; exit 1"), newTask(offer, "stays", "exec sleep 600"))
+		newTask(offer, "fails", wait+"; exit 1"), newTask(offer, "stays", "exec sleep 600"))
 	f.must(schedulercalls.Accept(schedulercalls.OfferOperations{group}.WithOffers(offer.ID)))
 	states := map[string][]mesos.TaskState{}
 	for len(states["fails"]) < 3 || len(states["stays"]) < 3 {
@@ -34,6 +35,9 @@ func TestATaskGroupEndsTogether(t *testing.T) {
 			states[id] = append(states[id], status.GetState())
 		}
 		f.acknowledge(status)
+		if isUpdate("stays", mesos.TASK_RUNNING)(event) {
+			open()
+		}
 	}
 	lived := []mesos.TaskState{mesos.TASK_STARTING, mesos.TASK_RUNNING}
 	expectStates(t, states["fails"], append(lived, mesos.TASK_FAILED)...)
