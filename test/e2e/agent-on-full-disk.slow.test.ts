@@ -3,15 +3,8 @@ import { afterAll, describe, expect, test } from "vitest";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { requirement } from "../support/require.ts";
 import { empty, fill, smallDisk, unmountSmallDisks } from "../support/small-disk.ts";
-import {
-  endEverything,
-  freePort,
-  newFolder,
-  rimrock,
-  startAgent,
-  startCluster,
-  until,
-} from "./harness.ts";
+import { endEverything, freePort, newFolder, rimrock, startAgent, until } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 const ANSWER = "rimrock.operator.UnavailableAgents";
 const root = requirement("root");
@@ -22,7 +15,7 @@ afterAll(async () => {
 
 describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
   test("is offered no work and says why, and takes tasks again when there is room", async () => {
-    const cluster = await startCluster({ agents: 0 });
+    const cluster = await createCluster();
     const disk = smallDisk(newFolder(), { megabytes: 16 });
     const port = String(await freePort());
     startAgent(cluster.url, disk, ["--port", port, "--gc-disk-headroom", "0"]);

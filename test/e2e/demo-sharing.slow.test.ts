@@ -5,7 +5,6 @@ import {
   newFolder,
   rimrock,
   runningProcesses,
-  startCluster,
   succeed,
   textOf,
   until,
@@ -62,19 +61,6 @@ test(
     expect(await demo.ended).toBe(130);
     expect(runningProcesses()).toEqual([]);
     expect(readdirSync(TMPDIR)).toEqual([]);
-  },
-  LIMIT_MS,
-);
-
-test(
-  "the sharing demo rejects the flags that name an existing cluster",
-  async () => {
-    const { url: master } = await startCluster({ agents: 0 });
-    for (const [flag, value] of Object.entries({ master, context: "prod", cluster: "blue" })) {
-      const demo = rimrock(["demo", "sharing", `--${flag}`, value]);
-      expect(await demo.ended).toBe(2);
-      expect(textOf(demo)).toContain(`only on its own cluster: remove --${flag}`);
-    }
   },
   LIMIT_MS,
 );

@@ -14,19 +14,18 @@ import {
   ROOT,
   rimrock,
   runningProcesses,
-  startCluster,
   startProcess,
-  type TestCluster,
   type TestProcess,
   until,
 } from "./harness.ts";
+import { type ClusterWithAgent, createClusterWithAgent } from "./shared-cluster.ts";
 
-let cluster: TestCluster;
+let cluster: ClusterWithAgent;
 let task: TestProcess;
 
 // One cluster and one task for all: each test names its own processes and files.
 beforeAll(async () => {
-  cluster = await startCluster();
+  cluster = await createClusterWithAgent();
   const loop = "echo first; while :; do echo tick; sleep 0.2; done";
   const run = ["--master", cluster.url, "--name", "web", "--cpus", "0.1", "--mem", "64"];
   task = rimrock(["run", ...run, "--", "sh", "-c", loop]);
@@ -65,7 +64,7 @@ const hash = (bytes: Uint8Array): string => createHash("sha256").update(bytes).d
 
 /** Processes of the cluster's tasks with this word in their command line. */
 const running = (word: string): boolean =>
-  runningProcesses([cluster.dataDir]).some(
+  runningProcesses([cluster.workDir]).some(
     ({ command }) => command.includes(word) && !command.includes("rimrock.mjs"),
   );
 
@@ -173,7 +172,7 @@ describe.skipIf(proxies.missing)(proxies.title("exec behind nginx, which buffers
       `daemon off; master_process off; pid nginx.pid; events {}
        http { access_log off; ${temporary.map((name) => `${name}_temp_path ${name};`).join(" ")}
          server { listen 127.0.0.1:${port};
-           location / { proxy_pass ${cluster.url}; proxy_http_version 1.1; proxy_buffering off; }
+           location / { proxy_pass ${cluster.url}/; proxy_http_version 1.1; proxy_buffering off; }
        } }`,
     );
     const env = { PATH: `${process.env.PATH}:/usr/sbin` };

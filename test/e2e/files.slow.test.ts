@@ -11,17 +11,17 @@ import {
   newFolder,
   rimrock,
   startAgent,
-  startCluster,
   succeed,
   textOf,
   until,
 } from "./harness.ts";
+import { createClusterWithAgent } from "./shared-cluster.ts";
 
 const docker = requirement("docker");
 
 let env = { RIMROCK_MASTER: "" };
 beforeAll(async () => {
-  env = { RIMROCK_MASTER: (await startCluster()).url };
+  env = { RIMROCK_MASTER: (await createClusterWithAgent()).url };
 }, 120_000);
 afterAll(endEverything);
 

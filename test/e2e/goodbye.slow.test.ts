@@ -1,12 +1,13 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { endEverything, newFolder, rimrock, startAgent, startCluster, until } from "./harness.ts";
+import { endEverything, newFolder, rimrock, startAgent, until } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 afterEach(endEverything);
 
 test("a stopped agent is not offered, its task keeps running, and new work waits for it", async () => {
-  const cluster = await startCluster({ agents: 0 });
+  const cluster = await createCluster();
   const [workDirectory, folder] = [newFolder(), newFolder()];
   const [started, gate] = [join(folder, "started"), join(folder, "gate")];
   const run = (...command: readonly string[]) =>

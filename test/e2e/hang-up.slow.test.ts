@@ -2,6 +2,7 @@
 import { type IncomingMessage, request } from "node:http";
 import { afterEach, expect, test } from "vitest";
 import { endEverything, startCluster, until } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 afterEach(endEverything);
 
@@ -10,7 +11,7 @@ function subscribe(url: string, name: string, failover_timeout: number): Promise
   const framework_info = { user: "root", name, failover_timeout };
   const body = JSON.stringify({ type: "SUBSCRIBE", subscribe: { framework_info } });
   const headers = { "Content-Type": "application/json", Accept: "application/json" };
-  const path = new URL("/api/v1/scheduler", url);
+  const path = `${url}/api/v1/scheduler`;
   return new Promise((resolve, reject) => {
     const asked = request(path, { method: "POST", headers, agent: false }, (answer) => {
       answer.once("data", () => resolve(answer));
@@ -31,7 +32,7 @@ async function frameworks(url: string): Promise<Frameworks["frameworks"]> {
 }
 
 test("a client that hangs up starts only its own failover timeout, at once", async () => {
-  const cluster = await startCluster({ agents: 0 });
+  const cluster = await createCluster();
   const [leaves] = [
     await subscribe(cluster.url, "leaves", 3_600),
     await subscribe(cluster.url, "stays", 3_600),

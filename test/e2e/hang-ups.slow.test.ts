@@ -1,8 +1,9 @@
 /** Clients that disconnect midway: whenever they do, nothing stays held for them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test } from "vitest";
-import { endEverything, startCluster, until } from "./harness.ts";
+import { endEverything, until } from "./harness.ts";
 import { RawConnection } from "./raw-connection.ts";
+import { createClusterWithAgent } from "./shared-cluster.ts";
 
 afterEach(endEverything);
 
@@ -12,7 +13,7 @@ interface Frameworks {
 }
 
 test("frameworks that hang up while they subscribe are gone soon, and their offers free", async () => {
-  const { url } = await startCluster({ agents: 1 });
+  const { url } = await createClusterWithAgent();
   const port = Number(new URL(url).port);
   const info = { user: "nobody", name: "hangs up", roles: ["r"] };
   const capabilities = [{ type: "MULTI_ROLE" }];
@@ -21,7 +22,7 @@ test("frameworks that hang up while they subscribe are gone soon, and their offe
     subscribe: { framework_info: { ...info, capabilities } },
   });
   const head = [
-    "POST /api/v1/scheduler HTTP/1.1",
+    `POST ${new URL(url).pathname}/api/v1/scheduler HTTP/1.1`,
     "Host: cluster",
     "Content-Type: application/json",
     `Content-Length: ${body.length}`,

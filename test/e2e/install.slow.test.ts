@@ -12,6 +12,7 @@ import {
   type TestProcess,
   until,
 } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 afterEach(endEverything);
 
@@ -72,7 +73,7 @@ test("a machine is installed from the control plane, and its agent joins under i
 });
 
 test("an upgrade keeps the configuration, and --uninstall removes all but the work directory", async () => {
-  const { url } = await startCluster({ agents: 0 });
+  const { url } = await createCluster();
   const root = newFolder();
   const first = install(url, `--root ${root} --name a --no-upgrades ${given}`);
   expect(await first.ended, textOf(first)).toBe(0);
@@ -97,7 +98,7 @@ test("an upgrade keeps the configuration, and --uninstall removes all but the wo
 });
 
 test("a FAILED check or an unknown argument installs nothing", async () => {
-  const { url } = await startCluster({ agents: 0 });
+  const { url } = await createCluster();
   const root = newFolder();
   const wrong = install(url, `--root ${root} --resources 'cpus:-1'`);
   expect(await wrong.ended).toBe(1);
@@ -112,7 +113,7 @@ test("a FAILED check or an unknown argument installs nothing", async () => {
 });
 
 test("half a script does nothing", async () => {
-  const { url } = await startCluster({ agents: 0 });
+  const { url } = await createCluster();
   const root = newFolder();
   const script = await (await fetch(`${url}/agent/install`)).text();
   const path = join(root, "half.sh");

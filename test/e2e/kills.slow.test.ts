@@ -13,6 +13,7 @@ import {
   startCluster,
   until,
 } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 const TASKS = 20;
 const ALL_ENDED_MS = 30_000;
@@ -91,7 +92,7 @@ test("20 tasks end while the control plane is dead, and every exit code arrives 
 });
 
 test("20 tasks survive kill -9 of their agent, which finds them when it is started again", async () => {
-  const cluster = await startCluster({ agents: 0 });
+  const cluster = await createCluster();
   const workDir = newFolder();
   const agent = startAgent(cluster.url, workDir, ["--resources", "cpus:4;mem:1024"]);
   const tasks = tally();
@@ -106,7 +107,7 @@ test("20 tasks survive kill -9 of their agent, which finds them when it is start
 });
 
 test("20 tasks that end while their agent is dead keep their exit codes", async () => {
-  const cluster = await startCluster({ agents: 0 });
+  const cluster = await createCluster();
   const workDir = newFolder();
   const agent = startAgent(cluster.url, workDir, ["--resources", "cpus:4;mem:1024"]);
   const tasks = tally();

@@ -1,18 +1,12 @@
 /** What operators do to tasks and frameworks, on a running cluster. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import {
-  endEverything,
-  rimrock,
-  startCluster,
-  type TestCluster,
-  type TestProcess,
-  until,
-} from "./harness.ts";
+import { endEverything, rimrock, type TestProcess, until } from "./harness.ts";
+import { type ClusterWithAgent, createClusterWithAgent } from "./shared-cluster.ts";
 
-let cluster: TestCluster;
+let cluster: ClusterWithAgent;
 
 beforeAll(async () => {
-  cluster = await startCluster();
+  cluster = await createClusterWithAgent();
 });
 
 afterAll(endEverything);

@@ -11,10 +11,10 @@ import {
   newFolder,
   rimrock,
   startAgent,
-  startCluster,
   type TestProcess,
   until,
 } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 const ends: (() => unknown)[] = [];
 afterEach(async () => {
@@ -48,12 +48,12 @@ async function serveSecurely(url: string, authority: { key: string; cert: string
 }
 
 test("agent and command work behind a proxy, with a private certificate authority", async () => {
-  const cluster = await startCluster({ agents: 0 });
+  const cluster = await createCluster();
   const authority = makeAuthority(mkdtempSync(join(tmpdir(), "rimrock-ca-")), HOST);
   const port = await serveSecurely(cluster.url, authority);
   const proxy = await startProxy();
   ends.push(() => proxy.close());
-  const master = `https://${HOST}:${port}`;
+  const master = `https://${HOST}:${port}${new URL(cluster.url).pathname}`;
   const env = { HTTPS_PROXY: proxy.url, NO_PROXY: "" };
 
   const lost = rimrock(["agent", "list", "--master", master], { env });

@@ -23,6 +23,7 @@ import {
   type TestProcess,
   textOf,
 } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 afterEach(endEverything);
 
@@ -103,7 +104,7 @@ test("a local URL loses no POST in an update, a drain and an outage, and keeps i
 });
 
 test("an agent gains, restarts and loses a router that serves only named hosts", async () => {
-  const cluster = await startCluster({ agents: 0 });
+  const cluster = await createCluster();
   const operator = new Operator({ master: cluster.url });
   const [folder, port, apiPort] = [newFolder(), await unusedPort(), await unusedPort()];
   const options = ["--resources", `${await ownResources()};disk:100`, "--port", String(apiPort)];

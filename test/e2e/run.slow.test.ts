@@ -3,21 +3,15 @@ import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { Operator } from "../../worker/sdk/operator.ts";
-import {
-  endEverything,
-  newFolder,
-  rimrock,
-  startCluster,
-  type TestProcess,
-  until,
-} from "./harness.ts";
+import { endEverything, newFolder, rimrock, type TestProcess, until } from "./harness.ts";
+import { createClusterWithAgent } from "./shared-cluster.ts";
 
 afterEach(endEverything);
 
 const textOf = ({ out, err }: TestProcess): string => [...out, ...err].join("\n");
 
 test("a local program runs on the cluster, with a file of the maximum size", async () => {
-  const { url } = await startCluster();
+  const { url } = await createClusterWithAgent();
   const cwd = newFolder();
   writeFileSync(join(cwd, "worker"), '#!/bin/sh\nwc -c < "$2"; exit "$1"\n');
   chmodSync(join(cwd, "worker"), 0o755);
@@ -30,8 +24,8 @@ test("a local program runs on the cluster, with a file of the maximum size", asy
 });
 
 test("run ends at its --timeout and at a signal, although the agent says nothing", async () => {
-  const cluster = await startCluster();
-  const agent = cluster.pidOf("agent-1") ?? 0;
+  const cluster = await createClusterWithAgent();
+  const agent = cluster.agent.pid;
   const command = ["--master", cluster.url, "--", "sleep", "1000"];
   const signalled = rimrock(["run", "--name", "signalled", ...command]);
   const operator = new Operator({ master: cluster.url });

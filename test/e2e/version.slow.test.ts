@@ -2,12 +2,13 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { endEverything, ROOT, rimrock, startCluster, startProcess } from "./harness.ts";
+import { endEverything, ROOT, rimrock, startProcess } from "./harness.ts";
+import { createCluster } from "./shared-cluster.ts";
 
 afterEach(endEverything);
 
 test("a master reports its build time, user and commit", async () => {
-  const { url } = await startCluster({ agents: 0 });
+  const { url } = await createCluster();
   const version = (await (await fetch(`${url}/version`)).json()) as Record<string, unknown>;
   expect(version).toMatchObject({
     version: expect.stringMatching(/^\d+\.\d+\.\d+$/),

@@ -4,13 +4,14 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { requirement } from "../support/require.ts";
-import { endEverything, newFolder, ROOT, startCluster, startProcess, textOf } from "./harness.ts";
+import { endEverything, newFolder, ROOT, startProcess, textOf } from "./harness.ts";
+import { createClusterWithAgent } from "./shared-cluster.ts";
 
 const python = requirement("python");
 let url: string;
 
 beforeAll(async () => {
-  ({ url } = await startCluster());
+  ({ url } = await createClusterWithAgent());
 });
 afterAll(endEverything);
 

@@ -9,13 +9,13 @@ import {
   newFolder,
   ROOT,
   startAgent,
-  startCluster,
   startProcess,
   succeed,
   textOf,
   until,
 } from "../../e2e/harness.ts";
 import { blocksOf } from "../../e2e/page.ts";
+import { createCluster } from "../../e2e/shared-cluster.ts";
 import { requirement } from "../../support/require.ts";
 
 const [postgres, root] = [requirement("postgres"), requirement("root")];
@@ -26,7 +26,7 @@ afterAll(endEverything);
 test.skipIf(postgres.missing || root.missing)(
   postgres.title("the guide backs up PostgreSQL and moves it to another agent"),
   async () => {
-    const cluster = await startCluster({ agents: 0 });
+    const cluster = await createCluster();
     const operator = new Operator({ master: cluster.url });
     const cwd = newFolder();
     chmodSync(cwd, 0o755);

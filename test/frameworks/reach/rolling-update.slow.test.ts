@@ -12,6 +12,7 @@ import {
   startCluster,
   textOf,
 } from "../../e2e/harness.ts";
+import { createCluster } from "../../e2e/shared-cluster.ts";
 import { requirement } from "../../support/require.ts";
 import { unusedPort } from "../../support/unused-port.ts";
 import { finished, Load, ownResources, startHaproxy, webApp } from "./balanced.ts";
@@ -94,7 +95,7 @@ test.skipIf(needed.missing)(needed.title(title), async () => {
 const drainTitle = "a drain of the machine with both instances loses no request";
 
 test.skipIf(proxies.missing)(proxies.title(drainTitle), async () => {
-  const cluster = await startCluster({ agents: 0 });
+  const cluster = await createCluster();
   const { services } = new Operator({ master: cluster.url });
   const env = { RIMROCK_MASTER: cluster.url };
   const addAgent = async (hostname: string) => {
