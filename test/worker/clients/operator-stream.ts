@@ -6,7 +6,6 @@ import { createState } from "../../../worker/core/load.ts";
 import { takeSnapshot } from "../../../worker/core/operator/snapshot.ts";
 import { OperatorStreams } from "../../../worker/durable/operator-streams.ts";
 import { Slices } from "../../../worker/durable/slices.ts";
-import { store } from "../../../worker/objects/master-object.ts";
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
@@ -14,7 +13,7 @@ import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
 import { MemoryBudget, QUEUED_BYTES } from "../../../worker/runtime/memory.ts";
 import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { masterStub, post, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
-import { delayDurability } from "../store-faults.ts";
+import { holdDurability } from "../store-faults.ts";
 
 afterEach(reset);
 
@@ -80,25 +79,24 @@ test("in protobuf it says the same", async () => {
 });
 
 test("no byte leaves before its rows are durable, and what came after the state comes behind it", async () => {
-  let release = (): void => {};
-  const gate = new Promise<void>((resolve) => {
-    release = resolve;
-  });
   await request("/state");
-  await runInDurableObject(masterStub(), (object) => {
-    delayDurability(object[store], gate);
-  });
+  const release = await holdDurability();
   const operator = new TestFramework(await subscribe());
-  await TestAgent.register();
+  // Unlike other calls, a subscription does not queue behind a commit that is being held.
+  const framework = await post("/api/v1/scheduler", {
+    type: "SUBSCRIBE",
+    subscribe: { framework_info: { user: "u", name: "late" } },
+  });
+  expect(framework.status).toBe(200);
   expect(await operator.arrived(200)).toEqual([]);
   release();
   const subscribed = await operator.nextEvent();
   expect(subscribed).toMatchObject({
     type: "SUBSCRIBED",
-    subscribed: { get_state: { get_agents: { agents: [] } } },
+    subscribed: { get_state: { get_frameworks: { frameworks: [] } } },
   });
   expect((await operator.nextEvent())?.type).toBe("HEARTBEAT");
-  expect((await operator.nextEvent())?.type).toBe("AGENT_ADDED");
+  expect((await operator.nextEvent())?.type).toBe("FRAMEWORK_ADDED");
 });
 
 test("events are kept for a reader that is behind, up to 32 MB, and an active reader gets them all", async () => {

@@ -4,29 +4,17 @@ import { afterEach, expect, test, vi } from "vitest";
 import { parseReproduction } from "../../../worker/durable/turn-log.ts";
 import { store } from "../../../worker/objects/master-object.ts";
 import { masterStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
-import { delayDurability, failNextTransaction } from "../store-faults.ts";
+import { failNextTransaction, holdDurability } from "../store-faults.ts";
 
 afterEach(async () => {
   vi.restoreAllMocks();
   await reset();
 });
 
-/** Nothing of the master becomes durable until the returned function is called. */
-async function holdDurability(): Promise<() => void> {
-  let release = (): void => {};
-  const gate = new Promise<void>((resolve) => {
-    release = resolve;
-  });
-  await runInDurableObject(masterStub(), (master) => {
-    delayDurability(master[store], gate);
-  });
-  return release;
-}
-
 test("no byte of OFFERS leaves before its rows are durable", async () => {
   const framework = await TestFramework.subscribe();
-  await framework.arrived(50);
-  const release = await holdDurability();
+  await framework.next("HEARTBEAT");
+  const release = await holdDurability({ from: "agent" });
   await TestAgent.register();
   expect(await framework.arrived(200)).toEqual([]);
   release();
@@ -58,7 +46,7 @@ test("no command reaches the agent before its rows are durable", async () => {
   if (offer === undefined) throw new Error("an offer is expected");
   const commands = agent.commands();
   await sleep(50);
-  const release = await holdDurability();
+  const release = await holdDurability({ from: "task" });
   await framework.launch(offer, "t1");
   expect(await Promise.race([commands, sleep(200)])).toBeUndefined();
   release();
