@@ -1,6 +1,9 @@
 /** A vitest project whose tests run in workerd. This file itself runs in Node. */
 import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
 import type { ViteUserConfig } from "vitest/config";
+import { dropExpectedOutput } from "./expected-output.ts";
+
+dropExpectedOutput();
 
 // wrangler.toml makes the cluster look hosted; these tests check the timing that Mesos has.
 const bindings = { RIMROCK_MIN_FAILOVER_TIMEOUT: "none", RIMROCK_MAX_OFFER_BACKOFF: "none" };
@@ -16,7 +19,7 @@ export const inWorkerd = (options: ViteUserConfig["test"]): ViteUserConfig => ({
     ...options,
     // An object that a test has aborted may still log, but cannot send the line to vitest.
     disableConsoleIntercept: true,
-    setupFiles: ["test/worker/uncaught.ts"],
+    setupFiles: ["test/worker/uncaught.ts", "test/worker/stop-timers.ts"],
     testTimeout: 60_000,
     hookTimeout: 60_000,
   },

@@ -19,7 +19,8 @@ afterEach(() => {
 });
 afterAll(() => cleanUp());
 
-const never = new AbortController().signal;
+/** New for each check, as in the agent: Node leaves listeners of closed sockets on a signal. */
+const never = (): AbortSignal => new AbortController().signal;
 const here = { pid: undefined, program: [] };
 
 async function serve(listener: RequestListener): Promise<number> {
@@ -69,10 +70,10 @@ test.for([
     const { kind: _, ...http } = await checkNetwork(
       { ...common, type: "HTTP", scheme: "http", path: "/" },
       here,
-      never,
+      never(),
     );
     expect(http).toEqual(expected);
-    const tcp = await checkNetwork({ ...common, type: "TCP" }, here, never);
+    const tcp = await checkNetwork({ ...common, type: "TCP" }, here, never());
     expect(tcp).toMatchObject("code" in expected ? { succeeded: true } : { kind: "NONE" });
   },
 );
@@ -99,7 +100,7 @@ describe("an HTTP check", () => {
       asked.push(`${request.method} ${request.url}`);
       response.writeHead(503).write("never ends");
     });
-    const result = await checkNetwork(http(port, "/healthz?a=b"), here, never);
+    const result = await checkNetwork(http(port, "/healthz?a=b"), here, never());
     expect(result).toEqual({ kind: "STATUS_CODE", code: 503 });
     expect(asked).toEqual(["GET /healthz?a=b"]);
   });
@@ -113,9 +114,9 @@ describe("an HTTP check", () => {
         response.writeHead(204).end();
       });
       const check = { ...http(await listening(server)), scheme: "https" } as const;
-      expect(await checkNetwork(check, here, never)).toEqual({ kind: "STATUS_CODE", code: 204 });
+      expect(await checkNetwork(check, here, never())).toEqual({ kind: "STATUS_CODE", code: 204 });
       const plain = { ...check, scheme: "http" } as const;
-      expect(await checkNetwork(plain, here, never)).toMatchObject({ kind: "NONE" });
+      expect(await checkNetwork(plain, here, never())).toMatchObject({ kind: "NONE" });
     },
   );
 
@@ -123,10 +124,10 @@ describe("an HTTP check", () => {
     const server = createServer((_request, response) => void response.writeHead(200).end());
     const port = await listening(server, "::1");
     const check = { ...http(port), host: "::1" };
-    expect(await checkNetwork(check, here, never)).toEqual({ kind: "STATUS_CODE", code: 200 });
+    expect(await checkNetwork(check, here, never())).toEqual({ kind: "STATUS_CODE", code: 200 });
     const tcp = { type: "TCP", host: "::1", port } as const;
-    expect(await checkNetwork(tcp, here, never)).toEqual({ kind: "CONNECTION", succeeded: true });
-    expect(await checkNetwork(http(port), here, never)).toMatchObject({ kind: "NONE" });
+    expect(await checkNetwork(tcp, here, never())).toEqual({ kind: "CONNECTION", succeeded: true });
+    expect(await checkNetwork(http(port), here, never())).toMatchObject({ kind: "NONE" });
   });
 
   test("follows a limited number of redirects, and only to HTTP URLs", async () => {
@@ -140,7 +141,7 @@ describe("an HTTP check", () => {
       if (location === undefined) response.writeHead(204).end();
       else response.writeHead(302, { location }).end();
     });
-    const statusAt = (path: string) => checkNetwork(http(port, path), here, never);
+    const statusAt = (path: string) => checkNetwork(http(port, path), here, never());
     expect(await statusAt("/a")).toEqual({ kind: "STATUS_CODE", code: 204 });
     expect(await statusAt("/file")).toEqual({ kind: "STATUS_CODE", code: 302 });
     expect(await statusAt("/loop")).toMatchObject({
@@ -151,7 +152,7 @@ describe("an HTTP check", () => {
 
   test("that gets no answer reports why", async () => {
     const port = await closedPort();
-    const result = await checkNetwork(http(port), here, never);
+    const result = await checkNetwork(http(port), here, never());
     expect(result).toEqual({
       kind: "NONE",
       why: `connection refused at http://127.0.0.1:${port}`,
@@ -169,12 +170,12 @@ describe("a TCP check", () => {
   test("reports whether the port has a listener", async () => {
     const port = await serve(() => {});
     const tcp = (at: number) => ({ type: "TCP", host: "127.0.0.1", port: at }) as const;
-    expect(await checkNetwork(tcp(port), here, never)).toEqual({
+    expect(await checkNetwork(tcp(port), here, never())).toEqual({
       kind: "CONNECTION",
       succeeded: true,
     });
     const closed = await closedPort();
-    expect(await checkNetwork(tcp(closed), here, never)).toMatchObject({
+    expect(await checkNetwork(tcp(closed), here, never())).toMatchObject({
       kind: "CONNECTION",
       succeeded: false,
       why: `connection refused at 127.0.0.1:${closed}`,
@@ -192,7 +193,7 @@ describe.skipIf(namespaces.missing)(namespaces.title("a task with a network of i
     const task = spawn("unshare", ["--net", "sh", "-c", shell, process.execPath]);
     servers.push({ close: () => task.kill("SIGKILL") });
     const there = { pid: task.pid, program: [process.execPath, await agentBundle()] };
-    const statusOf = () => checkNetwork(http(port), there, never);
+    const statusOf = () => checkNetwork(http(port), there, never());
     let result = await statusOf();
     for (let tries = 0; result.kind !== "STATUS_CODE" && tries < 50; tries++) {
       await sleep(100);
@@ -202,7 +203,7 @@ describe.skipIf(namespaces.missing)(namespaces.title("a task with a network of i
     const machines = await checkNetwork(
       { type: "TCP", host: "127.0.0.1", port: machinePort },
       there,
-      never,
+      never(),
     );
     expect(machines).toMatchObject({ kind: "CONNECTION", succeeded: false });
   });
@@ -219,7 +220,7 @@ describe("a check that takes the first answer", () => {
     return await checkNetwork(
       { type: "HTTP", ...place, takesFirstAnswer: true, keepsContent: true },
       here,
-      never,
+      never(),
     );
   };
 
