@@ -146,6 +146,16 @@ test("CPU use scales between the bounds, but not up from 0", async () => {
   expect(it.workers()).toHaveLength(1);
 });
 
+test("an instance without a CPU reading counts as needed when a pool shrinks", async () => {
+  const it = await open({ cpu: { targetPercent: 50 } });
+  await it.measure("cpu", { value: 2 });
+  expect(it.workers()).toHaveLength(4);
+  // These two fill one instance, and the other two have not reported yet.
+  for (const task of it.workers().slice(0, 2)) task.measure("cpu", { value: 0.2 });
+  await it.cluster.advance(65_000);
+  expect(it.events("scaled")[1]).toContain("from 4 to 3 instances");
+});
+
 test("deployments keep the count, and a new demand command restarts nothing", async () => {
   const it = await open({ ...DEMAND, ...WITH_BUSY });
   await it.demand({ value: 3 });

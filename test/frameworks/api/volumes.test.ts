@@ -332,6 +332,36 @@ test("a team resizes its own volume; others neither read, write, delete nor inhe
   expect(shell.reserved()).toEqual({});
 });
 
+test("attaching a detached volume needs permission to change its owner's services", async () => {
+  const { cluster, operator, ...shell } = await setUp(app("/other", { instances: 0 }), {
+    secure: true,
+  });
+  const postAs = async (principal: string, path: string, body = {}) => {
+    const { token } = await operator.tokens.create({ principal, kind: "operator" });
+    const response = await cluster.request("POST", path, body, { token });
+    await cluster.advance(5_000);
+    return response;
+  };
+  await postAs("ann", "/services", db({ instances: 0 }));
+  const [{ id }] = (await operator.volumes.create("/t/db", { agent: cluster.agents[0].id }))
+    .volumes;
+  await cluster.advance(3_000);
+  await shell.deploy(WITHOUT_DB);
+  await postAs("bob", "/services", db({ instances: 0 }));
+  const teardown_frameworks = [
+    { principals: { values: ["bob"] }, framework_principals: { type: "NONE" } },
+  ];
+  await cluster.site.json("/acls", { method: "PUT", body: { teardown_frameworks } });
+
+  const attach = `/volumes/attach?id=${encodeURIComponent(id)}`;
+  expect(await postAs("bob", attach)).toMatchObject({
+    status: 403,
+    text: expect.stringContaining("Not authorized to change both the volume and service"),
+  });
+  expect((await operator.volumes.get(id)).state).toBe("detached");
+  expect((await postAs("ann", attach)).status).toBe(200);
+});
+
 test("the list is filtered by words and state, and its totals cover all pages", async () => {
   const { cluster } = await setUp(db(withVolumes({ data: 10, logs: 5 })));
   const list = async (query: string) =>

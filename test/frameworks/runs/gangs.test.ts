@@ -172,6 +172,24 @@ test("an agent that dies during the launch costs no retry", async () => {
 });
 
 test.each([
+  [0, "FAILED", []],
+  [1, "RUNNING", [".1_try2", ".2_try2", ".3_try2"]],
+])(
+  "with requeue: false and %i retries, a gang that partly started is %s",
+  async (retries, state, expected) => {
+    const { cluster, api } = await startRuns({ agents: 3 });
+    cluster.agents[1].disconnect();
+    const { id } = await api.create({ ...GANG, requeue: false, retries });
+    await cluster.advance(3_000);
+    expect(cluster.tasks()).toHaveLength(2);
+    await cluster.addAgent();
+    await cluster.advance(UNREACHABLE_MS);
+    const ids = cluster.tasks().map((task) => task.id.replace(id, ""));
+    expect([(await api.get(id)).state, ids.sort()]).toEqual([state, expected]);
+  },
+);
+
+test.each([
   [0, "TASK_FINISHED", "FINISHED"],
   [0, "TASK_FAILED", "FAILED"],
   [1, "TASK_FINISHED", "FAILED"],
