@@ -1,12 +1,9 @@
 /**
- * Agents and control planes of release 570e928 work with the current ones, and its stored data
- * opens completely. `releases/README.md` describes the files.
+ * Agents and control planes of earlier releases work with the current ones, and the stored data of
+ * the first release opens completely. `releases/README.md` describes the files.
  */
-import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { brotliDecompressSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
 import { startControlPlane } from "../../agent/dev/control-plane.ts";
 import {
@@ -19,20 +16,11 @@ import {
   until,
 } from "../e2e/harness.ts";
 import { unusedPort } from "../support/unused-port.ts";
+import { unpackArchive, unpackBundle } from "./release-files.ts";
 
 afterEach(endEverything);
 
-const stored = (name: string): Buffer =>
-  brotliDecompressSync(
-    readFileSync(fileURLToPath(new URL(`releases/570e928-${name}.br`, import.meta.url))),
-  );
-
-/** Unpacks a file of that release into a new folder, and returns its path. */
-function unpacked(name: "agent.mjs" | "worker.mjs"): string {
-  const path = join(newFolder(), name);
-  writeFileSync(path, stored(name));
-  return path;
-}
+const RELEASES = ["570e928", "ab29c742"];
 
 async function exitOf(master: string, ...command: readonly string[]): Promise<unknown> {
   return await rimrock(["run", "--master", master, ...command]).ended;
@@ -51,43 +39,59 @@ async function state(master: string, path: string): Promise<Record<string, unkno
   return (await response.json()) as Record<string, unknown>;
 }
 
-test("an agent of that release registers with today's control plane, runs tasks and ends them", async () => {
-  const cluster = await startCluster({ agents: 0 });
-  const line = [unpacked("agent.mjs"), "--master", cluster.url, "--work-dir", newFolder()];
-  startProcess(process.execPath, [...line, "--containerizer", "process"]);
-  await expectFollowedRun(cluster.url);
-  expect(await exitOf(cluster.url, "--timeout", "2", "--", "sleep", "1000")).toBe(124);
-}, 120_000);
+test.each(RELEASES)(
+  "an agent of %s registers with today's control plane, runs tasks and ends them",
+  async (release) => {
+    const cluster = await startCluster({ agents: 0 });
+    const line = [
+      unpackBundle(release, "agent"),
+      "--master",
+      cluster.url,
+      "--work-dir",
+      newFolder(),
+    ];
+    startProcess(process.execPath, [...line, "--containerizer", "process"]);
+    await expectFollowedRun(cluster.url);
+    expect(await exitOf(cluster.url, "--timeout", "2", "--", "sleep", "1000")).toBe(124);
+  },
+  120_000,
+);
 
-test("an agent of today registers with that release's control plane, runs tasks and ends them", async () => {
-  const folder = newFolder();
-  let url = "";
-  const controlPlane = await startControlPlane({
-    script: unpacked("worker.mjs"),
-    agentScript: unpacked("agent.mjs"),
-    folder,
-    variables: {},
-    logFile: join(folder, "log"),
-    report: () => {},
-    onStart: (port) => {
-      url = `http://127.0.0.1:${port}`;
-    },
-  });
-  try {
-    const agent = startAgent(url, newFolder(), ["--dns", `127.0.0.1:${await unusedPort()}`]);
-    await expectFollowedRun(url);
-    expect(await exitOf(url, "--timeout", "2", "--", "sleep", "1000")).toBe(124);
-    expect(agent.err.filter((line) => line.includes("DNS reads them instead"))).toHaveLength(1);
-    agent.child.kill("SIGTERM");
-    expect(await agent.ended).toBe(0);
-  } finally {
-    await controlPlane.stop();
-  }
-}, 120_000);
+test.each(RELEASES)(
+  "an agent of today registers with the control plane of %s, runs tasks and ends them",
+  async (release) => {
+    const folder = newFolder();
+    let url = "";
+    const controlPlane = await startControlPlane({
+      script: unpackBundle(release, "worker"),
+      agentScript: unpackBundle(release, "agent"),
+      folder,
+      variables: { RIMROCK_OPEN: "yes" },
+      logFile: join(folder, "log"),
+      report: () => {},
+      onStart: (port) => {
+        url = `http://127.0.0.1:${port}`;
+      },
+    });
+    try {
+      const agent = startAgent(url, newFolder(), ["--dns", `127.0.0.1:${await unusedPort()}`]);
+      await expectFollowedRun(url);
+      expect(await exitOf(url, "--timeout", "2", "--", "sleep", "1000")).toBe(124);
+      // The first release does not push endpoints.
+      expect(agent.err.filter((line) => line.includes("DNS reads them instead"))).toHaveLength(
+        release === "570e928" ? 1 : 0,
+      );
+      agent.child.kill("SIGTERM");
+      expect(await agent.ended).toBe(0);
+    } finally {
+      await controlPlane.stop();
+    }
+  },
+  120_000,
+);
 
-test("a cluster that was stored by that release opens whole", async () => {
-  const dataDir = newFolder();
-  execFileSync("tar", ["-x", "-C", dataDir], { input: stored("cluster.tar") });
+test("a cluster that was stored by 570e928 opens whole", async () => {
+  const dataDir = unpackArchive("570e928-cluster");
   const cluster = await startCluster({ agents: 0, dataDir });
   const { frameworks } = await state(cluster.url, "/frameworks");
   expect(frameworks).toMatchObject([{ name: "stored", roles: ["web"], active: false }]);

@@ -1,17 +1,16 @@
 /**
  * For up to five minutes after a deployment the edge and the objects behind it may be of two
- * versions. Here one of the two is this checkout's, the other one the first release's.
+ * versions. Here one of the two is this checkout's, the other one an earlier release's.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { brotliDecompressSync } from "node:zlib";
 import { Miniflare } from "miniflare";
 import { afterEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
 import { workerSettings } from "../../agent/dev/control-plane.ts";
 import { startBatch } from "../e2e/batch.ts";
 import { endEverything, newFolder, startAgent } from "../e2e/harness.ts";
+import { stored } from "./release-files.ts";
 
 let miniflare: Miniflare | undefined;
 
@@ -21,11 +20,7 @@ afterEach(async () => {
   await endEverything();
 });
 
-/** Recorded from commit 570e928: `npm run build`, its dist/worker.mjs without blanks, in Brotli. */
-function released(): string {
-  const file = new URL("releases/worker-570e928.mjs.br", import.meta.url);
-  return brotliDecompressSync(readFileSync(fileURLToPath(file))).toString();
-}
+const BUNDLES = { "570e928": "worker-570e928.mjs", ab29c742: "ab29c742-worker.mjs" };
 
 async function current(): Promise<string> {
   return readFileSync(join(await bundleIntoCache(), "worker.mjs"), "utf8");
@@ -35,16 +30,15 @@ async function current(): Promise<string> {
 async function serve(scripts: { edge: string; object: string }): Promise<string> {
   const { durableObjects: all, ...runtime } = workerSettings;
   const settings = { ...runtime, bindings: { RIMROCK_OPEN: "yes" } };
-  const durableObjects = { MASTER: all.MASTER, RELAY: all.RELAY };
-  // A new class always runs the new version.
-  const directory = (script: string) =>
-    script.includes("DirectoryObject") && { DIRECTORY: all.DIRECTORY, FRAMEWORK: all.FRAMEWORK };
+  const classesOf = (script: string) =>
+    Object.entries(all).filter(([, { className }]) => script.includes(className));
   const modules = (contents: string) => [
     { type: "ESModule" as const, path: "worker.mjs", contents },
   ];
-  const elsewhere = Object.entries(durableObjects).map(([name, object]) => [
+  // A new class always runs the new version.
+  const ofEdge = classesOf(scripts.edge).map(([name, object]) => [
     name,
-    { ...object, scriptName: "objects" },
+    scripts.object.includes(object.className) ? { ...object, scriptName: "objects" } : object,
   ]);
   miniflare = new Miniflare({
     host: "127.0.0.1",
@@ -56,14 +50,14 @@ async function serve(scripts: { edge: string; object: string }): Promise<string>
         ...settings,
         name: "edge",
         modules: modules(scripts.edge),
-        durableObjects: { ...Object.fromEntries(elsewhere), ...directory(scripts.edge) },
+        durableObjects: Object.fromEntries(ofEdge),
         unsafeDirectSockets: [{ host: "127.0.0.1", port: 0 }],
       },
       {
         ...settings,
         name: "objects",
         modules: modules(scripts.object),
-        durableObjects: { ...durableObjects, ...directory(scripts.object) },
+        durableObjects: Object.fromEntries(classesOf(scripts.object)),
       },
     ],
   });
@@ -71,10 +65,16 @@ async function serve(scripts: { edge: string; object: string }): Promise<string>
   return (await miniflare.unsafeGetDirectURL("edge")).href.replace(/\/$/, "");
 }
 
-test.each(["edge", "object"] as const)(
-  "while only the %s runs the new version, frameworks, agents and operators are served",
-  async (newer) => {
-    const scripts = { edge: released(), object: released(), [newer]: await current() };
+test.each([
+  ["edge", "570e928"],
+  ["object", "570e928"],
+  ["edge", "ab29c742"],
+  ["object", "ab29c742"],
+] as const)(
+  "while only the %s is newer than %s, frameworks, agents and operators are served",
+  async (newer, release) => {
+    const released = stored(BUNDLES[release]).toString();
+    const scripts = { edge: released, object: released, [newer]: await current() };
     const url = await serve(scripts);
     startAgent(url, newFolder(), ["--resources", "cpus:1;mem:512"]);
     const commands = new Map([
@@ -111,7 +111,15 @@ test.each(["edge", "object"] as const)(
     const kill = { framework_id: frameworks[0]?.id, task_id: "long" };
     const killed = await post("/kill-task", kill);
     const said = await killed.text();
-    if (newer === "object") expect(killed.status).toBe(404);
+    if (release === "ab29c742") {
+      expect(killed.ok, said).toBe(true);
+      expect((await batch.untilEnded("long", 30_000)).state).toBe("TASK_KILLED");
+      const created = await post("/runs", { command: "true", instances: 2, gang: {} });
+      const { id } = (await created.json()) as { id: string };
+      await expect
+        .poll(async () => (await fetch(`${url}/runs/${id}`)).json())
+        .toMatchObject({ state: "FINISHED" });
+    } else if (newer === "object") expect(killed.status).toBe(404);
     else {
       expect([killed.status, said]).toEqual([503, expect.stringContaining("within five minutes")]);
       // A call that the objects do not know leaves the framework's stream open.

@@ -1,13 +1,12 @@
 /** Clusters that earlier releases stored. `releases/README.md` describes the files. */
-import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { brotliDecompressSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
 import { type ControlPlane, startControlPlane } from "../../agent/dev/control-plane.ts";
 import { defined } from "../../worker/std/assert.ts";
-import { endEverything, newFolder } from "../e2e/harness.ts";
+import { endEverything } from "../e2e/harness.ts";
+import { unpackArchive, unpackBundle } from "./release-files.ts";
 
 /** What a restart changes in any release. */
 const VOLATILE = /^(offered_resources.*|active|cursor)$/;
@@ -23,15 +22,6 @@ afterEach(async () => {
   plane = undefined;
   await endEverything();
 });
-
-const stored = (name: string): Buffer =>
-  brotliDecompressSync(readFileSync(new URL(`releases/${name}.br`, import.meta.url)));
-
-function unpacked(format: number): string {
-  const folder = newFolder();
-  execFileSync("tar", ["-x", "-C", folder], { input: stored(`format-${format}.tar`) });
-  return folder;
-}
 
 async function start(folder: string, script?: string): Promise<void> {
   await plane?.stop();
@@ -66,10 +56,10 @@ async function expectOldAnswers(folder: string, except: readonly string[] = []):
     if (!except.includes(path)) expect(await read(path), path).toMatchObject(answer);
 }
 
-test.each([2, 3, 4, 5, 7, 8])(
+test.each([2, 3, 4, 5, 7, 8, 11])(
   "a cluster of format %i answers as its own release did",
   async (format) => {
-    const folder = unpacked(format);
+    const folder = unpackArchive(`format-${format}`);
     await start(folder);
     await expectOldAnswers(folder);
   },
@@ -100,7 +90,7 @@ async function expectWeights(answered: number): Promise<void> {
 test.each([6, 10])(
   "a cluster of format %i stays whole through checkpoints, kill -9 and an earlier release",
   async (format) => {
-    const folder = unpacked(format);
+    const folder = unpackArchive(`format-${format}`);
     await start(folder);
     await expectOldAnswers(folder);
     let answered = 1;
@@ -114,9 +104,7 @@ test.each([6, 10])(
       await expectWeights(answered);
     }
 
-    const earlier = join(folder, "earlier.mjs");
-    writeFileSync(earlier, stored("570e928-worker.mjs"));
-    await start(folder, earlier);
+    await start(folder, unpackBundle("570e928", "worker"));
     expect(await weigh(1_000)).toBeGreaterThanOrEqual(500);
     await expect
       .poll(() => readFileSync(join(folder, "log"), "utf8"))
