@@ -1,6 +1,6 @@
 /**
  * A cluster with one real agent, killed in the middle of every kind of work. Its folder has
- * `control-plane/`, `agent/`, the last responses in `answers.json`, and `starts/`, where tasks count
+ * `control-plane/`, `agent/`, last responses in `answers.json`, and `starts/`, where tasks count
  * their own starts. Nothing depends on the clock or on the folder's path, so it can be stored.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
