@@ -1,8 +1,12 @@
 import { mkdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+// For the global setup, which runs in this process.
+import "./support/load-typescript.mjs";
+import durations from "./ci/durations.json" with { type: "json" };
 import { resultsReporter } from "./ci/results.ts";
 import { inWorkerd } from "./worker/project.ts";
 
@@ -17,17 +21,25 @@ const results = process.env.RIMROCK_RESULTS;
 
 /** The default of one second would make every `expect.poll` a timed test. */
 const expect = { poll: { timeout: 30_000 } };
-/** The examples import the package by its name. tsconfig.json has the same for tsc and esbuild. */
-const alias = {
-  "rimrock/sdk": fileURLToPath(new URL("../worker/sdk/index.ts", import.meta.url)),
-  "rimrock/testing": fileURLToPath(new URL("../agent/testing/index.ts", import.meta.url)),
-};
 /** Loading the sources anew for every file would take as long as the tests themselves. */
 const sharedModules = {
-  alias,
   expect,
   isolate: false,
+  // The tests make many short-lived objects, and leave no core free for V8's background threads.
+  execArgv: [
+    "--min-semi-space-size=64",
+    "--max-semi-space-size=64",
+    "--single-threaded-gc",
+    // Optimizes fewer functions. Later versions of Node do not have this flag.
+    ...(process.version.startsWith("v20.") ? ["--interrupt-budget=1000000"] : []),
+  ],
   setupFiles: ["test/support/restore-environment.ts"],
+};
+/** Faster, but `vi.spyOn` cannot replace a module's export. */
+const nativeModules = {
+  ...sharedModules,
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  setupFiles: ["test/support/load-typescript.mjs", ...sharedModules.setupFiles],
 };
 
 const realPrograms = {
@@ -44,14 +56,17 @@ const realPrograms = {
 const slow = ["test/**/*.slow.test.ts"];
 const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
 
-/** Vitest starts large files first. These are small, but the run would end waiting for them. */
-const LONG =
-  /\/(?:built-ins|clients|storage|containerizer|docker-contract|suspended|mesos-go|java-driver|package|journeys|workloads)\.[\w.]+$/;
-
+/**
+ * A run that starts a long file last ends waiting for it. A project's files stay together, because
+ * a worker loads all modules again when it changes projects.
+ */
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (LONG.test(moduleId) ? 0 : 1);
-    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+    const seconds = ({ moduleId }: TestSpecification): number =>
+      durations[relative(this.ctx.config.root, moduleId)] ?? 0;
+    return (await super.sort(files)).sort(
+      (a, b) => b.project.name.localeCompare(a.project.name) || seconds(b) - seconds(a),
+    );
   }
 }
 
@@ -60,13 +75,14 @@ export default defineConfig({
   test: {
     // Many tests wait for processes and timers; one file a core would leave the cores idle.
     maxWorkers: availableParallelism() + 2,
-    sequence: { sequencer: LongFirst },
-    ...(results && { reporters: ["default", resultsReporter(results)] }),
+    sequence: { sequencer: LongFirst, setupFiles: "list" },
+    // Only failures and the totals.
+    reporters: ["minimal", ...(results ? [resultsReporter(results)] : [])],
     projects: [
       {
         // In one process, without workerd.
         test: {
-          ...sharedModules,
+          ...nativeModules,
           name: "fast",
           testTimeout: 60_000 * patience,
           include: [
@@ -93,7 +109,7 @@ export default defineConfig({
       {
         // Whole clusters and clients of Mesos, each test with its own ports and folders.
         test: {
-          ...sharedModules,
+          ...nativeModules,
           name: "e2e",
           include: ["test/{e2e,compat,ci}/**/*.test.ts"],
           exclude: slow,
@@ -105,7 +121,7 @@ export default defineConfig({
       {
         // Too expensive for every commit; CI runs them.
         test: {
-          ...sharedModules,
+          ...nativeModules,
           name: "slow",
           ...realPrograms,
           include: slow,

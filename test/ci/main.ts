@@ -1,24 +1,109 @@
 /** The tests of `.ci/run`. Appends to the files of its summary, in the folder that it names. */
-import { appendFileSync, readdirSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { appendFileSync, chmodSync, mkdtempSync, readdirSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
 import { defined } from "../../worker/std/assert.ts";
-import { runTests } from "./run-tests.ts";
+import recorded from "./durations.json";
+import { processesUsing } from "./leftovers.ts";
+import { runTests, type Stage } from "./run-tests.ts";
+import { affectedBy, SECOND_TIER } from "./tiers.ts";
 
-const folder = defined(process.argv[2], "the argument is the folder of the summary");
-const { passed, failed, flaky, steps } = runTests({
-  commands: [
-    ["npm", "test"],
-    ["npm", "run", "test:slow"],
+/**
+ * In multiples of the `fast` project's time, because machines differ. Exceeding one is reported,
+ * but is not a failure: the result must not depend on the machine's load.
+ */
+const BUDGETS: Readonly<Record<string, number>> = {
+  "npm test": 1.6,
+  "first tier": 5,
+  "second tier": 8,
+};
+const NEW_DURATIONS = "node_modules/.rimrock/durations.json";
+
+const { values, positionals } = parseArgs({
+  options: { full: { type: "boolean" }, since: { type: "string" } },
+  allowPositionals: true,
+});
+const folder = defined(positionals[0], "the argument is the folder of the summary");
+const allFiles = readdirSync("test", { recursive: true, encoding: "utf8" })
+  .filter((path) => path.endsWith(".test.ts"))
+  .map((path) => `test/${path}`);
+const first = allFiles.filter((file) => !SECOND_TIER.has(file));
+const second = values.full ? [...SECOND_TIER.keys()] : affectedBy(changedSince(values.since));
+
+const temporary = mkdtempSync(join(tmpdir(), "ci"));
+// Some tests run programs as other users.
+chmodSync(temporary, 0o1777);
+process.env.TMPDIR = temporary;
+
+const { passed, failed, flaky, steps, files } = runTests({
+  stages: [
+    { name: "npm test", command: ["npm", "test"] },
+    // `.ci/run` holds the lock while it installs what the slow tests need.
+    {
+      name: "wait for the installation",
+      command: ["flock", join(folder, "installing"), "test", "-e", join(folder, "installed")],
+    },
+    ...slowStage("first tier", first),
+    ...slowStage("second tier", second),
   ],
   vitest: ["node_modules/.bin/vitest", "run", "--config", "test/vitest.config.ts"],
-  files: readdirSync("test", { recursive: true, encoding: "utf8" })
-    .filter((path) => path.endsWith(".test.ts"))
-    .map((path) => `test/${path}`),
+  files: [...first, ...second],
   cwd: process.cwd(),
   stdio: "inherit",
 });
-const durations = steps.map(({ name, seconds }) => `${String(seconds).padStart(5)} s  ${name}`);
-for (const [name, lines] of Object.entries({ passed: [passed], failed, flaky, durations })) {
-  const text = lines.map((line) => `${String(line).replaceAll("\n", " ")}\n`).join("");
+
+// A process that ends with its parent needs a moment to notice.
+for (let tries = 0; tries < 40 && processesUsing(temporary).length > 0; tries++) await sleep(500);
+for (const { pid, command } of processesUsing(temporary)) {
+  failed.push(`a test left process ${pid} running: ${command.slice(0, 200)}`);
+}
+spawnSync("rm", ["-rf", "--one-file-system", temporary], { stdio: "inherit" });
+
+const row = (seconds: number, text: string): string => `${String(seconds).padStart(5)} s  ${text}`;
+const fastSeconds = files.find(({ project }) => project === "fast")?.runSeconds;
+const durations = steps.map(({ name, seconds }) => row(seconds, name + budgetOf(name, seconds)));
+const longest = files
+  .toSorted((a, b) => b.seconds - a.seconds)
+  .slice(0, 20)
+  .map(({ file, seconds }) => row(seconds, file));
+for (const [name, rows] of Object.entries({
+  passed: [passed],
+  failed,
+  flaky,
+  durations,
+  longest,
+})) {
+  const text = rows.map((line) => `${String(line).replaceAll("\n", " ")}\n`).join("");
   appendFileSync(join(folder, name), text);
+}
+writeDurations();
+
+function changedSince(commit: string | undefined): readonly string[] {
+  if (commit === undefined) return [];
+  const args = ["diff", "--name-only", "--no-renames", "-z", commit, "--"];
+  return execFileSync("git", args, { encoding: "utf8" }).split("\0");
+}
+
+function slowStage(name: string, paths: readonly string[]): Stage[] {
+  const slow = paths.filter((path) => path.endsWith(".slow.test.ts"));
+  if (slow.length === 0) return [];
+  return [{ name, command: ["npm", "run", "--silent", "test:slow", "--", ...slow] }];
+}
+
+function budgetOf(name: string, seconds: number): string {
+  const budget = BUDGETS[name];
+  if (budget === undefined || !fastSeconds) return "";
+  const ratio = seconds / fastSeconds;
+  return `: ${ratio.toFixed(1)} × fast, ${ratio > budget ? "OVER" : "within"} its budget of ${budget}`;
+}
+
+/** Files that did not run keep their recorded duration. The order of short files is irrelevant. */
+function writeDurations(): void {
+  const seconds = new Map<string, number>(Object.entries(recorded));
+  for (const result of files) seconds.set(result.file, result.seconds);
+  const long = [...seconds].filter(([file, took]) => took >= 5 && allFiles.includes(file));
+  writeFileSync(NEW_DURATIONS, `${JSON.stringify(Object.fromEntries(long.sort()), null, 2)}\n`);
 }

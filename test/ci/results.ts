@@ -16,6 +16,10 @@ export interface FileResult {
   readonly file: string;
   readonly project: string;
   readonly tests: readonly TestResult[];
+  /** For loading the file and running its hooks and tests, while other files ran too. */
+  readonly seconds: number;
+  /** For the whole invocation of vitest that included the file. */
+  readonly runSeconds: number;
   /** Outside the tests: at load, in a hook of a suite, or unhandled. */
   readonly errors: readonly string[];
 }
@@ -30,6 +34,11 @@ export interface RunResult {
 /** Appends one line at the end of a run. A vitest that crashes leaves none. */
 export function resultsReporter(path: string): Reporter {
   return {
+    // If CI hangs, its log shows how far it came.
+    onTestModuleEnd(module) {
+      const { file, project, seconds } = fileResult(module, []);
+      if (project.startsWith("slow")) console.log(`${String(seconds).padStart(5)} s  ${file}`);
+    },
     onTestRunEnd(modules, unhandled) {
       const files = modules.map((module) => {
         const own = unhandled.filter((error) => error.VITEST_TEST_PATH === module.moduleId);
@@ -58,7 +67,10 @@ function fileResult(module: TestModule, unhandled: readonly SerializedError[]): 
   const errors = [...suites.flatMap((suite) => suite.errors()), ...unhandled].map(firstLine);
   if (["queued", "pending"].includes(module.state())) errors.push("the file did not finish");
   const file = relative(process.cwd(), module.moduleId);
-  return { file, project: module.project.name, tests, errors };
+  const { collectDuration, duration } = module.diagnostic();
+  const seconds = Math.round((collectDuration + duration) / 1_000);
+  const runSeconds = Math.round(process.uptime());
+  return { file, project: module.project.name, tests, seconds, runSeconds, errors };
 }
 
 function firstLine({ message }: SerializedError): string {

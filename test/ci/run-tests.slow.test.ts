@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { endEverything, newFolder, ROOT } from "../e2e/harness.ts";
-import { RETRIED_FILES_MAX, runTests, type TestPlan } from "./run-tests.ts";
+import { RETRIED_FILES_MAX, runTests } from "./run-tests.ts";
 
 afterEach(endEverything);
 
@@ -21,7 +21,7 @@ const PRELUDE = `
 const PASSES = `test("passes", () => {});`;
 const FLAKY = `test("flaky", () => isFirst && fail("once"));`;
 
-function run(planted: Record<string, string>, commands: TestPlan["commands"] = [[VITEST, "run"]]) {
+function run(planted: Record<string, string>, commands = [[VITEST, "run"]]) {
   const cwd = newFolder();
   writeFileSync(join(cwd, "vitest.config.mjs"), CONFIG);
   const pathOf = (name: string) => `${name}.test.js`;
@@ -30,7 +30,8 @@ function run(planted: Record<string, string>, commands: TestPlan["commands"] = [
     writeFileSync(join(cwd, pathOf(name)), PRELUDE + text);
   }
   const files = Object.keys(planted).map(pathOf);
-  const summary = runTests({ commands, vitest: [VITEST, "run"], files, cwd, stdio: "ignore" });
+  const stages = commands.map((command) => ({ name: command.join(" "), command }));
+  const summary = runTests({ stages, vitest: [VITEST, "run"], files, cwd, stdio: "ignore" });
   const runsOf = (name: string) => readFileSync(join(cwd, `${pathOf(name)}.runs`), "utf8").length;
   return { ...summary, failed: summary.failed.sort(), flaky: summary.flaky.sort(), runsOf };
 }
@@ -87,6 +88,19 @@ test("a flaky test does not hide the rest of a chain that it stopped", () => {
   const chain = `"$0" run --project e2e && "$0" run --project fast`;
   const { failed } = run({ "e2e/a": FLAKY, "fast/b": PASSES }, [["sh", "-c", chain, VITEST]]);
   expect(failed).toEqual(["no results for 1 test files, such as fast/b.test.js"]);
+});
+
+const only = (project) => [VITEST, "run", "--project", project];
+
+test("a failed check or fast test ends the run, and a flaky file does not", () => {
+  const notRun = "no results for 1 test files, such as e2e/b.test.js";
+  const check = run({ "e2e/b": PASSES }, [["false"], only("e2e")]);
+  expect(check.failed).toEqual(["false: ended with 1", notRun]);
+  const fast = run({ "fast/a": FLAKY, "e2e/b": PASSES }, [only("fast"), only("e2e")]);
+  expect(fast.failed).toEqual(["fast/a.test.js > flaky: once", notRun]);
+  const flaky = run({ "e2e/a": FLAKY, "fast/b": PASSES }, [only("e2e"), only("fast")]);
+  expect([flaky.passed, flaky.failed]).toEqual([2, []]);
+  expect(flaky.files.map(({ seconds }) => Number.isInteger(seconds))).toEqual([true, true]);
 });
 
 test("a command that fails although its tests pass is a failure", () => {

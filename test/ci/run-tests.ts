@@ -4,6 +4,7 @@
  * 1. The whole file runs again, because a test may depend on earlier tests of its file.
  * 2. A test that passes in one of its two runs is flaky, and counts as passed.
  * 3. Whatever did not run has failed: a skipped test, or a file that no command reported.
+ * 4. A failure that no second run could clear, such as a type error, ends the run after its stage.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -19,9 +20,14 @@ const RETRY_TIMEOUT_MS = 600_000;
 
 type Command = readonly [program: string, ...args: string[]];
 
+export interface Stage {
+  readonly name: string;
+  /** May be a chain that stops at its first failure. */
+  readonly command: Command;
+}
+
 export interface TestPlan {
-  /** Each may be a chain that stops at its first failure. */
-  readonly commands: readonly Command[];
+  readonly stages: readonly Stage[];
   /** Runs a file if its project and path are appended. */
   readonly vitest: Command;
   /** The files that the commands must run, relative to `cwd`. */
@@ -35,10 +41,12 @@ export interface Summary {
   readonly failed: string[];
   readonly flaky: string[];
   readonly steps: { readonly name: string; readonly seconds: number }[];
+  /** The first run of each file. */
+  readonly files: FileResult[];
 }
 
 export function runTests(plan: TestPlan): Summary {
-  const summary: Summary = { passed: 0, failed: [], flaky: [], steps: [] };
+  const summary: Summary = { passed: 0, failed: [], flaky: [], steps: [], files: [] };
   const run = (name: string, command: Command, timeoutMs?: number): readonly FileResult[] => {
     const startMs = performance.now();
     if (plan.stdio === "inherit") console.log(`\n== ${name}`);
@@ -47,14 +55,17 @@ export function runTests(plan: TestPlan): Summary {
     summary.failed.push(...errors.map((error) => `${name}: ${error}`));
     return files;
   };
-  const results = plan.commands.flatMap((command) => run(command.join(" "), command));
+  const results = summary.files;
+  const isRetried = ({ project }: FileResult): boolean => RETRIED_PROJECTS.includes(project);
+  for (const { name, command } of plan.stages) {
+    results.push(...run(name, command));
+    if (summary.failed.length > 0 || !results.filter(hasFailed).every(isRetried)) break;
+  }
   const missing = plan.files.filter((file) => !results.some((result) => result.file === file));
   if (missing.length > 0) {
     summary.failed.push(`no results for ${missing.length} test files, such as ${missing[0]}`);
   }
-  const failed = results.filter(
-    (each) => hasFailed(each) && RETRIED_PROJECTS.includes(each.project),
-  );
+  const failed = results.filter(hasFailed).filter(isRetried);
   const retried = failed.length <= RETRIED_FILES_MAX ? failed : [];
   for (const first of results) {
     const { file, project } = first;

@@ -12,7 +12,7 @@ export interface FoundSeed {
 }
 
 export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
-  "test/agent/api/fuzz.test.ts": [
+  "test/agent/api/fuzz.slow.test.ts": [
     { seed: 425242, bug: "LAUNCH_CONTAINER returned 500 for a malformed URI" },
   ],
   "test/core/what-if-history.test.ts": [

@@ -1,5 +1,6 @@
 /** The main journeys through the web UI, in one browser and on one cluster with real tasks. */
 import { execFileSync } from "node:child_process";
+import { readdirSync } from "node:fs";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { commands } from "../../agent/cli/commands/index.ts";
@@ -10,10 +11,10 @@ import { DESKTOP, flawsOf, launchBrowser, watchFaults } from "./browser.ts";
 import type { Journeys } from "./journey.ts";
 import { Scene } from "./scene.ts";
 
-const files: Record<string, Journeys> = import.meta.glob("./journeys/*.ts", {
-  eager: true,
-  import: "journeys",
-});
+const files: Journeys[] = [];
+for (const name of readdirSync(new URL("journeys", import.meta.url)).sort()) {
+  files.push((await import(`./journeys/${name}`)).journeys);
+}
 const chromium = requirement("chromium");
 
 describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => {
@@ -30,7 +31,7 @@ describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => {
     await endEverything();
   });
 
-  for (const [rule, journey] of Object.values(files).flatMap(Object.entries)) {
+  for (const [rule, journey] of files.flatMap(Object.entries)) {
     test(rule, async () => {
       const context = await browser.newContext({ viewport: DESKTOP });
       onTestFinished(() => context.close());

@@ -1,6 +1,6 @@
 /**
- * Stops the objects' timers after each test. `reset` takes an object's storage away, but one with an
- * open request keeps running, and its timers would fire in the middle of a later test.
+ * Stops the objects' timers after each test. `reset` takes an object's storage away, but one with
+ * an open request keeps running, and its timers would fire in the middle of a later test.
  */
 import { afterEach } from "vitest";
 import { type Runtime, systemRuntime } from "../../worker/runtime/runtime.ts";

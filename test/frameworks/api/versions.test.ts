@@ -1,5 +1,4 @@
 import { afterEach, expect, test, vi } from "vitest";
-import * as numbering from "../../../worker/frameworks/services/core/version-numbers.ts";
 import { app, openShell } from "./shell.ts";
 
 afterEach(() => vi.restoreAllMocks());
@@ -57,9 +56,19 @@ test("versions have numbers and authors, and a roll-back takes a number or a tim
 });
 
 test("numbers stay when old versions are dropped, also those of an earlier release", async () => {
-  const shell = await openShell();
-  const earlierRelease = vi.spyOn(numbering, "nextNumber").mockReturnValue(undefined);
+  const states = {};
+  const shell = await openShell({
+    observeFramework: (name) => (state) => () => void Object.assign(states, { [name]: state }),
+  });
+  await shell.deploy(app("other"));
+  const { definitions } = states.services.cold;
+  const put = definitions.put.bind(definitions);
+  const earlierRelease = vi
+    .spyOn(definitions, "put")
+    .mockImplementation((key, row) => put(key, Object.assign(row, { number: undefined })));
   for (let at = 1; at <= 5; at++) await shell.deploy(labelled(at));
+  expect(earlierRelease).toHaveBeenCalledTimes(5);
+  expect(states.services.services.get("/web").number).toBeUndefined();
   earlierRelease.mockRestore();
   expect(await numbersOf(shell)).toEqual([5, 4, 3, 2, 1]);
   expect((await shell.services.get("web")).version_number).toBe(5);

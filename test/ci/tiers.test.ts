@@ -1,0 +1,20 @@
+import { existsSync } from "node:fs";
+import { expect, test } from "vitest";
+import { affectedBy, SECOND_TIER } from "./tiers.ts";
+
+const QEMU = "test/agent/containerizer/cgroup-v2.slow.test.ts";
+
+test("the second tier names files and covered paths that exist", () => {
+  expect([...SECOND_TIER].flat(2).filter((path) => !existsSync(path))).toEqual([]);
+});
+
+test("compatibility and access control stay in the first tier", () => {
+  const kept = /^test\/(?:compat|access)\//;
+  expect([...SECOND_TIER.keys()].filter((file) => kept.test(file))).toEqual([]);
+});
+
+test("a change selects the files that cover it, and a changed test selects itself", () => {
+  expect(affectedBy(["agent/containerizer/cgroups/new.ts"])).toContain(QEMU);
+  for (const file of SECOND_TIER.keys()) expect(affectedBy([file])).toContain(file);
+  expect(affectedBy(["LICENSE", ""])).toEqual([]);
+});

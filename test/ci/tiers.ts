@@ -1,0 +1,45 @@
+/**
+ * CI's second tier: slow files that repeat a feature of the first tier at a larger scale, for a
+ * longer time or with another program. Each names the paths that it covers, for `--since`.
+ *
+ * Tests of stored formats, earlier releases, access control and unmodified clients never go here,
+ * and neither does the only real test of a feature.
+ */
+const COVERED: Readonly<Record<string, readonly string[]>> = {
+  "agent/containerizer/cgroup-v2": ["agent/containerizer/", "test/agent/containerizer/"],
+  "agent/containerizer/docker-contract": ["agent/containerizer/", "test/agent/containerizer/"],
+  "agent/containerizer/docker-faults": ["agent/containerizer/docker/"],
+  "bench/peers/peers": ["test/bench/peers/"],
+  "e2e/checkout": ["agent/bin/", "agent/dev/"],
+  "e2e/cost": ["worker/durable/", "worker/objects/", "worker/relay/"],
+  "e2e/demo-sharing": ["agent/cli/", "worker/core/claim/", "worker/frameworks/runs/"],
+  "e2e/idle-supervisor": ["agent/dev/"],
+  "e2e/large-tasks": ["worker/durable/", "worker/relay/", "agent/shell/link/"],
+  "e2e/memory": ["worker/runtime/", "worker/http/", "worker/durable/"],
+  "e2e/paper-agents": ["test/bench/paper-agents/", "worker/protocol/link/"],
+  "e2e/strict-workload": ["worker/strict/", "worker/objects/", "worker/relay/"],
+  "e2e/suspended": ["agent/shell/link/", "worker/relay/", "worker/core/agent/"],
+  "e2e/workloads": ["docs/examples/", "test/workloads/", "worker/frameworks/runs/"],
+  "frameworks/limits/services": ["worker/frameworks/services/"],
+  "frameworks/marathon/many-apps": ["worker/frameworks/services/"],
+  "simulator/jobs": ["worker/frameworks/jobs/", "worker/frameworks/core/", "test/simulator/"],
+  "simulator/large-teardown": ["worker/core/framework/", "test/simulator/"],
+  "simulator/services": ["worker/frameworks/services/", "agent/core/", "test/simulator/"],
+  "testing/determinism": ["agent/testing/"],
+  "testing/every-seed": ["agent/testing/"],
+  "testing/example": ["agent/testing/", "docs/examples/queue-typescript/", "worker/sdk/"],
+  "testing/workloads": ["agent/testing/"],
+  "worker/long-values": ["worker/durable/", "worker/protocol/"],
+};
+
+export const SECOND_TIER: ReadonlyMap<string, readonly string[]> = new Map(
+  Object.entries(COVERED).map(([name, paths]) => [`test/${name}.slow.test.ts`, paths]),
+);
+
+/** The files of the second tier that cover one of the `changed` files, or are among them. */
+export function affectedBy(changed: readonly string[]): string[] {
+  const isChanged = (prefix: string): boolean => changed.some((path) => path.startsWith(prefix));
+  return [...SECOND_TIER]
+    .filter(([file, paths]) => [file, ...paths].some(isChanged))
+    .map(([file]) => file);
+}
