@@ -92,7 +92,6 @@ export default defineConfig({
           exclude: slow,
         },
       },
-      inWorkerd({ name: "worker", expect, include: ["test/worker/*.test.ts"], exclude: slow }),
       inWorkerd({ name: "slow-worker", expect, include: ["test/worker/*.slow.test.ts"] }),
       {
         // The agent's parts on this machine's kernel: processes, cgroups, images.

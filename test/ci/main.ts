@@ -16,9 +16,9 @@ import { affectedBy, SECOND_TIER } from "./tiers.ts";
  * but is not a failure: the result must not depend on the machine's load.
  */
 const BUDGETS: Readonly<Record<string, number>> = {
-  "npm test": 1.6,
-  "first tier": 5,
-  "second tier": 8,
+  "npm test": 1.4,
+  "first tier": 4.5,
+  "second tier": 10,
 };
 const NEW_DURATIONS = "node_modules/.rimrock/durations.json";
 
@@ -33,7 +33,7 @@ const allFiles = readdirSync("test", { recursive: true, encoding: "utf8" })
 const first = allFiles.filter((file) => !SECOND_TIER.has(file));
 const second = values.full ? [...SECOND_TIER.keys()] : affectedBy(changedSince(values.since));
 
-const temporary = mkdtempSync(join(tmpdir(), "ci"));
+const temporary = mkdtempSync(join(tmpdir(), "rimrock"));
 // Some tests run programs as other users.
 chmodSync(temporary, 0o1777);
 process.env.TMPDIR = temporary;

@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { type FileResult, type RunResult, readResults, type TestResult } from "./results.ts";
 
 /** Not `fast`: nothing but its own code decides the result of a test in one process. */
-const RETRIED_PROJECTS = ["agent", "e2e", "worker", "slow", "slow-worker", "slow-qemu"];
+const RETRIED_PROJECTS = ["agent", "e2e", "slow", "slow-worker", "slow-qemu"];
 /** More failed files than this are not bad luck, and none runs again. */
 export const RETRIED_FILES_MAX = 5;
 const RETRY_TIMEOUT_MS = 600_000;

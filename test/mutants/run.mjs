@@ -56,7 +56,7 @@ function survives({ name, file, from, to }) {
 
 function passes() {
   const vitest = join(root, "node_modules/vitest/vitest.mjs");
-  const options = ["--config", "test/vitest.config.ts", "--project", "fast", "--bail", "1"];
+  const options = ["--config", "test/vitest.config.ts", "--bail", "1"];
   const { status } = spawnSync(process.execPath, [vitest, "run", ...options, ...TESTS], {
     cwd: copy,
     timeout: RUN_MS,

@@ -15,14 +15,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/agent/api/fuzz.slow.test.ts": [
     { seed: 425242, bug: "LAUNCH_CONTAINER returned 500 for a malformed URI" },
   ],
-  "test/core/what-if-history.test.ts": [
+  "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
   ],
   "test/simulator/built-ins.slow.test.ts": [
     { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
     { seed: 600027, bug: "the checker did not count a deleted job's task as an earlier run" },
   ],
-  "test/simulator/simulator.test.ts": [
+  "test/simulator/simulator.slow.test.ts": [
     {
       seed: 5053,
       bug: "the checker expected the agent to report a launch that the master dropped",

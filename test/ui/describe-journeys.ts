@@ -1,0 +1,75 @@
+/** Runs journeys through the web UI, in one browser and on one cluster with real tasks. */
+import { execFileSync } from "node:child_process";
+import { readdirSync } from "node:fs";
+import type { Browser } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { commands } from "../../agent/cli/commands/index.ts";
+import { parseCommandLine } from "../../agent/cli/toolkit/parse.ts";
+import { endEverything } from "../e2e/harness.ts";
+import { requirement } from "../support/require.ts";
+import { DESKTOP, flawsOf, launchBrowser, watchFaults } from "./browser.ts";
+import type { Journeys } from "./journey.ts";
+import { Scene } from "./scene.ts";
+
+export const FIRST_TIER = ["shell.ts", "sign-in.ts"];
+
+/** `isChosen` gets the name of each file in `journeys/`. */
+export async function describeJourneys(isChosen: (file: string) => boolean): Promise<void> {
+  const names = readdirSync(new URL("journeys", import.meta.url))
+    .filter(isChosen)
+    .sort();
+  const files: Journeys[] = [];
+  for (const name of names) files.push((await import(`./journeys/${name}`)).journeys);
+  const chromium = requirement("chromium");
+  describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => testJourneys(files));
+}
+
+function testJourneys(files: readonly Journeys[]): void {
+  let browser: Browser;
+  let scene: Scene;
+
+  beforeAll(async () => {
+    [browser, scene] = await Promise.all([launchBrowser(), Scene.start()]);
+  });
+
+  afterAll(async () => {
+    await browser?.close();
+    scene?.stop();
+    await endEverything();
+  });
+
+  for (const [rule, journey] of files.flatMap(Object.entries)) {
+    test(rule, async () => {
+      const context = await browser.newContext({ viewport: DESKTOP });
+      onTestFinished(() => context.close());
+      const faults: string[] = [];
+      context.setDefaultTimeout(60_000);
+      context.on("page", (opened) => watchFaults(opened, faults));
+      const page = await context.newPage();
+      await journey({
+        scene,
+        page,
+        visit: async (path) => void (await page.goto(`${scene.cluster.url}/ui/${path}`)),
+        inspect: async (name) => {
+          expect.soft(await flawsOf(page, name), name).toEqual([]);
+          for (const line of await page
+            .locator(".copy")
+            .filter({ hasText: /^rimrock / })
+            .allInnerTexts()) {
+            const words = execFileSync("sh", ["-c", `printf '%s\\n' ${line}`], { encoding: "utf8" })
+              .split("\n")
+              .slice(1, -1);
+            expect.soft(parseCommandLine(words, commands, {}).error?.message, line).toBeUndefined();
+          }
+        },
+      }).catch(async (cause) => {
+        const text = await page.locator("body").innerText();
+        throw new Error(
+          `${cause}\n${faults}\n${page.url()} shows: ${JSON.stringify(text.slice(0, 2_000))}`,
+          { cause },
+        );
+      });
+      expect(faults).toEqual([]);
+    });
+  }
+}
