@@ -4,6 +4,7 @@ import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import type { ReadableStream as NodeReadableStream } from "node:stream/web";
 import type { Outward } from "./outward.ts";
+import { wasStale } from "./stale-connection.ts";
 
 export function sendByNode(
   request: Request,
@@ -16,7 +17,10 @@ export function sendByNode(
     const headers = Object.fromEntries(request.headers);
     const { method } = request;
     const sent = send(url, { method, headers, signal, agent: outward.agentFor(url) });
-    sent.once("error", reject);
+    sent.once("error", (cause) => {
+      if (method === "GET" && wasStale(sent, cause)) resolve(sendByNode(request, signal, outward));
+      else reject(cause);
+    });
     sent.once("response", (response) => resolve(responseOf(response, method)));
     if (request.body === null) {
       sent.end();

@@ -3,6 +3,7 @@ import { type Agent, request as httpRequest, type IncomingMessage } from "node:h
 import { pipeline, type Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { PlainHeaders, type PlainRequest, PlainResponse } from "./plain-messages.ts";
+import { wasStale } from "./stale-connection.ts";
 
 /** `agent` must match the URL's protocol, and makes the connection, with TLS if needed. */
 export function sendPlain(
@@ -26,7 +27,8 @@ export function sendPlain(
     signal.addEventListener("abort", abort, { once: true });
     sent.on("error", (cause) => {
       if (answer === undefined) release();
-      reject(cause);
+      if (method === "GET" && wasStale(sent, cause)) resolve(sendPlain(request, signal, agent));
+      else reject(cause);
     });
     sent.once("response", (received) => {
       answer = received;

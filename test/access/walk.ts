@@ -159,7 +159,8 @@ function isRefusal({ name, kind, permission }: Step, status: number, text: strin
   if (kind === "NOT_SERVED" && status === 501) return true;
   if (status === 409 && text.includes("REGISTER_AGAIN")) return true;
   if (permission.kind === "SECRET") return [404, 409, 410].includes(status);
-  // The volumes of others look unknown. `frameworks/api/volumes.slow.test.ts` asks for one that exists.
+  // The volumes of others look unknown. `frameworks/api/volumes.slow.test.ts` asks for
+  // one that exists.
   if (name.endsWith("/volumes/archive")) return text.includes("There is no volume");
   if (name === "scheduler SUBSCRIBE") return text.includes('"message":"Not authorized');
   // Mesos answers another principal's call with 400.

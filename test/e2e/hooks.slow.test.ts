@@ -7,7 +7,16 @@ import { Webhook } from "standardwebhooks";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { type Authority, makeAuthority } from "../support/authority.ts";
-import { endEverything, newFolder, rimrock, startCluster, until } from "./harness.ts";
+import { requirement } from "../support/require.ts";
+import {
+  endEverything,
+  newFolder,
+  rimrock,
+  says,
+  startCluster,
+  startProcess,
+  until,
+} from "./harness.ts";
 
 afterEach(endEverything);
 
@@ -49,4 +58,31 @@ test("a failed task reaches an allowed address; a name for another gets no conne
   }
   expect(await hooks.test(name)).toMatchObject({ delivered: false });
   expect(barred.connections).toBe(0);
+});
+
+/** Speaks HTTP/1.0, and closes each connection only after its work. */
+const PYTHON_RECEIVER = `
+import http.server, time
+class Receiver(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.wfile.write(b"HTTP/1.0 200 OK\\r\\nContent-Length: 0\\r\\n\\r\\n")
+        time.sleep(0.05)
+server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
+print("port", server.server_port, flush=True)
+server.serve_forever()`;
+const python = requirement("python");
+
+test.skipIf(python.missing)(python.title("a closing connection is not a failure"), async () => {
+  const [, port] = await says(startProcess("python3", ["-c", PYTHON_RECEIVER]), /port (\d+)/);
+  const env = { RIMROCK_HOOK_ALLOW: "http,loopback" };
+  const { url: master } = await startCluster({ agents: 0, env });
+  const { hooks } = new Operator({ master });
+  for (const name of "abc")
+    await hooks.add({ name, url: `http://127.0.0.1:${port}`, types: ["weight"] });
+  const body = JSON.stringify([..."abcdefghij"].map((role) => ({ role, weight: 2 })));
+  await fetch(`${master}/weights`, { method: "PUT", body });
+  await expect
+    .poll(async () => (await fetch(`${master}/metrics/snapshot?prefix=rimrock/hooks/`)).json())
+    .toMatchObject({ "rimrock/hooks/delivered": 30, "rimrock/hooks/failures": 0 });
 });

@@ -6,6 +6,7 @@
  */
 import * as oauth from "oauth4webapi";
 import type { IssuerEntry } from "../api/issuer-entry.ts";
+import { retryLostConnection } from "../runtime/lost-connection.ts";
 import { defined } from "../std/assert.ts";
 import { Secret } from "../std/secret.ts";
 import { openClientSecret } from "./client-secrets.ts";
@@ -193,7 +194,9 @@ function errorIn(text: string): { error?: string; description?: string } {
 }
 
 async function discover({ issuer }: IssuerEntry): Promise<oauth.AuthorizationServer> {
-  const response = await oauth.discoveryRequest(new URL(issuer), options);
+  const response = await retryLostConnection(() =>
+    oauth.discoveryRequest(new URL(issuer), options),
+  );
   if (response.status !== 200) {
     await response.body?.cancel();
     throw new Error(`HTTP status ${response.status} for its OpenID configuration`);

@@ -1,11 +1,12 @@
 /** Verifies tokens of OpenID Connect issuers. */
 
-import { createRemoteJWKSet, errors, type JWTVerifyGetKey, jwtVerify } from "jose";
+import { createRemoteJWKSet, customFetch, errors, type JWTVerifyGetKey, jwtVerify } from "jose";
 import { admissionErrors, entranceErrors } from "../api/access-errors.ts";
 import { type Grant, type Identity, issuerId } from "../api/identity.ts";
 import type { Checked } from "../api/request.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { writeLog } from "../runtime/log.ts";
+import { retryLostConnection } from "../runtime/lost-connection.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import type { Secret } from "../std/secret.ts";
@@ -28,6 +29,7 @@ const ALGORITHMS = [
 /** A token with an unknown key causes at most one fetch in this time. */
 const REFETCH_MS = 1_000;
 const FETCH_TIMEOUT_MS = 5_000;
+const KEY_SET_OPTIONS = { timeoutDuration: FETCH_TIMEOUT_MS, [customFetch]: fetchDocument };
 const CLOCK_TOLERANCE_SECONDS = 30;
 const CACHED_ISSUERS = 100;
 
@@ -72,7 +74,7 @@ export class IssuerVerifier {
 
   #keyFinder({ issuer, jwks_uri }: rimrock.Issuer): JWTVerifyGetKey {
     const name = `${issuer} ${jwks_uri}`;
-    const options = { cooldownDuration: REFETCH_MS, timeoutDuration: FETCH_TIMEOUT_MS };
+    const options = { cooldownDuration: REFETCH_MS, ...KEY_SET_OPTIONS };
     return async (header, token) => {
       try {
         const keySet =
@@ -97,7 +99,7 @@ export async function fetchSigningKeys({
 }: rimrock.Issuer): Promise<Result<number, string>> {
   try {
     const url = new URL(jwks_uri ?? (await discover(issuer)));
-    const keySet = createRemoteJWKSet(url, { timeoutDuration: FETCH_TIMEOUT_MS });
+    const keySet = createRemoteJWKSet(url, KEY_SET_OPTIONS);
     await keySet.reload();
     const count = keySet.jwks()?.keys.length ?? 0;
     return count > 0 ? ok(count) : err("it publishes no signing keys");
@@ -114,11 +116,15 @@ export function isSafeUrl(text: string): boolean {
   return protocol === "https:" || (protocol === "http:" && isLocal);
 }
 
+function fetchDocument(url: string, init: RequestInit): Promise<Response> {
+  return retryLostConnection(() => fetch(url, init));
+}
+
 /** The address of the issuer's keys. Source: OpenID Connect Discovery 1.0, section 4. */
 async function discover(issuer: string): Promise<string> {
   if (isCloudflareAccess(issuer)) return `${issuer}/cdn-cgi/access/certs`;
   const url = `${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`;
-  const answer = await fetch(url, {
+  const answer = await fetchDocument(url, {
     redirect: "manual",
     signal: AbortSignal.timeout(FETCH_TIMEOUT_MS),
   });

@@ -12,7 +12,7 @@ import { prng } from "../std/prng.ts";
 import type { Change } from "../std/table.ts";
 import { uuid } from "../std/uuid.ts";
 import { directoryChanged } from "./access/directory.ts";
-import { giveUpHook } from "./access/hooks.ts";
+import { giveUpHook, hookDue } from "./access/hooks.ts";
 import { joinMachine, logInMachine } from "./access/machines.ts";
 import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
@@ -229,6 +229,8 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   operation: resendStatus,
   inverseAnswer: inverseFilterEnded,
   relayWatch: relaySilent,
+  credential: ({ state }, row) => state.tables.credential.put({ ...row, isExpiring: true }),
+  hook: hookDue,
 };
 
 function handleDueRow<T extends TableName>(turn: Turn, table: T, key: string): void {

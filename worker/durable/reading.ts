@@ -1,5 +1,6 @@
 /** What a read sees of the master's host. */
 
+import { countExpiringTokens } from "../core/records/token.ts";
 import type { Principal } from "../core/state/input.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import type { Life } from "./life.ts";
@@ -34,6 +35,7 @@ export function readingOf(
     "registrar/registry_size_bytes": store.sizeBytes,
     // What this cluster costs.
     "rimrock/store/rows_written": store.rowsWritten,
+    "rimrock/tokens/expiring": countExpiringTokens(live, read.nowMs),
     ...recorder.metrics(),
   });
   return { ...read, state, log: recorder.log, followers: recorder.followers, counters, shell };

@@ -35,7 +35,8 @@ const SEVERITIES = [
   ["critical", /\.crash_loop$/],
   ["error", /\.(failed|failing|error|lost|dropped|gone|unreachable|obstructed|silent|disabled)$/],
   ["warning", /\.(disconnected|stopped|late|long|missed|impossible|rolled_back|gap)$/],
-  ["warning", /\.(member_held|stray_found|demand_failed)$/],
+  ["warning", /\.(member_held|stray_found|demand_failed|expiring)$/],
+  ["error", /\.stuck$/],
 ] as const;
 
 /** The API's limits in characters. A whole event may have 512 kB. */

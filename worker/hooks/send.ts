@@ -8,6 +8,7 @@ import { decodePath } from "../api/request.ts";
 import type { HookAttempt } from "../protocol/records/hooks.ts";
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { encodeBase64 } from "../protocol/wire/base64.ts";
+import { retryLostConnection } from "../runtime/lost-connection.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { bodies } from "./formats.ts";
 import type { HookMessage } from "./message.ts";
@@ -81,7 +82,9 @@ async function post(
       redirect: "manual",
       signal: timeout.signal,
     };
-    const { ok, status, headers, body } = await network.fetch(origin + pathname + search, init);
+    const { ok, status, headers, body } = await retryLostConnection(() =>
+      network.fetch(origin + pathname + search, init),
+    );
     // Only the status counts. The body may be endless, broken, or not meant for the hook's owner.
     body?.cancel().catch(() => {});
     if (ok) return { delivered: true, status };

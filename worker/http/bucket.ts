@@ -14,6 +14,7 @@ import type * as link from "../protocol/link/messages.ts";
 import { describeBucketAnswer } from "../protocol/task-output.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
 import { decodeUtf8, encodeUtf8 } from "../protocol/wire/utf8.ts";
+import { retryLostConnection } from "../runtime/lost-connection.ts";
 import { err, ok, type Result } from "../std/result.ts";
 
 export interface ObjectName
@@ -69,8 +70,8 @@ export class Bucket {
     const { url, headers } = await this.#sign({ url: await this.#urlOf(name) });
     const signal = AbortSignal.timeout(READ_TIMEOUT_MS);
     try {
-      const answer = await this.#send(
-        new Request(url.href, { headers, signal, redirect: "manual" }),
+      const answer = await retryLostConnection(() =>
+        this.#send(new Request(url.href, { headers, signal, redirect: "manual" })),
       );
       if (answer.ok) return ok(await storedIn(answer));
       const why = describeBucketAnswer(answer.status, await answer.text());
@@ -103,7 +104,9 @@ export class Bucket {
   async #change(url: string, init: RequestInit): Promise<Result<void, string>> {
     const signal = AbortSignal.timeout(READ_TIMEOUT_MS);
     try {
-      const answer = await this.#send(new Request(url, { ...init, signal, redirect: "manual" }));
+      const answer = await retryLostConnection(() =>
+        this.#send(new Request(url, { ...init, signal, redirect: "manual" })),
+      );
       const text = await answer.text();
       return answer.ok ? ok(undefined) : err(describeBucketAnswer(answer.status, text));
     } catch {

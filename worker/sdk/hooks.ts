@@ -28,12 +28,21 @@ export class Hooks extends RouteGroup {
     return this.routes.call("DELETE /hooks/:name", { name, signal });
   }
 
-  /** Enables a webhook and delivers the events that it missed. With `skip`, discards them. */
+  /**
+   * Enables a webhook and delivers the events that it missed. With `skip`, discards them. With
+   * `takeOver`, the caller becomes its owner.
+   */
   enable(
     name: string,
-    { skip = false, signal }: CallOptions & { readonly skip?: boolean } = {},
+    {
+      skip = false,
+      takeOver,
+      signal,
+    }: CallOptions & { readonly skip?: boolean; readonly takeOver?: boolean } = {},
   ): Promise<void> {
-    return this.routes.call("POST /hooks/:name/enable", { name, skip, signal });
+    // An earlier release rejects the parameter, even if it is false.
+    const take_over = takeOver || undefined;
+    return this.routes.call("POST /hooks/:name/enable", { name, skip, take_over, signal });
   }
 
   /** Pauses a webhook's deliveries. */

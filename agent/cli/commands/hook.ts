@@ -28,7 +28,8 @@ failures, the webhook is disabled.
 
 The signing secret is printed only once. If the URL itself is secret, pass "-" to read it from a
 prompt or standard input. The webhook receives only the events that you have permission to see,
-and stops when your credential expires or is revoked.
+and stops when your credential expires or is revoked. It sends a warning two weeks before the
+expiry. A webhook that the administrator adds belongs to the cluster, and never expires.
 
 With --format pagerduty, the integration key is read from a prompt or standard input, and the URL
 is optional. The events that resolve the chosen alerts are added to --on.`,
@@ -133,12 +134,13 @@ function filterText({ types, role, framework, agent, task }: ListedHook): string
   return [types.join(","), ...concerns.map((pair) => pair.join("="))].join(" ");
 }
 
-function stateText({ disabled, failure, rejected }: ListedHook): string {
+function stateText({ disabled, failure, rejected, expires }: ListedHook): string {
   if (disabled) return `disabled since ${disabled.since}: ${disabled.reason}`;
   if (failure) return `failing since ${failure.since}: ${failure.problem}`;
-  if (!rejected) return "active";
+  const active = expires ? `active until ${expires}` : "active";
+  if (!rejected) return active;
   const { count, type, time, problem } = rejected;
-  return `active; dropped ${counted(count, "rejected event")}, most recently ${type} at ${time}: ${problem}`;
+  return `${active}; dropped ${counted(count, "rejected event")}, most recently ${type} at ${time}: ${problem}`;
 }
 
 const test = defineCommand({
@@ -156,22 +158,27 @@ const test = defineCommand({
 
 const enable = defineCommand({
   name: "hook enable",
-  summary: "Resume a disabled webhook, or retry a failing one now",
-  description: `Delivery resumes with the first undelivered event. If the webhook's owner has lost access, you
-become the owner, and the webhook receives the events that you have permission to see.`,
+  summary: "Resume a disabled webhook, retry a failing one now, or take one over",
+  description: `Delivery resumes with the first undelivered event. If the webhook's owner has lost access, or with
+--take-over, you become the owner. The webhook then receives the events that you have permission to
+see, until your token expires. If you are the administrator, it belongs to the cluster, and never
+expires.`,
   flags: {
     skip: { kind: "switch", help: "discard the undelivered events, and send only new ones" },
+    "take-over": { kind: "switch", help: "become the owner, even if the current one has access" },
   },
   operands,
   examples: ["rimrock hook enable chat", "rimrock hook enable chat --skip"],
-  run: async ({ skip }, context) => {
+  run: async ({ skip, "take-over": takeOver }, context) => {
     const name = nameIn(context);
-    await context.operator.hooks.enable(name, { skip });
+    await context.operator.hooks.enable(name, { skip, takeOver });
     const hook = await context.operator.hooks.get(name);
     const view = hook.owner
       ? `, and sends the events that ${printable(hook.owner)} has permission to see`
       : "";
-    return printDone(context, `webhook ${name} is enabled${view}`, hook);
+    const end = hook.expires ? `; it stops at ${hook.expires}, with that user's token` : "";
+    const term = hook.cluster_owned ? "; it belongs to the cluster, and never expires" : end;
+    return printDone(context, `webhook ${name} is enabled${view}${term}`, hook);
   },
 });
 

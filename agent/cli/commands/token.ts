@@ -242,6 +242,8 @@ command lists them. Use --recursive and --machines to revoke them at the same ti
     const created = new Set(chosen.flatMap((token) => descendantsOf(token, stored)));
     const valid = [...created].filter((token) => !revoked.has(token));
     if (valid.length > 0) terminal.err(survivorsText(valid));
+    if ([...revoked].some(({ kind }) => kind === "operator"))
+      terminal.err(await ownerlessHooksText(operator));
     return json
       ? printJson(
           context,
@@ -250,6 +252,23 @@ command lists them. Use --recursive and --machines to revoke them at the same ti
       : 0;
   },
 });
+
+/** Rotating a token must not end alerts unnoticed. */
+async function ownerlessHooksText(operator: Operator): Promise<string> {
+  const { hooks } = await operator.hooks.list().catch((error: unknown) => {
+    // The caller has revoked its own token or may not see webhooks, or the cluster is too old.
+    if (SchedulerError.is(error) && [401, 403, 404].includes(error.status ?? 0))
+      return { hooks: [] };
+    throw error;
+  });
+  return hooks
+    .filter(({ disabled, owner }) => disabled && owner === undefined)
+    .map(
+      ({ name }) =>
+        `webhook ${name} has no owner and is disabled; run: rimrock hook enable ${name}\n`,
+    )
+    .join("");
+}
 
 function holderText({ id, machine, principal }: rimrock.Token): string {
   return printable(`${id} of ${machine ?? principal}`);

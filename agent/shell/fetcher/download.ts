@@ -8,6 +8,7 @@ import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { describeTransferError } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
+import { wasStale } from "../../outward/stale-connection.ts";
 
 export interface DownloadLimits {
   /** A download fails after this long without a byte. */
@@ -89,8 +90,10 @@ const LENIENT = { insecureHTTPParser: true, maxHeaderSize: 1024 * 1024 } as cons
 function ask(
   url: URL,
   stall: { happened: boolean },
-  { limits: { stallMs }, signal, outward }: DownloadOptions,
+  options: DownloadOptions,
 ): Promise<Result<IncomingMessage, string>> {
+  const { signal, outward } = options;
+  const { stallMs } = options.limits;
   const request = url.protocol === "https:" ? httpsRequest : httpRequest;
   // Ask for the raw bytes: the file's name determines how it is unpacked.
   const headers = { accept: "*/*", "accept-encoding": "identity", "user-agent": USER_AGENT };
@@ -102,7 +105,11 @@ function ask(
       asked.destroy(new Error(stalled(stallMs)));
     });
     // Once the response has started, its reader gets these errors too.
-    asked.on("error", (cause) => resolve(err(describeTransferError(cause))));
+    asked.on("error", (cause) =>
+      resolve(
+        wasStale(asked, cause) ? ask(url, stall, options) : err(describeTransferError(cause)),
+      ),
+    );
     asked.once("response", (response) => resolve(ok(response)));
     asked.end();
   });

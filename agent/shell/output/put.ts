@@ -8,6 +8,7 @@ import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
+import { wasStale } from "../../outward/stale-connection.ts";
 
 const TIMEOUT_MS = 120_000;
 const ANSWER_LENGTH = 4_096;
@@ -27,8 +28,9 @@ export async function putSigned(
       ...(upload.headers ?? []).map(({ key, value }) => [key, value]),
     ]);
     const options = { method: "PUT", headers, signal, agent: outward.agentFor(url) };
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(url, options, resolve).on("error", reject).end(data);
+    const answer = await new Promise<IncomingMessage>(function send(resolve, reject) {
+      const sent = request(url, options, resolve).end(data);
+      sent.on("error", (cause) => (wasStale(sent, cause) ? send(resolve, reject) : reject(cause)));
     });
     let body = "";
     for await (const piece of answer) if (body.length < ANSWER_LENGTH) body += piece;

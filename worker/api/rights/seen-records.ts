@@ -66,6 +66,8 @@ export function agentRecordSeen<A extends AgentRecord>(sees: Sight, agent: A): A
 export function eventSeen(identity: Identity, event: ClusterEvent): ClusterEvent | undefined {
   if ("audit" in event) return isAuthorized(identity, { type: "READ_AUDIT" }) ? event : undefined;
   if ("hook" in event) return isAuthorized(identity, { type: "MANAGE_HOOKS" }) ? event : undefined;
+  if ("token" in event)
+    return isAuthorized(identity, { type: "MANAGE_ACCESS" }) ? event : undefined;
   const sees = sightOf(identity);
   if (sees === undefined) return event;
   if ("usage" in event) {
@@ -81,7 +83,7 @@ export function eventSeen(identity: Identity, event: ClusterEvent): ClusterEvent
 
 function isSeen(
   sees: Sight,
-  event: ClusterEvent<Exclude<Subject, "audit" | "hook" | "agent" | "usage">>,
+  event: ClusterEvent<Exclude<Subject, "audit" | "hook" | "token" | "agent" | "usage">>,
 ): boolean {
   if ("task" in event) return seesTask(sees, event.task);
   if ("claim" in event) return seesClaim(sees, event.claim);

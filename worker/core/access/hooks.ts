@@ -36,6 +36,11 @@ export function giveUpHook(
   if (row !== undefined) switchOff(turn, row, reason);
 }
 
+export function hookDue(turn: Turn, row: HookRow): void {
+  if (hasExpired(row.owner?.proof, turn.nowMs)) switchOff(turn, row, "its owner's token expired");
+  else turn.state.tables.hook.put({ ...row, isExpiring: true });
+}
+
 export function disownHooks(turn: Turn, credentialId: string): void {
   for (const { owner, ...row } of turn.state.tables.hook.rows()) {
     if (owner?.proof?.id === credentialId)

@@ -27,6 +27,7 @@ import { frameworkRecord } from "./framework.ts";
 import { hookEvents } from "./hook.ts";
 import { offerEvents } from "./offer-events.ts";
 import { refusalEvents, taskEvents, updatedEvents } from "./task-events.ts";
+import { tokenEvents } from "./token.ts";
 import { type Stepped, type TableChange, TurnView } from "./turn-view.ts";
 import { amountsAsked, amountsIn, amountsOf } from "./values.ts";
 
@@ -66,6 +67,7 @@ const derivers: { readonly [T in TableName]?: Deriver<T> } = {
   operation: operationEvents,
   role: roleEvents,
   hook: hookEvents,
+  credential: tokenEvents,
   machine: maintenanceEvents,
   inverseAnswer: inverseOfferEvents,
   audit: ({ after }) => (after ? [{ type: "audit.recorded", audit: auditRecord(after) }] : NONE),

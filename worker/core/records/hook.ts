@@ -3,18 +3,12 @@ import type { EventBody } from "../../protocol/records/events.ts";
 import type { HookRecord } from "../../protocol/records/hooks.ts";
 import { timeOf } from "../../protocol/records/records.ts";
 import { defined } from "../../std/assert.ts";
-import type { HookRow } from "../state/hook-rows.ts";
+import { type HookRow, hookExpiresMs } from "../state/hook-rows.ts";
 import type { TableChange } from "./turn-view.ts";
 
-export function hookRecord({
-  name,
-  origin,
-  format,
-  filter,
-  createdMs,
-  owner,
-  disabled,
-}: HookRow): HookRecord {
+export function hookRecord(row: HookRow): HookRecord {
+  const { name, origin, format, filter, createdMs, owner, disabled } = row;
+  const expiresMs = hookExpiresMs(row);
   return {
     name,
     origin,
@@ -22,13 +16,20 @@ export function hookRecord({
     ...filter,
     created: timeOf(createdMs),
     owner: owner?.value,
+    cluster_owned: owner?.proof?.type === "ROOT" || undefined,
+    expires: expiresMs === undefined ? undefined : timeOf(expiresMs),
     disabled: disabled && { since: timeOf(disabled.sinceMs), reason: disabled.reason },
   };
 }
 
 export function hookEvents({ before, after }: TableChange<"hook">): readonly EventBody[] {
   const hook = hookRecord(defined(after ?? before, "a change has a row"));
-  if (!before || !after) return [{ type: after ? "hook.added" : "hook.removed", hook }];
-  if (!before.disabled === !after.disabled) return [];
-  return [{ type: after.disabled ? "hook.disabled" : "hook.enabled", hook }];
+  if (!after) return [{ type: "hook.removed", hook }];
+  const events: EventBody[] = before ? [] : [{ type: "hook.added", hook }];
+  if (before && !before.disabled !== !after.disabled)
+    events.push({ type: after.disabled ? "hook.disabled" : "hook.enabled", hook });
+  const wasWarned = before?.isExpiring && hookExpiresMs(before) === hookExpiresMs(after);
+  if (after.isExpiring && !after.disabled && !wasWarned)
+    events.push({ type: "hook.expiring", hook });
+  return events;
 }

@@ -22,6 +22,8 @@ export interface CredentialRow extends Row, Grant {
   /** The id of the credential that created it. If that has ended, the one that created that. */
   readonly createdWith?: string;
   readonly expiresMs?: number;
+  /** The warning of its expiry has been given. */
+  readonly isExpiring?: true;
   readonly description?: string;
   readonly password?: PasswordHash;
   readonly join?: JoinTerms;

@@ -1,11 +1,13 @@
 /** Look-ups by owner and by due time, derived from the tables and updated by their Changes. */
 
+import { tokenWarningMs } from "../../protocol/records/expiry.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { defined } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
 import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS } from "./constants.ts";
+import { hookDueMs } from "./hook-rows.ts";
 import type { AgentRow, Rows, TableName, TaskRow } from "./rows.ts";
 import { claimKey, type Tables, taskKey } from "./tables.ts";
 import { MasterUsage } from "./usage.ts";
@@ -33,6 +35,8 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   inverseAnswer: (row) => row.askAgainMs,
   subscriber: (row) => row.heartbeatDueMs,
   relayWatch: (row) => row.dueMs,
+  credential: (row) => (row.isExpiring ? undefined : tokenWarningMs(row)),
+  hook: hookDueMs,
 };
 
 /** How long after its notice a task may live on before its executor is shut down. */

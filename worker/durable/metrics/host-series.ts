@@ -192,6 +192,14 @@ export const hostTable = new Map<string, Series>([
     gauge("hooks_failing", "Enabled webhooks whose last delivery failed."),
   ),
   plain(
+    "rimrock/hooks/expiring",
+    gauge("hooks_expiring", "Enabled webhooks whose owner's token expires within two weeks."),
+  ),
+  plain(
+    "rimrock/tokens/expiring",
+    gauge("tokens_expiring", "Long-lived tokens that expire within two weeks."),
+  ),
+  plain(
     "rimrock/hooks/behind",
     gauge(
       "hook_pending_events",

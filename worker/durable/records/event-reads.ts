@@ -20,7 +20,7 @@ export function chooserOf(caller: Identity, filter: EventFilter): Chooser {
   const isByType = (role ?? framework ?? agent ?? task ?? sightOf(caller)) === undefined;
   return (line) => {
     if (types?.has(line.type) === false) return undefined;
-    if (isByType && !/^(?:audit|hook)\./.test(line.type)) return line.text;
+    if (isByType && !/^(?:audit|hook|token)\./.test(line.type)) return line.text;
     const seen = eventSeen(caller, eventIn(line));
     return seen && matches(seen) ? JSON.stringify(seen) : undefined;
   };

@@ -102,6 +102,7 @@ export class HookDeliveries implements Follower {
       "rimrock/hooks/enabled": enabled.length,
       "rimrock/hooks/failing": enabled.filter(({ failure }) => failure).length,
       "rimrock/hooks/disabled": this.#feeds.size - enabled.length,
+      "rimrock/hooks/expiring": this.#enabled().filter(({ row }) => row.isExpiring).length,
       "rimrock/hooks/behind": Math.max(0, ...enabled.map(({ number }) => last - number)),
       "rimrock/hooks/delivered": this.#attempts.delivered,
       "rimrock/hooks/failures": this.#attempts.failed,

@@ -83,7 +83,7 @@ export class HookFeed {
     const gap = this.#rejectionGap() ?? this.#gap(nowMs);
     if (gap !== undefined) return gap;
     if (this.#view === undefined || this.#view.acls !== owner.acls)
-      this.#view = { acls: owner.acls, choose: chooserOf(owner, this.row.filter) };
+      this.#view = { acls: owner.acls, choose: this.#chooserFor(owner) };
     const ahead = this.#lines.filter(({ number }) => number > this.progress.number);
     this.#lines = ahead.length > 0 ? ahead : read(this.progress.number);
     for (const line of this.#lines) {
@@ -170,6 +170,16 @@ export class HookFeed {
         `${rejected.problem}`,
     };
     return { message, reached: { owesGap: undefined, gaps: gaps + 1 } };
+  }
+
+  /** Nobody thinks of subscribing to an expiry, so its warning passes the filter of types. */
+  #chooserFor(owner: Identity): Chooser {
+    const { name, filter } = this.row;
+    const choose = chooserOf(owner, { ...filter, types: [...filter.types, "token.expiring"] });
+    return (line) =>
+      line.type === "hook.expiring" && JSON.parse(line.text).hook.name === name
+        ? line.text
+        : choose(line);
   }
 
   #parcelOf(event: ClusterEvent): Parcel {

@@ -146,11 +146,11 @@ async function enable(
   context: ContextOf<"POST /hooks/:name/enable">,
 ): Promise<Reply<"POST /hooks/:name/enable">> {
   const name = pathParameter(context, "name");
-  const given = readQuery(context, { skip: truthInAnyCase });
+  const given = readQuery(context, { skip: truthInAnyCase, take_over: truthInAnyCase });
   if (!given.ok) return given.error;
   return await changeRimrock(context, {
     type: "ENABLE_HOOK",
-    hook: { name, skip: given.value.skip ?? false },
+    hook: { name, skip: given.value.skip ?? false, take_over: given.value.take_over },
   });
 }
 

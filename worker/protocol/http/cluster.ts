@@ -91,8 +91,8 @@ export interface ClusterRoutes {
   "GET /hooks/:name": { response: ListedHook };
   /** Remove a webhook */
   "DELETE /hooks/:name": { response: undefined };
-  /** Enable a webhook; `skip` discards the events it missed while disabled */
-  "POST /hooks/:name/enable": { query: { readonly skip?: boolean } };
+  /** Enable a webhook; `skip` discards the events it missed, and `take_over` makes it yours */
+  "POST /hooks/:name/enable": { query: { readonly skip?: boolean; readonly take_over?: boolean } };
   /** Disable a webhook */
   "POST /hooks/:name/disable": { response: undefined };
   /** Send a test message to a webhook */

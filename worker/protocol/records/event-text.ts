@@ -7,6 +7,8 @@ import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
 import { claimSize, type PreemptionRecord } from "./claims.ts";
 import type { EventBody, Quota } from "./events.ts";
+import { HOOK_ADVICE, TOKEN_ADVICE, takeOverCommand, tokenLabel } from "./expiry.ts";
+import type { HookRecord } from "./hooks.ts";
 import type { AgentRef, Amounts, AuditRecord, FrameworkRef, TaskRecord } from "./records.ts";
 
 /** The other verbs read well as they are. */
@@ -71,11 +73,9 @@ export function describeEvent(event: EventBody): string {
     return explained(`Claim for ${claim.name} ${CLAIM_PHRASES[verb] ?? phrase}`, reason);
   }
   if ("audit" in event) return describeAudit(event.audit);
-  if ("hook" in event)
-    return explained(
-      `Webhook ${event.hook.name} was ${verb}`,
-      verb === "disabled" ? event.hook.disabled?.reason : undefined,
-    );
+  if ("hook" in event) return describeHook(event.hook, verb);
+  if ("token" in event)
+    return `${tokenLabel(event.token)} expires at ${event.token.expires}. ${TOKEN_ADVICE}`;
   if ("usage" in event)
     return `Resource usage was recorded for the hour starting at ${event.usage.rows[0]?.hour}`;
   if ("machine" in event)
@@ -141,6 +141,15 @@ function frameworkName(framework: Pick<FrameworkRef, "name" | "principal">): str
   const { name } = framework;
   const kind = name === SERVICES_FRAMEWORK ? "services" : name === JOBS_FRAMEWORK ? "jobs" : "runs";
   return isBuiltIn(framework) ? `${name} (the built-in scheduler for ${kind})` : name;
+}
+
+function describeHook({ name, disabled, expires }: HookRecord, verb: string): string {
+  if (verb === "disabled") return explained(`Webhook ${name} was disabled`, disabled?.reason);
+  if (verb !== "expiring") return `Webhook ${name} was ${verb}`;
+  return (
+    `Webhook ${name} stops at ${expires}, when its owner's token expires. ` +
+    `${HOOK_ADVICE}: rimrock ${takeOverCommand(name).join(" ")}`
+  );
 }
 
 function describeAudit({ principal, call, refusal, changes }: AuditRecord): string {

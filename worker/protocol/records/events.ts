@@ -1,6 +1,7 @@
 /** The numbered events of a cluster, and cursors into them. */
 
 import type { ClaimRecord, PreemptionRecord } from "./claims.ts";
+import type { ExpiringToken } from "./expiry.ts";
 import type { HookRecord } from "./hooks.ts";
 import type {
   AgentRecord,
@@ -64,7 +65,8 @@ const verbs = {
   priority: ["changed"],
   preemptible: ["changed"],
   policy: ["changed"],
-  hook: ["added", "disabled", "enabled", "removed"],
+  hook: ["added", "disabled", "enabled", "removed", "expiring"],
+  token: ["expiring"],
   maintenance: ["scheduled", "started", "ended"],
   service: [
     "saved",
@@ -81,6 +83,7 @@ const verbs = {
     "stray_found",
     "scaled",
     "demand_failed",
+    "stuck",
   ],
   run: ["created", "finished", "failed", "killed"],
   job: [
@@ -202,6 +205,7 @@ interface Bodies {
   preemptible: { readonly role: string } & Changed<Preemptible>;
   policy: Changed<string>;
   hook: { readonly hook: HookRecord };
+  token: { readonly token: ExpiringToken };
   maintenance: {
     readonly machine: {
       readonly hostname: string;

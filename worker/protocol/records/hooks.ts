@@ -26,6 +26,10 @@ export interface HookRecord extends HookFilter {
   readonly created: Time;
   /** The hook gets the events that this principal may see. */
   readonly owner?: string | undefined;
+  /** The administrator added it or took it over, so it depends on nobody's credential. */
+  readonly cluster_owned?: boolean | undefined;
+  /** When its owner's token expires, which disables it. */
+  readonly expires?: Time | undefined;
   readonly disabled?: { readonly since: Time; readonly reason: string } | undefined;
 }
 

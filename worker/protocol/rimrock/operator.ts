@@ -592,6 +592,7 @@ export interface AddHook {
 export interface NamedHook {
   readonly name: string;
   readonly skip?: boolean;
+  readonly take_over?: boolean;
 }
 
 /** `rimrock.operator.SetIsolation` */

@@ -28,7 +28,7 @@ export interface Concern {
         readonly kind: "agent" | "framework" | "role" | "service" | "job" | "run";
         readonly id: string;
       }
-    | { readonly kind: "agents" | "services" | "jobs" | "history" | "hooks" };
+    | { readonly kind: "agents" | "services" | "jobs" | "history" | "hooks" | "tokens" };
 }
 
 /** The problems of a built-in framework's services or jobs, and how many are in each state. */
@@ -250,33 +250,18 @@ const BEHIND_EVENTS = 20_000;
 
 export function outboxConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
   const of = (name: string): number => metrics[`rimrock/${name}`] ?? 0;
-  const about = (kind: "history" | "hooks") => ({ severity: "waiting", about: { kind } }) as const;
+  if (!of("history/failing") && of("history/pending_events") <= BEHIND_EVENTS) return [];
   const waiting =
     `${formatCount(of("history/pending_events"), "event")} not written yet, the oldest for ` +
     `${formatSpan(of("history/oldest_pending_secs") * 1_000)}`;
-  const hooks = of("hooks/failing") + of("hooks/disabled");
   return [
-    ...(of("history/failing") || of("history/pending_events") > BEHIND_EVENTS
-      ? [
-          {
-            ...about("history"),
-            what: "Writes to the history database are delayed",
-            why: waiting,
-            next: "Try a query",
-            command: ["history", "tasks"],
-          },
-        ]
-      : []),
-    ...(hooks
-      ? [
-          {
-            ...about("hooks"),
-            what: `${formatCount(hooks, "webhook")} cannot deliver events`,
-            why: "The receiver is failing, or the webhook is disabled",
-            next: "List the webhooks",
-            command: ["hook", "list"],
-          },
-        ]
-      : []),
+    {
+      severity: "waiting",
+      what: "Writes to the history database are delayed",
+      why: waiting,
+      next: "Try a query",
+      command: ["history", "tasks"],
+      about: { kind: "history" },
+    },
   ];
 }

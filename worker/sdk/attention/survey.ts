@@ -8,6 +8,7 @@ import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Clock, systemClock } from "../clock.ts";
 import { type Get, searchList } from "../get.ts";
+import { surveyAccess } from "./access.ts";
 import { claimConcerns, surveyClaims } from "./claims.ts";
 import {
   agentConcerns,
@@ -38,19 +39,14 @@ const FAILING_MS = 600_000;
 /** Each explanation looks at every agent. */
 const EXPLAINED = 2;
 const FIELDS = ["id", "run", "name", "state", "framework", "status"] as const;
-const OUTBOXES = { prefix: "rimrock/history/,rimrock/hooks/" };
+const OUTBOXES = { prefix: "rimrock/history/,rimrock/hooks/,rimrock/tokens/" };
 
 export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
   const unchecked: string[] = [];
   const note = (what: string) => (error: Error) =>
     void unchecked.push(`Could not check ${what}: ${error.message}`);
   const [tasks, agents, frameworks, roles, metrics, claims = []] = await Promise.all([
-    searchList(get, "tasks", {
-      state: ["faulty"],
-      sort: "-since",
-      limit: 300,
-      fields: FIELDS,
-    }),
+    searchList(get, "tasks", { state: ["faulty"], sort: "-since", limit: 300, fields: FIELDS }),
     searchList(get, "agents", { state: ["faulty", "away"], sort: "since", limit: 3 }),
     searchList(get, "frameworks", {
       state: ["live"],
@@ -63,9 +59,10 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
-  const [services, jobs] = await Promise.all([
+  const [services, jobs, access = []] = await Promise.all([
     surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
     surveyJobs(get, frameworks).catch(note("jobs")),
+    surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
   ]);
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
@@ -90,6 +87,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...claimConcerns(claims, { known, nowMs }),
     ...taskConcerns(others.filter((task) => isRunning(task) || isCurrent(task))),
     ...outboxConcerns(metrics ?? {}),
+    ...access,
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
   ];

@@ -38,12 +38,14 @@ export function removeHook(turn: Turn, call: rimrock.Call): void {
   carryOut(turn, namedHook(turn, call), ({ name }) => turn.state.tables.hook.delete(name));
 }
 
-/** A valid owner stays, so that its receiver does not gain the caller's wider view. */
+/** By default a valid owner stays, so that its receiver does not gain the caller's wider view. */
 export function enableHook(turn: Turn, call: rimrock.Call): void {
   const { state, nowMs } = turn;
   carryOut(turn, namedHook(turn, call), ({ disabled: _, ...row }) =>
     state.tables.hook.put(
-      ownerOf(state, row, nowMs) ? row : { ...row, owner: callerAsOwner(turn) },
+      ownerOf(state, row, nowMs) && !call.hook?.take_over
+        ? row
+        : { ...row, owner: callerAsOwner(turn), isExpiring: undefined },
     ),
   );
 }

@@ -135,9 +135,9 @@ function mayLackQuorum({ state }: Turn, { member, serviceId }: InstanceRow): boo
   );
 }
 
-export function crashLoopText({ backoff, lastFailure }: TargetRow): string {
+export function crashLoopText({ id, backoff, lastFailure }: TargetRow): string {
   const failures = formatCount(backoff?.failures ?? 0, "failure");
-  return `Crash loop: stopped restarting after ${failures} in a row${failureClause(lastFailure)}.`;
+  return `Crash loop: stopped restarting after ${failures} in a row${failureClause(lastFailure)}. After fixing the cause, run: rimrock service restart ${id}`;
 }
 
 export function failureClause(failure: Failure | undefined): string {

@@ -26,6 +26,7 @@ import { schedulePurge } from "./save.ts";
 import { isInformed, scale } from "./scale.ts";
 import { lockOf, ownedOf } from "./selectors.ts";
 import { keepMembers } from "./sets.ts";
+import { announceStuck } from "./stuck.ts";
 import { needsTending, tendAll, timesOf } from "./tend.ts";
 import { announce, notify, type Turn } from "./turn.ts";
 import { detachUnusable } from "./volumes.ts";
@@ -38,6 +39,7 @@ export function converge(turn: Turn, serviceId: string): void {
   const fleet = fleetOf(turn.state, serviceId, turn.nowMs);
   for (const stage of [
     tendAll,
+    announceStuck,
     detachUnusable,
     steerPool,
     keepCount,

@@ -219,6 +219,8 @@ export interface InstanceRow extends Row {
   readonly launch?: Launch | undefined;
   /** Since when its agent has been unreachable or gone. */
   readonly lostSinceMs?: number | undefined;
+  /** The `lostSinceMs` for which `service.stuck` was announced. */
+  readonly announcedLossMs?: number | undefined;
   /** With `lostSinceMs`: a drain has ended its launch, and the agent is still connected. */
   readonly isDrained?: boolean | undefined;
   /** After a failure of an old revision, which does not share the backoff. */

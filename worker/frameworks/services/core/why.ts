@@ -1,7 +1,6 @@
 /** What a service or an instance waits for, in one sentence. */
 
 import { shortId } from "../../../protocol/ids.ts";
-import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { crashLoopText, failureClause } from "./backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./fleet.ts";
@@ -12,6 +11,7 @@ import type { InstanceRow, Launch } from "./rows.ts";
 import { isInformed } from "./scale.ts";
 import { lockOf, pendingTargets } from "./selectors.ts";
 import type { State } from "./state.ts";
+import { instanceLabel, whyStuck } from "./stuck.ts";
 import { expungeMsOf } from "./tend.ts";
 
 /** Undefined if it waits for nothing, or for an offer that fits. */
@@ -60,23 +60,15 @@ export function whyInstancesWait(
 /** For an instance whose agent an operator has taken out of service. */
 export function pinnedText(instance: InstanceRow, agentState: string): string {
   const host = instance.site?.hostname;
-  const pinned = `${nameOf(instance)} is pinned to agent ${host}${hasVolumes(instance) ? " by its volume" : ""}`;
+  const pinned = `${instanceLabel(instance)} is pinned to agent ${host}${hasVolumes(instance) ? " by its volume" : ""}`;
   return `${pinned}, and that agent is ${agentState}. Run: rimrock agent reactivate ${shortId(instance.site?.agentId ?? "")}`;
-}
-
-function nameOf(instance: InstanceRow): string {
-  return `${instance.member === undefined ? "Instance" : "Member"} ${instanceName(instance)}`;
 }
 
 function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string | undefined {
   const { site, launch, goal } = instance;
-  const name = nameOf(instance);
-  if (instance.lostSinceMs !== undefined && fleet.keepsUnreachable) {
-    return (
-      `${name} may still be running on ${site?.hostname}, which is unreachable. ` +
-      `If the machine is permanently down, run: rimrock agent gone ${shortId(site?.agentId ?? "")}`
-    );
-  }
+  const name = instanceLabel(instance);
+  const stuck = whyStuck(fleet, instance);
+  if (stuck !== undefined) return stuck;
   if (instance.lostSinceMs !== undefined && goal === "RUNNING") {
     const leftMs = expungeMsOf(fleet, instance) - nowMs;
     if (leftMs <= 0)
@@ -84,10 +76,7 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
     const host = site?.hostname;
     if (instance.isDrained) return pinnedText(instance, "drained");
     const waits = `${name} is assigned to agent ${host}, which is unreachable`;
-    if (leftMs < Infinity)
-      return `${waits}. The instance is replaced in ${formatSpan(leftMs)} unless the agent returns.`;
-    const data = hasVolumes(instance) ? " and has the instance's volumes" : "";
-    return `${waits}${data}. The instance starts when the agent returns. See: rimrock agent show ${shortId(site?.agentId ?? "")}`;
+    return `${waits}. The instance is replaced in ${formatSpan(leftMs)} unless the agent returns.`;
   }
   if (launch !== undefined)
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;

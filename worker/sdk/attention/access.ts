@@ -1,0 +1,87 @@
+/** The webhooks and tokens that have stopped working, or will within two weeks. */
+
+import {
+  EXPIRY_WARNING_MS,
+  HOOK_ADVICE,
+  TOKEN_ADVICE,
+  takeOverCommand,
+  tokenLabel,
+  tokenWarningMs,
+} from "../../protocol/records/expiry.ts";
+import type { ListedHook } from "../../protocol/records/hooks.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { formatCount, formatSpan } from "../../std/readable.ts";
+import type { Get } from "../get.ts";
+import type { Concern } from "./concerns.ts";
+
+/** Asking as another kind of caller would fill the audit log with denials. */
+const MANAGERS = ["admin", "operator", "anonymous"];
+const HOOKS = { severity: "waiting", about: { kind: "hooks" } } as const;
+const TOKENS = { severity: "waiting", about: { kind: "tokens" } } as const;
+
+/** Makes no request unless `metrics` count a problem. Only managers get more than the counts. */
+export async function surveyAccess(
+  get: Get,
+  metrics: Readonly<Record<string, number>>,
+  nowMs: number,
+): Promise<Concern[]> {
+  const of = (name: string): number => metrics[`rimrock/${name}`] ?? 0;
+  const stopped = of("hooks/failing") + of("hooks/disabled");
+  const [expiring, tokenCount] = [of("hooks/expiring"), of("tokens/expiring")];
+  if (stopped + expiring + tokenCount === 0) return [];
+  const isManager = MANAGERS.includes((await get("GET /whoami", {})).kind);
+  const [hooks, tokens] = await Promise.all([
+    isManager && stopped + expiring > 0 ? get("GET /hooks", {}).catch(ifDenied) : undefined,
+    isManager && tokenCount > 0 ? get("GET /tokens", {}).catch(ifDenied) : undefined,
+  ]);
+  return [
+    ...(hooks?.hooks.flatMap((hook) => hookConcerns(hook, nowMs)) ?? [
+      ...counted(stopped, "webhook", "cannot deliver events"),
+      ...counted(expiring, "webhook", "will stop within two weeks"),
+    ]),
+    ...(tokens?.tokens?.flatMap((token) => tokenConcerns(token, nowMs)) ??
+      counted(tokenCount, "token", "will expire within two weeks")),
+  ];
+}
+
+function ifDenied(error: Error): undefined {
+  if ("status" in error && (error.status === 401 || error.status === 403)) return undefined;
+  throw error;
+}
+
+function counted(count: number, noun: "webhook" | "token", trouble: string): Concern[] {
+  const concern: Concern = {
+    ...(noun === "token" ? TOKENS : HOOKS),
+    what: `${formatCount(count, noun)} ${trouble}`,
+    why: `An operator who may manage ${noun}s can see the details`,
+    next: `List the ${noun}s`,
+    command: [noun === "token" ? "token" : "hook", "list"],
+  };
+  return count > 0 ? [concern] : [];
+}
+
+function hookConcerns({ name, disabled, failure, expires }: ListedHook, nowMs: number): Concern[] {
+  const leftMs = expires === undefined ? Infinity : Date.parse(expires) - nowMs;
+  if (disabled) {
+    const { since, reason: why } = disabled;
+    const what = `Webhook ${name} is disabled`;
+    return [{ ...HOOKS, what, why, since, next: "Enable it", command: ["hook", "enable", name] }];
+  }
+  if (failure) {
+    const { since, problem: why } = failure;
+    const what = `Webhook ${name} cannot deliver events`;
+    return [{ ...HOOKS, what, why, since, next: "Test it", command: ["hook", "test", name] }];
+  }
+  if (leftMs > EXPIRY_WARNING_MS) return [];
+  const what = `Webhook ${name} stops in ${formatSpan(leftMs)}`;
+  const why = `Its owner's token expires. ${HOOK_ADVICE}`;
+  return [{ ...HOOKS, what, why, next: "Take it over", command: takeOverCommand(name) }];
+}
+
+function tokenConcerns(token: rimrock.Token, nowMs: number): Concern[] {
+  const expiresMs = Math.round((token.expires ?? 0) * 1_000);
+  const warningMs = tokenWarningMs({ createdMs: Math.round(token.created * 1_000), expiresMs });
+  if (warningMs === undefined || warningMs > nowMs || token.uses_left === 0) return [];
+  const what = `${tokenLabel(token)} expires in ${formatSpan(expiresMs - nowMs)}`;
+  return [{ ...TOKENS, what, why: TOKEN_ADVICE, next: "Replace it", command: ["token", "list"] }];
+}
