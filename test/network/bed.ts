@@ -8,7 +8,7 @@
  *   beforeAll(() => bed.open());
  *   afterAll(() => bed.close());
  */
-import { readFileSync } from "node:fs";
+import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProcessList } from "../../agent/dev/data-folder.ts";
@@ -32,8 +32,10 @@ const DATA = "/var/lib/rimrock";
 export interface BedOptions {
   /** More flags for the agent of a machine. */
   readonly agentFlags?: (machine: Machine) => readonly string[];
-  /** Runs before the machine's agent first starts. */
+  /** Runs before the machine's agent first starts after a boot. */
   readonly prepare?: (machine: Machine) => void | Promise<void>;
+  /** Keeps the agents' work directories on the host, for `powerOn`. */
+  readonly reboots?: boolean;
 }
 
 export class TestBed {
@@ -51,6 +53,7 @@ export class TestBed {
   token = "";
   readonly #options: BedOptions;
   readonly #agents = new Map<Machine, TestProcess>();
+  readonly #disks = new Map<Machine, string>();
   #controlPlane: TestProcess | undefined;
 
   constructor(options: BedOptions = {}) {
@@ -64,14 +67,11 @@ export class TestBed {
   /** Resolves when all agents have joined. */
   async open(): Promise<void> {
     const { control, nodes } = this;
-    const folder = newFolder();
-    await Promise.all([control, ...nodes].map((machine) => machine.boot(folder)));
+    if (this.#options.reboots)
+      for (const node of nodes) this.#disks.set(node, newFolder("/var/lib"));
+    await Promise.all([control, ...nodes].map((machine) => this.#boot(machine)));
     createSwitch(control.pid, control.address);
     for (const node of nodes) node.plugInto(control.pid);
-    for (const machine of [control, ...nodes]) {
-      machine.write("/etc/hosts", `127.0.0.1 localhost\n${machine.address} ${machine.name}\n`);
-      machine.write("/etc/resolv.conf", `nameserver ${control.address}\n`);
-    }
     const [port] = await Promise.all([
       control.expose(5050),
       this.#startResolver(),
@@ -115,6 +115,22 @@ export class TestBed {
     await started.ended;
   }
 
+  /** While it is down, packets between the machines and the control plane vanish. */
+  async setUplink(state: "up" | "down"): Promise<void> {
+    const change = `iptables ${state === "down" ? "-A" : "-D"}`;
+    await this.control.sh(`${change} INPUT -i lan -p tcp --dport 5050 -j DROP
+      ${change} OUTPUT -o lan -p tcp --sport 5050 -j DROP`);
+  }
+
+  /** Boots a machine after `powerOff`, and starts its agent. Needs the option `reboots`. */
+  async powerOn(node: Machine): Promise<void> {
+    await node.dismantle();
+    await this.#boot(node);
+    node.plugInto(this.control.pid);
+    await this.#options.prepare?.(node);
+    this.startAgent(node);
+  }
+
   /** Where this process finds the /proc directory of a process of `rimrock start`. */
   procOf(name: "control-plane" | "front-door"): string {
     const text = readFileSync(this.control.pathOf(`${DATA}/processes.json`), "utf8");
@@ -128,6 +144,7 @@ export class TestBed {
     // Each machine would otherwise offer what this host has.
     argv.push("--master", this.master, "--resources", "cpus:4;mem:4096;disk:4096");
     argv.push(...(this.#options.agentFlags?.(node) ?? []), ...flags);
+    if (this.#disks.has(node)) argv.push("--work-dir", `${this.#disks.get(node)}/agent`);
     const agent = node.start(argv, { PATH });
     this.#agents.set(node, agent);
     return agent;
@@ -138,10 +155,10 @@ export class TestBed {
     return defined(this.#agents.get(node), "the machine's agent was started");
   }
 
-  /** `kill -9` of only the agent's process. Its tasks go on. */
-  async killAgent(node: Machine): Promise<void> {
+  /** Signals only the agent's process. Its tasks go on. */
+  async killAgent(node: Machine, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const agent = this.agentOf(node);
-    process.kill(pidOnHost(agent), "SIGKILL");
+    process.kill(pidOnHost(agent), signal);
     await until(() => agent.child.exitCode !== null || agent.child.signalCode !== null, {
       what: () => `the agent of ${node.name} has ended`,
     });
@@ -169,6 +186,15 @@ export class TestBed {
 
   get #login(): Readonly<Record<string, string>> {
     return { PATH, RIMROCK_MASTER: this.master, RIMROCK_TOKEN: this.token };
+  }
+
+  async #boot(machine: Machine): Promise<void> {
+    const disk = this.#disks.get(machine);
+    // Tasks run as other users too.
+    if (disk) chmodSync(disk, 0o755);
+    await machine.boot(newFolder(), { kept: disk ? [disk] : [] });
+    machine.write("/etc/hosts", `127.0.0.1 localhost\n${machine.address} ${machine.name}\n`);
+    machine.write("/etc/resolv.conf", `nameserver ${this.control.address}\n`);
   }
 
   async #startResolver(): Promise<void> {

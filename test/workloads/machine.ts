@@ -3,6 +3,7 @@
  * copy-on-write view of this host's, so installed programs are there, and writes stay private.
  */
 import { execFileSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -71,16 +72,21 @@ export class Machine {
     this.address = address;
   }
 
-  /** `opt`: the host's directory that the machine has as /opt. */
-  async boot(folder: string, { opt = "/opt" } = {}): Promise<void> {
+  /**
+   * `opt`: the host's directory that the machine has as /opt. `kept`: directories of the host that
+   * it has at the same paths. They are all that survives until its next boot.
+   */
+  async boot(folder: string, { opt = "/opt", kept = [] as string[] } = {}): Promise<void> {
     const disk = join(folder, this.name);
-    mkdirSync(disk);
+    mkdirSync(disk, { recursive: true });
     // The checkout, and a Node outside the root file system, such as one in a home directory.
     const shared = [ROOT, ...[dirname(process.execPath)].filter((it) => !it.startsWith("/usr/"))];
-    const script = ["sh", "-ec", BOOT, "boot", disk, this.name, opt, ...shared];
+    const script = ["sh", "-ec", BOOT, "boot", disk, this.name, opt, ...shared, ...kept];
     this.#power = startProcess("sh", ["-c", POWER, disk, ...script], { stdio: "pipe" });
     this.pid = Number((await says(this.#power, /booted as (\d+)/))[1]);
     this.isOn = true;
+    this.write("/run/boot_id", `${randomUUID()}\n`);
+    await this.sh("mount --bind /run/boot_id /proc/sys/kernel/random/boot_id");
     const command = `#!/bin/sh\nexec "${process.execPath}" "${ROOT}/agent/bin/rimrock.mjs" "$@"\n`;
     this.write("/usr/local/bin/rimrock", command, 0o755);
   }
@@ -88,7 +94,10 @@ export class Machine {
   /** Connects the machine to the switch that `createSwitch` made for this pid. */
   plugInto(switchPid: number): void {
     this.#switchPid = switchPid;
-    const cable = `ip link add ${this.name} type veth peer name eth0 netns ${this.pid}`;
+    // The same hardware address at every boot, as the neighbors remember it.
+    const mac = `02:00:00:00:01:${Number(this.address.split(".")[3]).toString(16)}`;
+    const cable = `ip link del ${this.name} 2>/dev/null || true
+      ip link add ${this.name} type veth peer name eth0 address ${mac} netns ${this.pid}`;
     inNetworkOf(switchPid, `${cable}; ip link set ${this.name} master ${BRIDGE} up`);
     const route = `ip route add default via ${this.address.replace(/\d+$/, "1")}`;
     inNetworkOf(this.pid, `${addressScript("eth0", this.address)}; ${route}`);
