@@ -20,6 +20,7 @@ import type { Isolator } from "./containerizer/isolators.ts";
 import { untilNetworksReleased } from "./containerizer/network/networked-containerizer.ts";
 import { volumeState } from "./core/operations.ts";
 import { type AgentState, newState } from "./core/state.ts";
+import { outwardAddress } from "./discovery/machine.ts";
 import { AgentDns } from "./dns/dns.ts";
 import { EndpointCopy } from "./endpoints/copy.ts";
 import { storeCopy } from "./endpoints/stored-copy.ts";
@@ -65,6 +66,7 @@ import { claimWorkDirectory, thisMachine } from "./shell/machine-identity.ts";
 import { reportToGuard } from "./shell/on-trial.ts";
 import type { OutputUploader } from "./shell/output/uploader.ts";
 import type { Transport } from "./shell/ports.ts";
+import { settledAddress } from "./shell/previous-address.ts";
 import { reconfigure } from "./shell/reconfiguration.ts";
 import { keepStartReserve } from "./shell/reserve-space.ts";
 import { exit, handleSignals, shutDownRunning } from "./shell/shutdown.ts";
@@ -123,11 +125,13 @@ async function main(): Promise<void> {
 async function prepare(given: Config): Promise<Setup> {
   let logFile: LogFile | undefined;
   const log = stderrLog({ json: given.jsonLog, copy: (line) => logFile?.append(line) });
-  const config = await withFoundDocker(given, log);
+  let config = await withFoundDocker(given, log);
   const gpus = orRefuse(await findGpus(config, log));
   closeInheritedDescriptors();
   const work = orRefuse(await takeWorkDirectory(config.workDirectory), describeWorkDirectoryError);
   logFile = new LogFile(work.path);
+  if (config.isIpDetected)
+    config = { ...config, ip: await settledAddress(work.metaDirectory, outwardAddress, log) };
   const outward = new Outward({ certificates: config.certificates, keepAlive: true });
   const router =
     config.router && orRefuse(await openRouter(config.router, work.metaDirectory, log));

@@ -20,6 +20,7 @@ import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
 import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { agentCapabilities } from "./core/registration.ts";
+import { imagesToRestart } from "./core/restarts.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
 import { findDocker } from "./discovery/docker.ts";
 import { discoverGpus } from "./discovery/gpus.ts";
@@ -213,6 +214,7 @@ export function agentFacts(
     capabilities: agentCapabilities,
     limits: limitsOf(setup),
     enforcesStrictIsolation: unable === undefined,
+    keepsSecrets: config.keepsSecrets,
     sessionId: randomUUID(),
     executorTimes: config.executors.times,
     hasMachineRestarted: clock.isFirstSinceBoot,
@@ -293,7 +295,8 @@ export function makeUpkeep(
     isHeld: (id, disk) => uploader.holds(id, disk),
   });
   const { isEnabled, collection } = config.images;
-  const prune = (excluded: readonly string[]) => containerizer.pruneImages(excluded);
+  const prune = (excluded: readonly string[]) =>
+    containerizer.pruneImages([...excluded, ...imagesToRestart(state)]);
   const images =
     isEnabled && config.containerizer === "cgroups" && collection !== undefined
       ? new ImageCollector({ config: collection, log, directory: imageStore(setup), prune })

@@ -26,6 +26,8 @@ import { recoverVolumes } from "./operations.ts";
 import { recover } from "./recovery.ts";
 import { registered } from "./registration.ts";
 import { nextUpdateMs, reportDone, reportFailed, sendDueUpdates } from "./report.ts";
+import { noteContact } from "./restart-policy.ts";
+import { restartDueRuns } from "./restarts.ts";
 import { isLive, volumeKey } from "./rows.ts";
 import { settleStanding } from "./standing.ts";
 import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
@@ -36,10 +38,12 @@ export interface Outcome {
 }
 
 export function step(state: AgentState, { input, nowMs, wallMs, seed }: StampedInput): Outcome {
-  const context: StepContext = { nowMs, wallMs, random: prng(seed), effects: [] };
+  const isRecovery = input.type === "RECOVERED";
+  const context: StepContext = { nowMs, wallMs, isRecovery, random: prng(seed), effects: [] };
   state.changes = [];
   take(state, context, input);
   endOverdueRuns(state, context);
+  restartDueRuns(state, context);
   runDueChecks(state, context);
   advanceExecutors(state, context);
   endDrain(state);
@@ -149,6 +153,7 @@ function takeCommands(
   const ending = state.exitWhenEmpty?.type;
   if (ending !== undefined && ending !== "ASKED") return;
   runCommands(state, context, commands);
+  noteContact(state, context);
   if (!pollStands) poll(state, context);
 }
 

@@ -35,8 +35,7 @@ import { CHECK_PAUSE_MIN_MS } from "./limits.ts";
 import { hasOwnNetwork } from "./networks.ts";
 import type { RunRow } from "./rows.ts";
 import type { AgentState, CheckProgress, StepContext } from "./state.ts";
-import { aliveStatus, type StatusReason } from "./status.ts";
-import { addUpdate, withRepeatedStatus } from "./updates.ts";
+import { reportRunning } from "./updates.ts";
 
 /** Until its first success, a check is repeated after this share of the time since the start. */
 const EAGER_PAUSE_SHARE = 0.25;
@@ -298,16 +297,6 @@ function healthChecked(
   const reported = reportRunning(state, context, { ...run, healthy: false }, { reason, message });
   if (failures < plan.failuresToKill) return;
   killRun(state, context, reported, { cause: "UNHEALTHY" });
-}
-
-function reportRunning(
-  state: AgentState,
-  context: StepContext,
-  run: RunRow,
-  facts: StatusReason,
-): RunRow {
-  const status = { ...aliveStatus(state, run, "TASK_RUNNING"), ...facts };
-  return state.run.put(withRepeatedStatus(run, addUpdate(state, context, run, status)));
 }
 
 function timerKey(containerId: ContainerId, kind: CheckKind): string {

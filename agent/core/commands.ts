@@ -24,7 +24,8 @@ import {
 import { putFramework, runTask, runTaskGroup } from "./launch.ts";
 import { EXECUTOR_SHUTDOWN_GRACE_MS, EXECUTOR_SHUTDOWN_KEPT_MS } from "./limits.ts";
 import { applyOperation } from "./operations.ts";
-import { isAbandoned, isLive, isOfRun, type RunRow } from "./rows.ts";
+import { releaseEnd, setRestartPolicy } from "./restarts.ts";
+import { heldEnd, isAbandoned, isLive, isOfRun, type RunRow } from "./rows.ts";
 import { type AgentState, newSeq, registeredAgent, type StepContext } from "./state.ts";
 import { droppedStatus, type StatusReason } from "./status.ts";
 import { decodeStored } from "./stored.ts";
@@ -126,6 +127,7 @@ function acknowledge(state: AgentState, context: StepContext, command: link.Comm
   const update = takeUpdate(state, encodeBase64(command.acknowledge.uuid));
   if (update === undefined) return;
   const run = runOf(state, update);
+  if (run && heldEnd(run) && update.status === run.status) releaseEnd(state, context, run);
   if (run?.stage.state !== "ENDED") return;
   // The terminal update comes last, so this was it if no later update exists.
   const rest = [...state.update.values()].filter((row) => isOfRun(row, update));
@@ -175,7 +177,10 @@ function messageToExecutor(state: AgentState, context: StepContext, command: lin
   const message = command.framework_message;
   if (message === undefined) return;
   const id = customExecutors(state).find((row) => isOfExecutor(row, message))?.containerId;
-  if (id === undefined && setGauges(state, context, message)) {
+  if (
+    id === undefined &&
+    (setGauges(state, context, message) || setRestartPolicy(state, context, message))
+  ) {
     state.executorTraffic.messagesPassed++;
     return;
   }

@@ -11,7 +11,7 @@ import { amountOf } from "./amount.ts";
 import type { Launch } from "./effect.ts";
 import { type ContainerOwner, isExecutor, liveRunsOf, milliseconds, taskInfo } from "./facts.ts";
 import type { ExecutorTimes } from "./limits.ts";
-import { type ExecutorRow, isLive, volumeKey } from "./rows.ts";
+import { type ExecutorRow, isLive, type RunRow, volumeKey } from "./rows.ts";
 import type { AgentState } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 import { volumesOf } from "./volumes.ts";
@@ -77,11 +77,19 @@ export function launchOf(state: AgentState, owner: ContainerOwner): Launch {
   const { parentId } = owner;
   const executor = parentId === undefined ? undefined : state.executor.get(parentId);
   assert((parentId === undefined) === (executor === undefined), "a group's run has its executor");
-  const task = taskInfo(state, owner);
+  const task = withRestartVariables(taskInfo(state, owner), owner);
   const launch = { ...common, task };
   if (executor === undefined) return launch;
   const info = decodeStored("mesos.v1.ExecutorInfo", executor.info);
   return { ...launch, executor: { containerId: executor.containerId, info } };
+}
+
+/** A variable that says "this is the first start" must not say so again. */
+function withRestartVariables(task: mesos.TaskInfo, { restart }: RunRow): mesos.TaskInfo {
+  if (!restart?.count || !restart.policy.variables?.length) return task;
+  const changed = restart.policy.variables.map(({ key, value }) => ({ name: key, value }));
+  const variables = [...(task.command?.environment?.variables ?? []), ...changed];
+  return { ...task, command: { ...task.command, environment: { variables } } };
 }
 
 /** The `volumeKey`s of a run and its executor. Empty for an unknown run. */

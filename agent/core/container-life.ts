@@ -9,6 +9,7 @@
  * TERMINATING there, and ENDED is EXITED. A run whose framework is gone skips ENDED, because no
  * acknowledgement would come.
  */
+
 import { unreachable } from "../../worker/std/assert.ts";
 import type {
   ContainerId,
@@ -35,12 +36,16 @@ import {
   taskInfo,
 } from "./facts.ts";
 import { hasImage, hasToFetch } from "./mesos-image.ts";
+import { cancelRestarts, holdEnd, mayRestart } from "./restart-policy.ts";
 import {
   type ExecutorEndCause,
+  heldEnd,
   isAbandoned,
   isLive,
+  isRestarting,
   type KillCause,
   killCause,
+  type RunEnd,
   type RunRow,
   type RunStage,
 } from "./rows.ts";
@@ -57,7 +62,7 @@ import {
   whileDraining,
 } from "./status.ts";
 import { decodeStored } from "./stored.ts";
-import { addUpdate, withStatus } from "./updates.ts";
+import { addUpdate, withRepeatedStatus, withStatus } from "./updates.ts";
 
 /** Starts a launch: a new one, or one that the last process had not carried out. */
 export function beginLaunch(state: AgentState, context: StepContext, owner: ContainerOwner): void {
@@ -173,13 +178,18 @@ function runEnded(
     return;
   }
   // The last agent process ended between the start and its checkpoint: report all of it.
-  const isUnreported = stage.state === "LAUNCHING" && termination.kind !== "NOT_STARTED";
+  const isUnreported =
+    stage.state === "LAUNCHING" && !run.status && termination.kind !== "NOT_STARTED";
   const reported = isUnreported ? reportStarted(state, context, run) : run;
   // The containerizer enforces the time limit while the agent is down.
   const isKilled = termination.kind === "SIGNALED" && termination.signal === "SIGKILL";
   const isOverdue = isKilled && (deadlineMsOf(state, run) ?? Infinity) <= context.nowMs;
-  const cause = isOverdue ? "MAX_COMPLETION_TIME" : killCause(stage);
-  finish(state, context, reported, endStatus(state, reported, termination, cause));
+  // A healthy task has this cause if it was stopped for the restart of its pod.
+  const isBystander = killCause(stage) === "UNHEALTHY" && run.healthy !== false;
+  const cause = isOverdue ? "MAX_COMPLETION_TIME" : isBystander ? "KILLED" : killCause(stage);
+  const end: RunEnd = heldEnd(run) ?? { termination, cause };
+  if (!holdEnd(state, context, reported, end))
+    finish(state, context, reported, endStatus(state, reported, end.termination, end.cause));
 }
 
 function exit(
@@ -206,6 +216,7 @@ export function finish(
   facts: StatusFacts,
 ): void {
   state.runTimers.delete(run.containerId);
+  state.restartTimes.delete(run.containerId);
   if (run.entrustedBy === undefined) {
     context.effects.push({ type: "REMOVE", containerId: run.containerId });
   }
@@ -249,8 +260,9 @@ export function killRun(
   kill: Kill,
 ): void {
   // Read the row again: the caller may have ended this run by killing another in its group.
-  const run = state.run.get(containerId);
-  if (run === undefined) return;
+  const found = state.run.get(containerId);
+  if (found === undefined) return;
+  const run = kill.cause === "UNHEALTHY" ? found : cancelRestarts(state, found);
   const { stage } = run;
   switch (stage.state) {
     case "FETCHING":
@@ -274,7 +286,10 @@ export function killRun(
     case "LAUNCH_CANCELLED":
     case "DESTROYING": {
       const cause = strongerCause(stage.cause, kill.cause);
-      if (cause !== stage.cause) state.run.put({ ...run, stage: { ...stage, cause } });
+      const next =
+        cause === stage.cause ? run : state.run.put({ ...run, stage: { ...stage, cause } });
+      const end = heldEnd(next);
+      if (end) finish(state, context, next, endStatus(state, next, end.termination, end.cause));
       return;
     }
     case "QUEUED":
@@ -388,10 +403,14 @@ function reportStarted(
   run: RunRow,
   data?: Uint8Array,
 ): RunRow {
-  const starting = withStatus(run, addUpdate(state, context, run, startingStatus(state, run)));
-  const status = addUpdate(state, context, run, runningStatus(state, run, data));
-  const stage: RunStage = { state: "RUNNING", startedMs: context.nowMs };
-  const running = state.run.put({ ...withStatus(starting, status), stage });
+  const started: RunRow = { ...run, stage: { state: "RUNNING", startedMs: context.nowMs } };
+  const starting = isRestarting(run)
+    ? started
+    : withStatus(started, addUpdate(state, context, run, startingStatus(state, run)));
+  const status = addUpdate(state, context, run, runningStatus(state, started, data));
+  const running = state.run.put(
+    (isRestarting(run) ? withRepeatedStatus : withStatus)(starting, status),
+  );
   scheduleRun(state, running);
   return running;
 }
@@ -401,7 +420,9 @@ type RunningRow = RunRow & { readonly stage: RunStage & { readonly state: "RUNNI
 function startKilling(state: AgentState, context: StepContext, run: RunningRow, kill: Kill): void {
   const { cause } = kill;
   const asked = ["KILLED", "MAX_COMPLETION_TIME", "UNHEALTHY"].includes(cause);
-  const isReported = asked && hasCapability(state, run.frameworkId, "TASK_KILLING_STATE");
+  // TASK_RUNNING must not follow TASK_KILLING.
+  const isReported =
+    asked && !mayRestart(run) && hasCapability(state, run.frameworkId, "TASK_KILLING_STATE");
   const before = isReported
     ? withStatus(run, report(state, context, run, aliveStatus(state, run, "TASK_KILLING")))
     : run;

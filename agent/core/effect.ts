@@ -9,6 +9,7 @@ import type { Gauge } from "../../worker/protocol/rimrock/checks.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId, ResourceLimits } from "../containerizer/containerizer.ts";
+import type { NetworkAddresses } from "../containerizer/network/spec.ts";
 import type { CheckKind } from "./check-plan.ts";
 import type { VolumeName } from "./rows.ts";
 
@@ -36,6 +37,11 @@ export interface Launch {
   /** The `volumeKey`s of its persistent volumes that earlier runs are still using. */
   readonly volumesInUse?: readonly string[];
   readonly traceparent?: string;
+  /** Set if the task has run before: its sandbox exists, and nothing may need the network. */
+  readonly restart?: {
+    /** The addresses that it had, which other machines still use. */
+    readonly networks: readonly NetworkAddresses[];
+  };
 }
 
 /** Settings that a custom executor receives in its environment. */
@@ -102,7 +108,7 @@ export type Effect =
       readonly connection: number;
     }
   /** Lets the containerizer forget a container. Lost: its recovery removes unknown containers. */
-  | { readonly type: "REMOVE"; readonly containerId: ContainerId }
+  | { readonly type: "REMOVE"; readonly containerId: ContainerId; readonly keepsSecrets?: true }
   /** Makes the directory of a persistent volume. Lost: its first task makes it. */
   | { readonly type: "MAKE_VOLUME"; readonly volume: VolumeName }
   /** Deletes a persistent volume's directory. Lost: its row remains, so recovery retries. */

@@ -21,6 +21,7 @@ import { type ContainerPlace, mesosContainerObstacle, terminalSize } from "./mes
 import { hasImage, imageObstacle, withoutDocker } from "./mesos-image.ts";
 import { namedNetworks, networksObstacle } from "./networks.ts";
 import { missingVolume } from "./operations.ts";
+import { restartState } from "./restart-policy.ts";
 import { type ExecutorRow, isLive, type RunRow } from "./rows.ts";
 import { isSecretVolume, plainVolumes, secretVolumeObstacle } from "./secret-volumes.ts";
 import {
@@ -76,6 +77,7 @@ function launch(
     const task = executor === undefined ? withoutDocker(sent, state.facts.limits) : sent;
     const text = task === sent ? command.launch?.tasks?.[at] : undefined;
     const seq = newSeq(state);
+    const policy = executor?.process === undefined && task.rimrock_terms?.restart;
     const run: RunRow = {
       seq,
       containerId: newContainerId(context, seq),
@@ -86,6 +88,7 @@ function launch(
       executorId: executor?.executorId ?? (task.task_id.value as ExecutorId),
       ...(executor === undefined ? {} : { parentId: executor.containerId }),
       ...(executor?.process !== undefined ? { entrustedBy } : checkStatusOf(task)),
+      ...(policy && { restart: restartState(state, task, policy) }),
       info: text ?? encodeJson("mesos.v1.TaskInfo", task),
       stage: { state: "LAUNCHING" },
       ...(traceparent && { traceparent }),
@@ -165,7 +168,7 @@ function isStarted(state: AgentState, { containerId, stage, process }: ExecutorR
 }
 
 /** A task with a check reports a check status from its first update on. */
-function checkStatusOf(task: mesos.TaskInfo): Pick<RunRow, "checkStatus" | "checkResults"> {
+export function checkStatusOf(task: mesos.TaskInfo): Pick<RunRow, "checkStatus" | "checkResults"> {
   const { check, rimrock } = task;
   return {
     ...(check && { checkStatus: encodeJson("mesos.v1.CheckStatusInfo", emptyStatus(check)) }),

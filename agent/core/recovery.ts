@@ -1,7 +1,7 @@
 /**
  * The first step of a process: reconciles the work directory with what the containerizer found,
  * after a crash between any two effects. An accepted task that was never launched is launched now,
- * unless its command may have run: a task runs at most once.
+ * unless its command may have run: a task without a restart policy runs at most once.
  */
 import { unreachable } from "../../worker/std/assert.ts";
 import type {
@@ -28,7 +28,8 @@ import {
   stageOf,
 } from "./facts.ts";
 import { LAUNCHES_MAX } from "./limits.ts";
-import { isLive } from "./rows.ts";
+import { refreshPolicies } from "./restarts.ts";
+import { isLive, isRestarting } from "./rows.ts";
 import type { AgentState, StepContext } from "./state.ts";
 import { droppedStatus } from "./status.ts";
 
@@ -49,6 +50,7 @@ export function recover(
   context: StepContext,
   containers: readonly RecoveredContainer[],
 ): void {
+  refreshPolicies(state, context);
   const found = new Map(containers.map((container) => [container.containerId, container]));
   for (const executor of customExecutors(state)) {
     recoverContainer(state, context, executor, found.get(executor.containerId));
@@ -78,7 +80,8 @@ function recoverContainer(
     return;
   }
   const end = found?.termination ?? NO_TRACE;
-  const neverRan = stage === "LAUNCHING" && !hasRun(end);
+  const isFirstLaunch = stage === "LAUNCHING" && (isExecutor(owner) || !isRestarting(owner));
+  const neverRan = isFirstLaunch && !hasRun(end);
   // A machine that lost its power may have lost the trace of a run with it.
   if (neverRan && !state.facts.hasMachineRestarted && launches < LAUNCHES_MAX) {
     context.effects.push({ type: "REMOVE", containerId });

@@ -8,7 +8,8 @@ import { abandon } from "./commands.ts";
 import { forgetExecutors, runningExecutors } from "./executors.ts";
 import { busyFrameworks } from "./facts.ts";
 import { totalResources } from "./operations.ts";
-import { isAbandoned } from "./rows.ts";
+import { noteContact } from "./restart-policy.ts";
+import { isAbandoned, isDown, type RunRow } from "./rows.ts";
 import { type AgentState, newSeq, type StepContext } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 import { taskOf } from "./task.ts";
@@ -42,11 +43,16 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     capabilities: facts.capabilities.map((type) => ({ type })),
     ...(state.standing.number > 0 && { standing: state.standing }),
     ...fitToRequest({
-      tasks: runs.map((run) => ({ task: taskOf(run), run_number: BigInt(run.runNumber) })),
+      tasks: runs.map((run) => ({ task: listedTask(run), run_number: BigInt(run.runNumber) })),
       executors: runningExecutors(state),
       frameworks: frameworks.map(({ info }) => decodeStored("mesos.v1.FrameworkInfo", info)),
     }),
   };
+}
+
+/** If a task that is down returned as running, its framework might stop a healthy replacement. */
+function listedTask(run: RunRow): mesos.Task {
+  return isDown(run) ? { ...taskOf(run), state: "TASK_STARTING" } : taskOf(run);
 }
 
 export function registered(state: AgentState, context: StepContext, agentId: AgentId): void {
@@ -62,6 +68,7 @@ export function registered(state: AgentState, context: StepContext, agentId: Age
     state.drain.delete("drain");
     state.agent.put({ ...row, id: agentId, lastCommand: "0" });
   }
+  noteContact(state, context);
   state.link = { state: "IDLE" };
   state.reportFailures = 0;
   // The standing may have changed since the request was built.

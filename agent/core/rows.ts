@@ -7,11 +7,16 @@
  * 3. An update row lives from the moment it is made until it is acknowledged.
  */
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
-import type { CheckResults, Gauge, GaugeResults } from "../../worker/protocol/rimrock/checks.ts";
+import type {
+  CheckResults,
+  Gauge,
+  GaugeResults,
+  RestartPolicy,
+} from "../../worker/protocol/rimrock/checks.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
-import type { ContainerId } from "../containerizer/containerizer.ts";
+import type { ContainerId, ContainerTermination } from "../containerizer/containerizer.ts";
 import type { NetworkAddresses } from "../containerizer/network/spec.ts";
 
 /** The agent itself: one row. */
@@ -19,6 +24,8 @@ interface AgentRow extends Row {
   readonly id: AgentId;
   /** Highest command number carried out: decimal text of 64 bits. */
   readonly lastCommand: string;
+  /** When the master last answered, by the wall clock. Kept only for runs with `restart`. */
+  readonly contactMs?: number;
 }
 
 export interface FrameworkRow extends Row {
@@ -57,13 +64,41 @@ export type RunStage =
       readonly graceEndsMs: number;
       readonly startedMs: number;
     }
-  /** SIGKILL was sent. */
-  | { readonly state: "DESTROYING"; readonly cause: KillCause; readonly startedMs: number }
+  /**
+   * SIGKILL was sent or, with `held`, the container has ended and may be restarted. That is not a
+   * stage of its own, so that an earlier release can recover the row and report the end.
+   */
+  | {
+      readonly state: "DESTROYING";
+      readonly cause: KillCause;
+      readonly startedMs: number;
+      readonly held?: RunEnd;
+    }
   /** Waiting to be sent to its custom executor. */
   | { readonly state: "QUEUED" }
   /** Held by its custom executor. `kill` is repeated when the executor resubscribes. */
   | { readonly state: "ENTRUSTED"; readonly kill?: AskedKill }
   | { readonly state: "ENDED"; readonly endedMs: number };
+
+export interface RunEnd {
+  readonly termination: ContainerTermination;
+  /** Absent: it ended by itself. */
+  readonly cause?: KillCause | undefined;
+}
+
+/** See `restarts.ts`. */
+export interface RestartState {
+  readonly policy: RestartPolicy;
+  readonly count: number;
+  /** Restarts since it last ran for a while, which lengthen the delay. */
+  readonly streak: number;
+  /** Why it was last restarted. */
+  readonly lastEnd?: string | undefined;
+  /** It has secrets, which this agent holds only in memory. */
+  readonly forgetsSecrets?: true | undefined;
+  /** A kill has arrived, so it must not start again. */
+  readonly isCancelled?: true;
+}
 
 export interface AskedKill {
   readonly cause: KillCause;
@@ -113,6 +148,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly checkResults?: CheckResults;
   /** Set by its framework's last message. The readings are as last reported, one for each gauge. */
   readonly gauges?: { readonly list: readonly Gauge[] } & Required<GaugeResults>;
+  /** Set if its framework has given it a restart policy. */
+  readonly restart?: RestartState | undefined;
   /** The uuids of its custom executor's most recent updates, in base64, oldest first. */
   readonly receivedUuids?: readonly string[];
   /** TaskInfo as wire JSON. */
@@ -227,10 +264,13 @@ interface DrainRow extends Row {
  * Whether a Change must survive a power failure. Most need not: the tasks die with the machine, and
  * the master asks about those that the agent does not list. But only the agent knows its id and how
  * a task ended, and acknowledging an operation or a drain promises that it is on disk.
+ * After a lost kill or restart policy, the next boot could start a task that must not run.
  */
 export function outlivesMachine({ table, before, after }: Change): boolean {
   if (table === "resources" || table === "volumeRemoval" || table === "drain") return true;
   if (table === "update") return after !== undefined && isTerminal((after as UpdateRow).state);
+  if (table === "run" && before && after)
+    return (before as RunRow).restart !== (after as RunRow).restart;
   if (table !== "agent") return false;
   return (before as AgentRow | undefined)?.id !== (after as AgentRow | undefined)?.id;
 }
@@ -286,6 +326,25 @@ export function isLive(run: RunRow): boolean {
 /** Its framework is gone; only the container is left to end. */
 export function isAbandoned(run: RunRow): boolean {
   return killCause(run.stage) === "FRAMEWORK_SHUTDOWN";
+}
+
+/** The end of its container, while the agent neither reports that nor restarts it. */
+export function heldEnd({ stage }: RunRow): RunEnd | undefined {
+  return stage.state === "DESTROYING" ? stage.held : undefined;
+}
+
+export function isRestarting({ stage, status, restart }: RunRow): boolean {
+  return stage.state === "LAUNCHING" && status !== undefined && restart !== undefined;
+}
+
+/** Whether it is between two containers. A pod goes on without a task that has finished. */
+export function isDown(run: RunRow): boolean {
+  const end = heldEnd(run);
+  if (end === undefined) return isRestarting(run);
+  const { termination, cause } = end;
+  return (
+    !run.parentId || cause !== undefined || termination.kind !== "EXITED" || termination.code !== 0
+  );
 }
 
 export function killCause(stage: RunStage): KillCause | undefined {

@@ -36,6 +36,8 @@ export interface AgentFacts {
   /** What it cannot run. */
   readonly limits?: AgentLimits;
   readonly enforcesStrictIsolation?: boolean;
+  /** It stores the secrets of the tasks that it may restart. */
+  readonly keepsSecrets?: boolean;
   /** Unique to this process. */
   readonly sessionId: string;
   readonly executorTimes: ExecutorTimes;
@@ -72,6 +74,8 @@ export interface AgentState extends Tables {
   readonly updateIntervals: Map<string, number>;
   /** By container: a run's grace or completion deadline, or an executor's next deadline. */
   readonly runTimers: TimerQueue<ContainerId>;
+  /** By container: when a run with a held end may start again. */
+  readonly restartTimes: Map<ContainerId, number>;
   /** By container: when an idle executor ends. A restart begins the wait again. */
   readonly executorEnds: Map<ContainerId, number>;
   /** By kind and container: when the next check is due. */
@@ -114,6 +118,8 @@ export interface AgentState extends Tables {
 export interface StepContext {
   readonly nowMs: number;
   readonly wallMs: number;
+  /** This is the first step, so the containers that have ended did so while no agent ran. */
+  readonly isRecovery: boolean;
   readonly random: Prng;
   readonly effects: Effect[];
 }
@@ -143,6 +149,7 @@ export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
     updateTimers: new TimerQueue(),
     updateIntervals: new Map(),
     runTimers: new TimerQueue(),
+    restartTimes: new Map(),
     executorEnds: new Map(),
     executorsToCheck: new Set(rows.executor.map(({ containerId }) => containerId)),
     checkTimers: new TimerQueue(),

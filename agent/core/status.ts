@@ -15,7 +15,7 @@ import {
 import { amountWithoutVolumes } from "./amount.ts";
 import { type ContainerOwner, customExecutor, isExecutor, networksOf, taskInfo } from "./facts.ts";
 import { ipAddressOf, joinedNetworks } from "./networks.ts";
-import type { ExecutorRow, KillCause, RunRow } from "./rows.ts";
+import { type ExecutorRow, isDown, type KillCause, type RunRow } from "./rows.ts";
 import type { AgentState } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 
@@ -112,17 +112,24 @@ export function runningStatus(
 }
 
 /** Every status of a task with a check carries the check's status. */
-function checkStatus({
-  checkStatus,
-  checkResults,
-  gauges,
-}: RunRow): Pick<StatusFacts, "check_status" | "rimrock"> {
+function checkStatus(run: RunRow): Pick<StatusFacts, "check_status" | "rimrock"> {
+  const { checkStatus, checkResults, gauges, restart } = run;
+  const rimrock = (checkResults ?? gauges ?? restart) && {
+    ...checkResults,
+    ...(gauges && { gauges: { number: gauges.number, readings: gauges.readings } }),
+    ...(restart && {
+      restart: {
+        count: restart.count,
+        down: isDown(run) || undefined,
+        policy_number: restart.policy.number,
+        forgets_secrets: restart.forgetsSecrets,
+        last_end: restart.lastEnd,
+      },
+    }),
+  };
   return {
     ...(checkStatus && { check_status: decodeStored("mesos.v1.CheckStatusInfo", checkStatus) }),
-    ...(checkResults && { rimrock: checkResults }),
-    ...(gauges && {
-      rimrock: { ...checkResults, gauges: { number: gauges.number, readings: gauges.readings } },
-    }),
+    ...(rimrock && { rimrock }),
   };
 }
 

@@ -8,7 +8,7 @@ import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import type { RunKey, RunRow, UpdateRow } from "./rows.ts";
 import { type AgentState, newSeq, newUuid, type StepContext } from "./state.ts";
-import type { StatusFacts } from "./status.ts";
+import { aliveStatus, type StatusFacts } from "./status.ts";
 import { decodeStored } from "./stored.ts";
 
 /** Which task and run an update is about; the run need not be here. */
@@ -31,6 +31,17 @@ export function addUpdate(
     task_id: { value: subject.taskId },
     timestamp: context.wallMs / 1000,
   });
+}
+
+/** Stores the run, and reports it with another TASK_RUNNING. */
+export function reportRunning(
+  state: AgentState,
+  context: StepContext,
+  run: RunRow,
+  facts: Partial<StatusFacts>,
+): RunRow {
+  const status = { ...aliveStatus(state, run, "TASK_RUNNING"), ...facts };
+  return state.run.put(withRepeatedStatus(run, addUpdate(state, context, run, status)));
 }
 
 /** Like `addUpdate`, for a complete status. Adds a uuid if it has none. */

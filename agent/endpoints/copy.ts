@@ -40,6 +40,8 @@ export class EndpointCopy implements EndpointFollower {
   /** The services in which the two differ. */
   readonly #changed = new Set<string>();
   readonly #listeners = new Set<() => void>();
+  /** During `keepEmptied`: the services that are shown with their earlier instances. */
+  #emptied: Set<string> | undefined;
   #isPushed = true;
   #isFollowing = false;
 
@@ -114,6 +116,17 @@ export class EndpointCopy implements EndpointFollower {
     if (version !== NO_VERSION && !version.endsWith(PARTIAL)) this.#publish();
   }
 
+  keepEmptied(): () => void {
+    const emptied = new Set(this.#emptied);
+    this.#emptied = emptied;
+    return () => {
+      if (this.#emptied !== emptied) return;
+      this.#emptied = undefined;
+      for (const id of emptied) this.#changed.add(id);
+      if (this.version && !this.version.endsWith(PARTIAL)) this.#publish();
+    };
+  }
+
   drop(): void {
     if (this.version === undefined) return;
     if (this.#isPushed)
@@ -157,6 +170,7 @@ export class EndpointCopy implements EndpointFollower {
       const services = this.#named.get(label) ?? new Map<string, Listed>();
       const listed = listedOf(id, this.#entries.get(id));
       if (listed === undefined) services.delete(id);
+      else if (this.#emptied && isEmptied(services.get(id), listed)) this.#emptied.add(id);
       else services.set(id, listed);
       if (services.size > 0) this.#named.set(label, services);
       else this.#named.delete(label);
@@ -164,6 +178,11 @@ export class EndpointCopy implements EndpointFollower {
     this.#changed.clear();
     for (const listener of this.#listeners) listener();
   }
+}
+
+function isEmptied(before: Listed | undefined, { number, service }: Listed): boolean {
+  if (before?.number !== number || before.service === UNKNOWN || service === UNKNOWN) return false;
+  return before.service.instances.length > 0 && service.instances.length === 0;
 }
 
 function listedOf(

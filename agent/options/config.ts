@@ -69,6 +69,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
     workDirectory: workDirectoryOf(given, sources.env),
     hostname: given.value("hostname", given.text("hostname") ?? hostname()) ?? "",
     ip: given.value("ip") ?? defaultIp(master),
+    isIpDetected: given.text("ip") === undefined && !isLocal(master),
     listen: readListen(given) ?? agentOptions.listen.fallback,
     port: given.value("port"),
     /** Without --port, the agent picks a free port if the default is taken. */
@@ -76,6 +77,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
     dns: given.value("dns"),
     servesTaskDns: !given.has("no-task-dns"),
     router: readRouter(given),
+    keepsSecrets: given.has("keep-secrets"),
     insecureLocal: given.has("insecure-local"),
     /** Only the resources that were given; the agent discovers the other kinds. */
     resources: readResources(given, defaultRole) ?? [],
@@ -214,6 +216,9 @@ function defaultWorkDirectory(env: Readonly<Record<string, string | undefined>>)
 
 /** With a local master, advertise the loopback address. */
 function defaultIp(master: URL): string {
-  const local = ["localhost", "127.0.0.1", "[::1]"].includes(master.hostname);
-  return local ? "127.0.0.1" : outwardAddress();
+  return isLocal(master) ? "127.0.0.1" : outwardAddress();
+}
+
+function isLocal(master: URL): boolean {
+  return ["localhost", "127.0.0.1", "[::1]"].includes(master.hostname);
 }

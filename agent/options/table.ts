@@ -114,6 +114,9 @@ export const agentOptions = {
     fallback: "127.0.0.1",
     parse: values.ipv4,
   },
+  "keep-secrets": {
+    help: "Store services' secrets unencrypted on disk, so that they can start after a reboot while the control plane is unreachable",
+  },
   "insecure-local": {
     help: "Disable authentication on the agent's HTTP API, so that any local user can call it",
   },

@@ -16,7 +16,8 @@ import { launchOf } from "../core/container-launch.ts";
 import type { Launch } from "../core/effect.ts";
 import { containerOwner } from "../core/facts.ts";
 import { containersToRecover } from "../core/recovery.ts";
-import { outlivesMachine, type VolumeName, volumeKey } from "../core/rows.ts";
+import { mayRestart } from "../core/restart-policy.ts";
+import { isLive, outlivesMachine, type VolumeName, volumeKey } from "../core/rows.ts";
 import { type AgentState, save } from "../core/state.ts";
 import { Checker, type CheckRequest } from "../task-checks/checker.ts";
 import { type Checkpoint, describeCheckpointError, isDiskFull } from "./checkpoint.ts";
@@ -36,6 +37,7 @@ import { Launcher, type LauncherOptions } from "./launcher.ts";
 import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
 import type { EndpointFollower, Runtime, Transport } from "./ports.ts";
+import { KeptSecrets } from "./secrets/kept-secrets.ts";
 import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
 import { Sampler } from "./usage/sampler.ts";
@@ -125,7 +127,10 @@ export class AgentRunner {
       stop: () => this.#stop(),
       exit: options.exit,
     });
-    this.#secrets = new TaskSecrets(this.host.session);
+    this.#secrets = new TaskSecrets(
+      this.host.session,
+      new KeptSecrets(options.workDirectory, options.log),
+    );
   }
 
   /** Finds what the last process left, then registers. */
@@ -159,7 +164,9 @@ export class AgentRunner {
 
   /** Checks and sessions inherit a container's variables, which the last process held in memory. */
   #recoverSecrets(alive: readonly ContainerId[]): void {
-    const { secretFiles, state } = this.#options;
+    const { secretFiles, specs, state } = this.#options;
+    const ids = [...state.run.values()].map(({ containerId }) => containerId);
+    this.#secrets.recover(ids.filter((id) => this.#keepsSecretsOf(id)));
     const kept = new Set<string>(alive);
     for (const id of secretFiles.containers)
       if (!kept.has(id)) this.#logFailure(secretFiles.remove(id));
@@ -168,9 +175,20 @@ export class AgentRunner {
       // Most tasks have no reference, and searching their text is cheaper than decoding it.
       if (!owner?.info.includes('"reference"')) continue;
       const launch = launchOf(state, owner);
-      if (!secretVariables(launch.task).some(({ secret }) => secret?.reference)) continue;
-      this.#restorations.set(containerId, this.#restoreSecrets(launch));
+      if (this.#secrets.obstacle(launch) === undefined)
+        specs.launch(this.#secrets.resolved(launch));
+      else if (secretVariables(launch.task).some(({ secret }) => secret?.reference))
+        this.#restorations.set(containerId, this.#restoreSecrets(launch));
+      // Only a restart needs the values of files, and a service may get its policy later.
+      else if (launch.task.rimrock_terms?.endless || state.run.get(containerId)?.restart)
+        void this.#restoreSecrets(launch);
     }
+  }
+
+  #keepsSecretsOf(containerId: ContainerId): boolean {
+    const { run, facts } = this.#options.state;
+    const row = run.get(containerId);
+    return facts.keepsSecrets === true && row !== undefined && isLive(row) && mayRestart(row);
   }
 
   async #restoreSecrets(launch: Launch): Promise<void> {
@@ -183,6 +201,7 @@ export class AgentRunner {
         `cannot reload the secrets of task ${launch.task.task_id.value} after the agent's restart, ` +
           `so health check commands that need them may fail: ${fetched.error}`,
       );
+    else this.#secrets.setKept(launch.containerId, this.#keepsSecretsOf(launch.containerId));
     specs.launch(this.#secrets.resolved(launch));
   }
 
@@ -212,6 +231,10 @@ export class AgentRunner {
       history.forget(changes, state);
     }
     observe(changes);
+    for (const { table, key } of state.facts.keepsSecrets ? changes : []) {
+      const id = table === "run" && state.run.get(key)?.containerId;
+      if (id) this.#secrets.setKept(id, this.#keepsSecretsOf(id));
+    }
     for (const line of taskLines(changes)) log(...line);
     this.#sampler.follow(changes);
     return ok(undefined);
@@ -234,6 +257,7 @@ export class AgentRunner {
       case "DESTROY":
         return containerizer.destroy(effect.containerId);
       case "REMOVE":
+        if (!effect.keepsSecrets) this.#secrets.forget(effect.containerId);
         return this.#remove(effect.containerId);
       case "UPDATE_LIMITS":
         return this.#setLimits(effect.containerId, effect.limits);
@@ -255,7 +279,6 @@ export class AgentRunner {
   }
 
   async #remove(containerId: ContainerId): Promise<void> {
-    this.#secrets.forget(containerId);
     this.#logFailure(this.#options.secretFiles.remove(containerId));
     const removed = this.#options.containerizer.remove(containerId);
     this.#removals.set(containerId, removed);
@@ -285,7 +308,8 @@ export class AgentRunner {
     const { containerId } = launch;
     // Wait until the remains of an interrupted launch are removed.
     await this.#removals.get(containerId);
-    const cleared = this.#retryVolumeRemovals(launch);
+    const obstacle = launch.restart && this.#secrets.obstacle(launch);
+    const cleared = obstacle ? err(obstacle) : this.#retryVolumeRemovals(launch);
     const launched = cleared.ok ? await this.#launcher.launch(launch) : cleared;
     if (launched.ok) {
       this.host.submit({ type: "CONTAINER_STARTED", containerId, ...launched.value });

@@ -2,12 +2,14 @@
  * The specs of the containers of tasks and custom executors. A spec is kept while its container
  * lives, because checks, sessions and nested containers inherit from it.
  */
+
 import { randomUUID } from "node:crypto";
 import {
   type Confinement,
   confinementOf,
   UNPRIVILEGED_USER,
 } from "../../worker/protocol/isolation.ts";
+import { BRIDGE_NETWORK } from "../../worker/protocol/networks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert } from "../../worker/std/assert.ts";
 import {
@@ -26,7 +28,7 @@ import {
 import type { Launch } from "../core/effect.ts";
 import { type ContainerOwner, containerOf, liveRunsOf } from "../core/facts.ts";
 import { hasImage } from "../core/mesos-image.ts";
-import { namedNetworks } from "../core/networks.ts";
+import { ipAddressOf, namedNetworks } from "../core/networks.ts";
 import type { AgentState } from "../core/state.ts";
 import { volumesOf } from "../core/volumes.ts";
 import { type SandboxPlace, sandboxPath, taskSandboxPath } from "./sandbox.ts";
@@ -97,7 +99,7 @@ export class ContainerSpecs {
       user: userOf(launch, taskDefaults),
       traceparent: launch.traceparent,
       confinement: confinementFor(launch),
-      network: this.#networkOf(launch),
+      network: withPreviousAddresses(this.#networkOf(launch), launch),
       ...this.#shared(launch),
     });
   }
@@ -131,6 +133,23 @@ export class ContainerSpecs {
     const outer = sandboxPath(this.#options.workDirectory, placeOf(launch));
     return launch.executor === undefined ? outer : taskSandboxPath(outer, launch.containerId);
   }
+}
+
+/**
+ * Routers and DNS cannot learn a new address offline. If the network refuses the old one, the next
+ * attempt has none to ask for. A task on the bridge is reached through its host ports.
+ */
+function withPreviousAddresses(
+  spec: ContainerSpec["network"],
+  { restart }: Launch,
+): ContainerSpec["network"] {
+  if (spec === undefined || restart === undefined) return spec;
+  const networks = spec.networks.map((info) => {
+    const had =
+      info.name !== BRIDGE_NETWORK && restart.networks.find(({ name }) => name === info.name);
+    return had ? { ...info, ip_addresses: had.addresses.map(ipAddressOf) } : info;
+  });
+  return { ...spec, networks };
 }
 
 /** Undefined if the group is in no CNI network. */

@@ -18,6 +18,7 @@ import { handOver } from "../containerizer/hand-over.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
+import { runImageTool } from "../containerizer/images/unpack.ts";
 import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
 import { findUser, isUnprivileged, ownerOf } from "../containerizer/supervisor/users.ts";
 import { commandEnvironment } from "../core/container-spec.ts";
@@ -112,7 +113,10 @@ export class Launcher {
   async launch(launch: Launch): Promise<Result<Launched, string>> {
     const finding = findUser(userOf(launch, this.#options.taskDefaults));
     if (finding !== undefined) await finding;
-    const fetched = this.#fetched.get(launch.containerId);
+    // A task that has run owns its sandbox, so the agent must not create anything in it again.
+    const fetched = launch.restart
+      ? this.#options.specs.sandboxPath(launch)
+      : this.#fetched.get(launch.containerId);
     this.#fetched.delete(launch.containerId);
     const ports = hostPortsOf(launch.task, this.#options.specs.networksOf(launch));
     const busy = ports.length === 0 ? [] : await busyPorts(ports, this.#options.state.facts.ip);
@@ -133,7 +137,8 @@ export class Launcher {
     const environment = { ...made.environment, ...own.value, ...named };
     // The fetch has already contacted the registry.
     const image = fetched !== undefined && made.image && { ...made.image, cached: true };
-    const plain = { ...made, environment, ...(image && { image }) };
+    const docker = launch.restart && made.docker && { ...made.docker, forcePull: false };
+    const plain = { ...made, environment, ...(image && { image }), ...(docker && { docker }) };
     const wrapped = hasGangLauncher(launch.task)
       ? await withGangLauncher(plain, this.#options.workDirectory)
       : ok(plain);
@@ -152,7 +157,7 @@ export class Launcher {
   #writeSecrets(launch: Launch, sandbox: string): Result<readonly SecretFile[], string> {
     const files = secretFilesOf(this.#options.workDirectory, launch);
     if (files.length === 0) return ok(files);
-    const replaced = files.find((file) => isSecretReplaced(sandbox, file));
+    const replaced = !launch.restart && files.find((file) => isSecretReplaced(sandbox, file));
     if (replaced)
       return err(
         `a downloaded file overwrote the secret at '${replaced.containerPath}'; give the secret or the download another path`,
@@ -223,6 +228,10 @@ export class Launcher {
     });
     const returned = isLent && fetched.ok && (await giveSandbox(directory, owner.value));
     if (returned && !returned.ok) return returned;
+    // A restart after a power cut needs the files. This only hastens what the kernel does within
+    // 30 s, so the launch neither waits for it nor fails with it.
+    if (fetched.ok && uris.length > 0 && launch.task.rimrock_terms?.restart?.mode === "always")
+      void runImageTool(["sync", "-f", directory], { directory: "/", signal });
     if (fetched.ok) return await this.#fetchImage(launch, { directory, signal });
     if (!signal.aborted) tellTask(directory, fetched.error, account.value);
     const { containerId } = launch;

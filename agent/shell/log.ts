@@ -3,7 +3,7 @@
 import { traceFields } from "../../worker/protocol/trace.ts";
 import { fieldsText, type LogFields, withoutControls } from "../../worker/std/log-line.ts";
 import type { Change } from "../../worker/std/table.ts";
-import type { UpdateRow } from "../core/rows.ts";
+import type { RunRow, UpdateRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
 
 export type Log = (message: string, fields?: LogFields) => void;
@@ -27,6 +27,9 @@ export function stderrLog({ json, copy }: { json: boolean; copy?: (line: string)
 export function taskLines(changes: readonly Change[]): Parameters<Log>[] {
   const lines: Parameters<Log>[] = [];
   for (const { table, before, after } of changes) {
+    // The rows of this table are of this type.
+    if (table === "run" && before && after)
+      lines.push(...restartLines(before as RunRow, after as RunRow));
     if (table !== "update" || before !== undefined || after === undefined) continue;
     // The rows of this table are of this type.
     const { taskId, frameworkId, state, status, traceparent } = after as UpdateRow;
@@ -43,4 +46,11 @@ export function taskLines(changes: readonly Change[]): Parameters<Log>[] {
     ]);
   }
   return lines;
+}
+
+function restartLines(before: RunRow, { restart, taskId, frameworkId }: RunRow): Parameters<Log>[] {
+  if (!restart?.count || restart.count === before.restart?.count) return [];
+  const why = restart.lastEnd ?? "another container of its pod has exited";
+  const line = `restarting task ${taskId} of ${frameworkId}, because the control plane is not responding: ${why}`;
+  return [[line, { task_id: taskId, framework_id: frameworkId }]];
 }

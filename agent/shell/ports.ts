@@ -35,6 +35,8 @@ export interface EndpointFollower {
   /** Set by the session. Called when it begins to want changes. */
   onFollow: (() => void) | undefined;
   take(changes: link.EndpointChanges): void;
+  /** Until the returned function is called, a service that loses all its instances keeps them. */
+  keepEmptied(): () => void;
   /** The control plane does not keep the copy up to date. */
   drop(): void;
 }

@@ -9,7 +9,7 @@ import type { Launch } from "../core/effect.ts";
 import { milliseconds } from "../core/facts.ts";
 import { hasOwnNetwork, namedNetworks } from "../core/networks.ts";
 import { REQUEST_TIMEOUT_MS, type Session } from "../shell/link/session.ts";
-import { SecretValues } from "../shell/secrets/secret-values.ts";
+import { SECRETS_FORGOTTEN, SecretValues } from "../shell/secrets/secret-values.ts";
 import type { Environment } from "./hosts/environment.ts";
 import { ExecutorProgram, type ExecutorTask } from "./hosts/executor.ts";
 import type { CheckEffect, Programs, TaskProgram } from "./hosts/programs.ts";
@@ -36,6 +36,7 @@ interface Place {
   readonly agent: string;
   /** Counts from 1, for addresses. */
   readonly number: number;
+  readonly keepsSecrets: boolean;
   session(): Session | undefined;
 }
 
@@ -44,6 +45,8 @@ export class TaskPrograms implements Programs {
   readonly #tasks: Tasks;
   readonly #place: Place;
   readonly #prepared = new Map<ContainerId, Planned>();
+  /** With the session that fetched them, which ends with the agent's process. */
+  readonly #secrets = new Map<ContainerId, { values: SecretValues; session: Session }>();
   /** By group, or by container if it is in none. */
   readonly #addresses = new Map<ContainerId, string>();
 
@@ -68,14 +71,23 @@ export class TaskPrograms implements Programs {
     const fetchSecrets = (): unknown => {
       if (names.length === 0) return start(new SecretValues([]));
       const session = this.#place.session();
+      if (launch.restart) {
+        const held = this.#secrets.get(launch.containerId);
+        const isHere =
+          held && (this.#place.keepsSecrets || held.session === session || session?.registration);
+        return isHere ? start(held.values) : done(SECRETS_FORGOTTEN);
+      }
       if (session?.registration === undefined) return after(SECRETS_RETRY_MS, fetchSecrets);
       const framework_id = launch.framework.id ?? { value: "" };
       const message = { ...session.registration.sender, framework_id, names };
       const request = { verb: "secrets", message, timeoutMs: REQUEST_TIMEOUT_MS } as const;
       return session.transport.send(request, (answer) => {
         if (isCancelled) return;
-        if (answer.ok) start(new SecretValues(answer.value.secrets ?? []));
-        else if (answer.error.code !== "REFUSED") after(SECRETS_RETRY_MS, fetchSecrets);
+        if (answer.ok) {
+          const values = new SecretValues(answer.value.secrets ?? []);
+          this.#secrets.set(launch.containerId, { values, session });
+          start(values);
+        } else if (answer.error.code !== "REFUSED") after(SECRETS_RETRY_MS, fetchSecrets);
         else done(`the master denied the request for the task's secrets: ${answer.error.why}`);
       });
     };

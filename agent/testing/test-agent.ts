@@ -34,6 +34,8 @@ export interface AgentOptions {
   readonly zone?: string;
   /** The names of its container networks, besides the bridge that every agent has. */
   readonly networks?: readonly string[];
+  /** As `rimrock-agent --keep-secrets`. */
+  readonly keepSecrets?: boolean;
 }
 
 /** Controls one agent and its machine. The cluster reacts during the next wait. */
@@ -88,6 +90,7 @@ export class SimulatedAgent extends MemoryAgent {
     const info = agentInfo(name, options);
     const networks = [BRIDGE_NETWORK, ...(options.networks ?? [])];
     const { world, tasks, link } = context;
+    const keepsSecrets = options.keepSecrets ?? false;
     super(world, {
       name,
       info,
@@ -96,10 +99,12 @@ export class SimulatedAgent extends MemoryAgent {
       programs: new TaskPrograms(world, tasks, {
         agent: name,
         number,
+        keepsSecrets,
         session: () => this.session,
       }),
       facts: {
         ip: `10.0.${Math.floor(number / 256)}.${number % 256}`,
+        keepsSecrets,
         enforcesStrictIsolation: true,
         limits: { networks: [...new Set(networks)].map((name) => ({ name, maps_ports: true })) },
       },
@@ -189,8 +194,17 @@ export class SimulatedAgent extends MemoryAgent {
 
 function agentInfo(hostname: string, options: AgentOptions): mesos.AgentInfo {
   const what = `Agent "${hostname}"`;
-  checkFields(what, options, ["resources", "attributes", "region", "zone", "networks"]);
-  const { networks = [], ...texts } = options;
+  checkFields(what, options, [
+    "resources",
+    "attributes",
+    "region",
+    "zone",
+    "networks",
+    "keepSecrets",
+  ]);
+  const { networks = [], keepSecrets = false, ...texts } = options;
+  if (typeof keepSecrets !== "boolean")
+    throw badArgument(`${what}: "keepSecrets"`, "true or false", keepSecrets);
   for (const [field, text] of Object.entries(texts)) {
     if (text !== undefined && typeof text !== "string")
       throw badArgument(`${what}: "${field}"`, "a string", text);

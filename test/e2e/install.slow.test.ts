@@ -75,13 +75,14 @@ test("a machine is installed from the control plane, and its agent joins under i
 test("an upgrade keeps the configuration, and --uninstall removes all but the work directory", async () => {
   const { url } = await createCluster();
   const root = newFolder();
-  const first = install(url, `--root ${root} --name a --no-upgrades ${given}`);
+  const first = install(url, `--root ${root} --name a --no-upgrades --keep-secrets ${given}`);
   expect(await first.ended, textOf(first)).toBe(0);
   const config = join(root, "etc/rimrock/agent.json");
   expect(await install(url, `--root ${root} --name b ${given}`).ended).toBe(0);
   expect(JSON.parse(readFileSync(config, "utf8"))).toMatchObject({
     hostname: "b",
     "no-upgrades": true,
+    "keep-secrets": true,
   });
   const own = JSON.stringify({ master: url, hostname: "mine" });
   writeFileSync(config, own);

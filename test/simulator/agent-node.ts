@@ -128,8 +128,9 @@ function witnessOf(world: World, name: string): Witness {
     },
     took: (commands) => truth.agentTook(commands),
     fetching: (run) => assert(!truth.runs.get(run)?.started, `${run} is fetched before it starts`),
-    launched(run) {
-      truth.launched(run);
+    launched(run, { restart, task }) {
+      if (restart && task.rimrock_terms?.restart) truth.restarted(run);
+      else truth.launched(run);
       world.checkTruth();
     },
     started(run, intent) {

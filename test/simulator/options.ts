@@ -69,6 +69,12 @@ export interface FaultRates {
   readonly upgradeRefused: number;
   /** For each agent and second, with services: an operator drains it for up to 60 s. */
   readonly agentDrained: number;
+  /** For each second, with services: every agent is cut off for up to 150 s. */
+  readonly uplinkLost: number;
+  /** For each agent and second that it is cut off, with services: a task crashes or it reboots. */
+  readonly failedOffline: number;
+  /** For each agent and second, with services: it is powered off, marked gone, and boots offline. */
+  readonly goneMachineBooted: number;
 }
 export type FaultKind = keyof FaultRates;
 
@@ -105,6 +111,9 @@ const FULL_RATES: FaultRates = {
   socketBroken: 0.02,
   upgradeRefused: 0.4,
   agentDrained: 0.02,
+  uplinkLost: 0.02,
+  failedOffline: 0.1,
+  goneMachineBooted: 0.006,
 };
 export const faultKinds = Object.keys(FULL_RATES) as readonly FaultKind[];
 

@@ -105,6 +105,15 @@ export class Truth {
     }
   }
 
+  /** Its agent starts it again, as its framework has allowed. */
+  restarted(key: string): void {
+    const run = this.runs.get(key);
+    if (run?.end === undefined) this.problems.push(`run ${key} is restarted before it has ended`);
+    else if (run.updates.some(({ state }) => isTerminal(state)))
+      this.problems.push(`${name(run)} is restarted after its terminal update`);
+    else this.#intents.delete(run.taskId);
+  }
+
   launched(key: string): void {
     if (this.#killedOnArrival.has(key)) this.problems.push(`run ${key} is launched after its kill`);
     const run = this.runs.get(key);
@@ -130,6 +139,7 @@ export class Truth {
       this.problems.push(`${name(run)} was asked for once, and runs again`);
     this.#intents.add(intent);
     run.started = true;
+    run.end = undefined;
     const key = `${run.frameworkId}/${run.taskId}`;
     const other = this.#alive.get(key);
     if (other !== undefined) {

@@ -6,8 +6,8 @@
  * 2. The script changes nothing until the agent's bundle has arrived, matches the digest, starts,
  *    and passes its own check.
  * 3. A second run upgrades. Tasks keep running, because systemd stops only the agent, and the
- *    configuration stays unless options are given. `--join`, `--header` and `--no-upgrades` only
- *    add to it.
+ *    configuration stays unless options are given. `--join`, `--header`, `--no-upgrades` and
+ *    `--keep-secrets` only add to it.
  * 4. `apply` lists the steps once, and either prints or runs them.
  * 5. The values of headers appear in no command line, and follow no redirect.
  */
@@ -57,6 +57,8 @@ Installs the Rimrock agent for the control plane $control_plane.
   --router IPV4:PORT     serve the services' hostnames over HTTP here, like 127.0.0.1:8080
   --ca FILE              PEM certificates to trust in addition to the public CAs
   --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
+  --keep-secrets         store services' secrets unencrypted on this disk, so that they start after
+                         a reboot while the control plane is unreachable
   --root DIR             install under DIR without starting the agent (for packaging)
   --no-start             install the agent, but do not start it
   --force                install even if a preflight check reports FAILED
@@ -171,17 +173,18 @@ configuration() {
   ' "$@"
 }
 
-# add_access FILE PATH: adds the join token, --no-upgrades, and PATH as the file of headers, to a configuration.
+# add_access FILE PATH: adds the join token, the two switches, and PATH as the file of headers, to a configuration.
 add_access() {
   header=
   [ ! -s "$headers" ] || header=@$2
-  [ -n "$join$header$pinned" ] || return 0
+  [ -n "$join$header$pinned$keeps" ] || return 0
   plain_text <"$1" | "$node" -e '
-    const [join, header, pinned] = process.argv.slice(1);
+    const [join, header, pinned, keeps] = process.argv.slice(1);
     const options = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
+    if (keeps) options["keep-secrets"] = true;
     if (pinned) options["no-upgrades"] = true;
     console.log(JSON.stringify({ ...options, ...(join && { join }), ...(header && { header }) }, null, 2));
-  ' -- "$join" "$header" "$pinned" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not valid JSON"
+  ' -- "$join" "$header" "$pinned" "$keeps" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not valid JSON"
   mv "$1.new" "$1"
 }
 
@@ -260,6 +263,7 @@ apply() {
   fi
   unit | do_it "write $root/etc/systemd/system/$service" put "$root/etc/systemd/system/$service" 644
   if [ "$dry_run" = yes ]; then unit | sed 's/^/    /'; fi
+  [ -n "$keeps" ] || say "after a reboot, services with secrets wait for the control plane; to store their secrets here, run this again with --keep-secrets"
   if [ "$start" = no ] || [ -n "$root" ]; then
     say "the agent was not started; to start it, run: systemctl enable --now $service"
   elif has_systemd; then
@@ -296,7 +300,7 @@ uninstall() {
 need_value() { [ "$2" -ge 2 ] || fail "$1 needs a value; see --help"; }
 
 main() {
-  dry_run=no start=yes force=no root= ca= remove=no options_given=no adds=no join= pinned= containerizer=cgroups
+  dry_run=no start=yes force=no root= ca= remove=no options_given=no adds=no join= pinned= keeps= containerizer=cgroups
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   agent=$work/rimrock-agent.mjs
@@ -334,6 +338,7 @@ main() {
       --ca) need_value "$1" $#; ca=$2; options_given=yes; shift ;;
       --root) need_value "$1" $#; root=$(printf '%s' "$2" | sed 's:/*$::'); shift ;;
       --no-upgrades) pinned=yes adds=yes ;;
+      --keep-secrets) keeps=yes adds=yes ;;
       --no-start) start=no ;;
       --force) force=yes ;;
       --dry-run) dry_run=yes ;;
@@ -367,8 +372,9 @@ main() {
   else
     configuration "$ca" master "$control_plane" "$@" >"$work/check.json"
   fi
-  # New options replace the configuration, but must not allow upgrades again.
+  # New options replace the configuration, but must not allow upgrades again or delete kept secrets.
   if grep -Eqs '"no[-_]upgrades" *: *"?true' "$root/etc/rimrock/agent.json"; then pinned=yes; fi
+  if grep -Eqs '"keep[-_]secrets" *: *"?true' "$root/etc/rimrock/agent.json"; then keeps=yes; fi
   add_access "$work/agent.json" /etc/rimrock/headers
   add_access "$work/check.json" "$headers"
   say "checking this machine:"

@@ -541,7 +541,10 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.operator.IssuerRule.ClaimsEntry": [["key",1,"string","optional","",false], ["value",2,"string","optional","",false]],
   "rimrock.checks.TaskChecks": [["health_checks",1,"message:mesos.v1.HealthCheck","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessCheck","repeated","",false], ["ignoring_http_1xx",3,"uint32","repeated","",false], ["at_address",4,"uint32","repeated","",false], ["readiness_at_address",5,"bool","optional","",false], ["allows_loopback",6,"bool","optional","",false]],
   "rimrock.checks.ReadinessCheck": [["name",1,"string","required","",false], ["http",2,"message:mesos.v1.HealthCheck.HTTPCheckInfo","required","",false], ["interval_seconds",3,"double","optional","30",false], ["timeout_seconds",4,"double","optional","10",false], ["preserve_last_response",5,"bool","optional","",false]],
-  "rimrock.checks.CheckResults": [["health_checks",1,"message:rimrock.checks.HealthResult","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessResult","repeated","",false], ["ready",3,"bool","optional","",false], ["gauges",10,"message:rimrock.checks.GaugeResults","optional","",false]],
+  "rimrock.checks.CheckResults": [["health_checks",1,"message:rimrock.checks.HealthResult","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessResult","repeated","",false], ["ready",3,"bool","optional","",false], ["gauges",10,"message:rimrock.checks.GaugeResults","optional","",false], ["restart",11,"message:rimrock.checks.RestartStatus","optional","",false]],
+  "rimrock.checks.RestartPolicy": [["mode",1,"string","required","",false], ["number",2,"uint32","optional","",false], ["backoff_seconds",3,"double","optional","",false], ["backoff_factor",4,"double","optional","",false], ["max_delay_seconds",5,"double","optional","",false], ["variables",6,"message:mesos.v1.Parameter","repeated","",false]],
+  "rimrock.checks.SetRestartPolicy": [["task",1,"message:mesos.v1.TaskID","required","",false], ["policy",2,"message:rimrock.checks.RestartPolicy","required","",false]],
+  "rimrock.checks.RestartStatus": [["count",1,"uint32","required","",false], ["down",2,"bool","optional","",false], ["policy_number",3,"uint32","optional","",false], ["forgets_secrets",4,"bool","optional","",false], ["last_end",5,"string","optional","",false]],
   "rimrock.checks.SetGauges": [["task_id",1,"message:mesos.v1.TaskID","required","",false], ["gauges",2,"message:rimrock.checks.Gauge","repeated","",false]],
   "rimrock.checks.Gauge": [["name",1,"string","required","",false], ["interval_seconds",2,"double","required","",false], ["timeout_seconds",3,"double","optional","",false], ["output_of",4,"string","optional","",false], ["exit_code_of",5,"string","optional","",false], ["cpus_step",6,"double","optional","",false]],
   "rimrock.checks.GaugeResults": [["number",1,"uint32","required","",false], ["readings",2,"message:rimrock.checks.GaugeReading","repeated","",false]],
@@ -555,7 +558,7 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.sharing.Claim": [["id",1,"string","required","",false], ["role",2,"string","required","",false], ["count",3,"uint32","optional","",false], ["resources",4,"map:rimrock.operator.AmountsEntry","repeated","",false], ["per_agent",5,"uint32","optional","",false], ["together",6,"bool","optional","",false], ["constraints",7,"message:mesos.v1.scheduler.OfferConstraints.RoleConstraints","optional","",false], ["agents",8,"string","repeated","",false], ["avoided_agents",9,"string","repeated","",false], ["abilities",10,"string","repeated","",false], ["limit_seconds",11,"double","optional","",false], ["backlog",30,"uint32","optional","",false], ["name",20,"string","optional","",false], ["author",21,"string","optional","",false], ["user",22,"string","optional","",false]],
   "rimrock.sharing.Budget": [["key",1,"string","required","",false], ["keep",2,"uint32","required","",false]],
   "rimrock.sharing.OfferTerms": [["claim_id",1,"string","optional","",false], ["claim_offers",2,"uint32","optional","",false], ["until_seconds",3,"double","optional","",false], ["guarantee_lent",9,"bool","optional","",false]],
-  "rimrock.sharing.TaskTerms": [["endless",1,"bool","optional","",false], ["unit",2,"string","optional","",false], ["budget",3,"string","optional","",false]],
+  "rimrock.sharing.TaskTerms": [["endless",1,"bool","optional","",false], ["unit",2,"string","optional","",false], ["budget",3,"string","optional","",false], ["restart",10,"message:rimrock.checks.RestartPolicy","optional","",false]],
 };
 
 /** Every enum by its full name: value name to number. */
@@ -1120,6 +1123,9 @@ export interface Messages {
   "rimrock.checks.TaskChecks": checks.TaskChecks;
   "rimrock.checks.ReadinessCheck": checks.ReadinessCheck;
   "rimrock.checks.CheckResults": checks.CheckResults;
+  "rimrock.checks.RestartPolicy": checks.RestartPolicy;
+  "rimrock.checks.SetRestartPolicy": checks.SetRestartPolicy;
+  "rimrock.checks.RestartStatus": checks.RestartStatus;
   "rimrock.checks.SetGauges": checks.SetGauges;
   "rimrock.checks.Gauge": checks.Gauge;
   "rimrock.checks.GaugeResults": checks.GaugeResults;

@@ -29,13 +29,14 @@ export function checkCommandsOf(
 
 /** Drops causes and responses, so that the rest has a bounded size. */
 export function verdictsOf(results: CheckResults): CheckResults {
-  const { health_checks, readiness_checks, ready, gauges } = results;
+  const { health_checks, readiness_checks, ready, gauges, restart } = results;
   const readings = gauges?.readings?.slice(0, GAUGES_PER_TASK).map(({ name, value, failure }) => ({
     name: name.slice(0, CHECK_NAME_BYTES),
     value,
     failure: failure?.slice(0, CHECK_NAME_BYTES),
   }));
   return {
+    ...(restart && { restart: { ...restart, last_end: undefined } }),
     ...(gauges && { gauges: { number: gauges.number, readings } }),
     health_checks: health_checks
       ?.slice(0, CHECKS_PER_TASK)

@@ -165,6 +165,9 @@ export class DockerContainerizer implements Containerizer {
       this.#run(container, started.value);
     } else {
       await this.#undo(container);
+      // If the daemon was down when a restart removed the last container, that still has the name.
+      if (started.error.code === "DOCKER_REFUSED" && started.error.status === 409)
+        await this.#sweep();
     }
     container.launch.resolve();
     return started.ok ? ok(launchedAs(started.value)) : started;

@@ -14,7 +14,7 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account, LaunchError, StandardStreams } from "../containerizer.ts";
 import { errnoOf, ignoreErrors } from "../host/files.ts";
 
-const { O_APPEND, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
+const { O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
 
 /** Used as an errno, since the system has none for this case. */
 export const NOT_ABSOLUTE = "not an absolute path";
@@ -34,7 +34,8 @@ export function openOutput(
     for (const name of ["stdout", "stderr"]) {
       path = join(sandboxDirectory, name);
       // O_NOFOLLOW: an agent that runs as root would write wherever a symlink points.
-      const file = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o644);
+      // O_NONBLOCK: a FIFO that the task left before its restart would block the agent.
+      const file = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK, 0o644);
       opened.push(file);
       if (account !== undefined) fchownSync(file, account.userId, account.groupId);
     }

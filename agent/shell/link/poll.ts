@@ -7,7 +7,9 @@ import { exchanges, type LinkAnswer, type LinkError, type Transport, type Verb }
 import { type PostError, type Posted, type Poster, refusalOf } from "./poster.ts";
 import { malformed } from "./session.ts";
 
-const BACKOFF_CAP_MS = 60_000;
+/** With the time limit for connecting, an agent is back within 15 s of its uplink. */
+export const BACKOFF_CAP_MS = 10_000;
+const RETRY_AFTER_MAX_MS = 60_000;
 /** A master on this machine is either back within a second or was stopped on purpose. */
 const LOOPBACK_BACKOFF_CAP_MS = 2_000;
 
@@ -55,7 +57,7 @@ export function linkError(error: PostError): LinkError {
     return {
       code: "FAILED",
       why,
-      waitMs: Math.min((Number(retryAfter) || 1) * 1_000, BACKOFF_CAP_MS),
+      waitMs: Math.min((Number(retryAfter) || 1) * 1_000, RETRY_AFTER_MAX_MS),
     };
   }
   const isPage = (status === 401 || status === 403) && /^\s*</.test(body);

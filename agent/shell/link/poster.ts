@@ -47,6 +47,12 @@ export interface Poster {
 /** An answer beyond this is not one of the link's. */
 export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
+/**
+ * The kernel repeats a SYN after 1, 3, 7, 15 and 31 s, so a new attempt notices a returning uplink
+ * sooner. This leaves a resolver the 5 s that it needs to skip a dead name server.
+ */
+const CONNECT_TIMEOUT_MS = 10_000;
+
 /** `base`: http or https, a path of its own is kept as a prefix. */
 export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = new Map()): Poster {
   const common = { ...agentHeaders(extra), "content-type": "application/json" };
@@ -67,7 +73,11 @@ export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = 
         (response) => void readAnswer(response, base).then(settle),
       );
       const timer = setTimeout(() => sent.destroy(new Error("ETIMEDOUT")), options.timeoutMs);
+      const connectTimer = setTimeout(() => {
+        if (sent.socket?.connecting) sent.destroy(new Error("ETIMEDOUT"));
+      }, CONNECT_TIMEOUT_MS);
       function settle(result: Posted, stale = false): void {
+        clearTimeout(connectTimer);
         clearTimeout(timer);
         resolve({ result, stale });
       }

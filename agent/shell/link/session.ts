@@ -30,6 +30,11 @@ export const REQUEST_TIMEOUT_MS = 30_000;
 /** An unresponsive master must not delay the agent's exit for longer. */
 const GOODBYE_TIMEOUT_MS = 2_000;
 
+/** After an outage of this length, the other agents of the site may still count as unreachable. */
+const OUTAGE_MIN_MS = 10_000;
+/** How long they get to return before this agent stops routing to them. */
+const SITE_RETURN_MS = 30_000;
+
 const QUICK_ATTEMPTS = 8;
 const QUICK_MIN_MS = 50;
 const QUICK_MAX_MS = 250;
@@ -63,6 +68,7 @@ export class Session {
   #latestStanding: link.Standing | undefined;
   /** Why the master is unreachable, if it is. */
   #trouble: string | undefined;
+  #troubleSinceMs: number | undefined;
 
   constructor(
     transport: Transport,
@@ -276,11 +282,16 @@ export class Session {
       if (this.#refusedPolls > 0) return;
       if (this.#trouble !== undefined && this.#everRegistered) log(`${master} is reachable again`);
       this.#trouble = undefined;
+      const outageMs = this.#runtime.nowMs() - (this.#troubleSinceMs ?? Infinity);
+      this.#troubleSinceMs = undefined;
+      if (outageMs >= OUTAGE_MIN_MS && this.#endpoints?.version !== undefined)
+        this.#runtime.after(SITE_RETURN_MS, this.#endpoints.keepEmptied());
     } else if (this.#trouble !== error.why) {
       if (this.#trouble === undefined || error.code === "REFUSED") {
         log(`cannot connect to ${master}: ${error.why}; tasks keep running, retrying`);
       }
       this.#trouble = error.why;
+      this.#troubleSinceMs ??= this.#runtime.nowMs();
     }
   }
 }

@@ -25,7 +25,8 @@ import type { PostError, Posted } from "./poster.ts";
 import { REQUEST_TIMEOUT_MS } from "./session.ts";
 
 export const OPEN_TIMEOUT_MS = 10_000;
-const PONG_TIMEOUT_MS = 20_000;
+/** By then, TCP retransmits so rarely that a new socket notices a returning uplink sooner. */
+const PONG_TIMEOUT_MS = 12_000;
 
 /** An upgraded connection. */
 export interface Wire {
@@ -161,14 +162,17 @@ export class LinkSocket {
     this.#onOpened(ok(this));
   }
 
-  #pingEvery(intervalMs: number): void {
-    this.#cancelPing = this.#runtime.after(intervalMs, () => {
+  #pingEvery(intervalMs: number, delayMs = intervalMs): void {
+    this.#cancelPing = this.#runtime.after(delayMs, () => {
       if (this.#missedPings++ * intervalMs >= PONG_TIMEOUT_MS)
         return this.#lose("SILENT", "ETIMEDOUT");
       this.#wire.send(PING);
       if (this.releasesAtNextPing) this.#wire.send(RELEASE);
       this.releasesAtNextPing = false;
-      this.#pingEvery(intervalMs);
+      if (intervalMs <= PONG_TIMEOUT_MS) return this.#pingEvery(intervalMs);
+      this.#cancelPing = this.#runtime.after(PONG_TIMEOUT_MS, () =>
+        this.#pingEvery(intervalMs, this.#missedPings > 0 ? 0 : intervalMs - PONG_TIMEOUT_MS),
+      );
     });
   }
 

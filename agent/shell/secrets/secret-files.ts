@@ -16,6 +16,9 @@ import { errnoOf, makeDirectory } from "../../containerizer/host/files.ts";
 import type { Launch } from "../../core/effect.ts";
 import { isSecretVolume } from "../../core/secret-volumes.ts";
 
+/** Not a container: see `kept-secrets.ts`. */
+export const KEPT_FOLDER = "kept";
+
 export interface SecretFile {
   readonly path: string;
   readonly containerPath: string;
@@ -68,6 +71,7 @@ export class SecretFiles {
   constructor(workDirectory: string) {
     this.#root = rootOf(workDirectory);
     this.#containers = new Set(existsSync(this.#root) ? readdirSync(this.#root) : []);
+    this.#containers.delete(KEPT_FOLDER);
   }
 
   /** Includes those of an earlier process. */
@@ -114,7 +118,7 @@ export class SecretFiles {
   }
 }
 
-function rootOf(workDirectory: string): string {
+export function rootOf(workDirectory: string): string {
   return join(workDirectory, "secrets");
 }
 

@@ -14,11 +14,14 @@ import { parseJson } from "../../../worker/protocol/wire/json-text.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../worker/protocol/wire/utf8.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 
+export const SECRETS_FORGOTTEN =
+  "the task's secrets were lost when the agent restarted; start the agent with --keep-secrets to store them";
+
 export class SecretValues {
-  readonly #secrets: readonly link.SecretValue[];
+  readonly secrets: readonly link.SecretValue[];
 
   constructor(secrets: readonly link.SecretValue[]) {
-    this.#secrets = secrets;
+    this.secrets = secrets;
   }
 
   /** Why the task cannot start with these values, as a sentence. */
@@ -50,7 +53,7 @@ export class SecretValues {
 
   /** The error continues a sentence about the secret. */
   #lookUp({ name, key }: mesos.SecretReference): Result<Uint8Array, string> {
-    const secret = this.#secrets.find((each) => each.name === name);
+    const secret = this.secrets.find((each) => each.name === name);
     if (secret === undefined)
       return err("was deleted, or the task no longer has permission to use it");
     const { value } = secret;

@@ -16,7 +16,8 @@ import { Semaphore } from "../../containerizer/host/waiting.ts";
 import type { Launch } from "../../core/effect.ts";
 import { linkRetryMs, REQUEST_TIMEOUT_MS, type Session } from "../link/session.ts";
 import type { LinkAnswer } from "../ports.ts";
-import { SecretValues } from "./secret-values.ts";
+import type { KeptSecrets } from "./kept-secrets.ts";
+import { SECRETS_FORGOTTEN, SecretValues } from "./secret-values.ts";
 
 const REQUESTS_AT_ONCE = 8;
 
@@ -25,9 +26,30 @@ export class TaskSecrets {
   readonly #fetches = new Map<ContainerId, AbortController>();
   readonly #values = new Map<ContainerId, SecretValues>();
   readonly #slots = new Semaphore(REQUESTS_AT_ONCE);
+  readonly #kept: KeptSecrets;
 
-  constructor(session: Session) {
+  constructor(session: Session, kept: KeptSecrets) {
     this.#session = session;
+    this.#kept = kept;
+  }
+
+  /** Loads what an earlier process stored for these containers, and deletes the rest. */
+  recover(wanted: readonly ContainerId[]): void {
+    for (const [id, values] of this.#kept.recover(wanted)) this.#values.set(id, values);
+  }
+
+  /** Stores the container's values on disk, or deletes them there. */
+  setKept(containerId: ContainerId, isKept: boolean): void {
+    const values = this.#values.get(containerId);
+    if (isKept && values) this.#kept.add(containerId, values);
+    else this.#kept.remove(containerId);
+  }
+
+  /** Why the task cannot start with the values that are here, as a sentence. */
+  obstacle({ containerId, task }: Launch): string | undefined {
+    if (referencesOf(task).length === 0) return undefined;
+    const values = this.#values.get(containerId);
+    return values ? values.obstacle(task) : SECRETS_FORGOTTEN;
   }
 
   /**
@@ -72,6 +94,7 @@ export class TaskSecrets {
     this.#fetches.get(containerId)?.abort();
     this.#fetches.delete(containerId);
     this.#values.delete(containerId);
+    this.#kept.remove(containerId);
   }
 
   close(): void {

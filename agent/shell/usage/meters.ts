@@ -4,7 +4,7 @@ import type * as link from "../../../worker/protocol/link/messages.ts";
 import { taskUseOf } from "../../../worker/protocol/link/usage.ts";
 import type { ContainerId, Containerizer } from "../../containerizer/containerizer.ts";
 import { ignoreErrors } from "../../containerizer/host/files.ts";
-import { executorContainer, isLive, type RunRow } from "../../core/rows.ts";
+import { executorContainer, isLive, isRestarting, type RunRow } from "../../core/rows.ts";
 import { addReading, closeMeter, MEGABYTE, type Meter, newMeter } from "./meter.ts";
 
 export type Measurer = Pick<Containerizer, "usage" | "totals">;
@@ -75,6 +75,8 @@ export class Meters {
   /** Whether the task has just started. It must see a task's end before the container's removal. */
   follow(run: RunRow): boolean {
     const { stage, containerId } = run;
+    // The next container counts its CPU time from zero.
+    if (isRestarting(run)) this.forgetContainer(containerId);
     if (!("startedMs" in stage) && stage.state !== "ENTRUSTED" && isLive(run)) return false;
     const known = this.#runs.get(nameOf(run))?.meter;
     const meter = known ?? newMeter("startedMs" in stage ? stage.startedMs : this.#nowMs());

@@ -11,6 +11,7 @@ import { agentCapabilities } from "../../core/registration.ts";
 import { type AgentFacts, type AgentState, newState } from "../../core/state.ts";
 import { EndpointCopy } from "../../endpoints/copy.ts";
 import { AgentHost, type Batch, type CommitError, type LeaveReason } from "../../shell/host.ts";
+import { BACKOFF_CAP_MS } from "../../shell/link/poll.ts";
 import { failed, type Session } from "../../shell/link/session.ts";
 import type { Wire } from "../../shell/link/socket.ts";
 import { type LinkMode, SocketTransport } from "../../shell/link/socket-transport.ts";
@@ -32,7 +33,9 @@ export interface LinkServer {
 export interface AgentOptions extends MachineOptions {
   readonly info: mesos.AgentInfo;
   readonly controlPlane: LinkServer;
-  readonly facts?: Partial<Pick<AgentFacts, "ip" | "limits" | "enforcesStrictIsolation">>;
+  readonly facts?: Partial<
+    Pick<AgentFacts, "ip" | "limits" | "keepsSecrets" | "enforcesStrictIsolation">
+  >;
   /** Absent: poll. */
   readonly link?: LinkMode | undefined;
   /** As with `--dns`. */
@@ -191,7 +194,7 @@ export abstract class MemoryAgent {
     const { serve } = this.#options.controlPlane;
     return {
       address: "the simulator",
-      backoffCapMs: 60_000,
+      backoffCapMs: BACKOFF_CAP_MS,
       send: <V extends Verb>(sent: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void) => {
         request<LinkAnswer<V>>(this.#world, {
           timeoutMs: sent.timeoutMs,

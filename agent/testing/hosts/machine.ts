@@ -2,7 +2,7 @@
  * One machine: the containers, volumes and disk that outlive the agent's process. It performs the
  * agent's local effects and checks that
  *
- * 1. a run is on disk, and has no status, when it is launched; 2. nothing is fetched for a run that
+ * 1. a run is on disk, and has no status, at its first launch; 2. nothing is fetched for a run that
  * has started; 3. a run ends only after its container, and the agent never ends a task that a live
  * executor holds; 4. an executor starts once; 5. an update is acknowledged to an executor only if
  * its run is on disk.
@@ -66,6 +66,7 @@ export class Machine {
   readonly #world: Environment;
   readonly #name: string;
   readonly #containers = new Map<ContainerId, Container>();
+  readonly #restarts = new Map<ContainerId, number>();
   readonly #fetching = new Set<ContainerId>();
   /** Cancels each launch that is being prepared. */
   readonly #preparing = new Map<ContainerId, () => void>();
@@ -166,8 +167,9 @@ export class Machine {
         return this.#prepare(effect);
       case "TERMINATE": {
         const task = this.#containers.get(effect.containerId)?.task;
+        const end = this.#enderOf(effect.containerId);
         task?.signalled?.();
-        return task && clock.after(task.termMs, () => this.#end(effect.containerId, TERMINATED));
+        return task && clock.after(task.termMs, () => end(TERMINATED));
       }
       case "DESTROY":
         return clock.after(1, () => this.#end(effect.containerId, KILLED));
@@ -269,9 +271,10 @@ export class Machine {
   #launch(launch: Launch): void {
     const { containerId, task, custom } = launch;
     const row = custom ? undefined : this.#storedRun(containerId);
-    assert(row?.status === undefined, "a run has no status before its launch");
+    assert(!row?.status === !launch.restart, "a run has a status before a restart only");
     const run = row && keyOf(row);
-    if (run !== undefined) this.#witness?.launched(run);
+    if (row?.restart?.count) this.#restarts.set(containerId, row.restart.count);
+    if (run !== undefined) this.#witness?.launched(run, launch);
     this.#later(({ submit }) => {
       if (this.#fails(containerId, run)) return;
       assert(!this.#containers.has(containerId), "a container starts once");
@@ -309,7 +312,8 @@ export class Machine {
     const { containerId: id, task } = launch;
     const world = this.#world;
     const command = task.command?.value ?? "";
-    const exit = (code: number) => this.#end(id, { kind: "EXITED", code, waitStatus: code << 8 });
+    const end = this.#enderOf(id);
+    const exit = (code: number) => end({ kind: "EXITED", code, waitStatus: code << 8 });
     const program = this.startProgram(task, exit, launch);
     const { runMs, code, intent } = program;
     this.#witness?.started(run, intent);
@@ -355,6 +359,12 @@ export class Machine {
     const lost = { kind: "LOST", message: "its exit status is unknown" } as const;
     const isLost = program !== undefined && this.#world.dice("executor").below(2) === 0;
     return { containerId, state: "ENDED", termination: isLost ? lost : termination };
+  }
+
+  /** Ends the present container, and not one that a restart has given the same id since. */
+  #enderOf(id: ContainerId): (termination: ContainerTermination) => void {
+    const restarts = this.#restarts.get(id);
+    return (termination) => this.#restarts.get(id) === restarts && this.#end(id, termination);
   }
 
   #remove(id: ContainerId): void {

@@ -2,6 +2,7 @@
 
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type { Change } from "../../../worker/std/table.ts";
+import type { Launch } from "../../core/effect.ts";
 import type { Batch } from "../../shell/host.ts";
 
 export type ContainerEnd =
@@ -17,7 +18,7 @@ export interface Witness {
   /** The agent has stored that it carried out these commands. */
   took(commands: readonly link.Command[]): void;
   fetching(run: string): void;
-  launched(run: string): void;
+  launched(run: string, launch: Launch): void;
   started(run: string, intent: number | string): void;
   ended(run: string, end: ContainerEnd): void;
 }

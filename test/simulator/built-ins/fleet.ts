@@ -57,11 +57,41 @@ export class Fleet {
       this.agents.delete(agent);
       this.#join();
     }
+    if (world.options.builtIns?.includes("services")) this.#tickOffline();
     if (world.dice("join").below(200) === 0) this.#join();
     for (const process of this.processes()) {
       if (world.fault("taskCrashed")) process.exit(CRASH_CODE);
       if (process.task.health_check && world.fault("taskSickened")) process.isSick = true;
     }
+  }
+
+  #tickOffline(): void {
+    const world = this.#world;
+    const outageMs = world.fault("uplinkLost") && world.between("uplink", 5_000, 150_000);
+    for (const agent of [...this.agents]) {
+      if (outageMs && !agent.isCut()) agent.cutOff(outageMs);
+      if (world.fault("goneMachineBooted")) this.#bootAfterGone(agent);
+      else if (agent.isCut() && world.fault("failedOffline")) {
+        const own = this.processes().filter((it) => it.agent === agent);
+        const victim = own[world.dice("offline").below(own.length + 1)];
+        if (victim) victim.exit(CRASH_CODE);
+        else agent.losePower(world.between("offline", 1_000, 20_000));
+      }
+    }
+  }
+
+  /** The operator follows the guide, but the machine comes back on, and cannot learn its fate. */
+  #bootAfterGone(agent: AgentNode): void {
+    const { clock, truth } = this.#world;
+    const { id } = agent;
+    if (id === undefined) return;
+    agent.cutOff(Number.POSITIVE_INFINITY);
+    agent.losePower(20_000);
+    truth.abandonedAgents.add(id);
+    this.agents.delete(agent);
+    this.#join();
+    void this.markGone(id);
+    clock.after(60_000, () => agent.losePower(Number.POSITIVE_INFINITY));
   }
 
   /** Cuts a machine off for good. Its processes go on, even after it is marked gone. */

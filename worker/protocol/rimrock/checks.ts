@@ -29,6 +29,32 @@ export interface CheckResults {
   readonly readiness_checks?: readonly ReadinessResult[];
   readonly ready?: boolean;
   readonly gauges?: GaugeResults;
+  readonly restart?: RestartStatus;
+}
+
+/** `rimrock.checks.RestartPolicy` */
+export interface RestartPolicy {
+  readonly mode: string;
+  readonly number?: number;
+  readonly backoff_seconds?: number;
+  readonly backoff_factor?: number;
+  readonly max_delay_seconds?: number;
+  readonly variables?: readonly mesos.Parameter[];
+}
+
+/** `rimrock.checks.SetRestartPolicy` */
+export interface SetRestartPolicy {
+  readonly task: mesos.TaskID;
+  readonly policy: RestartPolicy;
+}
+
+/** `rimrock.checks.RestartStatus` */
+export interface RestartStatus {
+  readonly count: number;
+  readonly down?: boolean;
+  readonly policy_number?: number;
+  readonly forgets_secrets?: boolean;
+  readonly last_end?: string;
 }
 
 /** `rimrock.checks.SetGauges` */

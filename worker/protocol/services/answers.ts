@@ -3,6 +3,7 @@
 import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
 import type { TaskState } from "../v1/mesos.ts";
+import type { OfflineMode } from "./policies.ts";
 import type { RunSpec } from "./run-spec.ts";
 import type { Labels, Sizes } from "./task-fields.ts";
 import type { Volume } from "./volumes.ts";
@@ -106,6 +107,18 @@ export interface Service extends ListedService {
   readonly checks?: readonly CheckStatus[] | undefined;
   /** The versions of its launched instances, newest first. */
   readonly launched_versions?: readonly LaunchedVersion[] | undefined;
+  /** Earlier releases omit it. */
+  readonly offline?: OfflineStatus | undefined;
+}
+
+/** What agents do for a service while the control plane is unreachable. */
+export interface OfflineStatus {
+  /** `rimrock.offline`, or its default for this service. */
+  readonly mode: OfflineMode;
+  /** Whether every instance would start again after a reboot of its machine. */
+  readonly survives_reboot: boolean;
+  /** The same in sentences, with the settings that would allow it. */
+  readonly summary: string;
 }
 
 /** The results of one check in the running instances that are not outdated. */

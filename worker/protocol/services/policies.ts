@@ -32,6 +32,12 @@ export interface RimrockOptions {
    */
   readonly placement?: "spread" | "pack" | undefined;
   /**
+   * When an agent restarts an instance by itself while the control plane is unreachable: `always`
+   * (also after a reboot), after a `crash` only, or `never`. Default: `always`, except for services
+   * that must not run twice.
+   */
+  readonly offline?: OfflineMode | undefined;
+  /**
    * `{}` makes the instances numbered members that keep their names, agents, ports and volumes,
    * like a StatefulSet. It cannot be added or removed later.
    */
@@ -44,6 +50,8 @@ export interface RimrockOptions {
    */
   readonly hosts?: readonly (string | HostOptions)[] | undefined;
 }
+
+export type OfflineMode = "always" | "crash" | "never";
 
 export interface HostOptions {
   /** A hostname, or a wildcard such as `*.example.com`. Required. */

@@ -93,6 +93,7 @@ function factsOf(service: Service): Page["facts"] {
     "per instance": formatAmounts(
       Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0)),
     ),
+    offline: service.offline?.summary,
     role,
     labels: Object.entries(labels)
       .map((pair) => pair.join("="))

@@ -9,6 +9,7 @@
  * 5. No volume is lost: it keeps its data until a user wipes it, or deletes it or its service.
  *    A service gets no new volume while one of its stopped instances has one.
  * 6. A program that must not run twice never does, unless the earlier copy was given up.
+ *    Even then, no reboot brings that copy back.
  * 7. A version that has run in full never stops to wait for a person.
  */
 import type * as rows from "../../../../worker/frameworks/services/core/rows.ts";
@@ -92,15 +93,18 @@ export class Rules {
       if (other === launch || alive === undefined) continue;
       if (alive.volumeIds.some((id) => volumeIds.includes(id)))
         throw new Violation(`${taskId} starts on the volume of ${alive.taskId}`);
+      // `agent gone` excuses a copy that runs on, but not one that a boot brings back.
+      const isSingle = launch.spec.id.startsWith("/single");
+      if (isSingle && (launch.isRevivedBy(process) || other.isRevived))
+        throw new Violation(`a reboot makes two copies: ${taskId} and ${alive.taskId}`);
       if ([launch, other].some((each) => each.isDeclaredGone || this.#isGivenUp(each))) continue;
       if (launch.member !== undefined && launch.member === other.member)
         throw new Violation(`${taskId} and ${alive.taskId} are both member ${launch.member}`);
-      if (launch.spec.id.startsWith("/single"))
-        throw new Violation(`${taskId} starts while ${alive.taskId} runs`);
+      if (isSingle) throw new Violation(`${taskId} starts while ${alive.taskId} runs`);
     }
     const { volumes } = process.agent.machine;
     for (const id of volumeIds) volumes.set(id, `${volumes.get(id) ?? ""}${taskId}\n`);
-    launch.processes.push(process);
+    launch.add(process);
   }
 
   signalled(process: Process, nowMs: number): void {

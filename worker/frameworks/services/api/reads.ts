@@ -40,6 +40,7 @@ import { checkStatuses } from "./check-status.ts";
 import { listedDeployment, recentDeployments } from "./deployments.ts";
 import { explain } from "./explain.ts";
 import { seenStrays } from "./kill.ts";
+import { offlineStatus } from "./offline-status.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
 import { readRouters, ServiceUrls } from "./urls.ts";
 import { seenVolumes } from "./volumes.ts";
@@ -169,6 +170,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
     last_failure: failure && shownFailure(failure),
     ...(volumes.length > 0 && { volumes }),
     checks: checkStatuses(state, service),
+    offline: offlineStatus(service.spec, instancesOfService(state, service.id)),
     launched_versions: launchedVersions(visit, service),
   };
   const { next, why, ...page } = await explainedInstances(visit, service.id, secrets, {});

@@ -5,12 +5,43 @@ import { isAway } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
+import { fleetOf } from "./fleet.ts";
+import { isWaiting } from "./instance-facts.ts";
 import { forgetLostAgent, hasVolumes, putInstance } from "./instances.ts";
 import { definitionOf, rowsOf } from "./selectors.ts";
 import { announce, type Turn } from "./turn.ts";
 
 /** No task of a service has such an id. */
 const QUESTION_PREFIX = "about-agent:";
+
+/** How long the other agents of a site get to follow the first one that returns. */
+const SITE_RETURN_MS = 30_000;
+/** By then, a replacement has seen the offers of all agents that were connected. */
+const OFFERS_SEEN_MS = 5_000;
+
+/**
+ * When a site's uplink returns, its first agent would get the replacements for all the others,
+ * whose instances are still running. An agent without instances returns as an unknown one.
+ */
+export function deferReplacements(turn: Turn, offered: readonly Site[]): void {
+  const { state, nowMs } = turn;
+  const agents = offered.map(({ agentId }) => state.agents.get(agentId));
+  const hasReturned = agents.some((agent) => agent?.isLost);
+  if (!hasReturned && !agents.includes(undefined)) return;
+  const { lostOfHost } = state.index;
+  const lost = [...lostOfHost.headings()].flatMap((host) =>
+    rowsOf(state.instances, lostOfHost.get(host)),
+  );
+  for (const id of new Set(lost.map(({ serviceId }) => serviceId))) {
+    const { active, unreachable } = fleetOf(state, id, nowMs);
+    const pending = active.filter((it) => isWaiting(it) && !it.site);
+    for (const instance of pending.slice(0, unreachable)) {
+      const isFailover = !hasReturned && nowMs - instance.sinceMs < OFFERS_SEEN_MS;
+      if (!isFailover && instance.deferredUntilMs === undefined)
+        putInstance(turn, { ...instance, deferredUntilMs: nowMs + SITE_RETURN_MS });
+    }
+  }
+}
 
 export function meetAgent(turn: Turn, site: Site): void {
   const { state } = turn;

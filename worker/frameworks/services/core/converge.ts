@@ -19,6 +19,7 @@ import { retire } from "./instances.ts";
 import { move } from "./moves.ts";
 import { poolTimesOf, steerPool } from "./pool.ts";
 import { adoptFromStrayTasks } from "./reservations.ts";
+import { policyTimesOf, setRestartPolicies } from "./restart-policies.ts";
 import { failDeployment } from "./roll-back.ts";
 import { replace, updateInPlace } from "./rolling.ts";
 import type { Rollout } from "./rows.ts";
@@ -46,6 +47,7 @@ export function converge(turn: Turn, serviceId: string): void {
     adoptFromStrayTasks,
     updateOld,
     setGauges,
+    setRestartPolicies,
     judgeRollout,
     rest,
   ]) {
@@ -152,7 +154,8 @@ function rest(turn: Turn, fleet: Fleet): void {
   const gatheredMs = gatheringEndMs(fleet, queuedMs);
   const times = all.filter(needsTending).flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs);
-  for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet)]) times.push(ms);
+  for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
+    times.push(ms);
   const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
   const rested = {
     ...target,

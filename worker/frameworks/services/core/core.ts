@@ -22,6 +22,7 @@ import {
 } from "./maintenance.ts";
 import { handleOffers } from "./offers.ts";
 import { budgetsOf, stopPreempted } from "./preemption.ts";
+import { findTasksWithoutPolicy } from "./restart-policies.ts";
 import { isInformed } from "./scale.ts";
 import { rowsOf } from "./selectors.ts";
 import { loadState, type ServicesKinds } from "./state.ts";
@@ -94,6 +95,7 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       notify(turn, [], { type: "SUBSCRIBED", frameworkId, isResumed: event.resumed });
       prolongDrains(turn, "AGAIN");
       askAboutAgents(turn);
+      findTasksWithoutPolicy(turn);
       // They ended with the last subscription, and the master makes new ones.
       for (const { id } of turn.state.maintenance.rows()) dropInverseOffer(turn, id);
       break;

@@ -30,6 +30,8 @@ export interface Fleet {
   readonly stranded: readonly InstanceRow[];
   /** The active ones that should leave an agent before its maintenance. */
   readonly displaced: ReadonlySet<InstanceRow>;
+  /** How many should run, but no longer count because they are unreachable. */
+  readonly unreachable: number;
   /** Only an update replaces old instances. */
   readonly isUpdating: boolean;
 }
@@ -56,6 +58,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     keepsUnreachable: keepsUnreachable(state, serviceId),
     stranded: outgoing.filter((it) => it.lostSinceMs !== undefined),
     displaced: new Set(staysInPlace(definition.spec) ? [] : active.filter(isClosedIn)),
+    unreachable: all.filter((it) => it.goal === "RUNNING").length - active.length,
     isUpdating: target.rollout?.action === "RESTART",
   };
 }
@@ -80,10 +83,10 @@ export function awaitedOf({ fresh, definition }: Fleet): readonly InstanceRow[] 
 }
 
 /** When a waiting instance may be launched. */
-export function launchMsOf({ target, definition }: Fleet, instance: InstanceRow): number {
-  return instance.revision === definition.revision
-    ? delayedUntilMs(target)
-    : (instance.retryMs ?? 0);
+export function launchMsOf(fleet: Fleet, instance: InstanceRow): number {
+  const { revision, retryMs = 0, deferredUntilMs = 0 } = instance;
+  const backoffMs = revision === fleet.definition.revision ? delayedUntilMs(fleet.target) : retryMs;
+  return Math.max(backoffMs, fleet.unreachable > 0 ? deferredUntilMs : 0);
 }
 
 /** The instances that can use an offer now, those of the target's revision first. */

@@ -33,7 +33,8 @@ export function taskHealth({ health }: Pick<Task, "health">): boolean | undefine
 
 /** Running, healthy and ready: it belongs in the list of endpoints. */
 export function isServing(instance: InstanceRow): boolean {
-  const passes = ({ health, isReady }: Task) => isReady && health.every(({ isAlive }) => isAlive);
+  const passes = ({ health, isReady, restart }: Task) =>
+    isReady && !restart?.down && health.every(({ isAlive }) => isAlive);
   return isRunning(instance) && unfinishedTasks(instance).every(passes);
 }
 

@@ -7,6 +7,7 @@ import type { Author } from "../../core/contract.ts";
 import { instanceIdOf, taskIdOf } from "../model/ids.ts";
 import { waitsForUnreachable } from "./bounds.ts";
 import { recordAbandoned, recordWiped } from "./given-up.ts";
+import { offlineModeOf } from "./offline-mode.ts";
 import type { Definition, InstanceRow, Launch, ReleaseRow, Stop } from "./rows.ts";
 import { definitionAt, targetOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -63,6 +64,7 @@ export function stagedLaunch(
     ipAddresses: [],
     health: Array.from({ length: healthChecks }, () => ({ consecutiveFailures: 0 })),
     isReady: readinessChecks === 0,
+    offline: offlineModeOf(spec),
   }));
   return { stagedMs: nowMs, tasks, isProved: false };
 }

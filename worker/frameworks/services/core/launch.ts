@@ -23,6 +23,7 @@ import { coverAgents } from "./every-agent.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "./fleet.ts";
 import { dropUnreserved, hasVolumes, putInstance, stagedLaunch } from "./instances.ts";
 import { withVerdicts } from "./offer-record.ts";
+import { restartPolicyOf } from "./offline-mode.ts";
 import { newReservation } from "./reservations.ts";
 import type { Definition, InstanceRow } from "./rows.ts";
 import { agentOf, definitionAt, lockOf, ownedOf } from "./selectors.ts";
@@ -240,6 +241,7 @@ function launch(
     incarnation,
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
+    restart: restartPolicyOf(spec),
     allowsLoopback: !definition.checksAddress,
     enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,
     addressVariables: addressVariables(state, pool, definition),
@@ -257,6 +259,12 @@ function launch(
   const staged = stagedLaunch(turn, spec, { id, incarnation });
   notifyOfAllTasks(
     turn,
-    putInstance(turn, { ...instance, incarnation, launch: staged, retryMs: undefined }),
+    putInstance(turn, {
+      ...instance,
+      incarnation,
+      launch: staged,
+      retryMs: undefined,
+      deferredUntilMs: undefined,
+    }),
   );
 }

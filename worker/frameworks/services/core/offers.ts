@@ -7,7 +7,7 @@ import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { textHash } from "../../../std/text-hash.ts";
 import type { Author } from "../../core/contract.ts";
 import { STEP_BYTES } from "../../core/queue.ts";
-import { meetAgent } from "./agents.ts";
+import { deferReplacements, meetAgent } from "./agents.ts";
 import { serviceOfClaim } from "./claims.ts";
 import { placeService } from "./launch.ts";
 import { reviewHoldings } from "./reservations.ts";
@@ -24,7 +24,9 @@ export function handleOffers(
   offers: readonly mesos.Offer[],
 ): void {
   const { session, index } = turn.state;
-  for (const site of pool.roles().flatMap((role) => pool.sites(role))) meetAgent(turn, site);
+  const sites = pool.roles().flatMap((role) => pool.sites(role));
+  deferReplacements(turn, sites);
+  for (const site of sites) meetAgent(turn, site);
   reviewHoldings(turn, pool);
   createRequestedVolumes(turn, pool);
   const budget = { bytesLeft: STEP_BYTES };

@@ -1,8 +1,14 @@
 /** What the services framework stores. Every row is plain JSON. */
 
 import type { ExecRight } from "../../../protocol/exec-rights.ts";
-import type { Gauge, GaugeReading, ReadinessResult } from "../../../protocol/rimrock/checks.ts";
+import type {
+  Gauge,
+  GaugeReading,
+  ReadinessResult,
+  RestartStatus,
+} from "../../../protocol/rimrock/checks.ts";
 import type { Group } from "../../../protocol/services/group.ts";
+import type { OfflineMode } from "../../../protocol/services/policies.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
@@ -225,6 +231,8 @@ export interface InstanceRow extends Row {
   readonly isDrained?: boolean | undefined;
   /** After a failure of an old revision, which does not share the backoff. */
   readonly retryMs?: number | undefined;
+  /** Until then, this replacement waits for the unreachable instances of its service. */
+  readonly deferredUntilMs?: number | undefined;
   /** An update has stopped it, and its next launch is of the target's version. */
   readonly isUpdating?: boolean | undefined;
 }
@@ -283,6 +291,14 @@ export interface Task {
   readonly rights?:
     | { readonly digest: number; readonly dueMs: number; readonly answers: readonly ExecRight[] }
     | undefined;
+  /** The mode that was last sent to its agent. Absent if an earlier release launched it. */
+  readonly offline?: OfflineMode | undefined;
+  /** Set until its agent confirms that mode. */
+  readonly policyRequest?:
+    | { readonly number: number; readonly tries: number; readonly dueMs: number }
+    | undefined;
+  /** As last reported. Absent if its agent has no restart policy for it. */
+  readonly restart?: RestartStatus | undefined;
   /** The gauges that its agent has yet to confirm. */
   readonly gaugeRequest?:
     | { readonly digest: number; readonly tries: number; readonly dueMs: number }

@@ -3,7 +3,11 @@
  * may repeat a task's first updates, which must not take it out of the endpoints.
  */
 
-import type { GaugeResults, HealthResult } from "../../../protocol/rimrock/checks.ts";
+import type {
+  GaugeResults,
+  HealthResult,
+  RestartStatus,
+} from "../../../protocol/rimrock/checks.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import type { Health, Task } from "./rows.ts";
@@ -11,6 +15,34 @@ import type { Health, Task } from "./rows.ts";
 const MESSAGE_LENGTH = 1_000;
 
 export function withStatus(task: Task, status: mesos.TaskStatus, nowMs: number): Task {
+  const { task_id, state, message, rimrock: { restart, ready } = {} } = status;
+  if (restart === undefined) return withResults(task, status, nowMs);
+  if (phaseOf(restart) < phaseOf(task.restart))
+    return withResults(task, { task_id, state, message }, nowMs);
+  const isRestarted = restart.count > (task.restart?.count ?? 0);
+  const fresh = isRestarted && {
+    startedMs: nowMs,
+    health: task.health.map(() => ({ consecutiveFailures: 0 })),
+    isReady: ready !== false,
+  };
+  const policy_number = Math.max(restart.policy_number ?? 0, task.restart?.policy_number ?? 0);
+  const { policyRequest: sent } = task;
+  const answered = sent &&
+    sent.number <= policy_number && {
+      policyRequest: undefined,
+      // After a restore from a backup, the agent may have a later policy, and has ignored ours.
+      offline: sent.number === policy_number ? task.offline : undefined,
+    };
+  const known = { ...restart, policy_number: policy_number || undefined, last_end: undefined };
+  return withResults({ ...task, ...fresh, ...answered, restart: known }, status, nowMs);
+}
+
+/** Rises with each end and each restart, so that a late status about an earlier process shows. */
+function phaseOf({ count, down }: RestartStatus = { count: 0 }): number {
+  return 2 * count + Number(down === true);
+}
+
+function withResults(task: Task, status: mesos.TaskStatus, nowMs: number): Task {
   const { state, rimrock: results } = status;
   if (state === "TASK_STARTING" && task.state === "TASK_RUNNING") return task;
   const addresses = status.container_status?.network_infos

@@ -37,6 +37,9 @@ function awaitingReplacement(
     (it) => it.goal === "RUNNING" && it.lostSinceMs !== undefined && it.launch && !it.launch.stop,
   );
   if (lost.length === 0 || staysInPlace(definition.spec)) return new Set();
+  // While a site falls silent, replacements go to agents that are cut off too, and never start.
+  const hasRun = (it: InstanceRow): number => Number(it.launch?.tasks[0]?.startedMs !== undefined);
+  lost.sort((a, b) => hasRun(a) - hasRun(b));
   return new Set(active.filter(isServing).length < target.count ? lost.slice(-target.count) : []);
 }
 
@@ -105,6 +108,10 @@ function proofMsOf(state: State, instance: InstanceRow): number {
 
 function expunge(turn: Turn, { definition }: Fleet, instance: InstanceRow): void {
   const { member, goal, site, reservation, lostSinceMs = 0 } = instance;
+  // If the launch still waits for the agent, it then arrives with its kill, and never starts.
+  for (const { id, startedMs } of instance.launch?.tasks ?? [])
+    if (startedMs === undefined)
+      turn.effects.push({ type: "CALL", call: { type: "KILL", kill: { task_id: { value: id } } } });
   if (reservation?.isConfirmed && mayHaveData(instance)) detach(turn, instance);
   else removeInstance(turn, instance);
   if (member === undefined || goal !== "RUNNING") return;

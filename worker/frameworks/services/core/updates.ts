@@ -44,6 +44,11 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
       task.startedMs !== undefined && { reservation: { ...reservation, isConfirmed: true } }),
   };
   reportChanges(turn, instance, { old, task });
+  const { count = 0, last_end } = status.rimrock?.restart ?? {};
+  if (last_end !== undefined && count > (old.restart?.count ?? 0)) {
+    const message = `${last_end} (restart ${count} by the agent, while the control plane was unreachable)`;
+    recordFailure(turn, before, { ...task, state: "TASK_FAILED", message });
+  }
   if (task.state === "TASK_KILLED" && status.healthy === false && launch.stop === undefined) {
     notifyOfTask(turn, instance, task, { type: "KILLED_UNHEALTHY" });
     // The task's own message names only the signal.
@@ -114,7 +119,7 @@ function reportChanges(
     if (consecutiveFailures > (before?.consecutiveFailures ?? 0)) {
       notifyOfTask(turn, instance, task, { type: "HEALTH_CHECK_FAILED", check });
     }
-    if (isAlive !== before?.isAlive) {
+    if (isAlive !== before?.isAlive && isAlive !== undefined) {
       notifyOfTask(turn, instance, task, { type: "HEALTH_CHANGED", check });
     }
   }

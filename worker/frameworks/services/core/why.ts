@@ -83,6 +83,8 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
   if (!isWaiting(instance)) return `${name} is stopped; its volumes are kept on ${site?.hostname}.`;
   const delayMs = launchMsOf(fleet, instance) - nowMs;
   if (delayMs === Infinity) return crashLoopText(fleet.target);
+  if (delayMs > 0 && nowMs + delayMs === instance.deferredUntilMs)
+    return `An agent has just connected. Waiting ${formatSpan(delayMs)} for the unreachable ones before replacing their instances.`;
   if (delayMs > 0) {
     return `Restarting in ${formatSpan(delayMs)} (backoff)${failureClause(fleet.target.lastFailure)}.`;
   }

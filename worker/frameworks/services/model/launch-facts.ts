@@ -1,5 +1,6 @@
 /** What the tasks of one launch are made of. */
 
+import type { RestartPolicy } from "../../../protocol/rimrock/checks.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
 
@@ -13,6 +14,7 @@ export interface Launch {
   readonly placement: Pick<Placement, "site" | "parts" | "volumes">;
   /** Checks that go to the task's address also pass on loopback. */
   readonly allowsLoopback?: boolean | undefined;
+  readonly restart?: RestartPolicy | undefined;
   /** Of the service's top-level group. */
   readonly enforceRole?: boolean | undefined;
   /** The variables with the addresses of its group's other services. */

@@ -26,10 +26,10 @@ export function launchOperation(launch: Launch): mesos.OfferOperation {
 }
 
 export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
-  const { spec, placement } = launch;
+  const { spec, placement, restart } = launch;
   const ports = bindPorts(portsOf(spec), hostPortsOf(launch));
   // Every task names the budget, so that adding one restarts nothing.
-  const rimrock_terms = { endless: true, budget: spec.id };
+  const rimrock_terms = { endless: true, budget: spec.id, ...(restart && { restart }) };
   if (!isPod(spec)) {
     yield { ...appTask(spec, launch, ports), rimrock_terms };
     return;

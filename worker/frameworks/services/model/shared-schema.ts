@@ -107,6 +107,7 @@ export const rimrock = fields({
   everyAgent: v.optional(flag),
   keep: v.optional(whole(0)),
   placement: v.optional(oneOf("spread", "pack")),
+  offline: v.optional(oneOf("always", "crash", "never")),
   set: v.optional(setOptions),
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
   hosts: v.optional(hostsSchema),

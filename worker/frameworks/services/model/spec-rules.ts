@@ -22,7 +22,7 @@ import { appProblems, marathonAppProblems } from "./app-rules.ts";
 import { enforcedRole, isSingleInstance } from "./defaults.ts";
 import { hostProblems } from "./hosts.ts";
 import { podProblems } from "./pod-rules.ts";
-import { mostInstancesOf, poolProblems } from "./pool.ts";
+import { hasCustomExecutor, mostInstancesOf, poolProblems } from "./pool.ts";
 import { INSTANCES_MAX } from "./shared-schema.ts";
 import type { Reading, Tree } from "./tree.ts";
 
@@ -109,6 +109,11 @@ function* countProblems(spec: RunSpec): Problems {
 function* policyProblems(spec: RunSpec): Problems {
   const { upgrade, unreachableStrategy } = schedulingOf(spec);
   const { set } = spec.rimrock;
+  if (hasCustomExecutor(spec) && (spec.rimrock.offline ?? "never") !== "never")
+    yield [
+      "/rimrock/offline",
+      "must be 'never' with a custom executor, whose tasks an agent cannot restart",
+    ];
   const isSingle = isSingleInstance(spec.labels);
   const isExclusive = isSingle || isResident(spec) || exclusiveVolumesOf(spec).length > 0;
   const mustBeZero = { minimumHealthCapacity: isSingle, maximumOverCapacity: isExclusive || set };

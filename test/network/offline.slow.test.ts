@@ -1,0 +1,66 @@
+/** A site whose uplink drops every packet, with real agents, routers and a real control plane. */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { says, textOf } from "../e2e/harness.ts";
+import { requirement } from "../support/require.ts";
+import type { Machine } from "../workloads/machine.ts";
+import { TestBed } from "./bed.ts";
+import { bridged, deploy, nodeService, on, ROUTER_PORT, routerFlags } from "./services.ts";
+
+const needs = requirement("test-bed");
+const PROGRAM = `const life = String(Math.random());
+require("http").createServer((request, response) => {
+  response.end(life, () => request.url === "/crash" && process.exit(1));
+}).listen(80)`;
+
+describe.skipIf(needs.missing)(needs.title("without an uplink"), () => {
+  const bed = new TestBed({ agentFlags: routerFlags });
+  const [home, neighbor, third] = bed.nodes;
+  beforeAll(() => bed.open(), 180_000);
+  afterAll(() => bed.close(), 60_000);
+
+  const get = (node: Machine, path = "/"): Promise<string> =>
+    node.sh(`curl -fsm 5 -H 'Host: web.test' http://${node.address}:${ROUTER_PORT}${path} || true`);
+  const uplink = (node: Machine, action: "cut" | "restore"): Promise<string> => {
+    const flag = action === "cut" ? "-A" : "-D";
+    return bed.sh(
+      `iptables ${flag} INPUT -s ${node.address} -j DROP; iptables ${flag} OUTPUT -d ${node.address} -j DROP`,
+    );
+  };
+
+  test("a bridged instance restarts, and a neighbor that returns first keeps routing to it", async () => {
+    const rimrock = { hosts: ["web.test"] };
+    await deploy(bed, nodeService("/web", PROGRAM, { ...on(home), ...bridged(80), rimrock }));
+    for (const node of bed.nodes)
+      await bed.eventually("it serves", async () => (await get(node)) !== "");
+    for (const node of bed.nodes) await uplink(node, "cut");
+    const first = await get(home, "/crash");
+    await bed.eventually("it serves again", async () => !["", first].includes(await get(home)));
+    const second = await get(home);
+    const shown = () => bed.operator.services.get("/web");
+    await bed.eventually("it is unreachable", async () => (await shown()).counts.ready === 0);
+    await bed.eventually(
+      "all are unreachable",
+      async () => !/node\d.* active/i.test(await bed.sh("rimrock agent list")),
+    );
+    for (const node of [neighbor, home]) {
+      await uplink(node, "restore");
+      await bed.eventually("the agent is back", async () => {
+        expect([await get(neighbor), await get(home)]).toEqual([second, second]);
+        return textOf(bed.agentOf(node)).includes("is reachable again");
+      });
+    }
+    await bed.eventually("it is running", async () => (await shown()).state === "running");
+    expect(await get(neighbor)).toBe(second);
+  }, 300_000);
+
+  test("an agent that starts before its network waits for its previous address", async () => {
+    await bed.killAgent(third);
+    await third.sh("ip address flush dev eth0");
+    const agent = bed.startAgent(third);
+    await says(agent, /waiting up to 120 s for this machine's previous address 10.77.0.13/);
+    await third.sh(`ip address add ${third.address}/24 dev eth0`);
+    await bed.sh("iptables -F");
+    await bed.untilConnected(third);
+    expect(await bed.sh("rimrock agent show node3 --json")).toContain(third.address);
+  }, 120_000);
+});
