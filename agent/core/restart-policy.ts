@@ -1,4 +1,4 @@
-/** Decides whether the end of a run is held for a restart (`restarts.ts`), and for how long. */
+/** Decides whether a run's end is held for a restart (semantics.md#restart-policies). */
 import type { RestartPolicy } from "../../worker/protocol/rimrock/checks.ts";
 import { referencesOf } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";

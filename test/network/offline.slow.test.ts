@@ -13,7 +13,7 @@ require("http").createServer((request, response) => {
 }).listen(80)`;
 
 describe.skipIf(needs.missing)(needs.title("without an uplink"), () => {
-  const bed = new TestBed({ agentFlags: routerFlags });
+  const bed = new TestBed({ agentFlags: routerFlags, reboots: true });
   const [home, neighbor, third] = bed.nodes;
   beforeAll(() => bed.open(), 180_000);
   afterAll(() => bed.close(), 60_000);
@@ -35,6 +35,10 @@ describe.skipIf(needs.missing)(needs.title("without an uplink"), () => {
     for (const node of bed.nodes) await uplink(node, "cut");
     const first = await get(home, "/crash");
     await bed.eventually("it serves again", async () => !["", first].includes(await get(home)));
+    home.powerOff();
+    await bed.powerOn(home);
+    await bed.eventually("it serves after a reboot", async () => (await get(home)) !== "");
+    await bed.eventually("a neighbor reaches it", async () => (await get(neighbor)) !== "");
     const second = await get(home);
     const shown = () => bed.operator.services.get("/web");
     await bed.eventually("it is unreachable", async () => (await shown()).counts.ready === 0);
@@ -46,7 +50,7 @@ describe.skipIf(needs.missing)(needs.title("without an uplink"), () => {
       await uplink(node, "restore");
       await bed.eventually("the agent is back", async () => {
         expect([await get(neighbor), await get(home)]).toEqual([second, second]);
-        return textOf(bed.agentOf(node)).includes("is reachable again");
+        return /cannot connect.*(reachable again|registered as)/s.test(textOf(bed.agentOf(node)));
       });
     }
     await bed.eventually("it is running", async () => (await shown()).state === "running");

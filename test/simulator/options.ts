@@ -73,7 +73,7 @@ export interface FaultRates {
   readonly uplinkLost: number;
   /** For each agent and second that it is cut off, with services: a task crashes or it reboots. */
   readonly failedOffline: number;
-  /** For each agent and second, with services: it is powered off, marked gone, and boots offline. */
+  /** For each agent and second, with services: it is marked gone while off, and boots offline. */
   readonly goneMachineBooted: number;
 }
 export type FaultKind = keyof FaultRates;

@@ -92,3 +92,18 @@ test.each([
   expect([copy.version, copy.find("a")]).toEqual([undefined, UNKNOWN]);
   expect(log.mock.calls).toEqual([[expect.stringContaining("invalid service endpoints")]]);
 });
+
+test("after an outage, an emptied service keeps its instances for a while, but no other does", () => {
+  const copy = new EndpointCopy(expect.fail);
+  const push = (sizes: Readonly<Record<string, number>>): void => {
+    const table = new EndpointTable(source, new Map(Object.entries(sizes)), "salt");
+    copy.take(messageOf(NO_VERSION, table.all()));
+  };
+  const shown = () => ["/emptied", "/shrunk", "/deleted"].map((id) => sizeIn(copy, id));
+  push({ "/emptied": 2, "/shrunk": 2, "/deleted": 2 });
+  const release = copy.keepEmptied();
+  push({ "/emptied": 0, "/shrunk": 1 });
+  expect(shown()).toEqual([2, 1, undefined]);
+  release();
+  expect(shown()).toEqual([0, 1, undefined]);
+});
