@@ -2,7 +2,6 @@
 
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
-import { parentPort, workerData } from "node:worker_threads";
 import { version } from "../package.json";
 import { versionFacts } from "../worker/protocol/build-facts.ts";
 import { unreachable } from "../worker/std/assert.ts";
@@ -32,8 +31,8 @@ import { readTextFile } from "./options/text-files.ts";
 import { HEADERS_VARIABLE } from "./outward/headers.ts";
 import { Outward } from "./outward/outward.ts";
 import { waitForFarHosts } from "./outward/proxy.ts";
-import { openRouter } from "./router/router.ts";
-import { runRouterThread } from "./router/thread.ts";
+import { Gateway } from "./gateway/gateway.ts";
+import { openRouter } from "./gateway/router.ts";
 import {
   agentFacts,
   describeAgent,
@@ -85,7 +84,6 @@ waitForFarHosts();
 await main();
 
 async function main(): Promise<void> {
-  if (parentPort !== null) return await runRouterThread(parentPort, workerData);
   // The agent runs itself with this argument to perform one check from a task's network.
   if (process.argv[2] === CHECK_ARGUMENT) return await makeOneCheck();
   if (process.argv[2] === DIAL_ARGUMENT) return serveDials();
@@ -133,11 +131,14 @@ async function prepare(given: Config): Promise<Setup> {
   if (config.isIpDetected)
     config = { ...config, ip: await settledAddress(work.metaDirectory, outwardAddress, log) };
   const outward = new Outward({ certificates: config.certificates, keepAlive: true });
-  const router =
-    config.router && orRefuse(await openRouter(config.router, work.metaDirectory, log));
-  const dns = new AgentDns({ ...config, log });
+  const endpoints = new EndpointCopy(log, { waitsForNeed: !config.dns && !config.router });
+  storeCopy(endpoints, join(work.metaDirectory, "endpoints.json"), log);
+  const gateway = new Gateway({ ...config, endpoints, log });
+  const router = orRefuse(await openRouter(gateway, config.router, work.metaDirectory, log));
+  const dns = new AgentDns({ ...config, gateway, log });
   process.on("exit", () => dns.leave());
-  return { config, work, gpus, outward, counters: new Counters(), dns, log, router };
+  const counters = new Counters();
+return { config, work, gpus, outward, counters, endpoints, gateway, dns, log, router };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -155,7 +156,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   log(`agent ${id} starting in ${work.path}, ${describeAgent(config, port)}`);
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
-  const { transport, endpoints } = await connect(setup, state, isolators);
+  const transport = await connect(setup, state, isolators);
   const tailBytes = (): number | undefined => runner.host.session.outputTailBytes;
   const logsSettled = (): Promise<void> => upkeep.logsSettled();
   const uploader = makeUploader(setup, { state, transport, tailBytes, logsSettled });
@@ -178,7 +179,6 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     clock,
     checkpoint,
     transport,
-    endpoints,
     usageFile: join(metaDirectory, "usage.json"),
     executorStreams: streams,
     executorApi: { endpoint, tokens },
@@ -215,8 +215,9 @@ function checkIdentity({ config, work }: Setup, { facts }: AgentState): void {
 }
 
 async function leave(setup: Setup, uploader: OutputUploader, reason: LeaveReason): Promise<void> {
-  await Promise.all([setup.router?.close(), uploader.leave(reason, () => {})]);
-  if (["ASKED", "PARENT_ENDED", "MASTER_SHUTDOWN"].includes(reason.type))
+  const endsTasks = ["ASKED", "PARENT_ENDED", "MASTER_SHUTDOWN"].includes(reason.type);
+  await Promise.all([setup.gateway.leave({ endsTasks }), uploader.leave(reason, () => {})]);
+  if (endsTasks)
     await untilNetworksReleased(setup.work.runtimeDirectory);
   exit(reason, setup.log);
 }
@@ -256,34 +257,25 @@ function serveUpgrades(
   return upgrader;
 }
 
-interface Connection {
-  readonly transport: Transport;
-  readonly endpoints: EndpointCopy;
-}
-
 /** The link and the DNS server share the machine's token. */
 async function connect(
   setup: Setup,
   state: AgentState,
   isolators: readonly Isolator[],
-): Promise<Connection> {
-  const { config, log } = setup;
+): Promise<Transport> {
+  const { config, endpoints, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
-  const endpoints = new EndpointCopy(log, { waitsForNeed: !config.dns && !config.router });
-  storeCopy(endpoints, join(setup.work.metaDirectory, "endpoints.json"), log);
-  setup.router?.follow(endpoints);
   const mounts = {
     mesos: config.containerizers.includes("mesos") && isolators.includes("filesystem/linux"),
     docker: config.containerizers.includes("docker") && process.geteuid?.() === 0,
   };
   orRefuse(await setup.dns.listen({ endpoints, poster, log }, mounts));
-  const transport = new SocketTransport({
+  return new SocketTransport({
     mode: config.link,
     http: pollTransport(config.master, poster),
     dialer: createDialer({ ...config, outward: setup.outward }, poster),
     runtime: socketRuntime(log),
   });
-  return { transport, endpoints };
 }
 
 function orRefuse<T, E>(result: Result<T, E>, describe: (error: E) => string = String): T {

@@ -33,8 +33,8 @@ export const handlers: CallHandlers = {
     get_version: { version_info: version },
   }),
   GET_FLAGS: (_call, view) => ({ type: "GET_FLAGS", get_flags: { flags: [...flagsOf(view)] } }),
-  GET_METRICS: (_part, view) => {
-    const metrics = metricsOf(view, Date.now()).map(([name, value]) => ({ name, value }));
+  GET_METRICS: async (_part, view) => {
+    const metrics = (await metricsOf(view, Date.now())).map(([name, value]) => ({ name, value }));
     return { type: "GET_METRICS", get_metrics: { metrics } };
   },
   GET_LOGGING_LEVEL: (_call, { verbosity }) => ({

@@ -87,10 +87,10 @@ export function flagsDocument(view: AgentView): JsonText {
   return object({ flags: flagsText(view) });
 }
 
-export function metricsDocument(view: AgentView, query: Query): JsonText | ErrorAnswer {
+export async function metricsDocument(view: AgentView, query: Query): Promise<JsonText | ErrorAnswer> {
   const refused = checkTimeout(query);
   if (refused !== undefined) return refused;
-  const metrics = metricsOf(view, Date.now());
+  const metrics = await metricsOf(view, Date.now());
   return object(Object.fromEntries(metrics.map(([name, value]) => [name, double(value)])));
 }
 

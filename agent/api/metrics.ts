@@ -19,7 +19,7 @@ export type Metrics = readonly (readonly [name: string, value: number])[];
 const STORE_PULLS = "containerizer/mesos/provisioner/docker_store/image_pull_ms";
 
 /** Sorted by name. */
-export function metricsOf(view: AgentView, nowMs: number): Metrics {
+export async function metricsOf(view: AgentView, nowMs: number): Promise<Metrics> {
   const { state, counters, collector, fetchCache, startedMs } = view;
   const all: Record<string, number> = {
     "containerizer/fetcher/cache_size_total_bytes": fetchCache.bytesMax,
@@ -51,7 +51,7 @@ export function metricsOf(view: AgentView, nowMs: number): Metrics {
     ...taskMetrics(view),
     ...systemMetrics(),
     ...diskMetrics(view),
-    ...view.router?.metrics(),
+    ...(await view.router?.metrics()),
     ...counters.imagePulls.DOCKER.metrics("containerizer/docker/image_pull_ms", nowMs),
     ...counters.imagePulls.MESOS.metrics(STORE_PULLS, nowMs),
   };
@@ -59,10 +59,10 @@ export function metricsOf(view: AgentView, nowMs: number): Metrics {
 }
 
 /** For Prometheus: the same series that a scrape through the link gets. */
-export function expositionOf(view: AgentView, nowMs: number): string {
+export async function expositionOf(view: AgentView, nowMs: number): Promise<string> {
   const exposition = new Exposition();
   const { hostname } = view.state.facts.agentInfo;
-  addAgentSeries(exposition, { id: agentId(view.state) ?? "", hostname }, metricsOf(view, nowMs));
+  addAgentSeries(exposition, { id: agentId(view.state) ?? "", hostname }, await metricsOf(view, nowMs));
   return exposition.text();
 }
 

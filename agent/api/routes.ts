@@ -59,7 +59,7 @@ export const routes: { readonly [P in AgentPath]: Route } = {
   "/files/download": withPath((view, { query }) => files.download(view, query)),
   "/files/read": withPath(document(files.read)),
   "/logging/toggle": toggleLogging,
-  "/metrics": (view) => answerOf(EXPOSITION_TYPE, expositionOf(view, Date.now())),
+  "/metrics": async (view) => answerOf(EXPOSITION_TYPE, await expositionOf(view, Date.now())),
   "/metrics/snapshot": document(documents.metricsDocument),
   "/system/stats.json": document(documents.systemDocument),
   "/version": document(documents.versionDocument),

@@ -38,7 +38,7 @@ export interface AgentView {
   readonly version: VersionFacts;
   readonly counters: Counters;
   readonly router?:
-    | { readonly info: { readonly port: number }; metrics(): Record<string, number> }
+    | { readonly info: { readonly port: number }; metrics(): Promise<Record<string, number>> }
     | undefined;
   /** Removes old sandboxes. */
   readonly collector: SandboxCollector;

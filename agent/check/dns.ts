@@ -1,5 +1,6 @@
 /** Checks whether tasks can be given the agent's DNS server. */
 
+import { listenForDns } from "../dns/server.ts";
 import { existsSync } from "node:fs";
 import { readIfReadable } from "../containerizer/host/files.ts";
 import { findProgram } from "../containerizer/supervisor/host-tools.ts";
@@ -21,15 +22,12 @@ export const dnsCheck: Check = {
     }
     const place = { workDirectory, port: DNS_PORT };
     const listening = await listenOnOwnIp(
-      place,
-      async () => undefined,
-      () => {},
-    );
+place, (address) => listenForDns(address, async () => undefined, () => {})    );
     if (!listening.ok) {
       const detail = `service names do not resolve in tasks: the agent ${listening.error}`;
       return { state: "LACKING", detail, advice: PORT_ADVICE };
     }
-    listening.value.close();
+    listening.value.listener.close();
     if (findProgram("ip") === undefined) {
       const detail =
         "service names do not resolve in container networks: the program ip is missing";

@@ -47,6 +47,8 @@ const NODE_ENTRIES = {
 };
 /** The agent carries this bundle as a text, and writes it out for the tasks that need it. */
 const GANG_LAUNCHER_ENTRY = "agent/gang-launcher/main.ts";
+/** Carried in the same way. With the agent's bundle, the process would need more memory. */
+const GATEWAY_ENTRY = "agent/gateway/main.ts";
 const WORKER_ENTRIES = { worker: "worker/index.ts" };
 /** `rimrock start --strict` loads this in front of the Worker's bundle, which it imports. */
 const STRICT_ENTRIES = { "strict-worker": "worker/strict/index.ts" };
@@ -139,9 +141,11 @@ export async function bundleInto(folder, { withLibraries }) {
     external: ["cloudflare:*", "node:*"],
   };
   const launcher = await build({ ...forNode, entryPoints: [GANG_LAUNCHER_ENTRY], write: false });
+  const gateway = await build({ ...forNode, entryPoints: [GATEWAY_ENTRY], write: false, minifyWhitespace: true });
   const define = {
     ...common.define,
     RIMROCK_GANG_LAUNCHER: JSON.stringify(launcher.outputFiles[0].text),
+    RIMROCK_GATEWAY: JSON.stringify(gateway.outputFiles[0].text),
   };
   const [uiSources, boot, main, ...others] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
@@ -153,6 +157,7 @@ export async function bundleInto(folder, { withLibraries }) {
     }),
     build({ ...forNode, entryPoints: NODE_ENTRIES, define }),
     launcher,
+    gateway,
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),
     build({ ...forWorkerd, entryPoints: STRICT_ENTRIES, plugins: [IMPORT_WORKER_BUNDLE] }),
     ...(withLibraries ? [build({ ...common, ...LIBRARIES })] : []),

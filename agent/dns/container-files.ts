@@ -3,10 +3,7 @@
  * keeps them in step with the machine's. They are mounted, so they are only ever changed in place.
  */
 
-import { spawn } from "node:child_process";
-import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
-import { BlockList, type Socket } from "node:net";
 import { join, normalize } from "node:path";
 import { addressText } from "../../worker/protocol/services/endpoints.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
@@ -17,13 +14,12 @@ import type {
   RecoveredContainer,
 } from "../containerizer/containerizer.ts";
 import { ignoreErrors, readIfReadable, tryFile } from "../containerizer/host/files.ts";
-import { BARE_ENVIRONMENT } from "../containerizer/host/programs.ts";
 import type { ResolverFiles } from "../containerizer/resolver-files.ts";
 import type { DnsSettings, Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
 import { DNS_PORT, isReachedFrom } from "./own-address.ts";
 import { remount } from "./remount.ts";
-import { HEADER, resolvConfText, WATCHDOG_SCRIPT } from "./resolv-conf.ts";
+import { HEADER, resolvConfText } from "./resolv-conf.ts";
 import { searchDomainOf } from "./search-domain.ts";
 import type { TaskServer } from "./task-server.ts";
 
@@ -64,12 +60,10 @@ export class ContainerFiles implements Resolvers {
   onNeed: (() => void) | undefined;
   readonly #options: Options;
   readonly #directory: string;
-  readonly #mark = randomUUID();
   readonly #containers = new Map<ContainerId, Container>();
   /** Whether each network reaches the server, by its name. */
   readonly #reach = new Map<string, boolean>();
   readonly #probing = new Set<string>();
-  #sources: (readonly [BlockList, RoutedNetwork])[] | undefined;
   #remounts = Promise.resolve();
   #hasWatchdog = false;
 
@@ -77,7 +71,7 @@ export class ContainerFiles implements Resolvers {
     this.#options = options;
     this.#directory = join(options.workDirectory, "resolvers");
     options.server.host.onChange = () => this.#refresh();
-    options.server.networkOf = (ip) => this.#networks().find(([list]) => list.check(ip))?.[1];
+    options.server.gateway.onRestart = () => this.#refresh();
   }
 
   /** Whether a container needs the server's routed address. */
@@ -102,8 +96,11 @@ export class ContainerFiles implements Resolvers {
     spec: ContainerSpec,
     network: RoutedNetwork,
   ): Promise<Result<ContainerSpec, FileError>> {
-    if (!hasOwnFile(spec) && (await this.#options.server.listenForNetworks()))
-      return this.#attach(spec, network);
+    if (!hasOwnFile(spec) && (await this.#options.server.listenForNetworks())) {
+      const attached = this.#attach(spec, network);
+      await this.#sendNetworks();
+      return attached;
+    }
     this.release(spec.containerId);
     return ok({ ...this.#withVariable(spec, network), resolver: undefined });
   }
@@ -126,15 +123,16 @@ export class ContainerFiles implements Resolvers {
     const kept = new Set<string>(running.map(({ containerId }) => containerId));
     for (const name of ignoreErrors(() => fs.readdirSync(this.#directory)) ?? [])
       if (!kept.has(name)) this.#delete(name);
-    this.#sources = undefined;
+    await this.#sendNetworks();
     if (this.hasNetworks) await this.#options.server.listenForNetworks();
     this.#refresh();
     for (const { containerId, pid } of running) this.started(containerId, pid);
   }
 
   release(id: ContainerId): void {
+    const network = this.#containers.get(id)?.notes.network;
     if (!this.#containers.delete(id)) return;
-    this.#sources = undefined;
+    if (network) void this.#sendNetworks();
     this.#delete(id);
   }
 
@@ -156,7 +154,6 @@ export class ContainerFiles implements Resolvers {
     };
     const { identity } = this.#options.server.host.settings;
     this.#containers.set(containerId, { notes, identity });
-    this.#sources = undefined;
     const directory = join(this.#directory, containerId);
     const written = tryFile("write", directory, () => {
       fs.mkdirSync(directory, { recursive: true, mode: 0o755 });
@@ -196,7 +193,7 @@ export class ContainerFiles implements Resolvers {
 
   /** Throws if a file cannot be written. */
   #write(id: ContainerId, notes: Notes): ResolverFiles {
-    const { address, host } = this.#options.server;
+    const { address, host, gateway } = this.#options.server;
     const { settings } = host;
     const { network, domain } = notes;
     const ip = address?.port === DNS_PORT ? this.#ipFor(network) : undefined;
@@ -208,7 +205,7 @@ export class ContainerFiles implements Resolvers {
       options: notes.options ?? options ?? settings.options,
     };
     const directory = join(this.#directory, id);
-    const text = resolvConfText(own, ip === undefined ? undefined : { ip, mark: this.#mark });
+    const text = resolvConfText(own, ip === undefined ? undefined : { ip, mark: gateway.mark });
     overwrite(join(directory, "resolv.conf"), text);
     const names = this.#namesOf(notes);
     if (names.length > 1) overwrite(join(directory, "nsswitch.conf"), settings.nsswitch ?? "");
@@ -267,43 +264,17 @@ export class ContainerFiles implements Resolvers {
     this.#refresh();
   }
 
-  #networks(): readonly (readonly [BlockList, RoutedNetwork])[] {
-    if (this.#sources !== undefined) return this.#sources;
-    const byName = new Map<string, readonly [BlockList, RoutedNetwork]>();
-    for (const { notes } of this.#containers.values()) {
-      const { network } = notes;
-      if (network === undefined) continue;
-      const list = byName.get(network.name)?.[0] ?? new BlockList();
-      byName.set(network.name, [list, network]);
-      for (const subnet of network.subnets) {
-        const [ip = "", bits = "32"] = subnet.split("/");
-        // Skips IPv6, on which the server does not listen.
-        ignoreErrors(() => list.addSubnet(ip, Number(bits)));
-      }
-    }
-    this.#sources = [...byName.values()];
-    return this.#sources;
+  #sendNetworks(): Promise<void> {
+    const networks = [...this.#containers.values()].flatMap(({ notes }) => notes.network ?? []);
+    return this.#options.server.gateway.configure({ networks });
   }
 
   /** Starts it after the launch that first needs it. */
   #startWatchdog(): void {
     if (this.#hasWatchdog) return;
     this.#hasWatchdog = true;
-    setImmediate(() => {
-      const argv = ["-c", WATCHDOG_SCRIPT, "rimrock-dns-watchdog", this.#directory, this.#mark];
-      const child = spawn("/bin/sh", argv, {
-        stdio: ["pipe", "ignore", "ignore"],
-        detached: true,
-        env: BARE_ENVIRONMENT,
-        cwd: "/",
-      });
-      const again = (): void => {
-        this.#hasWatchdog = false;
-      };
-      child.on("error", again).on("exit", again).unref();
-      // Node makes a child's pipes from sockets.
-      (child.stdin as Socket | null)?.unref();
-    });
+    const { gateway } = this.#options.server;
+    setImmediate(() => void gateway.configure({ resolverDirectory: this.#directory }));
   }
 }
 

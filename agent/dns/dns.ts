@@ -7,14 +7,11 @@ import type { Resolvers } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
 import { ContainerFiles } from "./container-files.ts";
 import { finderOf, type Sources } from "./finder.ts";
-import { leaderOf } from "./leader.ts";
-import { answerMessage } from "./message.ts";
 import { routedIpOf, unassignIp } from "./own-address.ts";
-import { type Answerer, listenForDns } from "./server.ts";
-import { TaskServer } from "./task-server.ts";
+import { type DnsHost, TaskServer } from "./task-server.ts";
 
 export interface DnsOptions {
-  readonly master: URL;
+  readonly gateway: DnsHost;
   readonly workDirectory: string;
   readonly dns: Address | undefined;
   readonly servesTaskDns: boolean;
@@ -35,7 +32,7 @@ export class AgentDns {
   constructor(options: DnsOptions) {
     const { log } = options;
     const workDirectory = realpathSync(options.workDirectory);
-    const server = new TaskServer(options.workDirectory, log);
+    const server = new TaskServer(options.workDirectory, options.gateway, log);
     this.#options = options;
     this.#server = server;
     this.#files = new ContainerFiles({ server, workDirectory, log });
@@ -48,23 +45,20 @@ export class AgentDns {
 
   /** Call it before the containerizer recovers. The error is a sentence. */
   async listen(sources: Sources, mounts: Mounts): Promise<Result<void, string>> {
-    const { master, dns: address, servesTaskDns, log } = this.#options;
+    const { gateway, dns: address, servesTaskDns, log } = this.#options;
     this.#files.hasMounts = mounts.mesos;
     // The first lookup may come while the control plane is down.
     this.#files.onNeed = () => sources.endpoints.follow();
-    const find = Object.assign(finderOf(sources), { leader: leaderOf(master) });
-    if (address !== undefined) {
-      const answer: Answerer = (bytes, transport) => answerMessage(bytes, transport, find);
-      const listening = await listenForDns(address, answer, log);
-      if (!listening.ok) return err(`--dns ${listening.error}`);
-      log(`serving DNS for .mesos names at ${addressText(address)}`);
-    }
-    if (servesTaskDns)
-      await this.#server.listen(find, { wantsPort53: mounts.mesos || mounts.docker });
+    gateway.find = finderOf(sources);
+    const listening = await gateway.listen("dns", address);
+    if (!listening.ok) return err(`--dns ${listening.error}`);
+    if (address) log(`serving DNS for .mesos names at ${addressText(address)}`);
+    if (servesTaskDns) await this.#server.listen({ wantsPort53: mounts.mesos || mounts.docker });
+    else for (const role of ["tasks", "routed"] as const) await gateway.listen(role, undefined);
     return ok(undefined);
   }
 
-  /** Containers that still use the routed address get a quick refusal while it stays. */
+  /** The routed address stays for the containers that still use it. */
   leave(): void {
     const { address } = this.#server;
     if (address && !this.#files.hasNetworks) unassignIp(routedIpOf(address.ip));

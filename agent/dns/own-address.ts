@@ -4,6 +4,7 @@
  * machine do not collide, as they would on a bridge's address.
  */
 
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { networkInterfaces } from "node:os";
@@ -45,6 +46,11 @@ export function keepIp(workDirectory: string, ip: string): void {
 
 export function routedIpOf(loopbackIp: string): string {
   return loopbackIp.replace("127.0.", "169.254.");
+}
+
+/** The addresses by which a resolv.conf can name the server. */
+export function resolverIps(address: Address | undefined): readonly string[] {
+  return address?.port === DNS_PORT ? [address.ip, routedIpOf(address.ip)] : [];
 }
 
 function isAssigned(ip: string): boolean {

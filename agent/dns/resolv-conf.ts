@@ -1,10 +1,10 @@
 /**
  * A container's resolv.conf: the agent's server first, then the machine's, which answer while the
- * agent is down.
+ * gateway is down.
  *
  * musl (Alpine) asks all servers at once and takes the first response, which could be the machine's
  * NXDOMAIN for a service. It skips lines of 256 bytes or more (`resolvconf.c`), so the machine's
- * servers are padded with tabs. When the agent ends, `WATCHDOG_SCRIPT` turns those into newlines.
+ * servers are padded with tabs. When the gateway ends, `WATCHDOG_SCRIPT` turns those into newlines.
  */
 
 import type { ResolvConf } from "./host-resolver.ts";
@@ -13,9 +13,9 @@ export const HEADER = "# Written by rimrock-agent";
 const PADDING = "\t".repeat(256);
 
 /**
- * Waits for the end of its input, and then takes the agent out of the files that this agent process
- * wrote. The length of a file stays the same, so no reader finds it empty.
- * Arguments: the directory of the containers' directories, and the process's mark.
+ * Waits for the end of its input, and then takes the agent out of the files that have the gateway's
+ * mark. The length of a file stays the same, so no reader finds it empty.
+ * Arguments: the directory of the containers' directories, and the mark.
  */
 export const WATCHDOG_SCRIPT = `read -r _
 for file in "$1"/*/resolv.conf; do
@@ -25,7 +25,7 @@ done`;
 
 export interface AgentServer {
   readonly ip: string;
-  /** Identifies the agent process. */
+  /** Identifies the gateway. */
   readonly mark: string;
 }
 

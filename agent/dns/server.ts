@@ -1,18 +1,21 @@
 /** The DNS server's sockets: UDP and TCP on one address. */
 
-import { createSocket } from "node:dgram";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
-import { createServer, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
 import { framed, type Transport } from "./forwarder.ts";
 
 const IDLE_MS = 10_000;
 const CONNECTIONS_MAX = 256;
 /** Further datagrams are dropped while this many wait for the control plane. */
 const WAITING_MAX = 4_096;
+/** Resolvers have given up by then. */
+const DRAIN_MS = 10_000;
 
 const ADVICE: Readonly<Record<string, string>> = {
   EACCES: "a port below 1024 needs root",
@@ -33,33 +36,75 @@ export async function listenForDns(
   answerTo: Answerer,
   log: (line: string) => void,
 ): Promise<Result<{ close(): void }, string>> {
-  const report = (cause: unknown): void => log(`DNS: ${errnoOf(cause)}`);
-  const tcp = createServer({ allowHalfOpen: true }, (socket) => serveConnection(socket, answerTo));
-  tcp.maxConnections = CONNECTIONS_MAX;
-  let waiting = 0;
-  const udp = createSocket("udp4", (bytes, from) => {
-    if (waiting >= WAITING_MAX) return;
-    waiting++;
-    answerTo(bytes, "UDP", from.address)
-      .then((answer) => answer && udp.send(answer, from.port, from.address))
-      .catch(report)
-      .finally(() => waiting--);
-  });
-  const close = (): void => {
-    tcp.close();
-    udp.close();
-  };
-  try {
-    await once(tcp.listen(address.port, address.ip), "listening");
-    await once(udp.bind(address.port, address.ip), "listening");
-  } catch (cause) {
-    close();
-    const errno = errnoOf(cause);
-    return err(`cannot listen on ${addressText(address)}: ${ADVICE[errno] ?? errno}`);
+  const server = new DnsServer(answerTo, log);
+  const listening = await server.listen(address);
+  return listening.ok ? ok(server) : listening;
+}
+
+export class DnsServer {
+  readonly #answerTo: Answerer;
+  readonly #report: (cause: unknown) => void;
+  readonly #tcp: Server;
+  #udp: UdpSocket | undefined;
+  #waiting = 0;
+
+  constructor(answerTo: Answerer, log: (line: string) => void) {
+    this.#answerTo = answerTo;
+    this.#report = (cause) => log(`DNS: ${errnoOf(cause)}`);
+    this.#tcp = createServer({ allowHalfOpen: true }, (it) => serveConnection(it, answerTo));
+    this.#tcp.maxConnections = CONNECTIONS_MAX;
+    this.#tcp.once("listening", () => this.#tcp.on("error", this.#report));
   }
-  tcp.on("error", report);
-  udp.on("error", report);
-  return ok({ close });
+
+  get handles(): readonly (Server | UdpSocket)[] {
+    return this.#udp ? [this.#tcp, this.#udp] : [];
+  }
+
+  /** Returns the port. The error is the predicate of a sentence. */
+  async listen(address: Address): Promise<Result<number, string>> {
+    this.#udp = createSocket("udp4");
+    try {
+      await once(this.#tcp.listen(address.port, address.ip), "listening");
+      await once(this.#udp.bind(address.port, address.ip), "listening");
+    } catch (cause) {
+      this.close();
+      const errno = errnoOf(cause);
+      return err(`cannot listen on ${addressText(address)}: ${ADVICE[errno] ?? errno}`);
+    }
+    this.adoptUdp(this.#udp);
+    return ok(address.port);
+  }
+
+  /** Accepts on a socket that another process has opened. */
+  adopt(socket: Server): void {
+    this.#tcp.listen(socket);
+  }
+
+  adoptUdp(udp: UdpSocket): void {
+    this.#udp = udp.on("error", this.#report).on("message", (bytes, { address, port }) => {
+      if (this.#waiting >= WAITING_MAX) return;
+      this.#waiting++;
+      this.#answerTo(bytes, "UDP", address)
+        .then((answer) => answer && new Promise((sent) => udp.send(answer, port, address, sent)))
+        .catch(this.#report)
+        .finally(() => this.#waiting--);
+    });
+  }
+
+  /** Node cannot stop only the reading of datagrams, so this closes when no response is due. */
+  async drain(): Promise<void> {
+    const closed = new Promise((resolve) => this.#tcp.close(resolve));
+    const endMs = performance.now() + DRAIN_MS;
+    while (this.#waiting > 0 && performance.now() < endMs) await sleep(1);
+    this.close();
+    await Promise.race([closed, sleep(DRAIN_MS)]);
+  }
+
+  close(): void {
+    this.#tcp.close();
+    // It throws if it is closed already.
+    ignoreErrors(() => this.#udp?.close());
+  }
 }
 
 function serveConnection(socket: Socket, answerTo: Answerer): void {

@@ -1,31 +1,44 @@
-/**
- * The DNS server for this agent's tasks. Unlike that of `--dns`, it forwards other names to the
- * machine's resolver, so it serves only this machine and the agent's own containers.
- */
+/** Chooses the addresses of the DNS server for this agent's tasks. */
 
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
-import { type Forward, forwarderOf } from "./forwarder.ts";
 import { HostResolver } from "./host-resolver.ts";
-import { refuseMessage } from "./message.ts";
-import { assignIp, candidateIps, DNS_PORT, keepIp, OTHER_PORT, routedIpOf } from "./own-address.ts";
-import { type Answerer, listenForDns } from "./server.ts";
-import { answerTask, type Upstream } from "./task-answer.ts";
+import { assignIp, candidateIps, DNS_PORT, keepIp, OTHER_PORT, resolverIps, routedIpOf } from "./own-address.ts";
 import type { Find } from "./zone.ts";
 
+/** For `--dns`, for tasks on the host's network, and for those with their own. */
+export type DnsRole = "dns" | "tasks" | "routed";
+
+export interface TaskSettings {
+  /** One for each container that has its own. */
+  readonly networks?: readonly RoutedNetwork[];
+  /** Set once a container has a resolv.conf there. */
+  readonly resolverDirectory?: string;
+}
+
+/** Runs the DNS servers. `agent/gateway` implements it. */
+export interface DnsHost {
+  /** Changes when the servers have been down, which `onRestart` reports. */
+  readonly mark: string;
+  onRestart: (() => void) | undefined;
+  /** For the names that its copy of the endpoints cannot answer. */
+  find: Find | undefined;
+  listen(role: DnsRole, address: Address | undefined): Promise<Result<number, string>>;
+  configure(settings: TaskSettings): Promise<void>;
+}
+
 /** Listens on the first free one of the work directory's addresses. The error is a clause. */
-export async function listenOnOwnIp(
+export async function listenOnOwnIp<T>(
   { workDirectory, port }: { readonly workDirectory: string; readonly port: number },
-  answer: Answerer,
-  log: Log,
-): Promise<Result<{ readonly address: Address; close(): void }, string>> {
+  listen: (address: Address) => Promise<Result<T, string>>,
+): Promise<Result<{ readonly address: Address; readonly listener: T }, string>> {
   let problem: string | undefined;
   for (const ip of candidateIps(workDirectory)) {
     const address = { ip, port };
-    const listening = await listenForDns(address, answer, log);
-    if (listening.ok) return ok({ ...listening.value, address });
+    const listening = await listen(address);
+    if (listening.ok) return ok({ listener: listening.value, address });
     problem ??= listening.error;
   }
   return err(problem ?? "");
@@ -39,34 +52,23 @@ export class TaskServer {
   address: Address | undefined;
   /** Set once it also listens for containers with their own networks. */
   routedIp: string | undefined;
-  /** Undefined if no container of the agent has an address in that network. */
-  networkOf: (ip: string) => RoutedNetwork | undefined = () => undefined;
-  readonly host: HostResolver = new HostResolver(() =>
-    this.address?.port === DNS_PORT ? [this.address.ip, routedIpOf(this.address.ip)] : [],
-  );
+  readonly host: HostResolver = new HostResolver(() => resolverIps(this.address));
+  readonly gateway: DnsHost;
   readonly #workDirectory: string;
   readonly #log: Log;
-  /** By their servers. */
-  readonly #forwarders = new Map<string, Forward>();
-  #answer: Answerer = async (bytes) => refuseMessage(bytes);
   #routing: Promise<boolean> | undefined;
 
-  constructor(workDirectory: string, log: Log) {
+  constructor(workDirectory: string, gateway: DnsHost, log: Log) {
+this.gateway = gateway;
     this.#workDirectory = workDirectory;
     this.#log = log;
   }
 
   /** Tasks start even if this fails. `wantsPort53`: the agent can give tasks a resolv.conf. */
-  async listen(find: Find, { wantsPort53 }: { readonly wantsPort53: boolean }): Promise<void> {
+  async listen({ wantsPort53 }: { readonly wantsPort53: boolean }): Promise<void> {
     const workDirectory = this.#workDirectory;
-    this.#answer = async (bytes, transport, from) => {
-      const network = this.networkOf(from);
-      return network || ["127.0.0.1", this.address?.ip, this.routedIp].includes(from)
-        ? await answerTask(bytes, transport, find, this.#upstreamOf(network))
-        : refuseMessage(bytes);
-    };
     for (const port of wantsPort53 ? [DNS_PORT, OTHER_PORT] : [OTHER_PORT]) {
-      const listening = await listenOnOwnIp({ workDirectory, port }, this.#answer, this.#log);
+      const listening = await listenOnOwnIp({ workDirectory, port }, (address) => this.gateway.listen("tasks", address));
       if (listening.ok) {
         this.address = listening.value.address;
         keepIp(workDirectory, this.address.ip);
@@ -75,15 +77,6 @@ export class TaskServer {
       const advice = port === DNS_PORT ? `; ${PORT_ADVICE}, or pass --no-task-dns` : "";
       this.#log(`service names do not resolve in tasks: the agent ${listening.error}${advice}`);
     }
-  }
-
-  #upstreamOf(network: RoutedNetwork | undefined): Upstream {
-    const { servers, search = this.host.settings.search } = network?.dns ?? {};
-    const key = servers?.join() ?? "";
-    const forward =
-      this.#forwarders.get(key) ?? forwarderOf(() => servers ?? this.host.settings.servers);
-    this.#forwarders.set(key, forward);
-    return { forward, search };
   }
 
   /** False if it cannot. Each later call tries again. */
@@ -100,7 +93,7 @@ export class TaskServer {
     const ip = routedIpOf(this.address.ip);
     const assigned = await assignIp(ip);
     const listening = assigned.ok
-      ? await listenForDns({ ip, port: DNS_PORT }, this.#answer, this.#log)
+      ? await this.gateway.listen("routed", { ip, port: DNS_PORT })
       : err(`cannot add the address ${ip}: ${assigned.error}`);
     if (listening.ok) this.routedIp = ip;
     else

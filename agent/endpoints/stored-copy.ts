@@ -1,10 +1,12 @@
 /**
- * Keeps the copy of the endpoints in a file, so that names and routes outlast a restart of the
- * agent while the control plane is down. A lost or damaged file only delays them.
+ * Keeps the copy of the endpoints in a file, so that names and routes outlast a power failure
+ * while the control plane is down. A lost or damaged file only delays them.
  */
 
+import { dirname } from "node:path";
+import { withFile } from "../containerizer/host/files.ts";
 import { readFileSync } from "node:fs";
-import { rename, rm, writeFile } from "node:fs/promises";
+import { open, rename, rm, writeFile } from "node:fs/promises";
 import type { EndpointCopy } from "./copy.ts";
 
 /** The least time between two writes. A large copy waits longer: 16 s for 16 MB. */
@@ -29,8 +31,9 @@ export function storeCopy(copy: EndpointCopy, path: string, log: (line: string) 
     try {
       if (copy.list() === undefined) await rm(path, { force: true });
       else if (text !== undefined) {
-        await writeFile(`${path}.new`, text, { mode: 0o600 });
+        await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
         await rename(`${path}.new`, path);
+        await withFile(open(dirname(path), "r"), (folder) => folder.sync());
       }
       hasFailed = false;
     } catch (cause) {

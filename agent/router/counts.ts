@@ -1,4 +1,4 @@
-/** The router's metrics, in memory that its thread writes and the agent's thread reads. */
+/** The router's metrics. */
 
 const STATUS_CLASSES = [
   "responses_1xx",
@@ -18,12 +18,12 @@ const NAMES = [
 type Name = (typeof NAMES)[number];
 
 export class Counts {
-  readonly memory: SharedArrayBuffer;
-  readonly #values: Float64Array;
+  readonly #values = new Float64Array(NAMES.length);
 
-  constructor(memory = new SharedArrayBuffer(NAMES.length * Float64Array.BYTES_PER_ELEMENT)) {
-    this.memory = memory;
-    this.#values = new Float64Array(memory);
+  /** Continues from the `metrics` of another process, whose connections stay there. */
+  resume(metrics: Readonly<Record<string, number>>): void {
+    for (const name of NAMES) this.set(name, metrics[`rimrock/router/${name}`] ?? 0);
+    this.set("connections", 0);
   }
 
   get(name: Name): number {

@@ -37,6 +37,8 @@ export const LIMITS = {
   replayBytes: 64 * 1_024,
   /** An agent on trial after an upgrade is killed 5 s after it is told to stop. */
   closeMs: 4_000,
+  /** For the connections of a gateway process that has been replaced. */
+  drainMs: 3_600_000,
 };
 
 export type Limits = Readonly<typeof LIMITS>;
@@ -44,7 +46,7 @@ export type Limits = Readonly<typeof LIMITS>;
 /** A visitor costs up to three descriptors: its own, an instance's, and an idle one. */
 const DESCRIPTORS_PER_VISITOR = 3;
 
-/** Leaves half of the file descriptors to the rest of the agent. */
+/** Leaves half of the file descriptors to DNS, and to an agent in the same process. */
 export function limitsOfProcess(text = readFileSync("/proc/self/limits", "latin1")): Limits {
   const files = Number(/^Max open files +(\d+)/m.exec(text)?.[1] ?? Number.POSITIVE_INFINITY);
   const affordable = Math.floor(files / 2 / DESCRIPTORS_PER_VISITOR);

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
+import { type AddressInfo, type Socket, Server as TcpServer } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
@@ -64,6 +64,25 @@ export class RouterServer {
     }
     // A TCP server's address has a port.
     return ok((this.#server.address() as AddressInfo).port);
+  }
+
+  get handles(): readonly TcpServer[] {
+    return [this.#server];
+  }
+
+  /** Accepts on a socket that another process has opened. */
+  adopt(socket: TcpServer): void {
+    this.#server.listen(socket, this.#parts.limits.connections);
+  }
+
+  /** Stops accepting, and ends each connection with its next response. */
+  async drain(): Promise<void> {
+    await new Promise((resolve) => {
+      // The HTTP server's own `close` would cut idle connections, on which a POST may be under way.
+      TcpServer.prototype.close.call(this.#server, resolve);
+      setTimeout(resolve, this.#parts.limits.drainMs).unref();
+    });
+    await this.close();
   }
 
   /** Stops listening, and gives open requests `closeMs` to finish. */
@@ -143,7 +162,7 @@ export class RouterServer {
     if (socket.destroyed) return;
     this.#idle.delete(socket);
     this.#open.set(socket, response);
-    if (this.#onLastResponse) response.shouldKeepAlive = false;
+    if (!this.#server.listening) response.shouldKeepAlive = false;
     response.once("close", () => {
       if (response.headersSent) this.#parts.counts.addResponse(response.statusCode);
       if (this.#open.get(socket) !== response) return;

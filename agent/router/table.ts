@@ -40,12 +40,21 @@ interface Tables {
 }
 
 export class RouteTable {
-  readonly #hasLocalNames: boolean;
+  #hasLocalNames: boolean;
   #services: Map<string, Listed> | undefined;
   #tables: Tables | undefined;
 
   constructor({ hasLocalNames }: { readonly hasLocalNames: boolean }) {
     this.#hasLocalNames = hasLocalNames;
+  }
+
+  get services(): Services {
+    return this.#services;
+  }
+
+  setLocalNames(hasLocalNames: boolean): void {
+    this.#hasLocalNames = hasLocalNames;
+    this.#tables = undefined;
   }
 
   apply(change: TableChange): void {

@@ -1,5 +1,6 @@
 /** How an agent process ends: signals, exit codes, and `rimrock-agent --shutdown`. */
 
+import { gatewayFolder, stopGateway } from "./gateway-record.ts";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -105,6 +106,7 @@ export async function shutDownRunning(
   if (!existsSync(join(path, "meta"))) return err(nobody);
   const taken = await takeWorkDirectory(path);
   if (taken.ok) {
+    if (await stopGateway(gatewayFolder(path), "SIGTERM")) say("stopped the gateway process");
     taken.value.release();
     return err(nobody);
   }

@@ -46,6 +46,12 @@ type WorkDirectoryError =
 /** The size of `sun_path` in unix(7), including the leading NUL of an abstract name. */
 const NAME_BYTES = 108;
 
+/**
+ * Ends the pid file. Releases that would not adopt a running gateway write one line break, which
+ * makes the gateway free its addresses for them, however they were installed.
+ */
+export const ADOPTS_GATEWAY = "\n\n";
+
 /** Makes the folders and takes the lock. */
 export async function takeWorkDirectory(
   path: string,
@@ -71,7 +77,7 @@ export async function takeWorkDirectory(
       return err({ code: "NAME_TAKEN", path, holder });
     }
     releaseStartReserve(metaDirectory);
-    writeFileSync(pidFile, `${process.pid}\n`);
+    writeFileSync(pidFile, `${process.pid}${ADOPTS_GATEWAY}`);
     return ok({ path, metaDirectory, runtimeDirectory, release });
   } catch (cause) {
     return err({ code: "UNUSABLE", path, errno: errnoOf(cause) });

@@ -8,9 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { shortDigest } from "../../worker/protocol/agent-upgrade.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
-import { isAlive } from "../containerizer/supervisor/ends.ts";
+import { identityOf, isAlive } from "../containerizer/supervisor/ends.ts";
 import { signalProcess } from "../containerizer/supervisor/isolation.ts";
-import { bootId, readProcess } from "../containerizer/supervisor/process-table.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
 import { RESTART_WANTED } from "../shell/exit-codes.ts";
 import type { Log } from "../shell/log.ts";
@@ -143,9 +142,4 @@ async function killOrphan(candidate: ProcessIdentity): Promise<void> {
     signalProcess(candidate.pid, "SIGKILL");
     await sleep(POLL_MS);
   }
-}
-
-export function identityOf(pid: number | undefined): ProcessIdentity | undefined {
-  const found = pid === undefined ? undefined : readProcess(pid);
-  return found && { bootId: bootId(), pid: found.pid, startTicks: found.startTicks };
 }

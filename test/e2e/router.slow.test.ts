@@ -47,8 +47,8 @@ function web(version: string, more: Partial<AppFile> = {}): AppFile {
   return { id: "/shop/web", args, env, cpus: 0.1, mem: 64, portDefinitions: [{}], ...more };
 }
 
-function crashesThreadAt(file: string): string {
-  return `if (!require("worker_threads").isMainThread) setInterval(() => {
+function crashesGatewayAt(file: string): string {
+  return `if (process.argv[1]?.endsWith("gateway.mjs")) setInterval(() => {
     try { require("fs").unlinkSync(${JSON.stringify(file)}); } catch { return; }
     throw new Error("planted");
   }, 50).unref();`;
@@ -123,7 +123,7 @@ test("an agent gains, restarts and loses a router that serves only named hosts",
   const plain = await start();
   await plain.stop();
   const [preload, trigger] = [join(newFolder(), "crash.cjs"), join(newFolder(), "crash")];
-  writeFileSync(preload, crashesThreadAt(trigger));
+  writeFileSync(preload, crashesGatewayAt(trigger));
   const routing = await start({
     RIMROCK_AGENT_ROUTER: `127.0.0.1:${port}`,
     NODE_OPTIONS: `--require=${preload}`,
@@ -142,17 +142,18 @@ test("an agent gains, restarts and loses a router that serves only named hosts",
   );
 
   writeFileSync(trigger, "");
-  await expect.poll(() => textOf(routing.agent)).toContain("the router failed (Error: planted)");
+  await expect.poll(() => textOf(routing.agent)).toContain("gateway process failed: Error: planted");
   await expect.poll(() => get("/")).toBe("200 hi");
 
   const held = get("/hold");
   await expect.poll(() => get("/held")).toBe("200 true");
   const [instance] = (await operator.services.instances("/shop/web")).instances;
-  const stopped = routing.stop();
+  expect([await routing.stop(), await get("/")]).toEqual([0, "200 hi"]);
+  const restarted = start();
   await expect.poll(() => get("/")).toMatch(/ECONNREFUSED/);
   await ask(Number(instance?.ports[0]), { path: "/release" });
-  expect([await held, await stopped]).toEqual(["200 released", 0]);
-  expect((await start()).listed).toEqual([[id, undefined]]);
+  expect(await held).toBe("200 released");
+  expect((await restarted).listed).toEqual([[id, undefined]]);
 });
 
 test("a router that cannot be had is an error that names the option", async () => {

@@ -5,7 +5,7 @@ import { defined } from "../../worker/std/assert.ts";
 import { says } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 import { type Machine, PATH } from "../workloads/machine.ts";
-import { OUTSIDE, pidOnHost, TestBed } from "./bed.ts";
+import { OUTSIDE, TestBed } from "./bed.ts";
 
 const needs = [requirement("test-bed"), requirement("docker"), requirement("name-clients")];
 const missing = needs.find((it) => it.missing);
@@ -133,6 +133,11 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
     // With Docker's ndots:0, musl uses no search domain.
     const musl = (kind: string) => (kind === "docker-user" && !name.includes(".") ? "-" : address);
     expect(await Promise.all(each)).toEqual(KINDS.map((kind) => [kind, address, musl(kind)]));
+  }
+
+  async function signalGateway(signal: string): Promise<void> {
+    const record = await node.sh("cat /var/lib/rimrock-agent/meta/gateway/process.json");
+    await node.sh(`kill -${signal} ${JSON.parse(record).pid}`);
   }
 
   const serverOf = (machine: Machine): string =>
@@ -295,13 +300,11 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
     expect(await node.sh("cat /etc/resolv.conf")).toBe(hostFile("127.0.0.53").trim());
   });
 
-  test("musl waits for a busy agent instead of taking the machine's NXDOMAIN", async () => {
-    const pid = pidOnHost(bed.agentOf(node));
-    process.kill(pid, "SIGSTOP");
+  test("musl waits for a busy gateway instead of taking the machine's NXDOMAIN", async () => {
+    await signalGateway("STOP");
     const found = lookUp("image", "musl", "db");
     await node.sh("until ss -Hlun 'sport = 53' | grep -qE '^UNCONN +[1-9]'; do sleep 0.05; done");
-    // nsenter stops together with its child.
-    for (const each of [pid, bed.agentOf(node).pid]) process.kill(each, "SIGCONT");
+    await signalGateway("CONT");
     expect(await found).toEqual([dbNode.address]);
   });
 
@@ -310,6 +313,8 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
     await bed.stopControlPlane();
     await expectEverywhere("db", dbNode.address);
     await bed.killAgent(node);
+    await expectEverywhere("db", dbNode.address);
+    await signalGateway("KILL");
     await node.sh('while grep -qx "nameserver $IP" $FILES; do sleep 0.05; done', {
       IP: `[0-9.]*${server.slice("127.0".length)}`,
       FILES: "/var/lib/rimrock-agent/resolvers/*/resolv.conf",

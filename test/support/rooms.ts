@@ -134,7 +134,7 @@ export const mayImport = {
     "agent/outward",
     "agent/task-checks",
   ],
-  "agent/endpoints": ["worker/protocol", "agent/shell"],
+  "agent/endpoints": ["worker/protocol", "agent/containerizer", "agent/shell"],
   "agent/dns": [
     "worker/std",
     "worker/protocol",
@@ -172,6 +172,7 @@ export const mayImport = {
     "agent/shell",
     "agent/options",
   ],
+  "agent/gateway": ["worker/std","worker/protocol","agent/containerizer","agent/shell","agent/endpoints","agent/dns","agent/router"],
   "agent/check": [
     "agent/dns",
     "worker/protocol",
@@ -202,7 +203,7 @@ export const mayImport = {
     "agent/shell",
     "agent/endpoints",
     "agent/dns",
-    "agent/router",
+    "agent/gateway",
     "agent/options",
     "agent/forward",
     "agent/api",

@@ -154,3 +154,8 @@ export class EndWatch {
     if (id.ok && this.#watched.has(id.value)) this.#inspect(id.value);
   }
 }
+
+export function identityOf(pid: number | undefined): ProcessIdentity | undefined {
+  const found = pid === undefined ? undefined : readProcess(pid);
+  return found && { bootId: bootId(), pid: found.pid, startTicks: found.startTicks };
+}

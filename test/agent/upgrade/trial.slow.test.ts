@@ -1,9 +1,10 @@
 import { spawn } from "node:child_process";
+import { identityOf } from "../../../agent/containerizer/supervisor/ends.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { digestOf } from "../../../agent/upgrade/installation.ts";
-import { identityOf, resumeUpgrade } from "../../../agent/upgrade/trial.ts";
+import { resumeUpgrade } from "../../../agent/upgrade/trial.ts";
 import { ok } from "../../../worker/std/result.ts";
 import { machine, upgraderOn } from "./machine.ts";
 

@@ -14,7 +14,7 @@ import { storedPath } from "../release-files.ts";
 /** Keys, reserved disk space, and what describes this machine. The agent makes them again. */
 const EXCLUDED = [
   ...["*-shm", "api-token", "meta/executor-key", "meta/start-*", "meta/log"],
-  ...["meta/machine", "meta/pid", "meta/*-port", "meta/dns-address"],
+  ...["meta/machine", "meta/pid", "meta/*-port", "meta/dns-address", "meta/gateway"],
 ];
 
 const release = process.argv[2];

@@ -1,4 +1,5 @@
 import { createSocket, type Socket } from "node:dgram";
+import { listenForDns } from "../../../agent/dns/server.ts";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -118,9 +119,9 @@ test("an agent whose address is taken gets another one, and keeps that", async (
   const place = { workDirectory: newFolder(), port: OTHER_PORT };
   mkdirSync(join(place.workDirectory, "meta"));
   const listen = async () => {
-    const listening = await listenOnOwnIp(place, async () => undefined, expect.fail);
+    const listening = await listenOnOwnIp(place, (at) => listenForDns(at, async () => undefined, expect.fail));
     if (!listening.ok) return expect.fail(listening.error);
-    onTestFinished(listening.value.close);
+    onTestFinished(() => listening.value.listener.close());
     return listening.value.address.ip;
   };
   const [first, second] = [await listen(), await listen()];

@@ -1,0 +1,58 @@
+/**
+ * Answers on the tasks' addresses. Unlike `--dns`, it forwards other names to the machine's
+ * resolver, so it serves only this machine and the agent's own containers.
+ */
+
+import { BlockList } from "node:net";
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import { ignoreErrors } from "../containerizer/host/files.ts";
+import type { RoutedNetwork } from "../containerizer/resolvers.ts";
+import { type Forward, forwarderOf, type Transport } from "./forwarder.ts";
+import { HostResolver } from "./host-resolver.ts";
+import { refuseMessage } from "./message.ts";
+import { resolverIps } from "./own-address.ts";
+import { answerTask, type Upstream } from "./task-answer.ts";
+import type { Find } from "./zone.ts";
+
+export class TaskQueries {
+  readonly #address: () => Address | undefined;
+  readonly #host = new HostResolver(() => resolverIps(this.#address()));
+  /** By their servers. */
+  readonly #forwarders = new Map<string, Forward>();
+  #sources: (readonly [BlockList, RoutedNetwork])[] = [];
+
+  constructor(address: () => Address | undefined) {
+    this.#address = address;
+  }
+
+  admit(networks: readonly RoutedNetwork[]): void {
+    const byName = new Map<string, readonly [BlockList, RoutedNetwork]>();
+    for (const network of networks) {
+      const list = byName.get(network.name)?.[0] ?? new BlockList();
+      byName.set(network.name, [list, network]);
+      for (const subnet of network.subnets) {
+        const [ip = "", bits = "32"] = subnet.split("/");
+        // Skips IPv6, on which the server does not listen.
+        ignoreErrors(() => list.addSubnet(ip, Number(bits)));
+      }
+    }
+    this.#sources = [...byName.values()];
+  }
+
+  async answer(bytes: Buffer, transport: Transport, from: string, find: Find): Promise<Buffer | undefined> {
+    const network = this.#sources.find(([list]) => list.check(from))?.[1];
+    const address = this.#address();
+    return network || ["127.0.0.1", address?.ip, ...resolverIps(address)].includes(from)
+      ? await answerTask(bytes, transport, find, this.#upstreamOf(network))
+      : refuseMessage(bytes);
+  }
+
+  #upstreamOf(network: RoutedNetwork | undefined): Upstream {
+    const { servers, search = this.#host.settings.search } = network?.dns ?? {};
+    const key = servers?.join() ?? "";
+    const forward =
+      this.#forwarders.get(key) ?? forwarderOf(() => servers ?? this.#host.settings.servers);
+    this.#forwarders.set(key, forward);
+    return { forward, search };
+  }
+}

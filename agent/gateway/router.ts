@@ -1,0 +1,49 @@
+/** `--router`: has the gateway serve the hostnames of services (ingress.md). */
+
+import { join } from "node:path";
+import { DEFAULT_ROUTER_PORT, type RouterInfo } from "../../worker/protocol/router.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { lastPort, rememberPort } from "../shell/last-port.ts";
+import type { Log } from "../shell/log.ts";
+import type { Gateway } from "./gateway.ts";
+
+export interface RouterOptions extends Omit<RouterInfo, "port"> {
+  /** 0: the previous port, or any. Undefined: the previous port, the default, or any. */
+  readonly port: number | undefined;
+}
+
+export interface Router {
+  readonly info: RouterInfo;
+  metrics(): Promise<Record<string, number>>;
+}
+
+/** The agent announces the port, so it listens before there are endpoints. The error is a sentence. */
+export async function openRouter(
+  gateway: Gateway,
+  options: RouterOptions | undefined,
+  metaDirectory: string,
+  log: Log,
+): Promise<Result<Router | undefined, string>> {
+  if (options === undefined) return ok(void (await gateway.listen("router", undefined)));
+  const { ip, port, hasLocalNames } = options;
+  const path = join(metaDirectory, "router-port");
+  const ports = port ? [port] : [...lastPort(path), port ?? DEFAULT_ROUTER_PORT, 0];
+  await gateway.configure({ hasLocalNames });
+  let started: Result<number, string> = err("EADDRINUSE");
+  for (const each of ports) {
+    started = await gateway.listen("router", { ip, port: each });
+    if (started.ok || started.error !== "EADDRINUSE") break;
+  }
+  if (!started.ok) {
+    const why = started.error === "EADDRINUSE" ? "the port is in use" : started.error;
+    return err(`the router cannot listen on ${ip}:${ports[0]}: ${why}; change --router`);
+  }
+  const stored = rememberPort(path, started.value);
+  if (!stored.ok) return stored;
+  const moved = [0, started.value].includes(ports[0] ?? 0) ? "" : `, because ${ports[0]} is in use`;
+  log(`routing HTTP requests for services at ${ip}:${started.value}${moved}`);
+  return ok({
+    info: { ip, port: started.value, hasLocalNames },
+    metrics: () => gateway.metrics(),
+  });
+}
