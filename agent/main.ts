@@ -25,14 +25,15 @@ import { EndpointCopy } from "./endpoints/copy.ts";
 import { storeCopy } from "./endpoints/stored-copy.ts";
 import { DIAL_ARGUMENT, serveDials } from "./forward/dialer.ts";
 import { PortForwards } from "./forward/forward.ts";
+import { Gateway } from "./gateway/gateway.ts";
+import { openRouter } from "./gateway/router.ts";
 import { type Config, readCommandLine } from "./options/config.ts";
 import { helpText, variableOf } from "./options/table.ts";
 import { readTextFile } from "./options/text-files.ts";
 import { HEADERS_VARIABLE } from "./outward/headers.ts";
 import { Outward } from "./outward/outward.ts";
 import { waitForFarHosts } from "./outward/proxy.ts";
-import { Gateway } from "./gateway/gateway.ts";
-import { openRouter } from "./gateway/router.ts";
+import { startRepairs } from "./repair.ts";
 import {
   agentFacts,
   describeAgent,
@@ -138,7 +139,7 @@ async function prepare(given: Config): Promise<Setup> {
   const dns = new AgentDns({ ...config, gateway, log });
   process.on("exit", () => dns.leave());
   const counters = new Counters();
-return { config, work, gpus, outward, counters, endpoints, gateway, dns, log, router };
+  return { config, work, gpus, outward, counters, endpoints, gateway, dns, log, router };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -203,6 +204,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
+  startRepairs({ ...parts, submit });
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
 }
@@ -217,8 +219,7 @@ function checkIdentity({ config, work }: Setup, { facts }: AgentState): void {
 async function leave(setup: Setup, uploader: OutputUploader, reason: LeaveReason): Promise<void> {
   const endsTasks = ["ASKED", "PARENT_ENDED", "MASTER_SHUTDOWN"].includes(reason.type);
   await Promise.all([setup.gateway.leave({ endsTasks }), uploader.leave(reason, () => {})]);
-  if (endsTasks)
-    await untilNetworksReleased(setup.work.runtimeDirectory);
+  if (endsTasks) await untilNetworksReleased(setup.work.runtimeDirectory);
   exit(reason, setup.log);
 }
 

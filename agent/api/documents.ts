@@ -87,7 +87,10 @@ export function flagsDocument(view: AgentView): JsonText {
   return object({ flags: flagsText(view) });
 }
 
-export async function metricsDocument(view: AgentView, query: Query): Promise<JsonText | ErrorAnswer> {
+export async function metricsDocument(
+  view: AgentView,
+  query: Query,
+): Promise<JsonText | ErrorAnswer> {
   const refused = checkTimeout(query);
   if (refused !== undefined) return refused;
   const metrics = await metricsOf(view, Date.now());

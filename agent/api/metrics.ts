@@ -62,7 +62,11 @@ export async function metricsOf(view: AgentView, nowMs: number): Promise<Metrics
 export async function expositionOf(view: AgentView, nowMs: number): Promise<string> {
   const exposition = new Exposition();
   const { hostname } = view.state.facts.agentInfo;
-  addAgentSeries(exposition, { id: agentId(view.state) ?? "", hostname }, await metricsOf(view, nowMs));
+  addAgentSeries(
+    exposition,
+    { id: agentId(view.state) ?? "", hostname },
+    await metricsOf(view, nowMs),
+  );
   return exposition.text();
 }
 

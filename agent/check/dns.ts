@@ -1,10 +1,10 @@
 /** Checks whether tasks can be given the agent's DNS server. */
 
-import { listenForDns } from "../dns/server.ts";
 import { existsSync } from "node:fs";
 import { readIfReadable } from "../containerizer/host/files.ts";
 import { findProgram } from "../containerizer/supervisor/host-tools.ts";
 import { DNS_PORT } from "../dns/own-address.ts";
+import { listenForDns } from "../dns/server.ts";
 import { listenOnOwnIp, PORT_ADVICE } from "../dns/task-server.ts";
 import type { Check } from "./machine.ts";
 
@@ -21,8 +21,13 @@ export const dnsCheck: Check = {
       return { state: "OK", detail };
     }
     const place = { workDirectory, port: DNS_PORT };
-    const listening = await listenOnOwnIp(
-place, (address) => listenForDns(address, async () => undefined, () => {})    );
+    const listening = await listenOnOwnIp(place, (address) =>
+      listenForDns(
+        address,
+        async () => undefined,
+        () => {},
+      ),
+    );
     if (!listening.ok) {
       const detail = `service names do not resolve in tasks: the agent ${listening.error}`;
       return { state: "LACKING", detail, advice: PORT_ADVICE };

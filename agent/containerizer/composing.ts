@@ -2,6 +2,7 @@
  * Combines containerizers by Mesos' rule: "docker" runs containers of type DOCKER, and "mesos"
  * (chosen by `--containerizer`) runs all others. A nested container goes where its parent went.
  */
+
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
@@ -25,6 +26,7 @@ import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
 import type { ImageOptions, ImageRequest } from "./images/options.ts";
 import type { Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
+import type { MachineView } from "./network/machine-view.ts";
 import { NetworkedContainerizer } from "./network/networked-containerizer.ts";
 import type { Resolvers, WithResolvers } from "./resolvers.ts";
 
@@ -204,6 +206,12 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   /** Deletes unused images, except those named. Docker's images are left alone. */
   async pruneImages(excluded: readonly string[]): Promise<Pruned> {
     return (await this.#composed.images?.prune(excluded)) ?? { images: [], bytes: 0 };
+  }
+
+  /** Returns a clause for each container whose CNI network stays broken. */
+  async repairNetworks(machine: MachineView): Promise<ReadonlyMap<ContainerId, string>> {
+    const { mesos } = this.#composed;
+    return mesos instanceof NetworkedContainerizer ? await mesos.repair(machine) : new Map();
   }
 
   /** Either containerizer can answer for an unknown container. */

@@ -8,7 +8,7 @@
 import { assert, unreachable } from "../../worker/std/assert.ts";
 import { prng } from "../../worker/std/prng.ts";
 import type { Change } from "../../worker/std/table.ts";
-import { checkDone, runDueChecks } from "./checks.ts";
+import { checkDone, runDueChecks, setReachability } from "./checks.ts";
 import { endDrain, runCommands, shutDown } from "./commands.ts";
 import {
   containerEnded,
@@ -81,16 +81,11 @@ function take(state: AgentState, context: StepContext, input: Input): void {
       reportFailed(state, context, input.reportNumber);
       return;
     case "FETCHED":
-      fetched(state, context, input.containerId);
-      return;
     case "CONTAINER_STARTED":
-      containerStarted(state, context, input.containerId, input);
-      return;
     case "LAUNCH_FAILED":
-      launchFailed(state, context, input.containerId, input.message);
-      return;
     case "CONTAINER_ENDED":
-      containerEnded(state, context, input.containerId, input.termination);
+    case "REACHABILITY":
+      takeContainer(state, context, input);
       return;
     case "EXECUTOR_SUBSCRIBED":
     case "EXECUTOR_DISCONNECTED":
@@ -116,6 +111,26 @@ function take(state: AgentState, context: StepContext, input: Input): void {
     default:
       unreachable(input);
   }
+}
+
+function takeContainer(
+  state: AgentState,
+  context: StepContext,
+  input: Input & {
+    readonly type:
+      | "FETCHED"
+      | "CONTAINER_STARTED"
+      | "LAUNCH_FAILED"
+      | "CONTAINER_ENDED"
+      | "REACHABILITY";
+  },
+): void {
+  const { containerId } = input;
+  if (input.type === "FETCHED") fetched(state, context, containerId);
+  else if (input.type === "CONTAINER_STARTED") containerStarted(state, context, containerId, input);
+  else if (input.type === "LAUNCH_FAILED") launchFailed(state, context, containerId, input.message);
+  else if (input.type === "REACHABILITY") setReachability(state, context, input);
+  else containerEnded(state, context, containerId, input.termination);
 }
 
 /** Ignores the inputs of an executor that has ended. */

@@ -93,6 +93,21 @@ export function setGauges(
   return true;
 }
 
+export function setReachability(
+  state: AgentState,
+  context: StepContext,
+  { containerId, why = "" }: Input & { readonly type: "REACHABILITY" },
+): void {
+  const run = state.run.get(containerId);
+  if (run?.stage.state !== "RUNNING" || run.entrustedBy !== undefined) return;
+  reportRunning(
+    state,
+    context,
+    { ...run, unreachable: why },
+    { reason: "REASON_TASK_CHECK_STATUS_UPDATED" },
+  );
+}
+
 function gaugeIndex({ gauges }: RunRow, kind: CheckKind): number {
   return gauges?.list.findIndex((gauge) => gaugeKind(gauge) === kind) ?? -1;
 }

@@ -93,6 +93,12 @@ export type Input =
    * The master does not offer the agent meanwhile. A repeated value has no effect.
    */
   | { readonly type: "LAUNCH_OBSTACLE"; readonly obstacle: string | undefined }
+  /** `why`: a clause, if clients cannot reach the task at its published address. */
+  | {
+      readonly type: "REACHABILITY";
+      readonly containerId: ContainerId;
+      readonly why: string | undefined;
+    }
   /** A due time has come (or may have come: a wake-up too early does nothing). */
   | { readonly type: "TIMER_DUE" }
   | { readonly type: "SHUTDOWN"; readonly reason: ShutdownReason };

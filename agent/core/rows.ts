@@ -146,6 +146,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly checkStatus?: string;
   /** As last reported. Present if the task has the `rimrock` field. */
   readonly checkResults?: CheckResults;
+  /** Why clients cannot reach it at its published address. Empty: they can again. */
+  readonly unreachable?: string;
   /** Set by its framework's last message. The readings are as last reported, one for each gauge. */
   readonly gauges?: { readonly list: readonly Gauge[] } & Required<GaugeResults>;
   /** Set if its framework has given it a restart policy. */

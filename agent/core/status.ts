@@ -85,12 +85,15 @@ export function aliveStatus(
   run: RunRow,
   taskState: "TASK_STARTING" | "TASK_RUNNING" | "TASK_KILLING",
 ): StatusFacts {
+  const { unreachable } = run;
+  const checks = checkStatus(run);
   return {
     state: taskState,
     source: "SOURCE_EXECUTOR",
     container_status: containerStatus(state, run),
     ...(run.healthy !== undefined && { healthy: run.healthy }),
-    ...checkStatus(run),
+    ...checks,
+    ...(unreachable !== undefined && { rimrock: { ...checks.rimrock, unreachable } }),
   };
 }
 

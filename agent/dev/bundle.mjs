@@ -141,7 +141,12 @@ export async function bundleInto(folder, { withLibraries }) {
     external: ["cloudflare:*", "node:*"],
   };
   const launcher = await build({ ...forNode, entryPoints: [GANG_LAUNCHER_ENTRY], write: false });
-  const gateway = await build({ ...forNode, entryPoints: [GATEWAY_ENTRY], write: false, minifyWhitespace: true });
+  const gateway = await build({
+    ...forNode,
+    entryPoints: [GATEWAY_ENTRY],
+    write: false,
+    minifyWhitespace: true,
+  });
   const define = {
     ...common.define,
     RIMROCK_GANG_LAUNCHER: JSON.stringify(launcher.outputFiles[0].text),

@@ -24,6 +24,8 @@ import { searchDomainOf } from "./search-domain.ts";
 import type { TaskServer } from "./task-server.ts";
 
 const SERVER_VARIABLE = "RIMROCK_DNS_SERVER";
+/** A network that cannot reach the server is probed again after this many rounds of repairs. */
+const PROBE_ROUNDS = 4;
 const NOTES_FILE = "notes.json";
 
 /** What the files are made from. Stored beside them, for the next agent process. */
@@ -34,6 +36,8 @@ interface Notes {
   readonly network?: RoutedNetwork | undefined;
   /** It has no image, so the files cover the machine's own. */
   readonly seesHost?: boolean | undefined;
+  /** Docker lets a container edit its file. */
+  readonly isReadOnly?: boolean | undefined;
   /** The task's own, which replace the machine's. */
   readonly search?: readonly string[] | undefined;
   readonly options?: readonly string[] | undefined;
@@ -44,6 +48,9 @@ interface Container {
   /** The `identity` of the machine's files when it was prepared. */
   readonly identity?: string;
   pid?: number;
+  isUnmounted?: boolean;
+  /** Its resolv.conf, as last written. */
+  text?: string;
 }
 
 interface Options {
@@ -66,6 +73,8 @@ export class ContainerFiles implements Resolvers {
   readonly #probing = new Set<string>();
   #remounts = Promise.resolve();
   #hasWatchdog = false;
+  #firewall: string | undefined;
+  #rounds = 0;
 
   constructor(options: Options) {
     this.#options = options;
@@ -110,7 +119,8 @@ export class ContainerFiles implements Resolvers {
     if (container === undefined || pid === 0) return;
     container.pid = pid;
     if (container.identity !== this.#options.server.host.settings.identity) this.#remount(id);
-    if (container.notes.network) void this.#probe(container.notes.network.name, pid);
+    const { network } = container.notes;
+    if (network && !this.#reach.get(network.name)) void this.#probe(network.name, pid);
   }
 
   async recover(containers: readonly RecoveredContainer[]): Promise<void> {
@@ -136,6 +146,29 @@ export class ContainerFiles implements Resolvers {
     this.#delete(id);
   }
 
+  /** Restores files and mounts. `firewall`: changes when the machine's rules do. */
+  repair(firewall: string): void {
+    const hasChanged = firewall !== this.#firewall;
+    const isRetryDue = ++this.#rounds % PROBE_ROUNDS === 0;
+    this.#firewall = firewall;
+    for (const [id, { notes, pid, text = HEADER }] of this.#containers) {
+      if (pid === undefined) continue;
+      const { network, isReadOnly, seesHost } = notes;
+      const path = join(this.#directory, id, "resolv.conf");
+      // If it cannot be opened, it was deleted, and the container still has it mounted.
+      ignoreErrors(() => {
+        // In a file that the container may edit, only the work of a late watchdog is undone.
+        const disabled = `${text.split("\n")[0]}\n#`;
+        if (isReadOnly || seesHost ? startsWith(path, text) : !startsWith(path, disabled)) return;
+        this.#write(id, notes);
+        this.#options.log(`restored /etc/resolv.conf for container ${id}`);
+      });
+      this.#remount(id);
+      if (network && (hasChanged || (isRetryDue && this.#reach.get(network.name) === false)))
+        void this.#probe(network.name, pid);
+    }
+  }
+
   /** The next agent process deletes what this cannot. */
   #delete(name: string): void {
     ignoreErrors(() => fs.rmSync(join(this.#directory, name), { recursive: true, force: true }));
@@ -149,6 +182,7 @@ export class ContainerFiles implements Resolvers {
       groupId: group?.id,
       network,
       seesHost: docker === undefined && image === undefined,
+      isReadOnly: docker === undefined,
       search: Array.isArray(DnsSearch) ? DnsSearch.map(String) : undefined,
       options: Array.isArray(DnsOptions) ? DnsOptions.map(String) : undefined,
     };
@@ -207,6 +241,8 @@ export class ContainerFiles implements Resolvers {
     const directory = join(this.#directory, id);
     const text = resolvConfText(own, ip === undefined ? undefined : { ip, mark: gateway.mark });
     overwrite(join(directory, "resolv.conf"), text);
+    const container = this.#containers.get(id);
+    if (container) container.text = text;
     const names = this.#namesOf(notes);
     if (names.length > 1) overwrite(join(directory, "nsswitch.conf"), settings.nsswitch ?? "");
     this.#startWatchdog();
@@ -223,7 +259,11 @@ export class ContainerFiles implements Resolvers {
     for (const [id, { notes }] of this.#containers) {
       const path = join(this.#directory, id, "resolv.conf");
       // A Docker container may have written a file of its own.
-      const written = tryFile("write", path, () => hasHeader(path) && this.#write(id, notes));
+      const written = tryFile(
+        "write",
+        path,
+        () => startsWith(path, HEADER) && this.#write(id, notes),
+      );
       if (!written.ok) this.#options.log(`cannot update ${path}: ${written.error.errno}`);
       this.#remount(id);
     }
@@ -236,7 +276,10 @@ export class ContainerFiles implements Resolvers {
       if (pid === undefined || !notes?.seesHost) return;
       const files = { directory: join(this.#directory, id), names: this.#namesOf(notes) };
       const mounted = await remount(pid, files);
-      if (!mounted.ok && this.#containers.has(id))
+      const container = this.#containers.get(id);
+      const isNews = container !== undefined && !container.isUnmounted;
+      if (container) container.isUnmounted = !mounted.ok;
+      if (!mounted.ok && isNews)
         this.#options.log(
           `service names do not resolve in container ${id}, because the machine replaced /etc/resolv.conf: ${mounted.error}`,
         );
@@ -247,7 +290,7 @@ export class ContainerFiles implements Resolvers {
   async #probe(name: string, pid: number): Promise<void> {
     const { server, log } = this.#options;
     const { routedIp } = server;
-    if (routedIp === undefined || this.#reach.get(name) || this.#probing.has(name)) return;
+    if (routedIp === undefined || this.#probing.has(name)) return;
     this.#probing.add(name);
     const isReached = await isReachedFrom(pid, routedIp);
     this.#probing.delete(name);
@@ -297,12 +340,12 @@ function hasOwnFile({ volumes = [], docker }: ContainerSpec): boolean {
 }
 
 /** Reads only the beginning, because a container can make its file as large as it likes. */
-function hasHeader(path: string): boolean {
+function startsWith(path: string, text: string): boolean {
   const file = fs.openSync(path, "r");
   try {
-    const head = Buffer.alloc(HEADER.length);
+    const head = Buffer.alloc(Buffer.byteLength(text));
     fs.readSync(file, head);
-    return head.toString() === HEADER;
+    return head.toString() === text;
   } finally {
     fs.closeSync(file);
   }

@@ -7,7 +7,7 @@ import type { Resolvers } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
 import { ContainerFiles } from "./container-files.ts";
 import { finderOf, type Sources } from "./finder.ts";
-import { routedIpOf, unassignIp } from "./own-address.ts";
+import { assignIp, isAssigned, routedIpOf, unassignIp } from "./own-address.ts";
 import { type DnsHost, TaskServer } from "./task-server.ts";
 
 export interface DnsOptions {
@@ -56,6 +56,19 @@ export class AgentDns {
     if (servesTaskDns) await this.#server.listen({ wantsPort53: mounts.mesos || mounts.docker });
     else for (const role of ["tasks", "routed"] as const) await gateway.listen(role, undefined);
     return ok(undefined);
+  }
+
+  /** `firewall`: changes when the machine's rules do. */
+  async repair(firewall: string): Promise<void> {
+    const { routedIp: ip } = this.#server;
+    if (ip !== undefined && !isAssigned(ip)) {
+      const assigned = await assignIp(ip);
+      const what = `the DNS address ${ip}`;
+      this.#options.log(
+        assigned.ok ? `restored ${what}` : `cannot restore ${what}: ${assigned.error}`,
+      );
+    }
+    this.#files.repair(firewall);
   }
 
   /** The routed address stays for the containers that still use it. */

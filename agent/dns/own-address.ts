@@ -4,11 +4,11 @@
  * machine do not collide, as they would on a bridge's address.
  */
 
-import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { ignoreErrors, readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
@@ -53,7 +53,7 @@ export function resolverIps(address: Address | undefined): readonly string[] {
   return address?.port === DNS_PORT ? [address.ip, routedIpOf(address.ip)] : [];
 }
 
-function isAssigned(ip: string): boolean {
+export function isAssigned(ip: string): boolean {
   return ignoreErrors(networkInterfaces)?.lo?.some(({ address }) => address === ip) ?? false;
 }
 

@@ -1,10 +1,10 @@
 /** The DNS server's sockets: UDP and TCP on one address. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";

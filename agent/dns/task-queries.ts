@@ -39,7 +39,12 @@ export class TaskQueries {
     this.#sources = [...byName.values()];
   }
 
-  async answer(bytes: Buffer, transport: Transport, from: string, find: Find): Promise<Buffer | undefined> {
+  async answer(
+    bytes: Buffer,
+    transport: Transport,
+    from: string,
+    find: Find,
+  ): Promise<Buffer | undefined> {
     const network = this.#sources.find(([list]) => list.check(from))?.[1];
     const address = this.#address();
     return network || ["127.0.0.1", address?.ip, ...resolverIps(address)].includes(from)

@@ -5,7 +5,15 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
 import { HostResolver } from "./host-resolver.ts";
-import { assignIp, candidateIps, DNS_PORT, keepIp, OTHER_PORT, resolverIps, routedIpOf } from "./own-address.ts";
+import {
+  assignIp,
+  candidateIps,
+  DNS_PORT,
+  keepIp,
+  OTHER_PORT,
+  resolverIps,
+  routedIpOf,
+} from "./own-address.ts";
 import type { Find } from "./zone.ts";
 
 /** For `--dns`, for tasks on the host's network, and for those with their own. */
@@ -59,7 +67,7 @@ export class TaskServer {
   #routing: Promise<boolean> | undefined;
 
   constructor(workDirectory: string, gateway: DnsHost, log: Log) {
-this.gateway = gateway;
+    this.gateway = gateway;
     this.#workDirectory = workDirectory;
     this.#log = log;
   }
@@ -68,7 +76,9 @@ this.gateway = gateway;
   async listen({ wantsPort53 }: { readonly wantsPort53: boolean }): Promise<void> {
     const workDirectory = this.#workDirectory;
     for (const port of wantsPort53 ? [DNS_PORT, OTHER_PORT] : [OTHER_PORT]) {
-      const listening = await listenOnOwnIp({ workDirectory, port }, (address) => this.gateway.listen("tasks", address));
+      const listening = await listenOnOwnIp({ workDirectory, port }, (address) =>
+        this.gateway.listen("tasks", address),
+      );
       if (listening.ok) {
         this.address = listening.value.address;
         keepIp(workDirectory, this.address.ip);

@@ -3,10 +3,10 @@
  * while the control plane is down. A lost or damaged file only delays them.
  */
 
-import { dirname } from "node:path";
-import { withFile } from "../containerizer/host/files.ts";
 import { readFileSync } from "node:fs";
 import { open, rename, rm, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { withFile } from "../containerizer/host/files.ts";
 import type { EndpointCopy } from "./copy.ts";
 
 /** The least time between two writes. A large copy waits longer: 16 s for 16 MB. */

@@ -1,5 +1,5 @@
 /**
- * The agent's side of the gateway: adopts, starts, replaces and stops its process (decision 35).
+ * The agent's side of the gateway: adopts, starts, replaces and stops its process (decision 36).
  *
  * 1. The agent remembers what it has asked for, and repeats it to each gateway that it connects to.
  * 2. An agent on trial starts no process: that would outlive a rollback.
@@ -21,10 +21,25 @@ import type { DnsHost } from "../dns/task-server.ts";
 import type { Find } from "../dns/zone.ts";
 import type { EndpointCopy } from "../endpoints/copy.ts";
 import { changeBetween, type Services } from "../router/table.ts";
-import { type GatewayRecord, gatewayFolder, runningGateway, stopGateway } from "../shell/gateway-record.ts";
+import {
+  type GatewayRecord,
+  gatewayFolder,
+  runningGateway,
+  stopGateway,
+} from "../shell/gateway-record.ts";
 import type { Log } from "../shell/log.ts";
 import { isOnTrial } from "../shell/on-trial.ts";
-import { type AgentRequest, type Call, callsOver, type Reply, type Request, type Role, type Settings, type Status, VERSION } from "./messages.ts";
+import {
+  type AgentRequest,
+  type Call,
+  callsOver,
+  type Reply,
+  type Request,
+  type Role,
+  type Settings,
+  type Status,
+  VERSION,
+} from "./messages.ts";
 import { Servers } from "./servers.ts";
 
 /** The text of the gateway's bundle, put in by the bundler (`dev/bundle.mjs`). */
@@ -103,7 +118,7 @@ export class Gateway implements DnsHost {
   /** The previous values, if the gateway is too busy. */
   async metrics(): Promise<Status["metrics"]> {
     await Promise.race([this.configure({}), sleep(METRICS_WAIT_MS)]);
-return this.#status.metrics;
+    return this.#status.metrics;
   }
 
   /** Replaces a process that has ended or hangs, and repeats what has failed. */
@@ -148,7 +163,9 @@ return this.#status.metrics;
     const hasSuccessor = (runningGateway(this.#folder) ?? remote)?.pid !== remote?.pid;
     if (remote === undefined || hasSuccessor) return undefined;
     const what = seconds >= HUNG_SECONDS ? `did not respond for ${seconds} s` : "exited";
-    this.#options.log(`the gateway process ${what}, and its connections were closed; restarting it`);
+    this.#options.log(
+      `the gateway process ${what}, and its connections were closed; restarting it`,
+    );
     await stopGateway(this.#folder, "SIGKILL");
     return undefined;
   }
@@ -169,7 +186,8 @@ return this.#status.metrics;
     await this.#call({ type: "UPDATE", settings: { ...this.#settings, isCurrent: false } });
     // A running gateway's services are at least as new as the stored ones.
     const { endpoints } = this.#options;
-    if (!this.#status.hasCopy || (!endpoints.isRestored && endpoints.list())) await this.#sendServices();
+    if (!this.#status.hasCopy || (!endpoints.isRestored && endpoints.list()))
+      await this.#sendServices();
     // Before listening, so that no connection depends on the agent.
     await this.#handOverIfDue();
     await this.#reopen();
@@ -188,7 +206,9 @@ return this.#status.metrics;
   }
 
   readonly #serve: Call<AgentRequest, Found> = async (request) =>
-    request.type === "FIND" ? await this.find?.(request.label) : void this.#options.log(request.line);
+    request.type === "FIND"
+      ? await this.find?.(request.label)
+      : void this.#options.log(request.line);
 
   async #reopen(): Promise<void> {
     for (const [role, address] of this.#addresses) {

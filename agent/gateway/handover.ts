@@ -51,7 +51,8 @@ export function handOver(
     child.on("message", (message: ToPredecessor) => {
       if (message.type === "UPDATE") onUpdate(message);
       else if (message.type === "FAILED") fail(message.why);
-      else if (message.type === "STARTED") for (const [it, handle] of parcels) child.send(it, handle);
+      else if (message.type === "STARTED")
+        for (const [it, handle] of parcels) child.send(it, handle);
       else {
         clearTimeout(timer);
         resolve(ok(() => void (child.connected && child.disconnect())));

@@ -1,5 +1,5 @@
 /**
- * The gateway process (decision 35). It has a bundle of its own, which the agent carries as a text.
+ * The gateway process (decision 36). It has a bundle of its own, which the agent carries as a text.
  * Arguments: its folder, and the digest for its record.
  */
 
@@ -37,7 +37,8 @@ process.on("disconnect", () => stage === "STARTING" && process.exit(1));
 process.on("message", (message: ToSuccessor, handle) => {
   if (message.type === "STATE") servers.inherit(message.status, message.update);
   // `handOver` sends a socket with this message.
-  else if (message.type === "SOCKET") servers.adopt(message.role, message.address, handle as Handle);
+  else if (message.type === "SOCKET")
+    servers.adopt(message.role, message.address, handle as Handle);
   else void takeOver();
 });
 toPredecessor({ type: "STARTED" });

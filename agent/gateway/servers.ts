@@ -22,7 +22,16 @@ import { limitsOfProcess } from "../router/limits.ts";
 import { RouterServer } from "../router/server.ts";
 import { changeBetween, RouteTable } from "../router/table.ts";
 import { type Handle, handOver, type Parcel } from "./handover.ts";
-import type { AgentRequest, Call, Reply, Request, Role, Settings, Status, Update } from "./messages.ts";
+import type {
+  AgentRequest,
+  Call,
+  Reply,
+  Request,
+  Role,
+  Settings,
+  Status,
+  Update,
+} from "./messages.ts";
 
 interface Listener {
   readonly address: Address;

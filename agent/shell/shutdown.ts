@@ -1,6 +1,5 @@
 /** How an agent process ends: signals, exit codes, and `rimrock-agent --shutdown`. */
 
-import { gatewayFolder, stopGateway } from "./gateway-record.ts";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,6 +9,7 @@ import { errnoOf } from "../containerizer/host/files.ts";
 import { untilNetworksReleased } from "../containerizer/network/networked-containerizer.ts";
 import { TICKS_PER_SECOND } from "../containerizer/supervisor/process-table.ts";
 import { REMOVED_BY_MASTER, RESTART_WANTED } from "./exit-codes.ts";
+import { gatewayFolder, stopGateway } from "./gateway-record.ts";
 import type { AgentHost, LeaveReason } from "./host.ts";
 import type { Log } from "./log.ts";
 import { DISMISSED, sendToGuard } from "./on-trial.ts";

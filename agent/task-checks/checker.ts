@@ -138,7 +138,7 @@ function targetOf(
   return { address, allowsLoopback, isProbed: isOwn && !isPassing };
 }
 
-function isLocal(address: string): boolean {
+export function isLocal(address: string): boolean {
   const interfaces = Object.values(networkInterfaces()).flat();
   return address.startsWith("127.") || interfaces.some((each) => each?.address === address);
 }

@@ -19,7 +19,7 @@ export type NetworkCheck = HttpCheck | TcpCheck;
 /** Makes the program run `makeOneCheck`. */
 export const CHECK_ARGUMENT = "--make-one-check";
 
-const REFUSED = "connection refused";
+export const REFUSED = "connection refused";
 
 export interface Place {
   /** Any process of the task; undefined if it uses the host's network. */
@@ -74,7 +74,7 @@ async function checkHere(check: NetworkCheck, signal: AbortSignal): Promise<Chec
   return { kind: "NONE", why: `${why}; the task listens only on ${loopback}` };
 }
 
-function whyUnanswered(result: CheckResult): string | undefined {
+export function whyUnanswered(result: CheckResult): string | undefined {
   return "why" in result ? result.why : undefined;
 }
 
@@ -121,7 +121,7 @@ function describeFailure(cause: NodeJS.ErrnoException, signal: AbortSignal): str
 }
 
 /** Connects and closes at once. */
-function checkTcp({ host, port }: TcpCheck, signal: AbortSignal): Promise<CheckResult> {
+export function checkTcp({ host, port }: TcpCheck, signal: AbortSignal): Promise<CheckResult> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, signal });
     socket.once("connect", () => {

@@ -9,11 +9,20 @@ import { WebSocket } from "ws";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
 import { digestOf, Installation } from "../../agent/upgrade/installation.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
-import { stored } from "../compat/releases.ts";
+import { stored } from "../compat/release-files.ts";
 import { finished, ownResources } from "../frameworks/reach/balanced.ts";
 import { ask } from "../frameworks/reach/clients.ts";
 import { unusedPort } from "../support/unused-port.ts";
-import { endEverything, newFolder, ROOT, runningProcesses, says, startProcess, succeed, type TestProcess } from "./harness.ts";
+import {
+  endEverything,
+  newFolder,
+  ROOT,
+  runningProcesses,
+  says,
+  startProcess,
+  succeed,
+  type TestProcess,
+} from "./harness.ts";
 import { createCluster } from "./shared-cluster.ts";
 
 afterEach(endEverything);
@@ -43,25 +52,35 @@ async function install(program: string) {
     await says(agent, /registered as/);
     return agent;
   };
-  const post = (agent: Agent | false = false) => ask(port, { method: "POST", headers, body: "hi", agent });
+  const post = (agent: Agent | false = false) =>
+    ask(port, { method: "POST", headers, body: "hi", agent });
   return {
     ...{ file, workDirectory, port, dnsPort, argv, run, start, post },
-    gateways: () => runningProcesses().filter(({ command }) => command.includes("rimrock-gateway.mjs")),
+    gateways: () =>
+      runningProcesses().filter(({ command }) => command.includes("rimrock-gateway.mjs")),
     async deploy() {
       const web = { id: "/web", args: [process.execPath, "-e", ECHO], cpus: 0.1, mem: 64 };
-      await finished(operator.services, await operator.services.deploy({ ...web, portDefinitions: [{}] }));
+      await finished(
+        operator.services,
+        await operator.services.deploy({ ...web, portDefinitions: [{}] }),
+      );
       await expect.poll(() => post()).toBe("200 hi");
     },
     /** Starts the installed agent as the guard of a downloaded candidate, which then passes or crashes. */
     async tryOut(candidate: string, outcome: "passes" | "crashes") {
       const installation = new Installation({ file, workDirectory });
       installation.stage(candidate);
-      installation.write({ state: "STAGED", sha256: digestOf(candidate), timeoutMs: 120_000, trialMs: 1 });
+      installation.write({
+        state: "STAGED",
+        sha256: digestOf(candidate),
+        timeoutMs: 120_000,
+        trialMs: 1,
+      });
       const guard = run();
       const [, id = ""] = await says(guard, /registered as (?:agent )?([\w-]+)/);
       await expect.poll(() => post()).toBe("200 hi");
       if (outcome === "passes") {
-        await operator.UPGRADESTATUS(id);
+        await operator.upgradeStatus(id);
         expect(await guard.ended).toBe(75);
         return await start();
       }
@@ -182,7 +201,9 @@ test("the gateway process starts from stored endpoints, and exits when no agent 
   ]) {
     writeFileSync(machine.file, current);
     const script = '"$@" --die-with-parent; echo agent ended; read -r _';
-    const parent = startProcess("sh", ["-c", script, "sh", process.execPath, ...offline], { stdio: "pipe" });
+    const parent = startProcess("sh", ["-c", script, "sh", process.execPath, ...offline], {
+      stdio: "pipe",
+    });
     await says(parent, /recovered 1 tasks/);
     process.kill(Number(readFileSync(join(machine.workDirectory, "meta/pid"), "utf8")), "SIGKILL");
     await says(parent, /agent ended/);

@@ -142,7 +142,9 @@ test("an agent gains, restarts and loses a router that serves only named hosts",
   );
 
   writeFileSync(trigger, "");
-  await expect.poll(() => textOf(routing.agent)).toContain("gateway process failed: Error: planted");
+  await expect
+    .poll(() => textOf(routing.agent))
+    .toContain("gateway process failed: Error: planted");
   await expect.poll(() => get("/")).toBe("200 hi");
 
   const held = get("/hold");

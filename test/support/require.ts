@@ -27,6 +27,7 @@ export type RequirementName =
   | "test-bed"
   | "name-clients"
   | "cni"
+  | "nftables"
   | "proxies"
   | "server-tools"
   | "mpi"
@@ -109,6 +110,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/lib/cni/bridge") && ["conntrack", "iptables", "busybox", "pgrep"].every(onPath)
       ? (probes["network-namespaces"]() ?? probes.cgroups())
       : "CNI's plugins or their tools missing; apt-get install containernetworking-plugins conntrack iptables busybox-static procps",
+  nftables: () => (onPath("nft") ? probes.cni() : "nft missing; apt-get install nftables"),
   "name-clients": () =>
     onPath("dig") && onPath("musl-gcc")
       ? undefined

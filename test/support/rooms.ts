@@ -172,7 +172,15 @@ export const mayImport = {
     "agent/shell",
     "agent/options",
   ],
-  "agent/gateway": ["worker/std","worker/protocol","agent/containerizer","agent/shell","agent/endpoints","agent/dns","agent/router"],
+  "agent/gateway": [
+    "worker/std",
+    "worker/protocol",
+    "agent/containerizer",
+    "agent/shell",
+    "agent/endpoints",
+    "agent/dns",
+    "agent/router",
+  ],
   "agent/check": [
     "agent/dns",
     "worker/protocol",
@@ -192,6 +200,7 @@ export const mayImport = {
     "agent/options",
   ],
   "agent/": [
+    "worker/api",
     "worker/std",
     "worker/protocol",
     "worker/resources",

@@ -39,6 +39,7 @@ import { OutOfMemoryWatch, outOfMemory, raisedLimit } from "./controllers/memory
 import { GroupProcesses } from "./group-processes.ts";
 import { controllersOf, directoryOf, type Hierarchy, joinFilesOf } from "./hierarchy.ts";
 import { joinedNamespaces } from "./joined-space.ts";
+import { LimitWatch } from "./limit-watch.ts";
 import { filterPath } from "./seccomp/filters.ts";
 import type { DeviceFile } from "./space/device-folder.ts";
 import { readHostFacts } from "./space/host-facts.ts";
@@ -80,6 +81,7 @@ export class CgroupIsolation implements Isolation {
   readonly #disk: DiskWatch;
   /** Undefined in v2, where the kernel kills the whole container. */
   readonly #memory: OutOfMemoryWatch | undefined;
+  readonly #limits: LimitWatch;
   readonly #gpus: GpuOwners;
   readonly #groups = new GroupMemory();
   readonly #groupProcesses: GroupProcesses;
@@ -90,6 +92,7 @@ export class CgroupIsolation implements Isolation {
   constructor(hierarchy: Hierarchy, options: ContainerizerOptions) {
     const { runtimeDirectory } = options;
     this.#hierarchy = hierarchy;
+    this.#limits = new LimitWatch(hierarchy, options.log);
     this.#root = options.cgroupRoot;
     this.#offeredCpus = options.offeredCpus;
     this.#space = {
@@ -120,6 +123,7 @@ export class CgroupIsolation implements Isolation {
     if (groupId !== undefined) this.#groups.add(groupId, containerId);
     if (inside !== undefined) return;
     this.#memory?.add(containerId);
+    this.#limits.keep(this.#name({ containerId }));
     this.#groupProcesses.recover(containerId);
     this.#gpus.recover(containerId);
     if (this.#has("disk/du")) this.#disk.recover(containerId);
@@ -199,7 +203,9 @@ export class CgroupIsolation implements Isolation {
 
   #applyLimits(place: Place, limits: ResourceLimits): Result<void, FileError> {
     const { isolators } = this.#space.facts;
-    return applyLimits(this.#hierarchy, { name: this.#name(place), isolators }, limits);
+    const applied = applyLimits(this.#hierarchy, { name: this.#name(place), isolators }, limits);
+    this.#limits.keep(this.#name(place));
+    return applied;
   }
 
   async usage(place: Confined): Promise<Result<ResourceStatistics, FileError>> {
@@ -252,6 +258,7 @@ export class CgroupIsolation implements Isolation {
   async release(place: Place): Promise<void> {
     const { containerId, groupId } = place;
     if (groupId !== undefined) this.#groups.delete(groupId, containerId);
+    this.#limits.delete(this.#name(place));
     this.#disk.delete(containerId);
     this.#memory?.delete(containerId);
     this.#groupProcesses.delete(containerId);

@@ -94,3 +94,6 @@ export class Semaphore {
     }
   }
 }
+
+/** How often the agent compares what it has set up with the machine. */
+export const REPAIR_EVERY_MS = 5_000;

@@ -8,6 +8,7 @@
  *    to another container by then.
  * 4. The caller runs one operation at a time for each namespace.
  */
+
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { isIPv6 } from "node:net";
@@ -16,15 +17,18 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { type ContainerId, containerId } from "../containerizer.ts";
 import { type Json, parseJson } from "../docker/json.ts";
 import { errnoOf, makeDirectory, readIfExists, withFile } from "../host/files.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs.ts";
 import { Semaphore } from "../host/waiting.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
 import { admitMappedPorts, forgetUdpFlows, mayLeaveRules, removeRules } from "./firewall-rules.ts";
+import { MachineView } from "./machine-view.ts";
 import { endHolder, namespacePath, startHolder } from "./namespace-holder.ts";
 import { mapsPorts, type PluginConfig, type PluginList } from "./network-file.ts";
 import { findNetwork, findPlugin } from "./networks.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn, mapsUdp, pluginInputs, requestedAddresses } from "./plugin-messages.ts";
 import { type RunProgram, withPrograms } from "./plugin-runner.ts";
+import { currentRules, type KeptRules, repairsFor } from "./repairs.ts";
 import type { NamedNetwork, NetworkError } from "./spec.ts";
 
 /** The content of record.json. */
@@ -39,6 +43,8 @@ export interface AttachmentRecord {
   readonly networks: Attachment[];
   /** Its plugins may leave rules behind: see `firewall-rules.ts`. */
   readonly hasRules: boolean;
+  /** What `repair` restores. Absent in the records of earlier releases. */
+  rules?: KeptRules;
 }
 
 interface Attachment {
@@ -137,7 +143,41 @@ export class Attachments {
       const added = await adding;
       if (!added.ok) return failed(info, added.error);
     }
+    await this.#keepRules(record, new MachineView());
     return ok(record);
+  }
+
+  /** Returns what it could not restore, as a clause. Throws if it cannot tell. */
+  async repair(record: AttachmentRecord, machine: MachineView): Promise<string | undefined> {
+    if (record.rules === undefined) await this.#keepRules(record, machine);
+    const suspected = await repairsFor(record, machine);
+    if (suspected.ok && suspected.value.length === 0) return undefined;
+    // The repair of another container may have restored what both share.
+    const repairs = suspected.ok ? await repairsFor(record, new MachineView()) : suspected;
+    if (!repairs.ok) throw new Error(repairs.error);
+    for (const {
+      what,
+      argv: [file, ...argv],
+      input,
+    } of repairs.value) {
+      // Unlike a plugin, it needs no files, so it also works on a full disk.
+      const exit = await captureProgram(file, argv, {
+        env: BARE_ENVIRONMENT,
+        input,
+        timeout: PLUGIN_TIMEOUT_MS,
+      });
+      if (exit.code !== 0)
+        return `cannot restore ${what}: ${exit.stderr.split("\n")[0] || describeExit(file, exit)}`;
+      this.#options.log(`restored ${what} for container ${record.id}`);
+    }
+    // A newer iptables may spell a rule differently, which would then be added in every round.
+    record.rules = await currentRules(record, new MachineView());
+    return undefined;
+  }
+
+  async #keepRules(record: AttachmentRecord, machine: MachineView): Promise<void> {
+    record.rules = await currentRules(record, machine);
+    if (Object.keys(record.rules).length > 0) await this.save(record);
   }
 
   /** One attempt to undo `attach`. Idempotent. The error is a clause. */

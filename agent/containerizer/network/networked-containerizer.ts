@@ -7,6 +7,7 @@
  *    when its end is reported, and an agent that shuts down leaves nothing behind.
  * 3. A release is tried until it succeeds, by this agent process and by later ones.
  */
+
 import { readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -27,6 +28,7 @@ import { errnoOf, fileError, ignoreErrors } from "../host/files.ts";
 import { KeyedQueue } from "../host/waiting.ts";
 import type { WithResolvers } from "../resolvers.ts";
 import { type AttachmentRecord, Attachments, failed, PLUGIN_TIMEOUT_MS } from "./attachments.ts";
+import type { MachineView } from "./machine-view.ts";
 import { withResolver, writeNameFiles } from "./name-files.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn } from "./plugin-messages.ts";
@@ -71,6 +73,8 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
   readonly #launching = new Map<ContainerId, Launching>();
   readonly #ends = new Map<ContainerId, Promise<ContainerTermination>>();
   readonly #retries = new Map<ContainerId, NodeJS.Timeout>();
+  /** What the last round of repairs has logged. */
+  #problems = new Set<string>();
 
   constructor(inner: Containerizer, options: NetworkedOptions) {
     super();
@@ -164,6 +168,32 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
 
   close(): void {
     this.#inner.close?.();
+  }
+
+  /** Returns a clause for each container whose network stays broken. */
+  async repair(machine: MachineView): Promise<ReadonlyMap<ContainerId, string>> {
+    const broken = new Map<ContainerId, string>();
+    const problems = new Set<string>();
+    for (const { id, members, attached } of [...this.#namespaces.values()]) {
+      // Plugins that are still running must not delay the other containers' repairs.
+      if (![...members].some((member) => this.#ends.has(member))) continue;
+      const record = await attached;
+      const repair = async (): Promise<string | undefined> =>
+        record.ok && members.size > 0
+          ? await this.#attachments.repair(record.value, machine)
+          : undefined;
+      const why = await this.#turns
+        .run(id, repair)
+        .catch(
+          (cause) => void problems.add(`cannot check the containers' networks: ${errnoOf(cause)}`),
+        );
+      if (why === undefined) continue;
+      problems.add(`the network of container ${id} is broken: ${why}`);
+      for (const member of members) broken.set(member, why);
+    }
+    for (const line of problems) if (!this.#problems.has(line)) this.#log(line);
+    this.#problems = problems;
+    return broken;
   }
 
   #join(member: ContainerId, network: NetworkSpec): Namespace {

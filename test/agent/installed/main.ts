@@ -4,7 +4,9 @@
  * the tests do, and Debian's mmdebstrap. `npm run installed -- server` follows the self-hosting
  * guide instead.
  */
-import { bundle, type Guest, runMachine } from "./machine.ts";
+import { copyFile } from "node:fs/promises";
+import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
+import { type Guest, runMachine } from "./machine.ts";
 import { rules as agentRules } from "./rules.ts";
 import { installPackage, SERVER_RULES } from "./server.ts";
 
@@ -16,7 +18,8 @@ const guest: Guest = isServer
   ? { program: "test/agent/installed/server-guest.ts", prepare: installPackage }
   : {
       program: "test/agent/installed/guest.ts",
-      prepare: (root) => bundle("agent/main.ts", `${root}/guest/rimrock-agent.mjs`),
+      prepare: async (root) =>
+        copyFile(`${await bundleIntoCache()}/rimrock-agent.mjs`, `${root}/guest/rimrock-agent.mjs`),
     };
 
 const timer = setTimeout(() => {

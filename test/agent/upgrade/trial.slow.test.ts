@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
-import { identityOf } from "../../../agent/containerizer/supervisor/ends.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
+import { identityOf } from "../../../agent/containerizer/supervisor/ends.ts";
 import { digestOf } from "../../../agent/upgrade/installation.ts";
 import { resumeUpgrade } from "../../../agent/upgrade/trial.ts";
 import { ok } from "../../../worker/std/result.ts";

@@ -1,5 +1,4 @@
 import { createSocket, type Socket } from "node:dgram";
-import { listenForDns } from "../../../agent/dns/server.ts";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +11,7 @@ import { nsswitchWithDns, parseResolvConf } from "../../../agent/dns/host-resolv
 import { leaderOf } from "../../../agent/dns/leader.ts";
 import { candidateIps, keepIp, OTHER_PORT } from "../../../agent/dns/own-address.ts";
 import { searchDomainOf } from "../../../agent/dns/search-domain.ts";
+import { listenForDns } from "../../../agent/dns/server.ts";
 import { listenOnOwnIp } from "../../../agent/dns/task-server.ts";
 import { lookUp } from "../../../agent/dns/zone.ts";
 import { EndpointCopy } from "../../../agent/endpoints/copy.ts";
@@ -119,7 +119,9 @@ test("an agent whose address is taken gets another one, and keeps that", async (
   const place = { workDirectory: newFolder(), port: OTHER_PORT };
   mkdirSync(join(place.workDirectory, "meta"));
   const listen = async () => {
-    const listening = await listenOnOwnIp(place, (at) => listenForDns(at, async () => undefined, expect.fail));
+    const listening = await listenOnOwnIp(place, (at) =>
+      listenForDns(at, async () => undefined, expect.fail),
+    );
     if (!listening.ok) return expect.fail(listening.error);
     onTestFinished(() => listening.value.listener.close());
     return listening.value.address.ip;

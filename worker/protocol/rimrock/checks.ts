@@ -28,6 +28,7 @@ export interface CheckResults {
   readonly health_checks?: readonly HealthResult[];
   readonly readiness_checks?: readonly ReadinessResult[];
   readonly ready?: boolean;
+  readonly unreachable?: string;
   readonly gauges?: GaugeResults;
   readonly restart?: RestartStatus;
 }

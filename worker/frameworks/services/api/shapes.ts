@@ -115,6 +115,7 @@ function instanceState(instance: rows.InstanceRow): InstanceState {
   if (launch === undefined) return isWaiting(instance) ? "waiting" : "stopped";
   if (launch.stop) return launch.stop.state === "DRAINING" ? "draining" : "stopping";
   if (isServing(instance)) return "running";
+  if (launch.tasks.some((task) => task.unreachable)) return "unhealthy";
   return healthOf(instance) === false ? "unhealthy" : "starting";
 }
 

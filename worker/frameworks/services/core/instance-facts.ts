@@ -35,7 +35,9 @@ export function taskHealth({ health }: Pick<Task, "health">): boolean | undefine
 export function isServing(instance: InstanceRow): boolean {
   const passes = ({ health, isReady, restart }: Task) =>
     isReady && !restart?.down && health.every(({ isAlive }) => isAlive);
-  return isRunning(instance) && unfinishedTasks(instance).every(passes);
+  return (
+    isRunning(instance) && unfinishedTasks(instance).every((it) => passes(it) && !it.unreachable)
+  );
 }
 
 /** What a deployment waits for. */

@@ -283,6 +283,8 @@ export interface Task {
   /** True from the start if there is no readiness check. */
   readonly isReady: boolean;
   readonly readiness?: readonly ReadinessResult[] | undefined;
+  /** Why clients cannot reach it at its published address, as its agent has reported. */
+  readonly unreachable?: string | undefined;
   /** The last result of the definition's `check`. */
   readonly check?: mesos.CheckStatusInfo | undefined;
   /** As last reported before its launch was stopped. `number` counts the agent's reports. */

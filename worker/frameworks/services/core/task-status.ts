@@ -62,6 +62,8 @@ function withResults(task: Task, status: mesos.TaskStatus, nowMs: number): Task 
     }),
     isReady: task.isReady || results?.ready === true,
     readiness: results?.readiness_checks ?? task.readiness,
+    unreachable:
+      cutText(results?.unreachable ?? task.unreachable ?? "", MESSAGE_LENGTH) || undefined,
     check: status.check_status ?? task.check,
   };
 }

@@ -106,6 +106,8 @@ function launchClause(instance: InstanceRow, { stop, tasks }: Launch): string {
     const verb = health.isAlive === false ? "is failing" : "has not yet passed";
     return `${verb} its health check${because(health.lastFailureCause)}`;
   }
+  const cut = tasks.find((task) => task.unreachable)?.unreachable;
+  if (cut) return `cannot be reached at its published address${because(cut)}`;
   const unready = tasks.find(({ isReady }) => !isReady);
   if (unready === undefined)
     return "has started, and must keep running briefly to count as healthy";

@@ -1,0 +1,48 @@
+/** The machine's firewall rules and interfaces, each read at most once, and only if needed. */
+
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { type Json, listOf, objectOf } from "../docker/json.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs.ts";
+
+const READ_TIMEOUT_MS = 10_000;
+
+export type Firewall = "iptables" | "ip6tables";
+/** A line of iptables-save after its table's name: "nat -A OUTPUT …", or "filter :FORWARD DROP". */
+export type Rule = string;
+
+/** Errors are clauses. */
+export class MachineView {
+  readonly #rules: { [F in Firewall]?: Promise<Result<ReadonlySet<Rule>, string>> } = {};
+  #links: Promise<Result<readonly Json[], string>> | undefined;
+
+  rules(firewall: Firewall): Promise<Result<ReadonlySet<Rule>, string>> {
+    this.#rules[firewall] ??= read(`${firewall}-save`, [], (text) => new Set(rulesIn(text)));
+    return this.#rules[firewall];
+  }
+
+  links(): Promise<Result<readonly Json[], string>> {
+    const parse = (text: string): Json[] => listOf(JSON.parse(text)).map(objectOf);
+    this.#links ??= read("ip", ["-json", "address", "show"], parse);
+    return this.#links;
+  }
+}
+
+async function read<T>(
+  file: string,
+  argv: readonly string[],
+  parse: (text: string) => T,
+): Promise<Result<T, string>> {
+  const exit = await captureProgram(file, argv, {
+    env: BARE_ENVIRONMENT,
+    timeout: READ_TIMEOUT_MS,
+  });
+  return exit.code === 0 ? ok(parse(exit.stdout)) : err(describeExit(file, exit));
+}
+
+export function rulesIn(saved: string): readonly Rule[] {
+  let table = "";
+  return saved.split("\n").flatMap((line) => {
+    if (line.startsWith("*")) table = line.slice(1);
+    return /^(?::|-A )/.test(line) ? `${table} ${line.replace(/ \[\d+:\d+\]$/, "")}` : [];
+  });
+}

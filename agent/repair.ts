@@ -1,0 +1,121 @@
+/**
+ * Regularly repairs what the agent has set up on the machine, and reports the instances of services
+ * that clients still cannot reach (reference/networking.md#repairs). It needs no control plane.
+ */
+
+import { isIPv4 } from "node:net";
+import { builtInOfPrincipal } from "../worker/api/built-ins.ts";
+import type { ComposingContainerizer } from "./containerizer/composing.ts";
+import type { ContainerId } from "./containerizer/containerizer.ts";
+import { REPAIR_EVERY_MS } from "./containerizer/host/waiting.ts";
+import { MachineView, type Rule } from "./containerizer/network/machine-view.ts";
+import { networksOf, taskInfo } from "./core/facts.ts";
+import type { Input } from "./core/input.ts";
+import type { RunRow } from "./core/rows.ts";
+import type { AgentState } from "./core/state.ts";
+import { decodeStored } from "./core/stored.ts";
+import type { Setup } from "./setup.ts";
+import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
+import { digestOf } from "./upgrade/installation.ts";
+
+interface Parts extends Pick<Setup, "gateway" | "dns" | "log"> {
+  readonly state: AgentState;
+  readonly containerizer: ComposingContainerizer;
+  submit(input: Input): void;
+}
+
+interface Finding {
+  readonly why: string | undefined;
+  /** For each port, the `fingerprint` under which it was reached. */
+  readonly reached: readonly (string | undefined)[];
+}
+
+export function startRepairs(parts: Parts): void {
+  const { state, containerizer, gateway, dns, log } = parts;
+  const repeat = (act: () => Promise<void>): void => {
+    const timer = setTimeout(async () => {
+      await act().catch((cause) => log(`cannot check the machine's network setup: ${cause}`));
+      timer.refresh();
+    }, REPAIR_EVERY_MS).unref();
+  };
+  let findings = new Map<ContainerId, Finding>();
+  repeat(() => gateway.repair());
+  repeat(async () => {
+    const machine = new MachineView();
+    const unrepaired = await containerizer.repairNetworks(machine);
+    const runs = [...state.run.values()].filter(
+      (it) => it.stage.state === "RUNNING" && it.ipAddresses?.length,
+    );
+    // An agent that is not root cannot read the rules, and relies on connecting.
+    const read = runs.length > 0 ? await machine.rules("iptables") : undefined;
+    const rules = read?.ok ? [...read.value] : [];
+    const general = rules.filter(
+      (it) => !/^\w+ (?:-A |:)(?:CNI-(?!ADMIN)|DOCKER )| id: |MASQUERADE/.test(it),
+    );
+    const firewall = digestOf(general.join());
+    await dns.repair(firewall);
+    const checks = runs
+      .filter((run) => isService(state, run))
+      .map(async (run) => {
+        const { containerId } = run;
+        const last = findings.get(containerId);
+        const why = unrepaired.get(containerId);
+        const found = why
+          ? { why, reached: [] }
+          : await probeRun(state, run, { rules, firewall, last });
+        // A single failure may come from damage that the next round repairs.
+        const isNews = found.why ? last?.why && found.why !== run.unreachable : run.unreachable;
+        if (isNews) parts.submit({ type: "REACHABILITY", containerId, why: found.why });
+        return [containerId, found] as const;
+      });
+    findings = new Map(await Promise.all(checks));
+  });
+}
+
+function isService(state: AgentState, { frameworkId }: RunRow): boolean {
+  const info = state.framework.get(frameworkId)?.info;
+  return (
+    builtInOfPrincipal(info && decodeStored("mesos.v1.FrameworkInfo", info).principal) ===
+    "services"
+  );
+}
+
+/**
+ * Some servers, such as MySQL, block a host that keeps connecting without a request. So only the
+ * port of a health check is probed in each round, and the others when the firewall has changed.
+ */
+async function probeRun(
+  state: AgentState,
+  run: RunRow,
+  {
+    rules,
+    firewall,
+    last,
+  }: { rules: readonly Rule[]; firewall: string; last: Finding | undefined },
+): Promise<Finding> {
+  const { http, tcp } = taskInfo(state, run).health_check ?? {};
+  const probes = publishedPorts(state, run).map(async (port, index) => {
+    const fingerprint = `${firewall} ${rules.filter((it) => it.includes(port.containerIp)).length}`;
+    const isKnown =
+      last?.reached[index] === fingerprint && port.containerPort !== (http ?? tcp)?.port;
+    return { fingerprint, reach: isKnown ? "REACHED" : await probePort(port, rules) };
+  });
+  const results = await Promise.all(probes);
+  return {
+    why: results.flatMap(({ reach }) => (typeof reach === "string" ? [] : reach.why))[0],
+    reached: results.map(({ reach, fingerprint }) =>
+      reach === "REACHED" ? fingerprint : undefined,
+    ),
+  };
+}
+
+function publishedPorts(state: AgentState, run: RunRow): readonly PublishedPort[] {
+  const containerIp = run.ipAddresses?.find(isIPv4);
+  if (containerIp === undefined) return [];
+  const { docker, type } = taskInfo(state, run).container ?? {};
+  const common = { agentIp: state.facts.ip, containerIp, isDocker: type === "DOCKER" };
+  return [docker, ...networksOf(state, run)]
+    .flatMap((it) => it?.port_mappings ?? [])
+    .filter(({ protocol = "tcp" }) => protocol.toLowerCase() === "tcp")
+    .map((it) => ({ ...common, hostPort: it.host_port, containerPort: it.container_port }));
+}
