@@ -9,6 +9,7 @@ import type { Server } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import type { Counts, Name } from "../router/counts.ts";
 import type { Role, Status, Update } from "./messages.ts";
 
 const START_MS = 10_000;
@@ -18,6 +19,8 @@ export type Handle = Server | UdpSocket;
 export type ToSuccessor =
   | { readonly type: "STATE"; readonly status: Status; readonly update: Update }
   | { readonly type: "SOCKET"; readonly role: Role; readonly address: Address }
+  /** For what the predecessor serves after STATE. */
+  | { readonly type: "COUNT"; readonly name: Name }
   | { readonly type: "END" };
 
 /** The successor passes updates on, because connections that drain still need current routes. */
@@ -32,6 +35,7 @@ export type Parcel = readonly [ToSuccessor, Handle?];
 export function handOver(
   [node, ...argv]: readonly [string, ...string[]],
   parcels: readonly Parcel[],
+  counts: Counts,
   onUpdate: (update: Update) => void,
 ): Promise<Result<() => void, string>> {
   return new Promise<Result<() => void, string>>((resolve) => {
@@ -40,8 +44,11 @@ export function handOver(
       detached: true,
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
+    const waiting = [...parcels];
+    counts.onAdd = (name) => waiting.push([{ type: "COUNT", name }]);
     const fail = (why: string): void => {
       clearTimeout(timer);
+      counts.onAdd = undefined;
       child.kill("SIGKILL");
       resolve(err(why));
     };
@@ -51,9 +58,10 @@ export function handOver(
     child.on("message", (message: ToPredecessor) => {
       if (message.type === "UPDATE") onUpdate(message);
       else if (message.type === "FAILED") fail(message.why);
-      else if (message.type === "STARTED")
-        for (const [it, handle] of parcels) child.send(it, handle);
-      else {
+      else if (message.type === "STARTED") {
+        for (const [it, handle] of waiting) child.send(it, handle);
+        counts.onAdd = (name) => child.send({ type: "COUNT", name }, () => {});
+      } else {
         clearTimeout(timer);
         resolve(ok(() => void (child.connected && child.disconnect())));
       }

@@ -39,6 +39,7 @@ process.on("message", (message: ToSuccessor, handle) => {
   // `handOver` sends a socket with this message.
   else if (message.type === "SOCKET")
     servers.adopt(message.role, message.address, handle as Handle);
+  else if (message.type === "COUNT") servers.counts.add(message.name);
   else void takeOver();
 });
 toPredecessor({ type: "STARTED" });

@@ -48,7 +48,7 @@ export class Servers {
   readonly table = new RouteTable({ hasLocalNames: false });
   readonly #listeners = new Map<Role, Listener>();
   readonly #turns = new Semaphore(1);
-  readonly #counts = new Counts();
+  readonly counts = new Counts();
   readonly #tasks = new TaskQueries(() => this.#listeners.get("tasks")?.address);
   readonly #watchdog = new Watchdog();
   #mark: string = randomUUID();
@@ -65,7 +65,7 @@ export class Servers {
 
   inherit({ mark, metrics }: Status, update: Update): void {
     this.#mark = mark;
-    this.#counts.resume(metrics);
+    this.counts.resume(metrics);
     this.#update(update);
   }
 
@@ -105,7 +105,7 @@ export class Servers {
     return {
       mark: this.#mark,
       hasCopy: this.table.services !== undefined,
-      metrics: this.#counts.metrics(),
+      metrics: this.counts.metrics(),
       addresses: Object.fromEntries([...this.#listeners].map(([role, it]) => [role, it.address])),
     };
   }
@@ -142,7 +142,7 @@ export class Servers {
   }
 
   #newServer(role: Role): Listener["server"] {
-    if (role === "router") return new RouterServer(this.table, limitsOfProcess(), this.#counts);
+    if (role === "router") return new RouterServer(this.table, limitsOfProcess(), this.counts);
     const answer: Answerer = (bytes, transport, from) => {
       const leader = defined(this.#leader, "settings arrive before addresses");
       const find = Object.assign((label: string) => this.#find(label), { leader });
@@ -178,7 +178,7 @@ export class Servers {
     );
     const state: Parcel = [{ type: "STATE", status: this.#status(), update }];
     const parcels: Parcel[] = [state, ...sockets, [{ type: "END" }]];
-    const handed = await handOver(argv, parcels, (later) => this.#update(later));
+    const handed = await handOver(argv, parcels, this.counts, (later) => this.#update(later));
     if (!handed.ok) return handed;
     this.#watchdog.dismiss();
     const drains = [...this.#listeners.values()].map(({ server }) => server.drain());

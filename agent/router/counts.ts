@@ -15,9 +15,10 @@ const NAMES = [
   "connections_dropped",
 ] as const;
 
-type Name = (typeof NAMES)[number];
+export type Name = (typeof NAMES)[number];
 
 export class Counts {
+  onAdd: ((name: Name) => void) | undefined;
   readonly #values = new Float64Array(NAMES.length);
 
   /** Continues from the `metrics` of another process, whose connections stay there. */
@@ -36,6 +37,7 @@ export class Counts {
 
   add(name: Name): void {
     this.set(name, this.get(name) + 1);
+    this.onAdd?.(name);
   }
 
   addResponse(status: number): void {

@@ -195,12 +195,12 @@ test("the gateway process starts from stored endpoints, and exits when no agent 
 
   const offline = machine.argv.with(2, `http://127.0.0.1:${await unusedPort()}`);
   for (const end of [
-    (parent: TestProcess) => parent.child.stdin?.end(),
+    (parent: TestProcess) => parent.child.kill(),
     () => rmSync(machine.file),
     () => rmSync(machine.workDirectory, { recursive: true }),
   ]) {
     writeFileSync(machine.file, current);
-    const script = '"$@" --die-with-parent; echo agent ended; read -r _';
+    const script = '"$@" --die-with-parent; echo agent ended; exec sleep 999';
     const parent = startProcess("sh", ["-c", script, "sh", process.execPath, ...offline], {
       stdio: "pipe",
     });

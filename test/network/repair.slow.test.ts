@@ -115,7 +115,7 @@ describe.skipIf(needs.missing)(needs.title("repairs"), () => {
     },
   });
   const [node, blockedNode, dockerNode] = bed.nodes;
-  const soon = <T>(look: () => Promise<T>) => expect.poll(look, { interval: 500, timeout: 90_000 });
+  const soon = <T>(look: () => Promise<T>) => expect.poll(look, { interval: 500, timeout: 60_000 });
   const endpointsOf = async (id: string) =>
     (await bed.operator.services.endpoints()).find((it) => it.id === id)?.instances ?? [];
 
@@ -127,6 +127,15 @@ describe.skipIf(needs.missing)(needs.title("repairs"), () => {
       docker: { image: "box" },
     } as const;
     const networks = [{ mode: "container", name: "isolated" }] as const;
+    // Alone, because the plugins of two new networks may both add the rules that they share.
+    await deploy(bed, {
+      id: "/isolated",
+      ...WEB,
+      cmd: "sleep 9999",
+      container: { type: "MESOS" },
+      networks,
+      ...on(node),
+    });
     await Promise.all([
       deploy(bed, {
         id: "/web",
@@ -134,14 +143,6 @@ describe.skipIf(needs.missing)(needs.title("repairs"), () => {
         ...bridged(80),
         ...on(node),
         rimrock: { hosts: ["web.test"] },
-      }),
-      deploy(bed, {
-        id: "/isolated",
-        ...WEB,
-        cmd: "sleep 9999",
-        container: { type: "MESOS" },
-        networks,
-        ...on(node),
       }),
       deploy(bed, { id: "/blocked", ...WEB, ...bridged(80), ...on(blockedNode) }),
       ...["/unforwarded", "/unmapped"].map((id) =>
@@ -157,7 +158,7 @@ describe.skipIf(needs.missing)(needs.title("repairs"), () => {
     const ids = ["/blocked", "/unforwarded", "/unmapped"];
     const before = await Promise.all(ids.map(endpointsOf));
     const saved = await dockerNode.sh("iptables -P FORWARD DROP; iptables-save");
-    await blockedNode.sh("iptables -A OUTPUT -o rimrock0 -p tcp --dport 80 -j DROP");
+    await blockedNode.sh("iptables -A OUTPUT -d 10.237.0.0/20 -p tcp --dport 80 -j DROP");
     await without(dockerNode, "-A DOCKER -d ");
     await without(dockerNode, `--dport ${before[2]?.[0]?.addresses[0]?.port} `);
     await soon(() => Promise.all(ids.map(endpointsOf))).toEqual([[], [], []]);
