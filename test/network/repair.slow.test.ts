@@ -69,7 +69,7 @@ const SETUP: Readonly<Record<string, readonly [show: string, ...damage: string[]
   "resolv.conf": [
     RESOLV,
     `truncate -s0 ${WORK}/resolvers/*/resolv.conf`,
-    "nsenter -t $task -m umount /etc/resolv.conf",
+    "nsenter -t $task -m -p umount /etc/resolv.conf",
   ],
   "gateway process": [
     "kill -0 $gateway; nsenter -t $task -m -n getent hosts web",
