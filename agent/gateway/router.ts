@@ -17,7 +17,7 @@ export interface Router {
   metrics(): Promise<Record<string, number>>;
 }
 
-/** The agent announces the port, so it listens before there are endpoints. The error is a sentence. */
+/** Listens before there are endpoints, as the agent announces the port. Errors are sentences. */
 export async function openRouter(
   gateway: Gateway,
   options: RouterOptions | undefined,

@@ -66,7 +66,7 @@ async function install(program: string) {
       );
       await expect.poll(() => post()).toBe("200 hi");
     },
-    /** Starts the installed agent as the guard of a downloaded candidate, which then passes or crashes. */
+    /** Starts the installed agent as the guard of a candidate, which passes or crashes. */
     async tryOut(candidate: string, outcome: "passes" | "crashes") {
       const installation = new Installation({ file, workDirectory });
       installation.stage(candidate);

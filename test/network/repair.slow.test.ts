@@ -14,13 +14,13 @@ const WORK = "/var/lib/rimrock-agent";
 const VARIABLES = `task=$(pgrep -of '^busybox httpd -f -p 80 ')
 gateway=$(grep -so '"pid":[0-9]*' ${WORK}/meta/gateway/process.json | cut -d: -f2)
 group=$(grep -om1 '/rimrock/[^/]*' /proc/$task/cgroup)
-limit() { for name; do ls /sys/fs/cgroup$group/$name /sys/fs/cgroup/*$group/$name; done 2>/dev/null | head -1; }
+limit() { for name; do ls /sys/fs/cgroup$group/$name /sys/fs/cgroup/*$group/$name || :; done 2>/dev/null | head -1; }
 `;
 const RULES = "iptables-save | grep -e ^-A | sort";
 const BRIDGE = "ip -4 route show dev rimrock0; ls /sys/class/net/rimrock0/brif";
 const RESOLV = "nsenter -t $task -m grep -v Written /etc/resolv.conf";
 
-/** What the agent sets up: a command that shows it, and the ways to damage it, one in each round. */
+/** What the agent sets up: a command that shows it, and the ways to damage it, one per round. */
 const SETUP: Readonly<Record<string, readonly [show: string, ...damage: string[]]>> = {
   "firewall rules": [
     RULES,
