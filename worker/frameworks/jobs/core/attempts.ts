@@ -1,18 +1,16 @@
 /** What follows the end of an attempt: the end of its run, or another attempt. */
 
-import { busyPortsOf } from "../../../protocol/busy-ports.ts";
-import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withFailure } from "../../../sdk/placement/failures.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { retryDelayMs } from "../model/launch.ts";
 import { endRun } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { LOSSES_MAX } from "./limits.ts";
 import { putRun, putWaiting } from "./lines.ts";
 import { enqueue } from "./queue.ts";
-import { type Attempt, awaitsReason, lastAttemptOf, type RunningRun } from "./rows.ts";
+import { type Attempt, lastAttemptOf, type RunningRun } from "./rows.ts";
+import { actionAfter, type Cause, causeOf, type LastStatus, avoidsAgent } from "../../core/attempts.ts";
 
-const LOSSES: readonly mesos.TaskState[] = ["TASK_GONE", "TASK_GONE_BY_OPERATOR", "TASK_DROPPED"];
+const LOSSES: readonly Cause[] = ["LOST", "FALSE_START", "NOT_STARTED", "DRAINED"];
 /** Runs may be days apart, so it is not time that lets a job try an agent again. */
 const SUCCESSES_TO_FORGET = 10;
 
@@ -20,62 +18,44 @@ export function withAttempt(run: RunningRun, fields: Partial<Attempt>): RunningR
   return { ...run, attempts: run.attempts.with(-1, { ...lastAttemptOf(run), ...fields }) };
 }
 
-interface Cause {
-  readonly reason?: mesos.TaskStatus["reason"];
-  readonly isPreempted?: boolean;
-}
-
 /** The last attempt's task has ended. */
 export function concludeAttempt(
   turn: JobsTurn,
   run: RunningRun,
-  { reason, isPreempted }: Cause = {},
+  status: LastStatus = lastAttemptOf(run),
 ): void {
-  const {
-    state,
-    message = state,
-    statusCode = run.reportsResult ? undefined : 0,
-  } = lastAttemptOf(run);
-  const isLost =
-    LOSSES.includes(state) ||
-    reason === "REASON_AGENT_DRAINING" ||
-    (state === "TASK_FAILED" && busyPortsOf({ message }) !== undefined);
-  if (state === "TASK_FINISHED" && statusCode === 0) {
+  const { state, message = state, statusCode = run.reportsResult ? undefined : 0 } = lastAttemptOf(run);
+  const cause = causeOf(status);
+  if (cause === "FINISHED" && statusCode === 0) {
     noteSuccess(turn, run);
     endRun(turn, run, { state: "SUCCEEDED" });
   } else if (run.stop && run.stop.cause !== "TIME_LIMIT")
     endRun(turn, run, { state: "KILLED", message: run.stop.message });
-  else if (isPreempted && !run.stop && state !== "TASK_FINISHED") {
-    if (turn.state.definitionOf(run.name).requeue === false)
-      endRun(turn, run, { state: "FAILED", message });
-    else enqueue(turn, { ...run, wasPreempted: true });
-  } else if (reason === "REASON_RECONCILIATION" && awaitsReason(run)) putRun(turn, run);
-  else if (run.isImported && isLost)
+  else if (run.isImported && LOSSES.includes(cause))
     endRun(turn, run, {
       state: "FAILED",
       message: "Result unknown: the run finished after the backup that was restored had been taken",
     });
-  else if (run.stop || reason === "REASON_MAX_COMPLETION_TIME_REACHED")
-    failAttempt(turn, run, timeLimitText(run));
-  else if (state === "TASK_FINISHED") awaitReport(turn, run, statusCode);
-  else if (isLost && run.losses < LOSSES_MAX) {
-    if (state === "TASK_FAILED" || state === "TASK_DROPPED") noteFailure(turn, run);
-    enqueue(turn, { ...run, losses: run.losses + 1 });
-  } else if (state === "TASK_KILLED" && !isLost) endRun(turn, run, { state: "KILLED", message });
-  else failAttempt(turn, run, message);
+  else if (run.stop || cause === "TIME_LIMIT") endAttempt(turn, run, "TIME_LIMIT", timeLimitText(run));
+  else if (cause === "FINISHED") awaitReport(turn, run, statusCode);
+  // The agent's own update will say who killed it.
+  else if (cause === "KILLED" && status.reason === "REASON_RECONCILIATION") putRun(turn, run);
+  else endAttempt(turn, run, cause, message);
 }
 
-export function failAttempt(turn: JobsTurn, run: RunningRun, message: string): void {
+/** Applies the policy to an attempt that has not succeeded. */
+export function endAttempt(turn: JobsTurn, run: RunningRun, cause: Cause, message: string): void {
   const job = turn.state.definitionOf(run.name);
-  const failures = run.failures + 1;
-  noteFailure(turn, run);
-  if (failures > job.retries) endRun(turn, run, { state: "FAILED", message });
-  else
-    putWaiting(
-      turn,
-      { ...run, failures },
-      { for: "RETRY", untilMs: turn.nowMs + retryDelayMs(job, failures) },
-    );
+  const { failures, losses } = run;
+  const mayHaveRun = cause !== "FALSE_START";
+  const action = actionAfter("job", cause, job, { retriesUsed: failures, losses, mayHaveRun });
+  if (avoidsAgent(cause)) noteFailure(turn, run);
+  if (action === "REQUEUE") enqueue(turn, { ...run, wasPreempted: true });
+  else if (action === "RELOCATE") enqueue(turn, { ...run, losses: losses + 1 });
+  else if (action === "RETRY") {
+    const untilMs = turn.nowMs + retryDelayMs(job, failures + 1);
+    putWaiting(turn, { ...run, failures: failures + 1 }, { for: "RETRY", untilMs });
+  } else endRun(turn, run, { state: cause === "KILLED" ? "KILLED" : "FAILED", message });
 }
 
 /** The job's next attempts, also those of later runs, try other agents first. */
@@ -101,5 +81,5 @@ export function timeLimitText({ timeLimitMs = 0 }: RunningRun): string {
 
 function awaitReport(turn: JobsTurn, run: RunningRun, statusCode: number | undefined): void {
   if (statusCode === undefined) putRun(turn, run);
-  else failAttempt(turn, run, `The job reported status code ${statusCode}`);
+  else endAttempt(turn, run, "FAILED", `The job reported status code ${statusCode}`);
 }

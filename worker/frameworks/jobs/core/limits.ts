@@ -27,8 +27,6 @@ export const CATCH_UP_MAX = 100;
 export const CHILD_LINES_MAX = 2_000;
 /** With `missed: none`, how late a run may start. */
 export const MISSED_AFTER_MS = 60_000;
-/** Attempts of one run that may be lost with their machines before they count as failures. */
-export const LOSSES_MAX = 10;
 /** After an import, agents have 75 s to report their tasks. Nothing starts until that is known. */
 export const IMPORT_ASK_MS = 80_000;
 export const IMPORT_WAIT_MS = 90_000;

@@ -2,7 +2,7 @@
 
 import { formatSpan } from "../../../std/readable.ts";
 import { raise, runText } from "./alarms.ts";
-import { concludeAttempt, failAttempt, timeLimitText, withAttempt } from "./attempts.ts";
+import { concludeAttempt, endAttempt, timeLimitText, withAttempt } from "./attempts.ts";
 import { endRun } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { STEP_LINES } from "./limits.ts";
@@ -69,7 +69,7 @@ function abandonAttempt(turn: JobsTurn, before: RunningRun): void {
     endRun(turn, run, { state: "KILLED", message: `${stop.message}. ${message}` });
   // A launch that is not known to have started may still start, so it is not repeated.
   else if (startedMs === undefined) endRun(turn, run, { state: "FAILED", message });
-  else failAttempt(turn, run, `${timeLimitText(run)}. ${message}`);
+  else endAttempt(turn, run, "TIME_LIMIT", `${timeLimitText(run)}. ${message}`);
   const { agentId } = site;
   addStray(turn.state, { name, dueMs, taskId, agentId, isKilled: true, isAbandoned: true });
 }
@@ -97,5 +97,5 @@ function tendRunning(turn: JobsTurn, before: RunningRun): void {
   const message = timeLimitText(run);
   if (limit > nowMs) putRun(turn, run);
   else if (liveTaskOf(run)) putRun(turn, { ...run, stop: { cause: "TIME_LIMIT", message } });
-  else failAttempt(turn, run, message);
+  else endAttempt(turn, run, "TIME_LIMIT", message);
 }

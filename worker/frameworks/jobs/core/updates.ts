@@ -70,7 +70,7 @@ function isAwaited(run: RunningRun, status: mesos.TaskStatus): boolean {
 
 function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): void {
   const { nowMs } = turn;
-  const { state, reason } = status;
+  const { state } = status;
   const last = lastAttemptOf(before);
   const launch = { frameworkId: last.frameworkId, mayHaveRun: before.mayHaveRun };
   if (
@@ -86,10 +86,7 @@ function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): v
     { state, startedMs: last.startedMs ?? (isRunning ? nowMs : undefined) },
   );
   if (isTerminal(state))
-    concludeAttempt(turn, withAttempt(run, { ...resultOf(status), endedMs: nowMs }), {
-      reason,
-      isPreempted: status.rimrock_preempted_by !== undefined,
-    });
+    concludeAttempt(turn, withAttempt(run, { ...resultOf(status), endedMs: nowMs }), status);
   else if (state === "TASK_UNKNOWN" && run.stop?.cause === "PERSON") stopRun(turn, run, run.stop);
   else putRun(turn, run);
 }

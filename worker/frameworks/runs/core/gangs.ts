@@ -5,11 +5,10 @@
 
 import { isAway } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { withFailure } from "../../../sdk/placement/failures.ts";
 import { defined } from "../../../std/assert.ts";
 import { neverArrived } from "../../core/launches.ts";
 import { killTasks } from "./endings.ts";
-import { requeued } from "./instances.ts";
+import { requeued, noteFailure } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import {
   type GangEnd,
@@ -20,9 +19,8 @@ import {
   type RunRow,
   type TaskEntry,
 } from "./rows.ts";
+import { actionAfter, avoidsAgent } from "../../core/attempts.ts";
 
-/** In a row. After that, a false start uses a retry. */
-const FALSE_STARTS_MAX = 10;
 /** The task's agent is to blame for these, not its command. */
 const LOST: ReadonlySet<mesos.TaskState> = new Set([
   "TASK_DROPPED",
@@ -115,27 +113,20 @@ function memberState({ gangEnd }: RunRow, { number }: InstanceRow, task: TaskEnt
   return gangEnd === undefined && hasFailed(task) ? "FAILED" : "KILLED";
 }
 
-/** A preemption and a false start use no retry. */
-function repeatIfAllowed({ state, nowMs }: RunsTurn, run: RunRow): void {
-  const { gangEnd, retries = 0, requeue = true, falseStarts = 0 } = run;
-  if (gangEnd === undefined || gangEnd.cause === "FINISHED" || gangEnd.cause === "KILLED") return;
+function repeatIfAllowed(turn: RunsTurn, run: RunRow): void {
+  const { state } = turn;
+  const { gangEnd, falseStarts: losses = 0 } = run;
+  if (gangEnd === undefined) return;
   const members = state.instancesOf(run);
   const culprit = defined(members[gangEnd.number - 1], "a gang has all its members");
-  const isPreempted = gangEnd.cause === "PREEMPTED";
-  const isFalseStart =
-    gangEnd.cause === "FALSE_START" &&
-    falseStarts < FALSE_STARTS_MAX &&
-    (requeue || !members.some((member) => launchOf(member).mayHaveRun));
-  const retriesUsed = (culprit.retriesUsed ?? 0) + Number(!isPreempted && !isFalseStart);
-  if (retriesUsed > retries || (isPreempted && !requeue)) return;
-  const launches = withFailure(run.failedOn?.launches, launchOf(culprit).site.agentId);
-  state.runs.put({
-    ...run,
-    gangEnd: undefined,
-    falseStarts: isFalseStart ? falseStarts + 1 : undefined,
-    failedOn: isPreempted ? run.failedOn : { launches, sinceMs: nowMs },
-  });
+  const mayHaveRun = members.some((member) => launchOf(member).mayHaveRun);
+  const action = actionAfter("gang", gangEnd.cause, run, { ...culprit, losses, mayHaveRun });
+  if (action === "END") return;
+  const falseStarts = action === "RELOCATE" ? losses + 1 : undefined;
+  state.runs.put({ ...run, gangEnd: undefined, falseStarts });
+  const retriesUsed = (culprit.retriesUsed ?? 0) + (action === "RETRY" ? 1 : 0);
   for (const member of members) state.instances.put(requeued(state, { ...member, retriesUsed }));
+  if (avoidsAgent(gangEnd.cause)) noteFailure(turn, run.id, launchOf(culprit));
   state.session.revive(run.role);
 }
 

@@ -5,16 +5,10 @@
 
 import { shareOf } from "../../../api/totals.ts";
 import { defined } from "../../../std/assert.ts";
-import {
-  type ArrayRow,
-  holderOf,
-  type Instance,
-  type InstanceRow,
-  instanceKey,
-  type RunRow,
-  tasksPerInstance,
-} from "./rows.ts";
+import { type ArrayRow, holderOf, type Instance, type InstanceRow, instanceKey, type RunRow, tasksPerInstance, type Launch } from "./rows.ts";
 import type { State } from "./state.ts";
+import { withFailure } from "../../../sdk/placement/failures.ts";
+import { type RunsTurn } from "./kinds.ts";
 
 /** A larger run is stored as an array, unless it is a gang. */
 const ROWS_AT_CREATION_MAX = 100;
@@ -109,4 +103,12 @@ export function repeatUnsuccessful(state: State, run: RunRow): void {
   if (array === undefined) return;
   const { FAILED, KILLED } = array.ended;
   state.arrays.put({ ...array, repeating: { after: 0, FAILED, KILLED } });
+}
+
+/** The run's pending instances try other agents first. */
+export function noteFailure({ state, nowMs }: RunsTurn, runId: string, { site }: Launch): void {
+  const run = state.run(runId);
+  if (state.countsOf(run).WAITING === 0) return;
+  const launches = withFailure(run.failedOn?.launches, site.agentId);
+  state.runs.put({ ...run, failedOn: { launches, sinceMs: nowMs } });
 }

@@ -16,6 +16,7 @@ import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
+import { type Cause, causeOf } from "../../core/attempts.ts";
 
 /** An array is admitted as if it had so many instances, since the others take no memory. */
 const COUNTED_INSTANCES_MAX = 1_000;
@@ -129,6 +130,21 @@ export function isOver({ state, isAbandoned }: TaskEntry): boolean {
 export function hasFailed(task: TaskEntry): boolean {
   if (task.reason === "PREEMPTED") return true;
   return isFinal(task.state) && task.state !== "TASK_FINISHED" && task.state !== "TASK_KILLED";
+}
+
+export function causeOfTask({ state, message, reason, isDrained }: TaskEntry): Cause {
+  if (reason === "PREEMPTED" || reason === "TIME_LIMIT") return reason;
+  return isDrained ? "DRAINED" : causeOf({ state, message });
+}
+
+/** The first task of a group that ends badly has the others killed. */
+export function causeOfLaunch({ tasks }: Launch): Cause {
+  const causes = tasks.map(causeOfTask);
+  return (
+    causes.find((cause) => cause === "PREEMPTED") ??
+    causes.find((cause) => cause !== "FINISHED" && cause !== "KILLED") ??
+    (causes.includes("KILLED") ? "KILLED" : "FINISHED")
+  );
 }
 
 export function countedInstances(instances: number): number {

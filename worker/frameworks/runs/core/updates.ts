@@ -2,22 +2,15 @@
 
 import type { InstanceState } from "../../../protocol/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { withFailure } from "../../../sdk/placement/failures.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { askAgainAtMs, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
 import { endIfDone } from "./endings.ts";
 import { updateMember } from "./gangs.ts";
-import { requeued, saveInstance } from "./instances.ts";
+import { requeued, saveInstance, noteFailure } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import {
-  hasFailed,
-  type InstanceRow,
-  isOver,
-  type Launch,
-  type RunRow,
-  type TaskEntry,
-} from "./rows.ts";
+import { hasFailed, type InstanceRow, isOver, type Launch, type RunRow, type TaskEntry, causeOfLaunch } from "./rows.ts";
 import type { State } from "./state.ts";
+import { actionAfter, avoidsAgent } from "../../core/attempts.ts";
 
 /** Of one attempt. */
 const LAUNCHES_MAX = 10;
@@ -53,7 +46,7 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
     endAttempt(state, run, after);
     const isFailure = isRepeated
       ? status.reason !== "REASON_INVALID_OFFERS"
-      : after.state === "FAILED" && !wasPreempted(after);
+      : after.launch && avoidsAgent(causeOfLaunch(after.launch));
     if (isFailure) noteFailure(turn, run.id, launch);
   } else saveInstance(state, after);
   endIfDone(turn, state.run(run.id));
@@ -61,32 +54,16 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
 
 /** The instance is requeued if it was preempted, or has a retry left after a failure or drain. */
 function endAttempt(state: State, run: RunRow, instance: InstanceRow): void {
-  const { retries = 0, requeue = true } = run;
-  const { retriesUsed = 0 } = instance;
+  const { retriesUsed = 0, launch } = instance;
   const wasHeldBack = state.wantedCount(run) === 0;
-  let next = instance;
-  const isDrained = instance.launch?.tasks.some((task) => task.isDrained);
-  if ((instance.state === "FAILED" || isDrained) && !run.stop) {
-    if (wasPreempted(instance)) next = requeue ? requeued(state, instance) : instance;
-    else if (retriesUsed < retries)
-      next = requeued(state, { ...instance, retriesUsed: retriesUsed + 1 });
-  }
+  const history = { retriesUsed, mayHaveRun: true };
+  const action = launch && !run.stop ? actionAfter("run", causeOfLaunch(launch), run, history) : "END";
+  const counted = action === "RETRY" ? { ...instance, retriesUsed: retriesUsed + 1 } : instance;
+  const next = action === "END" ? instance : requeued(state, counted);
   saveInstance(state, next);
   // An offer that was declined meanwhile may suit it.
   if (next.state === "WAITING" || (wasHeldBack && state.wantedCount(run) > 0))
     state.session.revive(run.role);
-}
-
-function wasPreempted({ launch }: InstanceRow): boolean {
-  return launch?.tasks.some(({ reason }) => reason === "PREEMPTED") ?? false;
-}
-
-/** The run's pending instances try other agents first. */
-function noteFailure({ state, nowMs }: RunsTurn, runId: string, { site }: Launch): void {
-  const run = state.run(runId);
-  if (state.countsOf(run).WAITING === 0) return;
-  const launches = withFailure(run.failedOn?.launches, site.agentId);
-  state.runs.put({ ...run, failedOn: { launches, sinceMs: nowMs } });
 }
 
 /** Adds the exit code to an archived failure, if a reconciliation has overtaken its update. */
