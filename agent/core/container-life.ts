@@ -18,7 +18,7 @@ import type {
 } from "../containerizer/containerizer.ts";
 import { complete } from "./completed.ts";
 import { executorGraceMs, launchOf, withVolumesInUse } from "./container-launch.ts";
-import { resourceLimits } from "./container-spec.ts";
+import { limitGraceMs, resourceLimits } from "./container-spec.ts";
 import type { Launch } from "./effect.ts";
 import { closeStream, killEvent, sendToExecutor } from "./executor-events.ts";
 import {
@@ -374,7 +374,8 @@ export function endOverdueRuns(state: AgentState, context: StepContext): void {
     if (run === undefined) {
       state.executorsToCheck.add(containerId);
     } else if (run.stage.state === "RUNNING") {
-      killRun(state, context, run, { cause: "MAX_COMPLETION_TIME", graceMs: 0 });
+      const graceMs = limitGraceMs(taskInfo(state, run));
+      killRun(state, context, run, { cause: "MAX_COMPLETION_TIME", graceMs });
     } else if (run.stage.state === "KILLING") {
       const { cause, startedMs } = run.stage;
       destroy(state, context, { ...run, stage: { state: "DESTROYING", cause, startedMs } });

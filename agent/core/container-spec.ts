@@ -55,6 +55,11 @@ const MEMORY_BYTES_MIN = 32 * BYTES_PER_MEGABYTE;
 /** A running agent enforces a time limit first, and reports TASK_KILLING. */
 export const WATCHDOG_DELAY_MS = 5_000;
 
+/** From SIGTERM to SIGKILL at the time limit. Mesos gives none. */
+export function limitGraceMs({ rimrock_terms }: mesos.TaskInfo): number {
+  return (rimrock_terms?.limit_grace_seconds ?? 0) * 1_000;
+}
+
 /** `task` passed `launchObstacle`. */
 export function containerSpec(
   framework: mesos.FrameworkInfo,
@@ -73,7 +78,9 @@ export function containerSpec(
     ...(user === undefined ? {} : { user }),
     sandboxDirectory: facts.sandboxDirectory,
     limits: resourceLimits(task),
-    ...(limit && { killAfterMs: Number(limit.nanoseconds) / 1e6 + WATCHDOG_DELAY_MS }),
+    ...(limit && {
+      killAfterMs: Number(limit.nanoseconds) / 1e6 + limitGraceMs(task) + WATCHDOG_DELAY_MS,
+    }),
     ...(facts.confinement && { confinement: facts.confinement }),
     ...partsOf(task, environment, facts),
   };

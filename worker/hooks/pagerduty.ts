@@ -23,7 +23,7 @@ const CONDITIONS: readonly Condition[] = [
     ends: ["service.deployed", "service.deleted"],
   },
   {
-    begins: ["job.failing", "job.silent", "job.missed", "job.late", "job.long"],
+    begins: ["job.failing", "job.silent", "job.missed", "job.late", "job.long", "job.stuck"],
     ends: ["job.recovered", "job.deleted"],
   },
   { begins: ["hook.disabled"], ends: ["hook.enabled", "hook.removed"] },
@@ -33,7 +33,10 @@ const CONDITIONS: readonly Condition[] = [
 /** By the verb of the event's type. The others are `info`. */
 const SEVERITIES = [
   ["critical", /\.crash_loop$/],
-  ["error", /\.(failed|failing|error|lost|dropped|gone|unreachable|obstructed|silent|disabled)$/],
+  [
+    "error",
+    /\.(failed|failing|error|lost|dropped|gone|unreachable|obstructed|silent|stuck|disabled)$/,
+  ],
   ["warning", /\.(disconnected|stopped|late|long|missed|impossible|rolled_back|gap)$/],
   ["warning", /\.(member_held|stray_found|demand_failed|expiring)$/],
   ["error", /\.stuck$/],

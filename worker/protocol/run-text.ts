@@ -5,6 +5,8 @@ import { shellText } from "../std/shell-words.ts";
 import type { LaunchedTask, ListedRun, RunSettings, RunState, RunTask } from "./runs.ts";
 import { isFinal } from "./task-state.ts";
 
+export const FIRST_FAILURE = "First failure:";
+
 /** "2 waiting, 1 running" */
 export function countsText({ counts }: ListedRun): string {
   return Object.entries(counts)
@@ -15,6 +17,8 @@ export function countsText({ counts }: ListedRun): string {
 /** "priority 5, 2 retries". Empty if the run has only defaults. */
 export function settingsText(settings: RunSettings): string {
   const { priority, parallel, retries, timeLimitSeconds, requeue, gang } = settings;
+  const { backoff, maxFailedInstances: maxFailed } = settings;
+  const { unreachableSeconds: waitSeconds, taskKillGracePeriodSeconds: graceSeconds } = settings;
   return [
     gang && (gang.launcher ? "gang with a launcher" : "gang"),
     gang?.perAgent && `at most ${formatNumber(gang.perAgent)} per agent`,
@@ -22,6 +26,11 @@ export function settingsText(settings: RunSettings): string {
     parallel && `at most ${formatNumber(parallel)} in parallel`,
     timeLimitSeconds && `${formatSpan(timeLimitSeconds * 1_000)} per attempt`,
     retries && `${retries} ${retries === 1 ? "retry" : "retries"}`,
+    backoff?.seconds !== undefined && `first retry after ${formatSpan(backoff.seconds * 1_000)}`,
+    maxFailed !== undefined && `at most ${formatCount(maxFailed, "failed instance")}`,
+    waitSeconds !== undefined &&
+      `waits ${formatSpan(waitSeconds * 1_000)} for an unreachable agent`,
+    graceSeconds !== undefined && `${formatSpan(graceSeconds * 1_000)} to shut down`,
     requeue === false && "not requeued if preempted",
   ]
     .filter(Boolean)
@@ -43,7 +52,9 @@ export function messageText({
 }: ListedRun): string | undefined {
   const isStopped = state === "KILLING" || state === "KILLED" || state === "TIMED_OUT";
   const isOfOne = instances > 1 && counts.FAILED > 0 && !gang && !isStopped;
-  return message && isOfOne ? `First failure: ${message}` : message;
+  return message && isOfOne && !message.includes(FIRST_FAILURE)
+    ? `${FIRST_FAILURE} ${message}`
+    : message;
 }
 
 /** What `runs retry` does to an ended run. */
@@ -65,4 +76,11 @@ export function failuresFirst(tasks: readonly LaunchedTask[]): readonly Launched
 export function commandText({ command, image }: RunTask): string {
   if (command.length === 0) return `the default command of ${image}`;
   return typeof command === "string" ? command : shellText(command);
+}
+
+/** Why a task ended, and for whom it was preempted. */
+export function endText({ state, message = state, preemptedBy }: LaunchedTask): string {
+  if (preemptedBy === undefined) return message;
+  // The rest of the message is about the signal.
+  return `${message.split(":")[0]} (${preemptedBy.replace(":", " ")})`;
 }

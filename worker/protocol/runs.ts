@@ -1,5 +1,6 @@
 /** The plain JSON of `<cluster>/runs`: commands that run once, with nobody attached. */
 
+import type { Backoff, UnreachableAttempt } from "./batch.ts";
 import type { HostPort, Network } from "./services/task-fields.ts";
 import type * as mesos from "./v1/mesos.ts";
 
@@ -100,14 +101,28 @@ export interface RunSettings {
   readonly priority?: number;
   /** How often an instance that fails is started again, up to 100. Default: 0. */
   readonly retries?: number;
+  /** The delay before each retry. An instance keeps its place in `parallel` meanwhile. */
+  readonly backoff?: Partial<Backoff>;
+  /**
+   * If more instances than this fail, the run fails and the rest is canceled. Default: no limit.
+   */
+  readonly maxFailedInstances?: number;
+  /**
+   * How long to wait for an unreachable agent before an instance starts again elsewhere. The old
+   * task is killed only when its agent returns, so both may run at once. Default: 120 with
+   * `retries`. Without, an instance waits for its agent, and a gang fails after 120 s.
+   */
+  readonly unreachableSeconds?: number;
+  /** The time from SIGTERM to SIGKILL when a task is stopped. Default: 3. */
+  readonly taskKillGracePeriodSeconds?: number;
   /**
    * The time limit of each attempt, from its start. An attempt that exceeds it fails. With a limit,
    * a run can use resources that are held for a larger one (backfill). Default: no limit.
    */
   readonly timeLimitSeconds?: number;
   /**
-   * Whether a preempted instance returns to the queue, without using a retry. With `false`, it
-   * fails instead. Default: true.
+   * Whether an instance that is preempted, drained or unreachable starts again without using a
+   * retry. With `false`, a preempted one fails, and the others use a retry. Default: true.
    */
   readonly requeue?: boolean;
   /**
@@ -179,6 +194,8 @@ export interface ListedRun {
   readonly priority?: number;
   /** Set for a gang. Until the run has ended, members that have ended may start again. */
   readonly gang?: Gang;
+  /** Set while one of its instances waits for an unreachable agent. */
+  readonly unreachable?: UnreachableAttempt;
 }
 
 export interface Run extends ListedRun {
@@ -188,9 +205,11 @@ export interface Run extends ListedRun {
    * up to 100 are included: the unsuccessful ones first, then running ones, then finished ones.
    */
   readonly tasks: readonly LaunchedTask[];
+  /** The tasks of earlier attempts, for up to 20 instances. */
+  readonly earlierTasks?: readonly LaunchedTask[];
   /** Set if it has `each`, which `definition` leaves out. */
   readonly hasParameters?: boolean;
-  /** One sentence, while it waits. */
+  /** Why it waits: for resources, a retry or an unreachable agent. */
   readonly why?: string;
   /** Only for callers who may kill the run: its variables may be confidential. */
   readonly definition?: RunDefinition;
@@ -213,6 +232,10 @@ export interface LaunchedTask {
    * had ended its gang.
    */
   readonly reason?: "TIME_LIMIT" | "PREEMPTED" | "GANG_ENDED";
+  /** The ID of the claim that it was preempted for, such as `run:ID`. */
+  readonly preemptedBy?: string;
+  /** When the cluster learned of its end, or gave it up. */
+  readonly ended?: string;
 }
 
 export interface RunInstance {
@@ -247,8 +270,8 @@ export interface InstancePage {
 }
 
 export interface RunFilter {
-  /** `live`: all that have not ended. */
-  readonly state?: RunState | "live";
+  /** `live`: all that have not ended. `stuck`: those that wait for an agent without a limit. */
+  readonly state?: RunState | "live" | "stuck";
   /** An id or a name. */
   readonly run?: string;
   readonly limit?: number;

@@ -9,6 +9,7 @@ import type {
   JobPage,
   JobRun,
   ListedJob,
+  RetryParameters,
   SavedJobs,
   SaveParameters,
   ShownJob,
@@ -77,7 +78,7 @@ export class Jobs extends RouteGroup {
   }
 
   /** Reruns the failed jobs of a dependency graph for one scheduled time (default: the latest). */
-  retry(name: string, options: DueOptions = {}): Promise<AffectedRuns> {
+  retry(name: string, options: DueOptions & RetryParameters = {}): Promise<AffectedRuns> {
     return this.routes.call("POST /jobs/retry", { ...options, name });
   }
 

@@ -63,4 +63,10 @@ export class Runs extends RouteGroup {
   kill(id: string, { signal }: CallOptions = {}): Promise<ListedRun> {
     return this.routes.call("POST /runs/:id/kill", { id, signal });
   }
+
+  /** Kills one instance, numbered from 1, without a retry. The others continue. */
+  killInstance(id: string, instance: number, { signal }: CallOptions = {}): Promise<ListedRun> {
+    const number = String(instance);
+    return this.routes.call("POST /runs/:id/instances/:number/kill", { id, number, signal });
+  }
 }

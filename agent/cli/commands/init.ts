@@ -65,6 +65,9 @@ ${RESOURCES}
 retries: 2             # further attempts after a failure
 timeLimitSeconds: 1h   # for each attempt
 
+# Starts elsewhere if its machine is unreachable this long. Remove it if two copies must never overlap.
+unreachableSeconds: 120
+
 # volumes:
 #   - /srv/backups:/backups   # a directory of the machine`,
   },

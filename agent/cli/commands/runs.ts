@@ -3,6 +3,7 @@
 import {
   commandText,
   countsText,
+  endText,
   failuresFirst,
   settingsText,
 } from "../../../worker/protocol/run-text.ts";
@@ -201,7 +202,13 @@ most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
       task.state,
       task.agent.hostname,
       ...(parameters.size > 0 ? [parameters.get(task.instance) ?? ""] : []),
-      task.message ?? "",
+      task.message ? endText(task) : "",
+    ]);
+    const earlier = (run.earlierTasks ?? []).map((task) => [
+      task.id,
+      task.agent.hostname,
+      task.ended ?? "",
+      endText(task),
     ]);
     const title =
       shown.length < run.tasks.length ? `${shown.length} of its tasks, failures first` : "tasks";
@@ -212,6 +219,13 @@ most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
         tables: [
           { title: "commands", rows: commands },
           { title, rows },
+          {
+            title:
+              earlier.length > TASKS_SHOWN
+                ? `${TASKS_SHOWN} of its earlier attempts`
+                : "earlier attempts",
+            rows: earlier.slice(0, TASKS_SHOWN),
+          },
         ],
         next: nextOf(run),
         json: run,
@@ -290,10 +304,23 @@ others keep their numbers and parameters. --retries and --timeout count from the
 const kill = defineCommand({
   name: "runs kill",
   summary: "Stop detached runs: cancel pending tasks and kill running ones",
-  flags: yesFlag,
+  flags: {
+    instance: {
+      kind: "integer",
+      placeholder: "N",
+      help: "kill only this instance; the others continue",
+      minimum: 1,
+    },
+    ...yesFlag,
+  },
   operands: { kind: "words", placeholder: "RUN..." },
-  examples: ["rimrock runs kill backup", "rimrock runs kill backup-5f3a9c1e report --yes"],
-  run: async ({ yes }, context) => {
+  examples: [
+    "rimrock runs kill backup",
+    "rimrock runs kill backup-5f3a9c1e report --yes",
+    "rimrock runs kill align --instance 17",
+  ],
+  run: async ({ instance, yes }, context) => {
+    if (instance !== undefined) return killInstance(context, instance);
     const ids = new Set<string>();
     for (const word of someOperands(context, "run")) ids.add(await idOf(context, word));
     if (ids.size > 1 && !yes) await confirmOrFail(context, `Kill the runs ${[...ids].join(", ")}?`);
@@ -302,5 +329,13 @@ const kill = defineCommand({
     return printDone(context, killed.map(stateLine).join("\n"), killed);
   },
 });
+
+async function killInstance(context: CommandContext, number: number): Promise<number> {
+  const { runs } = context.operator;
+  const run = await runs.killInstance(await idOf(context, runOperand(context)), number);
+  const { instances } = await runs.instances(run.id, { cursor: String(number - 1), limit: 1 });
+  const state = instances[0]?.state === "RUNNING" ? "being killed" : instances[0]?.state;
+  return printDone(context, `Instance ${number} of ${run.id} is ${state}`, run);
+}
 
 export const runsCommands = [list, runsQueue, show, runsLogs, wait, retry, kill, submit];

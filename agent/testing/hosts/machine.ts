@@ -16,7 +16,7 @@ import type {
   ContainerTermination,
   RecoveredContainer,
 } from "../../containerizer/containerizer.ts";
-import { WATCHDOG_DELAY_MS } from "../../core/container-spec.ts";
+import { limitGraceMs, WATCHDOG_DELAY_MS } from "../../core/container-spec.ts";
 import type { Effect, Launch } from "../../core/effect.ts";
 import { milliseconds } from "../../core/facts.ts";
 import type { Input } from "../../core/input.ts";
@@ -291,10 +291,12 @@ export class Machine {
     });
   }
 
-  #startWatchdog(id: ContainerId, { max_completion_time }: mesos.TaskInfo): void {
-    const limitMs = milliseconds(max_completion_time);
+  #startWatchdog(id: ContainerId, task: mesos.TaskInfo): void {
+    const limitMs = milliseconds(task.max_completion_time);
     if (limitMs !== undefined)
-      this.#world.clock.after(limitMs + WATCHDOG_DELAY_MS, () => this.#end(id, KILLED));
+      this.#world.clock.after(limitMs + limitGraceMs(task) + WATCHDOG_DELAY_MS, () =>
+        this.#end(id, KILLED),
+      );
   }
 
   #reportRemovals(): void {

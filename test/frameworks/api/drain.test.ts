@@ -35,13 +35,13 @@ async function setUp(files: readonly object[], { others = 1, runs = [] } = {}) {
   };
 }
 
-test("a drain moves instances first, survives restarts, and then stops other tasks", async () => {
+test("a drain moves instances first, survives restarts, and requeues a run at its deadline", async () => {
   const web = app("/web", { ...CHECKED, instances: 2, rimrock: { drainSeconds: 30 } });
   const { cluster, id, agent, ...shell } = await setUp([web], { runs: [{ command: "x" }] });
   expect(await agent("drain agent-1")).toEqual({
     code: 0,
     out: "agent agent-1 (S0) is being drained\n",
-    err: "",
+    err: expect.stringMatching(/^ {2}waiting up to 10 min for run x-\w+; --now does not wait\n$/),
   });
   await cluster.restartMaster();
   cluster.restartFramework();
@@ -56,8 +56,13 @@ test("a drain moves instances first, survives restarts, and then stops other tas
   await cluster.advance(20_000);
   expect(await shell.states("/web")).toEqual(["draining", "draining", "running", "running"]);
   await cluster.advance(15_000);
+  expect(await shell.record()).toMatchObject({ state: "DRAINING", tasks: 1 });
+  cluster.onKill = (task) => task.report({ state: "TASK_KILLED", reason: "REASON_AGENT_DRAINING" });
+  const { err } = await agent("drain agent-1 --deadline 10s --timeout 1ms");
+  expect(err).toMatch(/agent-1: waiting until \S+ for run x-\w+, 1 task left/);
+  await cluster.advance(15_000);
   expect([shell.hosts(), (await shell.record()).state]).toEqual([
-    ["agent-2", "agent-2"],
+    ["agent-2", "agent-2", "agent-2"],
     "DRAINED",
   ]);
 });
@@ -147,7 +152,7 @@ test("--plan says what happens to each service and task, and changes nothing", a
       "/web 2 move Replacements start on other agents before these instances stop.",
       "",
       "TASK FRAMEWORK ACTION",
-      expect.stringMatching(/^batch.* stop after services have moved$/),
+      expect.stringMatching(/^batch.* let finish until the deadline$/),
       "",
     ],
   ]);

@@ -36,7 +36,7 @@ test("an attached gang follows a member that had ended into the next attempt", a
   cluster.onLaunch = (task) => {
     if (/\.2(_try2)?$/.test(task.id)) task.end("TASK_ERROR", "no such user");
   };
-  const run = start("run --gang 2 --retries 1 -- solve");
+  const run = start("run --gang 2 --retries 1 --backoff 0s -- solve");
   for (const said of [".2 on agent-", ".2_try2 on agent-"]) {
     await run.says(said);
     for (const task of cluster.tasks()) task.end("TASK_ERROR");

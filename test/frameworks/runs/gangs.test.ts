@@ -6,6 +6,7 @@ import { startRuns } from "./cluster.ts";
 
 const GANG = { command: "solve", instances: 3, cpus: 6, gang: {} };
 const UNREACHABLE_MS = 90_000;
+const GIVEN_UP_MS = UNREACHABLE_MS + 120_000;
 
 function variablesOf({ info }: TestTask): Record<string, string | undefined> {
   const variables = info.command?.environment?.variables ?? [];
@@ -68,7 +69,10 @@ test("a member that finishes leaves the others running", async () => {
 });
 
 test("a failure ends all members, and a retry begins when the last has ended", async () => {
-  const { cluster, api, id, live, ids, after } = await startGang({ retries: 1 });
+  const { cluster, api, id, live, ids, after } = await startGang({
+    retries: 1,
+    backoff: { seconds: 0 },
+  });
   const killed = new Set<TestTask>();
   cluster.onKill = (task) => killed.add(task);
   const [first, second] = live();
@@ -121,7 +125,7 @@ test("an unreachable member ends the attempt, and is killed when its agent retur
   const { cluster, live, ids, after } = await startGang({ retries: 1 }, { agents: 4 });
   const [{ agent }] = live();
   agent.disconnect();
-  await after(UNREACHABLE_MS);
+  await after(GIVEN_UP_MS);
   expect(ids()).toEqual([".1", ".1_try2", ".2_try2", ".3_try2"]);
   cluster.restartFramework("runs");
   await cluster.restartMaster();
@@ -138,7 +142,9 @@ test("the next attempt waits for the end of a member that has returned", async (
   });
   const [old] = live();
   old.agent.disconnect();
-  await after(UNREACHABLE_MS);
+  await cluster.advance(UNREACHABLE_MS);
+  live()[1].end("TASK_FAILED");
+  await after(15_000);
   cluster.onKill = () => {};
   old.agent.reconnect();
   await after(10_000);
@@ -148,12 +154,12 @@ test("the next attempt waits for the end of a member that has returned", async (
   expect(ids()).toEqual([".1_try2", ".2_try2", ".3_try2"]);
 });
 
-test("a gang without retries fails when a member becomes unreachable", async () => {
+test("a gang without retries fails when a member stays unreachable", async () => {
   const { live, ids, after } = await startGang();
   const { agent } = live()[1];
   agent.disconnect();
   const message = `Member 1 on ${agent.hostname} became unreachable`;
-  expect(await after(UNREACHABLE_MS)).toMatchObject({ state: "FAILED", message });
+  expect(await after(GIVEN_UP_MS)).toMatchObject({ state: "FAILED", message });
   agent.reconnect();
   await after();
   expect(ids()).toEqual([]);

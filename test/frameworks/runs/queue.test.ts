@@ -74,7 +74,13 @@ test("parallel limits the running instances, even beside a run that never fits",
 
 test("an attempt has its own time limit, and a preemption uses no retry", async () => {
   const { cluster, api, started, preempt } = await startPreemptible();
-  const { id } = await api.create({ command, role: "batch", retries: 1, timeLimitSeconds: 60 });
+  const { id } = await api.create({
+    command,
+    role: "batch",
+    retries: 1,
+    backoff: { seconds: 0 },
+    timeLimitSeconds: 60,
+  });
   for (let left = 2; left > 0; left--) {
     await preempt();
     const [task] = cluster.tasks();

@@ -183,6 +183,7 @@ function returned(
     ...known,
     ...facts,
     reregisteredMs: turn.nowMs,
+    ...(known.connection.state === "UNREACHABLE" && { returnedMs: turn.nowMs }),
     connection: connectionAtRegistration(
       turn,
       request,

@@ -3,15 +3,15 @@
  *
  * A deactivated agent is not offered but keeps its tasks. A draining agent kills them, and is
  * DRAINED once all tasks and operations have ended and been acknowledged. A safe drain first asks
- * the frameworks that want notice to leave, with an inverse offer, and waits until the disruption
- * budgets can spare the rest. An obstructed, stopped or disconnected agent is not offered either;
- * the last two become unreachable unless they return in time.
+ * the frameworks that want notice to leave, with an inverse offer, and waits until jobs and runs
+ * have ended and the disruption budgets can spare the rest. An obstructed, stopped or disconnected
+ * agent is not offered either; the last two become unreachable unless they return in time.
  */
 
 import type * as link from "../../protocol/link/messages.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
-import { runsServices, wantsNotice } from "../facts/framework.ts";
+import { runsBatchWork, runsServices, wantsNotice } from "../facts/framework.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { canSpare } from "../preemption/budgets.ts";
 import { enqueueCommand } from "../relay/commands.ts";
@@ -59,7 +59,7 @@ export function drainSafely(
   rescindOffersOfAgent(turn, agent.id);
 }
 
-/** The services have left, or the deadline has passed: the agent kills what remains. */
+/** Nothing is left to wait for, or the deadline has passed: the agent kills what remains. */
 export function endMoves(turn: Turn, agent: AgentRow): void {
   if (agent.service.state === "DRAINING") drainAgent(turn, agent, agent.service.config);
 }
@@ -72,7 +72,8 @@ function awaitsMoves({ state }: Turn, { id }: AgentRow): boolean {
     wantsNotice(framework.get(frameworkId)) && !inverseAnswer.has(inverseKey(frameworkId, id));
   // The services framework answers only when its own budgets allow it.
   const others = tasks.filter(({ frameworkId }) => !runsServices(framework.get(frameworkId)));
-  return tasks.some(isAsked) || !canSpare(state, others);
+  const isBatch = ({ frameworkId }: TaskRow): boolean => runsBatchWork(framework.get(frameworkId));
+  return tasks.some(isAsked) || tasks.some(isBatch) || !canSpare(state, others);
 }
 
 /** Whether the Change can let a budget spare a task that a drain waits for. */

@@ -1,5 +1,7 @@
 /** Conversions between FrameworkInfo and a framework's row. */
 import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
+import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
+import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
@@ -133,4 +135,10 @@ export function wantsNotice(framework: FrameworkRow | undefined): boolean {
 
 export function runsServices(framework: FrameworkRow | undefined): boolean {
   return framework?.principal === builtInPrincipal(SERVICES_FRAMEWORK);
+}
+
+export function runsBatchWork(framework: FrameworkRow | undefined): boolean {
+  return [JOBS_FRAMEWORK, RUNS_FRAMEWORK].some(
+    (it) => framework?.principal === builtInPrincipal(it),
+  );
 }

@@ -16,7 +16,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { Recent } from "../../std/recent.ts";
 import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.ts";
-import { frameworkInfo, hasCapability } from "../facts/framework.ts";
+import { frameworkInfo, hasCapability, runsBatchWork } from "../facts/framework.ts";
 import { lacksIn } from "../facts/isolation.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -50,7 +50,7 @@ export function offerToSend(
   agent: AgentRow,
 ): mesos.Offer {
   const plain = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
-  const message = withTerms(state, plain, offer);
+  const message = withReturn(withTerms(state, plain, offer), framework, agent);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -70,6 +70,19 @@ function withTerms(state: MasterState, message: mesos.Offer, offer: OfferRow): m
   return {
     ...message,
     rimrock_terms: { claim_id: delivery.claimId, claim_offers: delivery.offers },
+  };
+}
+
+/** An agent that has just returned suggests to jobs and runs that its neighbors will too. */
+function withReturn(
+  offer: mesos.Offer,
+  framework: FrameworkRow,
+  { returnedMs }: AgentRow,
+): mesos.Offer {
+  if (returnedMs === undefined || !runsBatchWork(framework)) return offer;
+  return {
+    ...offer,
+    rimrock_terms: { ...offer.rimrock_terms, returned_seconds: returnedMs / 1_000 },
   };
 }
 

@@ -8,6 +8,9 @@ import { NAME_LENGTH_MAX } from "./validate.ts";
 /** The message of the TASK_ERROR, if the terms are invalid. */
 export function validateTerms({ rimrock_terms: terms }: mesos.TaskInfo): string | undefined {
   if (terms === undefined) return undefined;
+  const { limit_grace_seconds: grace = 0 } = terms;
+  if (!(grace >= 0 && grace < 2 ** 31))
+    return `Task's rimrock_terms.limit_grace_seconds must be from 0 to ${2 ** 31 - 1}`;
   const long = (["unit", "budget"] as const).find(
     (it) => (terms[it] ?? "").length > NAME_LENGTH_MAX,
   );
@@ -31,8 +34,13 @@ export function termsOf(
   };
 }
 
-export function limitMsOf({ max_completion_time: limit }: mesos.TaskInfo): number | undefined {
-  return limit && Math.ceil(Number(limit.nanoseconds) / 1e6);
+/** Includes the grace period, during which the task still has its resources. */
+export function limitMsOf({
+  max_completion_time: limit,
+  rimrock_terms,
+}: mesos.TaskInfo): number | undefined {
+  const graceMs = (rimrock_terms?.limit_grace_seconds ?? 0) * 1_000;
+  return limit && Math.ceil(Number(limit.nanoseconds) / 1e6 + graceMs);
 }
 
 /** Why the operation may not use a backfill offer, if it may not. */

@@ -47,6 +47,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     sessionId: row.sessionId,
     registeredMs: row.registeredMs,
     reregisteredMs: row.reregisteredMs,
+    returnedMs: row.returnedMs,
     connection: shared.json(row.connection),
     service: shared.json(row.service),
   };

@@ -160,6 +160,8 @@ export interface AgentRow extends Row {
   readonly sessionId: SessionId;
   readonly registeredMs: number;
   readonly reregisteredMs?: number | undefined;
+  /** When it last came back after being unreachable. */
+  readonly returnedMs?: number;
   readonly connection: AgentConnection;
   readonly service: AgentService;
 }

@@ -1,7 +1,9 @@
 /** Why an attempt of a run, gang or job ended, and whether another one follows. */
 
+import { type Backoff, DEFAULT_BACKOFF } from "../../protocol/batch.ts";
 import { busyPortsOf } from "../../protocol/busy-ports.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { formatCount } from "../../std/readable.ts";
 
 /** An array is a run, and each instance of a run or job has its own attempts. */
 export type Kind = "run" | "gang" | "job";
@@ -18,7 +20,9 @@ export type Cause =
   /** It was lost before it reported a start. It has probably not run. */
   | "FALSE_START"
   /** Its machine is gone, or no longer has the task. */
-  | "LOST";
+  | "LOST"
+  /** Its machine has been unreachable for `unreachableSeconds`. */
+  | "UNREACHABLE";
 
 /**
  * RETRY uses a retry, or else ends the work. REQUEUE uses none. RELOCATE uses none up to
@@ -35,10 +39,11 @@ const POLICY: Readonly<Record<Cause, Record<Kind, Action> & { noRequeue?: Action
   FAILED: { run: "RETRY", gang: "RETRY", job: "RETRY" },
   TIME_LIMIT: { run: "RETRY", gang: "RETRY", job: "RETRY" },
   PREEMPTED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE", noRequeue: "END" },
-  DRAINED: { run: "RETRY", gang: "RETRY", job: "RELOCATE" },
-  NOT_STARTED: { run: "RETRY", gang: "RETRY", job: "RELOCATE" },
-  FALSE_START: { run: "RETRY", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
-  LOST: { run: "RETRY", gang: "RETRY", job: "RELOCATE" },
+  DRAINED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE", noRequeue: "RETRY" },
+  NOT_STARTED: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
+  FALSE_START: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
+  UNREACHABLE: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
+  LOST: { run: "RETRY", gang: "RETRY", job: "RELOCATE", noRequeue: "RETRY" },
 };
 
 const CAUSE_OF_STATE: { readonly [S in mesos.TaskState]?: Cause } = {
@@ -48,7 +53,18 @@ const CAUSE_OF_STATE: { readonly [S in mesos.TaskState]?: Cause } = {
   TASK_GONE_BY_OPERATOR: "LOST",
 };
 
-export type LastStatus = Pick<mesos.TaskStatus, "state" | "reason" | "message" | "rimrock_preempted_by">;
+/** Agents say only in words why a launch failed. A bad image or user is not here. */
+const MACHINE_FAULTS = [
+  /\b(ENOSPC|EDQUOT|EROFS|EIO|EMFILE|ENFILE|ENOMEM|EAGAIN)\b/,
+  /no space left on|disk quota exceeded|input\/output error/i,
+  /Failed to write to the sandbox|The Docker daemon at .* is not responding/,
+  /before it (started|sent) the command/,
+];
+
+export type LastStatus = Pick<
+  mesos.TaskStatus,
+  "state" | "reason" | "message" | "rimrock_preempted_by"
+>;
 
 export function causeOf(status: LastStatus): Cause {
   const { state, reason } = status;
@@ -56,8 +72,13 @@ export function causeOf(status: LastStatus): Cause {
   if (status.rimrock_preempted_by !== undefined) return "PREEMPTED";
   if (reason === "REASON_MAX_COMPLETION_TIME_REACHED") return "TIME_LIMIT";
   if (reason === "REASON_AGENT_DRAINING") return "DRAINED";
-  if (state === "TASK_FAILED" && busyPortsOf(status)) return "NOT_STARTED";
+  if (state === "TASK_FAILED" && isMachineFault(status)) return "NOT_STARTED";
   return CAUSE_OF_STATE[state] ?? "FAILED";
+}
+
+function isMachineFault({ message = "" }: LastStatus): boolean {
+  if (!message.startsWith("Failed to launch container: ")) return false;
+  return busyPortsOf({ message }) !== undefined || MACHINE_FAULTS.some((it) => it.test(message));
 }
 
 interface Work {
@@ -90,4 +111,21 @@ export function actionAfter(
 /** Whether the next attempts try other agents first. */
 export function avoidsAgent(cause: Cause): boolean {
   return ["FAILED", "TIME_LIMIT", "NOT_STARTED", "FALSE_START"].includes(cause);
+}
+
+/** `retry` counts from 1. */
+export function retryDelayMs(
+  { backoff }: { readonly backoff?: Partial<Backoff> },
+  retry: number,
+): number {
+  const { seconds, factor, maxSeconds } = { ...DEFAULT_BACKOFF, ...backoff };
+  return seconds === 0
+    ? 0
+    : Math.round(Math.min(seconds * factor ** (retry - 1), maxSeconds) * 1_000);
+}
+
+/** A message, if the remaining instances are to be canceled. */
+export function tooManyFailures(failed: number, most = Infinity): string | undefined {
+  if (failed <= most) return undefined;
+  return `Stopped after ${formatCount(failed, "instance")} failed (maxFailedInstances is ${most})`;
 }

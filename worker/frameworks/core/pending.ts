@@ -37,7 +37,7 @@ export interface Pending {
   /** All instances start at once, or none. Such work is claimed without delay. */
   readonly together?: boolean | undefined;
   readonly perAgent?: number | undefined;
-  /** The `max_completion_time` of its tasks. Only work that has one may backfill. */
+  /** The time limit of its tasks, with the grace period. Only work that has one may backfill. */
   readonly limitSeconds?: number | undefined;
   /** The ids of the only agents that it can use. */
   readonly agents?: readonly string[] | undefined;

@@ -42,8 +42,15 @@ export interface LaunchRequest {
   /** The item's own instances, to spread over. Without it, items of equal needs spread together. */
   readonly peers?: Peers;
   readonly failures?: Omit<Failures, "agents"> | undefined;
-  /** Stores the launch of the next instance. `gang`: all placements, if they start together. */
-  launch(placement: Placement, frameworkId: string, gang?: readonly Placement[]): PreparedLaunch;
+  /**
+   * Stores the launch of the next instance. `gang`: all placements, if they start together.
+   * Undefined: the item has dealt with an unreachable attempt instead, and is done with this batch.
+   */
+  launch(
+    placement: Placement,
+    frameworkId: string,
+    gang?: readonly Placement[],
+  ): PreparedLaunch | undefined;
 }
 
 export interface PreparedLaunch {
@@ -79,7 +86,7 @@ export function launchQueue<Item>(
     ),
   );
 
-  /** False if the budget was spent first. The offers that are left must then come again. */
+  /** False if the budget was spent or a placement went unused, so the offers must come again. */
   function serve(item: Item, pending: Pending): boolean {
     const { id, needs } = pending;
     if (bytesLeft <= 0) return false;
@@ -98,7 +105,9 @@ export function launchQueue<Item>(
         if (bytesLeft <= 0 && !gang) return false;
         const placement = gang ? gang[at] : search.placer.next();
         if (placement) {
-          const { operation, author, tasks, bytes } = request.launch(placement, frameworkId, gang);
+          const prepared = request.launch(placement, frameworkId, gang);
+          if (prepared === undefined) return false;
+          const { operation, author, tasks, bytes } = prepared;
           pool.launch(placement, operation, author);
           batch.unused.delete(id);
           // The master may still be freeing room for the rest of a claim that it has delivered.

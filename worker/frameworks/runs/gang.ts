@@ -20,6 +20,8 @@ export function* gangProblems(definition: RunDefinition): Problems {
   const { gang, each, instances = 1 } = definition;
   if (gang === undefined) return;
   if (each) yield ["/each", "conflicts with 'gang'; tell members apart by RIMROCK_MEMBER_INDEX"];
+  if (definition.maxFailedInstances !== undefined)
+    yield ["/maxFailedInstances", "conflicts with 'gang', which stops at its first failure"];
   if (!isOnHost(definition.networks ?? []))
     yield ["/networks", "conflicts with 'gang': members reach each other on the agents' network"];
   if ("tasks" in definition) yield ["/tasks", "conflicts with 'gang': each member is one task"];

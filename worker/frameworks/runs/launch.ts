@@ -1,6 +1,7 @@
 /** From a run's definition to its needs and its launches. Pure. */
 
 import { containerAbilities } from "../../protocol/abilities.ts";
+import { GRACE_SECONDS } from "../../protocol/batch.ts";
 import { networkAbilities } from "../../protocol/networks.ts";
 import {
   LAUNCHER_DEFAULT_MEM,
@@ -20,6 +21,7 @@ import {
   tasksOf,
 } from "../../sdk/run-task.ts";
 import { bindAnyPorts, bindPorts, portVariables } from "../task/ports.ts";
+import { durationOf } from "../task/task-info.ts";
 import { memberNeeds } from "./gang.ts";
 import { portsOf, withNetworks } from "./networks.ts";
 
@@ -110,6 +112,7 @@ export function launchOf(
   const isGroup = "tasks" in definition;
   const isAlone = (definition.instances ?? 1) === 1;
   const id = `${runId}${isAlone ? "" : `.${number}`}${launches === 1 ? "" : `_try${launches}`}`;
+  const grace = definition.taskKillGracePeriodSeconds;
   const limitMs = Math.min(
     (leftMs ?? Infinity) + LIMIT_MARGIN_MS,
     (definition.timeLimitSeconds ?? Infinity) * 1_000,
@@ -135,8 +138,10 @@ export function launchOf(
         ? containerInfo(task)
         : withNetworks(containerInfo(task), definition, ports),
       labels: { labels: [{ key: "run", value: runId }] },
+      ...(grace !== undefined && { kill_policy: { grace_period: durationOf(grace) } }),
       ...(limitMs < Infinity && {
         max_completion_time: { nanoseconds: BigInt(Math.ceil(limitMs)) * 1_000_000n },
+        rimrock_terms: { limit_grace_seconds: grace ?? GRACE_SECONDS },
       }),
     };
   });

@@ -1,17 +1,21 @@
 /** The pending runs in launch order, with what the master says about their claims. */
 
 import type { ListedClaim } from "../../protocol/records/claims.ts";
+import { endText, failuresFirst } from "../../protocol/run-text.ts";
 import type { QueuedRun, QueueFilter, RunQueue } from "../../protocol/runs.ts";
 import { SchedulerError } from "../../sdk/error.ts";
+import { least } from "../../std/least.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Visit } from "../built-in.ts";
 import { shapeOf } from "../core/pending.ts";
 import { maySee } from "../core/rights.ts";
 import { Explainer } from "../fit/explainer.ts";
+import { launchableCount } from "./core/instances.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import { claimIdOf } from "./core/offers.ts";
-import { inQueueOrder, type RunRow } from "./core/rows.ts";
-import { listedRun } from "./core/selectors.ts";
+import { unreachableOf } from "./core/outlook.ts";
+import { inQueueOrder, type RunRow, tasksPerInstance } from "./core/rows.ts";
+import { earlierTasksOf, listedRun } from "./core/selectors.ts";
 import type { State } from "./core/state.ts";
 
 const PAGE_LENGTH = 100;
@@ -28,6 +32,7 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
   const page = entries.slice(0, filter.limit ?? PAGE_LENGTH);
   const runs = page.map(async ({ run, place, ahead }): Promise<QueuedRun> => {
     const listed = listedRun(state, run);
+    const setback = lastSetback(state, run);
     const claim = claims.get(claimIdOf(run));
     const reason =
       heldBack(state, run) ??
@@ -36,15 +41,39 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
     return {
       ...listed,
       place,
-      reason: reason ?? `Waiting for resources. For details: rimrock runs show ${run.id}`,
+      reason: [setback, reason ?? `Waiting for resources. For details: rimrock runs show ${run.id}`]
+        .join(" ")
+        .trim(),
       expectedStart: claim?.expected_start,
     };
   });
   return { runs: await Promise.all(runs), count: entries.length };
 }
 
-/** Why a run with pending instances has not launched them. */
+/** What a run waits for, if anything. */
 export async function explainRun(visit: RunsVisit, run: RunRow): Promise<string | undefined> {
+  const state = visit.state();
+  const absence = unreachableOf(state, run)?.message;
+  if (state.countsOf(run).WAITING === 0) return absence;
+  const parts = [lastSetback(state, run), await explainPending(visit, run), absence];
+  return parts.filter(Boolean).join(" ") || undefined;
+}
+
+/** Why the first pending instance that has had an attempt is in the queue again. */
+function lastSetback(state: State, run: RunRow): string | undefined {
+  for (const instance of state.instancesOf(run)) {
+    if (instance.state !== "WAITING" || !instance.earlierLaunches) continue;
+    const tasks = earlierTasksOf(state, instance).slice(-tasksPerInstance(run));
+    const [task] = failuresFirst(tasks);
+    if (task?.ended === undefined || task.state === "TASK_FINISHED" || task.reason === "GANG_ENDED")
+      continue;
+    const whose = run.instances > 1 && !run.gang ? ` of instance ${instance.number}` : "";
+    return `The last attempt${whose} ended at ${task.ended}: ${endText(task)}.`;
+  }
+  return undefined;
+}
+
+async function explainPending(visit: RunsVisit, run: RunRow): Promise<string | undefined> {
   const state = visit.state();
   const own = heldBack(state, run);
   if (own !== undefined) return own;
@@ -66,6 +95,9 @@ function queuedBehind(ahead: number): string {
 }
 
 function heldBack(state: State, run: RunRow): string | undefined {
+  const retryAtMs = least(state.indexed(state.delayed, run).map((it) => it.retryAtMs));
+  if (retryAtMs !== undefined && launchableCount(state, run) === 0)
+    return `Waiting to retry at ${new Date(retryAtMs).toISOString()}.`;
   const { RUNNING } = state.countsOf(run);
   if (RUNNING !== run.parallel) return undefined;
   return `The run is at its limit of ${formatCount(RUNNING, "parallel instance")}.`;

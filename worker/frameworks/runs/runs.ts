@@ -40,7 +40,7 @@ import { needsOf, secretsOf } from "./launch.ts";
 import { explainRun, listQueue } from "./queue.ts";
 
 const filters = {
-  state: oneOf([...runStates, "live"]),
+  state: oneOf([...runStates, "live", "stuck"]),
   run: anyText,
   limit: pageSize,
   cursor: single("the 'next' of a page", (text) => /^\d+$/.exec(text)?.[0]),
@@ -79,7 +79,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
   "GET /runs/:id": async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));
     const shown = shownRun(c.env.state(), c.env.caller, run);
-    return shown.counts.WAITING > 0 ? { ...shown, why: await explainRun(c.env, run) } : shown;
+    return { ...shown, why: await explainRun(c.env, run) };
   },
   "GET /runs/:id/instances": (c) => {
     const { limit, cursor } = filters;
@@ -89,6 +89,12 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
   },
   "POST /runs/:id/retry": (c) => {
     const run = granted(c.env.command({ type: "RETRY", id: pathParameter(c, "id") }));
+    return listedRun(c.env.state(), run);
+  },
+  "POST /runs/:id/instances/:number/kill": (c) => {
+    const [id, text] = [pathParameter(c, "id"), pathParameter(c, "number")];
+    if (!/^\d+$/.test(text)) refuse(400, "The instance must be a whole number, from 1.");
+    const run = granted(c.env.command({ type: "KILL_INSTANCE", id, number: Number(text) }));
     return listedRun(c.env.state(), run);
   },
   "POST /runs/:id/kill": (c) => {

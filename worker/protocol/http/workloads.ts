@@ -194,7 +194,7 @@ export interface JobRoutes {
     status: 201;
   };
   /** Rerun the failed jobs of a dependency graph, by default for the latest scheduled time */
-  "POST /jobs/retry": { query: OfJobRun; response: jobs.AffectedRuns };
+  "POST /jobs/retry": { query: OfJobRun & jobs.RetryParameters; response: jobs.AffectedRuns };
   /** Pause a job */
   "POST /jobs/pause": { query: OfJob; response: jobs.ListedJob };
   /** Resume a job */
@@ -227,4 +227,6 @@ export interface RunRoutes {
   "POST /runs/:id/retry": { response: runs.ListedRun };
   /** Kill a run */
   "POST /runs/:id/kill": { response: runs.ListedRun };
+  /** Kill one instance of a run */
+  "POST /runs/:id/instances/:number/kill": { response: runs.ListedRun };
 }

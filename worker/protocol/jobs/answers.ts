@@ -1,5 +1,6 @@
 /** The parameters and answers of `<cluster>/jobs`. A run is named by its job and its due time. */
 
+import type { UnreachableAttempt } from "../batch.ts";
 import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
 import type { FieldChange, Page, PageRequest } from "../services/answers.ts";
@@ -105,6 +106,8 @@ export interface ListedJob {
   readonly counts: RunCounts;
   /** With the filter `secret`: the names of all secrets that it refers to. */
   readonly secrets?: readonly string[] | undefined;
+  /** Set while one of its runs waits for an unreachable agent. */
+  readonly unreachable?: UnreachableAttempt | undefined;
   /** Why it waits, fails or cannot run. */
   readonly why?: string | undefined;
 }
@@ -183,6 +186,11 @@ export interface SaveParameters {
   readonly anyway?: boolean | undefined;
   /** New jobs begin paused. */
   readonly paused?: boolean | undefined;
+}
+
+export interface RetryParameters {
+  /** Repeats only the instances that have not succeeded. */
+  readonly failed?: boolean | undefined;
 }
 
 export interface SavedJob {

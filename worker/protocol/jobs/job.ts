@@ -1,5 +1,6 @@
 /** A job's definition, as people write it and as it is stored. */
 
+import type { Backoff } from "../batch.ts";
 import type { HostPort, TaskFields, Written } from "../services/task-fields.ts";
 
 /** Due times have at least a second between them. */
@@ -44,15 +45,7 @@ export interface Parameter {
   readonly description?: string | undefined;
 }
 
-/** Retry n, from 1, waits `seconds * factor ** (n - 1)`, and at most `maxSeconds`. */
-export interface Backoff {
-  /** The delay before the first retry. Default: 10. */
-  readonly seconds: number;
-  /** Each further retry multiplies the delay by this. Default: 2. */
-  readonly factor: number;
-  /** The longest delay. Default: 3600. */
-  readonly maxSeconds: number;
-}
+export type { Backoff };
 
 /** Runs wait for these hours, unless a person starts them. */
 export interface AllowedHours {
@@ -133,8 +126,8 @@ export interface Job extends TaskFields {
   /** With `overlap: queue`, how many runs may be pending. Default: 100. */
   readonly queueLimit: number;
   /**
-   * Further attempts after a failure. Default: 0. Up to ten attempts that are lost to a drain, a
-   * machine marked gone or a busy port do not count; a reboot does. Retries and later runs try
+   * Further attempts after a failure or a reboot. Default: 0. A drain uses none, and neither do up
+   * to ten attempts whose machine is lost or cannot start them. Retries and later runs try
    * other agents first, until the job has succeeded on that agent or ten times elsewhere.
    */
   readonly retries: number;
@@ -145,6 +138,12 @@ export interface Job extends TaskFields {
    * run can use resources that are held for a larger one (backfill).
    */
   readonly timeLimitSeconds?: number | undefined;
+  /**
+   * How long to wait for an unreachable agent before the attempt starts again elsewhere. The old
+   * task is killed only when its agent returns, so both may run at once. Default: wait for the
+   * agent, or until the time limit.
+   */
+  readonly unreachableSeconds?: number | undefined;
   /** A run that has not started this long after its scheduled time is skipped. */
   readonly startDeadlineSeconds?: number | undefined;
   /** Runs start only within these hours, except manual ones. */
@@ -161,8 +160,9 @@ export interface Job extends TaskFields {
    */
   readonly priority?: number | undefined;
   /**
-   * Whether a preempted attempt returns to the queue, without using a retry. With `false`, it fails
-   * for good instead. Default: true.
+   * Whether an attempt that is preempted, drained or lost with its machine starts again without
+   * using a retry. With `false`, a preempted one fails for good, and the others use a retry.
+   * Default: true.
    */
   readonly requeue?: boolean | undefined;
   /**
@@ -178,6 +178,10 @@ export interface Job extends TaskFields {
   readonly instances?: number | undefined;
   /** One parameter for each instance, which gets it as `RIMROCK_RUN_PARAMETER`. */
   readonly each?: readonly string[] | undefined;
+  /**
+   * If more instances than this fail, the run fails and the rest is canceled. Default: no limit.
+   */
+  readonly maxFailedInstances?: number | undefined;
   /**
    * The most instances of one run that run or wait for a retry at the same time. Default: as many
    * as fit, up to 1,000.

@@ -85,7 +85,7 @@ const verbs = {
     "demand_failed",
     "stuck",
   ],
-  run: ["created", "finished", "failed", "killed"],
+  run: ["created", "finished", "failed", "killed", "stuck"],
   job: [
     "saved",
     "deleted",
@@ -96,6 +96,7 @@ const verbs = {
     "failing",
     "missed",
     "silent",
+    "stuck",
     "recovered",
   ],
   audit: ["recorded"],

@@ -90,7 +90,7 @@ export type AgentState = (typeof agentStates)[number];
 
 export interface DrainRecord {
   readonly started: Time;
-  /** Set while services move to other agents: the deadline for their moves. */
+  /** Set while services move to other agents, and jobs and runs finish: the deadline for that. */
   readonly moving_until?: Time | undefined;
   /** When the longest grace period ends, if one was set. An agent that was away ends later. */
   readonly deadline?: Time | undefined;

@@ -42,6 +42,7 @@ export interface OfferTerms {
   readonly claim_offers?: number;
   readonly until_seconds?: number;
   readonly guarantee_lent?: boolean;
+  readonly returned_seconds?: number;
 }
 
 /** `rimrock.sharing.TaskTerms` */
@@ -50,4 +51,5 @@ export interface TaskTerms {
   readonly unit?: string;
   readonly budget?: string;
   readonly restart?: checks.RestartPolicy;
+  readonly limit_grace_seconds?: number;
 }

@@ -7,6 +7,7 @@ import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import type { Concern, Findings } from "./concerns.ts";
+import { stuckConcern } from "./runs.ts";
 
 const NAMED = 10;
 
@@ -41,6 +42,8 @@ function failuresOf({ counts: { failed_in_a_row: failures } }: ListedJob): strin
 
 function concernOf(job: ListedJob): Concern {
   const { name, counts, last_run: last } = job;
+  const stuck = stuckConcern(`Job ${name}`, { kind: "job", id: name }, job.unreachable);
+  if (stuck) return stuck;
   const hasFailed = counts.failed_in_a_row > 0;
   const skipped = !hasFailed && last?.state === "skipped" ? last : undefined;
   const failed = last?.state === "failed" ? last : undefined;

@@ -22,6 +22,7 @@ import {
   taskConcerns,
 } from "./concerns.ts";
 import { surveyJobs } from "./jobs.ts";
+import { surveyRuns } from "./runs.ts";
 import { surveyServices } from "./services.ts";
 
 export interface Survey {
@@ -59,10 +60,11 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
-  const [services, jobs, access = []] = await Promise.all([
+  const [services, jobs, access = [], stuckRuns = []] = await Promise.all([
     surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
     surveyJobs(get, frameworks).catch(note("jobs")),
     surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
+    agents.count > 0 ? surveyRuns(get, frameworks).catch(note("runs")) : [],
   ]);
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
@@ -80,6 +82,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   const concerns = [
     ...agentConcerns(agents.agents, agents.count),
     ...known,
+    ...stuckRuns,
     ...runConcerns(
       faulty.filter((task) => !isRunning(task)),
       nowMs,

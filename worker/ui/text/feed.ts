@@ -34,6 +34,8 @@ const KINDS = {
   "job.paused": ["pause", "was paused"],
   "job.recovered": ["recovery", "recovered"],
   "run.failed": ["failure", "failed"],
+  "run.stuck": ["failure", "got stuck"],
+  "job.stuck": ["failure", "got stuck"],
   "agent.added": ["agent", "joined"],
   "agent.returned": ["agent", "came back"],
   "agent.drained": ["agent", "finished draining"],

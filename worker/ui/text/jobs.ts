@@ -124,6 +124,11 @@ export function rulesOf(job: Job): Record<string, string | undefined> {
     "Parallel instances": job.parallel?.toString(),
     Priority: job.priority?.toString(),
     "Time limit": span(job.timeLimitSeconds),
+    "Max. failed instances": job.maxFailedInstances?.toString(),
+    "If unreachable":
+      job.unreachableSeconds === undefined
+        ? undefined
+        : `Starts elsewhere after ${span(job.unreachableSeconds) ?? "0 s"}`,
     "Must start within": span(job.startDeadlineSeconds),
     "Allowed hours":
       hours &&

@@ -40,6 +40,13 @@ const sharedFields: readonly DraftField[] = [
   { key: "instances", label: "Instances", hint: "1", read: readNumber },
   { key: "parallel", label: "Max. parallel", hint: "all that fit", read: readNumber },
   { key: "retries", label: "Retries", hint: "0", read: readNumber },
+  {
+    key: "maxFailedInstances",
+    flag: "max-failed",
+    label: "Max. failed",
+    hint: "no limit",
+    read: readNumber,
+  },
   { key: "priority", label: "Priority", hint: "0", read: readNumber },
   { key: "role", label: "Role", hint: RUN_DEFAULTS.role },
   { key: "user", label: "User", hint: "the agent's" },
@@ -48,6 +55,13 @@ const sharedFields: readonly DraftField[] = [
     flag: "limit",
     label: "Time per attempt",
     hint: "such as 10m",
+    read: readSeconds,
+  },
+  {
+    key: "unreachableSeconds",
+    flag: "unreachable",
+    label: "Wait if unreachable",
+    hint: "2m with retries",
     read: readSeconds,
   },
   {
@@ -67,7 +81,7 @@ const sharedFields: readonly DraftField[] = [
 ];
 
 /** They belong to the run, but have no text field. */
-const OTHER_SETTINGS = "each requeue gang placement";
+const OTHER_SETTINGS = "each requeue gang placement backoff taskKillGracePeriodSeconds";
 
 export function runFields(draft: Draft): readonly DraftField[] {
   return isGroup(draft) ? [...sharedFields, { ...name, label: "Group name" }] : sharedFields;

@@ -197,7 +197,7 @@ ${AGENT_HELP}`,
 const agentReactivate = defineCommand({
   name: "agent reactivate",
   summary: "Allow new tasks on deactivated or drained agents (uncordon)",
-  description: `Also cancels a drain that is still moving services.
+  description: `Also cancels a drain that is still waiting for services, jobs or runs.
 
 ${AGENT_HELP}`,
   operands: { kind: "words", placeholder: "AGENT..." },

@@ -3,6 +3,7 @@
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { DRAIN_DEADLINE_SECONDS, DRAIN_SECONDS_MAX } from "../../../../worker/protocol/limits.ts";
 import { type ListedBudget, shortfallOf } from "../../../../worker/protocol/records/budgets.ts";
+import { batchWorkOf } from "../../../../worker/protocol/run-tasks.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
 import { serviceOf } from "../../../../worker/protocol/services/framework.ts";
 import { sleep } from "../../../../worker/sdk/clock.ts";
@@ -22,7 +23,7 @@ import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
 import { AGENT_HELP, findAgent, namedAgent } from "../../toolkit/known-agents.ts";
 import { untilInterrupted } from "../../toolkit/log-view.ts";
-import type { Named } from "../../toolkit/names.ts";
+import { lastOf, type Named } from "../../toolkit/names.ts";
 import { counted, printable, printJson, tableLines, warn } from "../../toolkit/print.ts";
 
 const POLL_MS = 500;
@@ -43,11 +44,14 @@ const flags = {
   deadline: {
     kind: "duration",
     placeholder: "TIME",
-    help: `stop instances that have not moved after this time (default: ${formatSpan(DRAIN_DEADLINE_SECONDS * 1_000)})`,
+    help: `stop what has not moved or finished after this time (default: ${formatSpan(DRAIN_DEADLINE_SECONDS * 1_000)})`,
     minimum: 0,
     maximum: DRAIN_SECONDS_MAX * 1_000,
   },
-  now: { kind: "switch", help: "kill all tasks at once, without moving services first" },
+  now: {
+    kind: "switch",
+    help: "kill all tasks at once, without waiting for services, jobs or runs",
+  },
   "max-grace": {
     kind: "duration",
     placeholder: "TIME",
@@ -62,10 +66,11 @@ type Values = FlagValues<typeof flags>;
 
 export const agentDrain = defineCommand({
   name: "agent drain",
-  summary: "Move services off agents, then stop their other tasks",
-  description: `Each service instance is stopped after its replacement is healthy on another agent. Then the
-remaining tasks are stopped: instances that cannot move, jobs, runs and tasks of other
-frameworks. The agent is DRAINED when its last task has exited. "rimrock agent reactivate"
+  summary: "Move services off agents, let jobs and runs finish, then stop the rest",
+  description: `Each service instance is stopped after its replacement is healthy on another agent. Jobs and
+runs have until the deadline to finish; those stopped then return to the queue without using a
+retry, unless they have "requeue: false". Tasks of other frameworks are stopped last.
+The agent is DRAINED when its last task has exited. "rimrock agent reactivate"
 cancels the moves, or puts a drained agent back in service. Until the deadline, the drain waits
 for disruption budgets, such as a service's "rimrock.keep".
 
@@ -101,6 +106,10 @@ ${AGENT_HELP}`,
     for (const { id, label } of agents) {
       await startDrain(context, id, values);
       if (!json) terminal.out(`${printable(label)} is being drained\n`);
+      const batch = json || values.now ? "" : await batchWorkOn(context, id);
+      const span = formatSpan(values.deadline ?? DRAIN_DEADLINE_SECONDS * 1_000);
+      if (batch)
+        terminal.err(`  waiting up to ${span} for ${printable(batch)}; --now does not wait\n`);
     }
     if (json) terminal.out(`${JSON.stringify(ids)}\n`);
     if (!values.wait && values.timeout === undefined) return 0;
@@ -229,8 +238,12 @@ async function printPlan(
   const budgets = await budgetsOn(context, ids);
   if (context.json) return printJson(context, { agents: ids, services, tasks, budgets });
   const serviceRows = services.map((it) => [it.id, `${it.instances}`, it.action, it.message]);
-  const fate = now ? "kill immediately" : "stop after services have moved";
-  const taskRows = tasks.map(({ id, name, framework }) => [name || id, framework.name, fate]);
+  const taskRows = tasks.map((task) => {
+    const fate = batchWorkOf(task)
+      ? "let finish until the deadline"
+      : "stop after services have moved";
+    return [task.name || task.id, task.framework.name, now ? "kill immediately" : fate];
+  });
   const budgetRows = budgets.map((it) => [
     it.key,
     it.framework.name,
@@ -284,9 +297,10 @@ async function awaitDrained(
 
 /** Undefined once the agent is drained. */
 async function progressOf(
-  { operator }: CommandContext,
+  context: CommandContext,
   { id, label }: Named,
 ): Promise<string | undefined> {
+  const { operator } = context;
   const fields = ["hostname", "state", "service", "drain", "tasks"] as const;
   const page = await operator.records.search("agents", { id, fields }).catch((error: unknown) => {
     if (SchedulerError.is(error) && error.retryable) return undefined;
@@ -297,7 +311,25 @@ async function progressOf(
   const { hostname, state, service, drain, tasks } = agent;
   if (service === "DRAINED" || state === "GONE") return undefined;
   if (service !== "DRAINING") fail(`the drain of ${label} was canceled`);
-  const moving = drain?.moving_until ? "moving services" : "stopping tasks";
+  const batch = drain?.moving_until && (await batchWorkOn(context, id));
+  const waiting = batch ? `waiting until ${drain?.moving_until} for ${batch}` : "moving services";
+  const moving = drain?.moving_until ? waiting : "stopping tasks";
   const phase = state === "UNREACHABLE" ? "unreachable" : moving;
   return `${hostname}: ${phase}, ${counted(tasks, "task")} left`;
+}
+
+/** The jobs and runs that a drain waits for, such as "run a-1f, job b". Empty if none is known. */
+async function batchWorkOn({ operator }: CommandContext, agent: string): Promise<string> {
+  const search = {
+    agent,
+    state: ["live"],
+    fields: ["id", "name", "framework"],
+    limit: TASKS_LISTED,
+  } as const;
+  const { tasks } = await operator.records.search("tasks", search).catch((error: unknown) => {
+    // The drain is under way, and does not depend on this detail.
+    if (SchedulerError.is(error)) return { tasks: [] };
+    throw error;
+  });
+  return lastOf([...new Set(tasks.flatMap((task) => batchWorkOf(task) ?? []))], 5);
 }

@@ -1,5 +1,6 @@
 /** The output of `rimrock why NAME`: whether an object is healthy, why not, and what to do next. */
 
+import type { UnreachableAttempt } from "../../../../worker/protocol/batch.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { reasonText } from "../../../../worker/protocol/records/status-text.ts";
 import { actionText } from "../../../../worker/protocol/services/action-text.ts";
@@ -138,18 +139,27 @@ const DIAGNOSERS: {
     };
   },
   job: async ({ operator }, id) => {
-    const { state, why, paused, last_run: last, next_due, counts } = await operator.jobs.get(id);
+    const {
+      state,
+      why,
+      paused,
+      last_run: last,
+      next_due,
+      counts,
+      unreachable,
+    } = await operator.jobs.get(id);
     const isFailing = counts.failed_in_a_row > 0;
     const idle = next_due ? `The next run is scheduled for ${next_due}.` : "No run is scheduled.";
     const usual = state === "running" ? `${counted(counts.running, "run")} in progress.` : idle;
     return {
       state: state === "waiting" ? "pending" : state,
-      healthy: !isFailing && !paused && state !== "waiting",
+      healthy: !isFailing && !paused && !unreachable && state !== "waiting",
       reason: why ?? (paused ? "Scheduled runs are skipped until the job is resumed." : usual),
       facts: {
         "last run": last && `${last.state}, scheduled for ${last.due}`,
       },
       next: applicable([
+        freeingStep(unreachable),
         [paused, `job resume ${id}`, "resume the job"],
         [last?.started, `job logs ${id}`, "show the output of the last run"],
         [last?.state === "failed", `job retry ${id}`, "retry the failed run"],
@@ -159,7 +169,8 @@ const DIAGNOSERS: {
     };
   },
   run: async ({ operator }, id) => {
-    const { state, why, message, tasks, counts, instances } = await operator.runs.get(id);
+    const { state, why, message, tasks, counts, instances, unreachable } =
+      await operator.runs.get(id);
     const task = tasks.find((it) => it.state === "TASK_FAILED") ?? tasks[0];
     const done = `Instances running: ${counts.RUNNING} of ${instances}.`;
     return {
@@ -168,7 +179,8 @@ const DIAGNOSERS: {
       reason: why ?? message ?? (state === "FINISHED" ? "All its tasks succeeded." : done),
       next: applicable([
         [task, `logs ${task?.id}`, "show the output"],
-        [why, ...CAPACITY],
+        freeingStep(unreachable),
+        [counts.WAITING > 0, ...CAPACITY],
         [why, `runs kill ${id}`, "cancel the run"],
         [true, `runs show ${id}`, "list its tasks"],
       ]),
@@ -210,6 +222,11 @@ const DIAGNOSERS: {
     };
   },
 };
+
+function freeingStep(unreachable: UnreachableAttempt | undefined): [unknown, ...Next] {
+  const command = unreachable?.command?.join(" ") ?? "";
+  return [command, command, "stop waiting, if the machine is gone for good"];
+}
 
 const CAPACITY: Next = ["agent list", "show each agent's total and allocated resources"];
 

@@ -76,15 +76,18 @@ export const retry = defineCommand({
 dependency graph that already succeeded for that time do not run again.
 
 If the job has "instances" or "each", all instances run again, including those that succeeded.
-This differs from "rimrock runs retry", which repeats only the failed and killed ones.
+With --failed, only those that failed, were killed or never started run again.
 
 ${WAIT_HELP}`,
-  flags: waitFlags,
+  flags: {
+    failed: { kind: "switch", help: "repeat only the instances that did not succeed" },
+    ...waitFlags,
+  },
   operands: runOperands,
   examples: ["rimrock job retry report --wait", "rimrock job retry backup 2027-01-31T01:30Z"],
-  run: async ({ wait, timeout }, context) => {
+  run: async ({ failed, wait, timeout }, context) => {
     const { name, due } = runIn(context);
-    const { runs } = await context.operator.jobs.retry(name, { due });
+    const { runs } = await context.operator.jobs.retry(name, { due, failed: failed || undefined });
     if (!wait && !timeout) return printRuns(context, runs, () => "is being retried");
     return await waitFor(context, timeout, (waiting) =>
       concludeGraph(waiting, { name, due: runs[0]?.due }),

@@ -19,7 +19,7 @@ import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
 import { imageOf, pairs, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
-import { queueFlags, queueSettings } from "../run/queue-flags.ts";
+import { attemptSettings, queueFlags, queueSettings } from "../run/queue-flags.ts";
 
 type Fields = Omit<JobDefinition, "name">;
 
@@ -56,7 +56,12 @@ export const settingFlags = {
     help: "number of retries after a failure",
     minimum: 0,
   },
-  backoff: duration("delay before the first retry; doubles each time"),
+  backoff: queueFlags.backoff,
+  unreachable: {
+    ...queueFlags.unreachable,
+    help: "start elsewhere if the agent is unreachable this long (default: wait)",
+  },
+  "kill-grace": queueFlags["kill-grace"],
   "time-limit": duration("kill an attempt that runs longer than this; allows backfill"),
   limit: duration("the same as --time-limit"),
   "start-deadline": duration("skip a run that cannot start within this time"),
@@ -80,10 +85,8 @@ export const definitionFlags = {
   each: queueFlags.each,
   parallel: queueFlags.parallel,
   priority: queueFlags.priority,
-  "no-requeue": {
-    kind: "switch",
-    help: "let a preempted attempt fail instead of queuing it again",
-  },
+  "max-failed": queueFlags["max-failed"],
+  "no-requeue": queueFlags["no-requeue"],
   pack: { kind: "switch", help: "fill the busiest agents first, so that whole agents stay free" },
   ...settingFlags,
 } as const satisfies Flags;
@@ -99,13 +102,14 @@ export async function definitionOf(
   const [from, to] = hours?.split(/-(.*)/) ?? [];
   const parameters = values.param.map((text) => text.split(/=(.*)/s));
   const queued = await queueSettings({ ...values, array: undefined, network: [] }, context);
-  const { instances, each, parallel, priority, requeue } = queued;
+  const { instances, each, parallel, priority, requeue, maxFailedInstances } = queued;
   return {
     instances: each ? undefined : instances,
     each,
     parallel,
     priority,
     requeue,
+    maxFailedInstances,
     placement: values.pack ? "pack" : undefined,
     description,
     cmd,
@@ -119,7 +123,7 @@ export async function definitionOf(
 }
 
 export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
-  const { cpus, mem, disk, role, user, agent, retries, backoff, limit } = values;
+  const { cpus, mem, disk, role, user, agent, retries, limit } = values;
   if (limit !== undefined && values["time-limit"] !== undefined)
     failUsage("--limit and --time-limit are the same setting; use only one");
   const seconds = (ms: number | undefined) => ms && ms / 1_000;
@@ -138,7 +142,7 @@ export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
     missed: missedPolicies.find((policy) => policy === values.missed),
     overlap: overlapPolicies.find((policy) => policy === values.overlap),
     retries,
-    backoff: backoff ? { seconds: seconds(backoff) } : undefined,
+    ...attemptSettings(values),
     timeLimitSeconds: seconds(limit ?? values["time-limit"]),
     startDeadlineSeconds: seconds(values["start-deadline"]),
   };

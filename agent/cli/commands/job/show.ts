@@ -52,7 +52,7 @@ export const show = defineCommand({
 });
 
 function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"] {
-  const { cpus, mem, disk, gpus, allowedHours: hours } = job;
+  const { cpus, mem, disk, gpus, allowedHours: hours, unreachableSeconds: wait } = job;
   const spanOf = (seconds: number | undefined) => (seconds ? formatSpan(seconds * 1_000) : "");
   const joined = (...parts: readonly (string | undefined)[]) => parts.filter(Boolean).join(" ");
   return {
@@ -74,6 +74,8 @@ function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"]
     ),
     priority: joined(job.highPriority ? "high" : undefined, job.priority?.toString()),
     "time limit": spanOf(job.timeLimitSeconds),
+    "max. failed": job.maxFailedInstances?.toString(),
+    "if unreachable": wait === undefined ? "" : `start elsewhere after ${formatSpan(wait * 1_000)}`,
     "start deadline": spanOf(job.startDeadlineSeconds),
     "dependent jobs": lastOf(shown.children, LISTED),
     results: `${counts.succeeded} succeeded, ${counts.failed} failed`,

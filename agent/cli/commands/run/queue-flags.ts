@@ -61,9 +61,34 @@ export const queueFlags = {
     minimum: 0,
     maximum: RUN_RETRIES_MAX,
   },
+  backoff: {
+    kind: "duration",
+    placeholder: "TIME",
+    help: "delay before the first retry; doubles each time (default: 10s)",
+    minimum: 0,
+  },
+  "max-failed": {
+    kind: "integer",
+    placeholder: "N",
+    help: "cancel the remaining instances when more than N have failed",
+    minimum: 0,
+    maximum: RUN_INSTANCES_MAX,
+  },
+  unreachable: {
+    kind: "duration",
+    placeholder: "TIME",
+    help: "start elsewhere if the agent is unreachable this long (default: 2m with --retries)",
+    minimum: 0,
+  },
+  "kill-grace": {
+    kind: "duration",
+    placeholder: "TIME",
+    help: "time from SIGTERM to SIGKILL when a task is stopped (default: 3s)",
+    minimum: 0,
+  },
   "no-requeue": {
     kind: "switch",
-    help: "let a preempted instance fail instead of queuing it again",
+    help: "start an instance again only by --retries, and never after a preemption",
   },
   network: {
     kind: "texts",
@@ -92,9 +117,22 @@ export async function queueSettings(
     parallel,
     priority,
     retries,
+    ...attemptSettings(values),
+    maxFailedInstances: values["max-failed"],
     timeLimitSeconds: limit && limit / 1_000,
     requeue: values["no-requeue"] ? false : undefined,
     networks: values.network.length === 0 ? undefined : values.network.map(networkOf),
+  };
+}
+
+export function attemptSettings(
+  values: Pick<FlagValues<typeof queueFlags>, "backoff" | "unreachable" | "kill-grace">,
+): Pick<RunSettings, "backoff" | "unreachableSeconds" | "taskKillGracePeriodSeconds"> {
+  const { backoff, unreachable, "kill-grace": grace } = values;
+  return {
+    backoff: backoff === undefined ? undefined : { seconds: backoff / 1_000 },
+    unreachableSeconds: unreachable && unreachable / 1_000,
+    taskKillGracePeriodSeconds: grace && grace / 1_000,
   };
 }
 

@@ -71,9 +71,10 @@ is printed; use "rimrock runs" to follow it, or to start a group of tasks.
 Each instance finds its number, from 1, in $RIMROCK_RUN_INSTANCE, and its line of --each in
 $RIMROCK_RUN_PARAMETER. Blank lines and trailing spaces are dropped.
 
-With --each, --parallel, --priority, --limit, --retries, --no-requeue, --network, --gang, --pack
-or more than 1,000 instances, the run waits in the cluster's queue and appears in
-"rimrock runs list" even without --detach. It then continues if this command dies.
+With --each, --parallel, --priority, --limit, --retries, --backoff, --max-failed, --unreachable,
+--kill-grace, --no-requeue, --network, --gang, --pack or more than 1,000 instances, the run waits
+in the cluster's queue and appears in "rimrock runs list" even without --detach. It then
+continues if this command dies.
 
 Each member of a gang gets $RIMROCK_MEMBER_INDEX (from 0), $RIMROCK_MEMBER_COUNT, and the
 ADDRESS:PORT of all members in $RIMROCK_MEMBER_ADDRESSES. If one fails, all are stopped, and a

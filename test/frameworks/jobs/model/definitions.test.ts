@@ -1,17 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
+import { retryDelayMs } from "../../../../worker/frameworks/core/attempts.ts";
 import {
   takesArguments,
   withArguments,
 } from "../../../../worker/frameworks/jobs/model/arguments.ts";
 import { parseJob } from "../../../../worker/frameworks/jobs/model/definition.ts";
 import { parseInput } from "../../../../worker/frameworks/jobs/model/input.ts";
-import {
-  needsOf,
-  parseTaskId,
-  retryDelayMs,
-  taskIdOf,
-} from "../../../../worker/frameworks/jobs/model/launch.ts";
+import { needsOf, parseTaskId, taskIdOf } from "../../../../worker/frameworks/jobs/model/launch.ts";
 import { type Refusal, refusalText } from "../../../../worker/frameworks/task/refusal.ts";
 import type { Job } from "../../../../worker/protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../../worker/protocol/limits.ts";

@@ -1,7 +1,7 @@
 /** The job and the due time that a request names. */
 
 import type { Context } from "hono";
-import { anyText, moment } from "../../../api/parameters.ts";
+import { anyText, moment, type ParameterValues } from "../../../api/parameters.ts";
 import type { Routed } from "../../../api/router.ts";
 import type { JobRoutes } from "../../../protocol/http/workloads.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
@@ -36,18 +36,30 @@ export function jobIn(
   return jobNamed(asking.env, parametersOf(asking, { name: anyText }).name);
 }
 
-export function runIn(
-  asking: Asking<`GET /jobs/${"graph" | "run"}` | `POST /jobs/${"retry" | "kill"}`>,
-): {
-  readonly job: JobRow;
-  readonly dueMs: number | undefined;
-} {
-  // A script with an unset variable would otherwise kill every run.
-  if (asking.req.query("due") === "") refuse(400, "The parameter 'due' is empty.");
-  const due = {
+export const RUN_PARAMETERS = {
+  name: anyText,
+  due: {
     ...moment,
     wanted: "a scheduled time from the job's history, like 2026-03-01T08:30:00.000Z",
-  };
-  const given = parametersOf(asking, { name: anyText, due });
+  },
+};
+
+interface NamedRun {
+  readonly job: JobRow;
+  readonly dueMs: number | undefined;
+}
+
+export function runIn(
+  asking: Asking<`GET /jobs/${"graph" | "run"}` | "POST /jobs/kill">,
+): NamedRun {
+  return runNamed(asking, parametersOf(asking, RUN_PARAMETERS));
+}
+
+export function runNamed(
+  asking: JobsContext,
+  given: ParameterValues<typeof RUN_PARAMETERS>,
+): NamedRun {
+  // A script with an unset variable would otherwise kill every run.
+  if (asking.req.query("due") === "") refuse(400, "The parameter 'due' is empty.");
   return { job: jobNamed(asking.env, given.name), dueMs: given.due };
 }

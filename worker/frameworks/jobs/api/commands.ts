@@ -1,6 +1,6 @@
 /** The routes that act on a saved job. */
 
-import { anyText } from "../../../api/parameters.ts";
+import { anyText, truth } from "../../../api/parameters.ts";
 import type { AffectedRuns, JobRun, ListedJob } from "../../../protocol/jobs/answers.ts";
 import { defined } from "../../../std/assert.ts";
 import { mayChange } from "../../core/rights.ts";
@@ -11,7 +11,15 @@ import type { JobRow, Run } from "../core/rows.ts";
 import { findJob, findRun, historyOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { parseInput } from "../model/input.ts";
-import { type Asking, type JobsVisit, jobIn, jobNamed, runIn } from "./asking.ts";
+import {
+  type Asking,
+  type JobsVisit,
+  jobIn,
+  jobNamed,
+  RUN_PARAMETERS,
+  runIn,
+  runNamed,
+} from "./asking.ts";
 import { listedJob, shownRun } from "./shapes.ts";
 
 export async function run(asking: Asking<"POST /jobs/run">): Promise<JobRun> {
@@ -51,7 +59,11 @@ export function remove(asking: Asking<"POST /jobs/delete">): AffectedRuns {
 
 export function retry(asking: Asking<"POST /jobs/retry">): AffectedRuns {
   const { env: visit } = asking;
-  const { job, ...given } = runIn(asking);
+  const { failed: onlyFailed, ...named } = parametersOf(asking, {
+    ...RUN_PARAMETERS,
+    failed: truth,
+  });
+  const { job, ...given } = runNamed(asking, named);
   const state = visit.state();
   const dueMs =
     given.dueMs ?? newestDueMs(state, job) ?? refuse(409, `The job '${job.name}' has not run yet.`);
@@ -61,7 +73,9 @@ export function retry(asking: Asking<"POST /jobs/retry">): AffectedRuns {
   });
   // Without any, the core says why this run cannot restart.
   const names = origins.length > 0 ? origins : [job.name];
-  return { runs: names.flatMap((name) => affectedBy(visit, { type: "RESTART", name, dueMs })) };
+  return {
+    runs: names.flatMap((name) => affectedBy(visit, { type: "RESTART", name, dueMs, onlyFailed })),
+  };
 }
 
 /** Passes over the due times that a failed run itself may have made the job skip. */

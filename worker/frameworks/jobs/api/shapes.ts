@@ -9,6 +9,7 @@ import type {
 } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { isAway } from "../core/lines.ts";
+import { unreachableOf, unreachableOfJob } from "../core/outlook.ts";
 import { attemptsOf } from "../core/progress.ts";
 import {
   type Alarm,
@@ -40,7 +41,7 @@ const CAUSES: Readonly<Record<Run["trigger"], JobRun["cause"]>> = {
   RESTART: "hand",
   MARK: "hand",
 };
-const ALARMS: Readonly<Record<Exclude<Alarm, "failing">, string>> = {
+const ALARMS: Readonly<Record<Exclude<Alarm, "failing" | "stuck">, string>> = {
   late: "A run did not start on time.",
   long: "A run took longer than alarms.longSeconds allows.",
   missed: "A scheduled run was skipped.",
@@ -81,6 +82,7 @@ export function listedJob(state: State, job: JobRow): ListedJob {
   const { description, labels } = state.definitionOf(name);
   const live = state.liveRunsOf(name);
   const waiting = live.filter((run) => !isRunning(run));
+  const unreachable = unreachableOfJob(state, name);
   const [last] = historyOf(state, job, { limit: 1 });
   return {
     name,
@@ -101,8 +103,10 @@ export function listedJob(state: State, job: JobRow): ListedJob {
       failed: counters.errorCount,
       failed_in_a_row: counters.errorsSinceLastSuccess,
     },
+    unreachable,
     why:
       (live[0] && whyOf(state, live[0])) ??
+      unreachable?.message ??
       paused?.message ??
       whyAsleep(state, job) ??
       troubleOf(state, job, last),
@@ -112,7 +116,9 @@ export function listedJob(state: State, job: JobRow): ListedJob {
 function troubleOf(state: State, job: JobRow, last: Run | undefined): string | undefined {
   const { alarms, counters } = job;
   const count = counters.errorsSinceLastSuccess;
-  const sentences = alarms.flatMap((alarm) => (alarm === "failing" ? [] : ALARMS[alarm]));
+  const sentences = alarms.flatMap((alarm) =>
+    alarm === "failing" || alarm === "stuck" ? [] : ALARMS[alarm],
+  );
   if (count > 0) {
     const isCounted = (run: Run): run is EndedRun =>
       run.state === "FAILED" && run.endedMs === counters.lastErrorMs;
@@ -173,10 +179,10 @@ function whyOf(state: State, run: Run): string | undefined {
     return away ? `${why} ${whyOf(state, away)}` : why;
   }
   if (run.state !== "RUNNING") return run.message;
-  if (last?.state === "TASK_UNREACHABLE")
-    return `Agent ${last.site.hostname} is unreachable. The run counts as running until the agent returns or is permanently removed with 'rimrock agent gone'.`;
-  if (last?.state === "TASK_UNKNOWN")
-    return `Agent ${last.site.hostname} is no longer known to the master, so the result is unknown. To continue, run: rimrock job kill ${run.name}`;
+  // A row of an earlier release gets its absence with the next update.
+  if (isAway(run))
+    return unreachableOf(state, { ...run, absence: run.absence ?? { sinceMs: run.readyMs } })
+      ?.message;
   if (last?.state === "TASK_FINISHED")
     return "The command has exited; waiting for the asynchronous job to report its result.";
   return run.stop?.message;

@@ -34,7 +34,9 @@ export function raise(turn: JobsTurn, name: string, alarm: Alarm, message: strin
 export function recover(turn: JobsTurn, run: RunFacts): void {
   const job = turn.state.job(run.name);
   const wasSmooth = (job.troubledMs ?? 0) <= run.readyMs;
-  const ended = job.alarms.filter((alarm) => wasSmooth || !ABOUT_TIMING.includes(alarm));
+  const ended = job.alarms.filter(
+    (alarm) => alarm !== "stuck" && (wasSmooth || !ABOUT_TIMING.includes(alarm)),
+  );
   restartSilence(turn, job.name);
   if (ended.length === 0) return;
   turn.state.changeJob(job.name, { alarms: job.alarms.filter((it) => !ended.includes(it)) });

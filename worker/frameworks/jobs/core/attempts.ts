@@ -2,13 +2,19 @@
 
 import { withFailure } from "../../../sdk/placement/failures.ts";
 import { formatSpan } from "../../../std/readable.ts";
-import { retryDelayMs } from "../model/launch.ts";
+import {
+  actionAfter,
+  avoidsAgent,
+  type Cause,
+  causeOf,
+  type LastStatus,
+  retryDelayMs,
+} from "../../core/attempts.ts";
 import { endRun } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { putRun, putWaiting } from "./lines.ts";
 import { enqueue } from "./queue.ts";
 import { type Attempt, lastAttemptOf, type RunningRun } from "./rows.ts";
-import { actionAfter, type Cause, causeOf, type LastStatus, avoidsAgent } from "../../core/attempts.ts";
 
 const LOSSES: readonly Cause[] = ["LOST", "FALSE_START", "NOT_STARTED", "DRAINED"];
 /** Runs may be days apart, so it is not time that lets a job try an agent again. */
@@ -24,7 +30,11 @@ export function concludeAttempt(
   run: RunningRun,
   status: LastStatus = lastAttemptOf(run),
 ): void {
-  const { state, message = state, statusCode = run.reportsResult ? undefined : 0 } = lastAttemptOf(run);
+  const {
+    state,
+    message = state,
+    statusCode = run.reportsResult ? undefined : 0,
+  } = lastAttemptOf(run);
   const cause = causeOf(status);
   if (cause === "FINISHED" && statusCode === 0) {
     noteSuccess(turn, run);
@@ -36,7 +46,8 @@ export function concludeAttempt(
       state: "FAILED",
       message: "Result unknown: the run finished after the backup that was restored had been taken",
     });
-  else if (run.stop || cause === "TIME_LIMIT") endAttempt(turn, run, "TIME_LIMIT", timeLimitText(run));
+  else if (run.stop || cause === "TIME_LIMIT")
+    endAttempt(turn, run, "TIME_LIMIT", timeLimitText(run));
   else if (cause === "FINISHED") awaitReport(turn, run, statusCode);
   // The agent's own update will say who killed it.
   else if (cause === "KILLED" && status.reason === "REASON_RECONCILIATION") putRun(turn, run);
@@ -47,7 +58,7 @@ export function concludeAttempt(
 export function endAttempt(turn: JobsTurn, run: RunningRun, cause: Cause, message: string): void {
   const job = turn.state.definitionOf(run.name);
   const { failures, losses } = run;
-  const mayHaveRun = cause !== "FALSE_START";
+  const mayHaveRun = cause !== "NOT_STARTED";
   const action = actionAfter("job", cause, job, { retriesUsed: failures, losses, mayHaveRun });
   if (avoidsAgent(cause)) noteFailure(turn, run);
   if (action === "REQUEUE") enqueue(turn, { ...run, wasPreempted: true });

@@ -19,6 +19,7 @@ import { deleteJob, nameOf, saveJobs, setPaused } from "./save.ts";
 import { changeRefusal, claimsRefusal } from "./save-rules.ts";
 import { findJob, findRun } from "./selectors.ts";
 import { liveTaskOf } from "./state.ts";
+import { instancesDigest } from "./successes.ts";
 
 type Touched = Result<readonly Run[], JobRefusal>;
 
@@ -60,7 +61,7 @@ function change(
     case "KILL":
       return kill(turn, caller, job, command.dueMs);
     case "RESTART":
-      return restart(turn, caller, job, command.dueMs);
+      return restart(turn, caller, job, command);
     case "MARK_SUCCESS":
       return markSuccess(turn, caller, job, command.dueMs);
     case "PROGRESS":
@@ -118,14 +119,42 @@ function kill(turn: JobsTurn, caller: Identity, job: JobRow, dueMs: number | und
   return ok(runs);
 }
 
-function restart(turn: JobsTurn, caller: Caller, job: JobRow, dueMs: number): Touched {
-  const { input } = turn.state.line({ name: job.name, dueMs }) ?? {};
+function restart(
+  turn: JobsTurn,
+  caller: Caller,
+  job: JobRow,
+  { dueMs, onlyFailed }: Extract<JobCommand, { readonly type: "RESTART" }>,
+): Touched {
+  const line = turn.state.line({ name: job.name, dueMs });
+  const { input } = line ?? {};
+  const unknown = onlyFailed && line && whyFailuresUnknown(turn, line);
+  if (unknown)
+    return conflict(
+      `Cannot retry only the failed instances of '${job.name}': ${unknown}. Retry all of them, without --failed`,
+    );
   const full = whyFull(turn.state, { name: job.name, trigger: "RESTART", input });
   const run = full === undefined ? reopenFailed(turn, job, dueMs) : conflict(full);
   if (!run.ok) return run;
   const { value: by, traceparent } = caller;
-  enqueue(turn, { ...run.value, trigger: "RESTART", by, traceparent });
+  enqueue(turn, {
+    ...run.value,
+    trigger: "RESTART",
+    by,
+    traceparent,
+    successes: onlyFailed ? line?.successes : undefined,
+  });
   return ok([run.value]);
+}
+
+function whyFailuresUnknown(
+  { state }: JobsTurn,
+  { name, progress, successes }: Run,
+): string | undefined {
+  if (successes === undefined)
+    return progress?.succeeded ? "an earlier release ran it, and did not record them" : undefined;
+  if (successes.isIncomplete) return "too many of them failed to record their numbers";
+  const isSame = successes.digest === instancesDigest(state.definitionOf(name));
+  return isSame ? undefined : "the job's 'instances' or 'each' has changed since that run";
 }
 
 function markSuccess(

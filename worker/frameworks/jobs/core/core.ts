@@ -1,6 +1,7 @@
 /**
  * The pure core of jobs. A run is a row before it is a task, and its next attempt starts only after
- * the master has reported the end of the one before, or that one was abandoned (`timers.ts`).
+ * the master has reported the end of the one before, or that one was abandoned
+ * (`unreachable.ts`).
  */
 
 import { ok } from "../../../std/result.ts";
@@ -10,6 +11,7 @@ import { nextWakeMs, wakeJobs } from "./due-times.ts";
 import { askAfterImport, distrustImported } from "./import.ts";
 import type { Done, JobsKinds, JobsTurn } from "./kinds.ts";
 import { launchWaiting, wishesOf } from "./offers.ts";
+import { checkStuck } from "./outlook.ts";
 import { checkChildren } from "./parents.ts";
 import { tendJob } from "./queue.ts";
 import { State } from "./state.ts";
@@ -63,6 +65,7 @@ function settle(turn: JobsTurn): void {
   checkChildren(turn);
   for (const name of untended) {
     tendJob(turn, name);
+    checkStuck(turn, name);
     untended.delete(name);
   }
 }

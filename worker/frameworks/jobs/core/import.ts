@@ -4,6 +4,7 @@ import { endRun, skip } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { IMPORT_ASK_MS } from "./limits.ts";
 import { hasBegun, runKey } from "./rows.ts";
+import { successesAbove } from "./successes.ts";
 
 export const BEFORE_IMPORT =
   "Not run again: the cluster was restored from a backup, and this run may already have happened after the backup was taken";
@@ -16,7 +17,8 @@ export function distrustImported(turn: JobsTurn): void {
     if (!state.runs.has(runKey(run))) continue;
     if (run.progress && hasBegun(run)) {
       const { instances, opened, failed, failure = { message: BEFORE_IMPORT } } = run.progress;
-      const rest = { opened: instances, failed: failed + instances - opened };
+      const unopened = instances - opened - successesAbove(run.successes, opened);
+      const rest = { opened: instances, failed: failed + unopened };
       if (opened < instances)
         state.runs.put({ ...run, progress: { ...run.progress, ...rest, failure } });
     } else if (run.state === "RUNNING")

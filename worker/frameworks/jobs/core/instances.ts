@@ -6,23 +6,34 @@
 
 import { shareOf } from "../../../api/totals.ts";
 import { memorySize } from "../../../std/memory-size.ts";
+import { tooManyFailures } from "../../core/attempts.ts";
 import { parseTaskId } from "../model/launch.ts";
-import { endRun } from "./endings.ts";
+import { endRun, stopRun } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { INSTANCES_LIVE_MAX, INSTANCES_PENDING_MAX } from "./limits.ts";
 import { askForOffer, newRun, putRun, putWaiting } from "./lines.ts";
 import { endingOf, wholeOf } from "./progress.ts";
 import { type RunFacts, type RunName, runKey, type WaitingRun } from "./rows.ts";
 import type { State } from "./state.ts";
+import { instancesDigest, pastSuccesses, successesAbove } from "./successes.ts";
 import { needsSize } from "./usage.ts";
 
 /** The run keeps these instances and parameters, even if its job is saved meanwhile. */
 export function openInstances(turn: JobsTurn, run: WaitingRun, instances: number): void {
   const { state } = turn;
-  const { each } = state.definitionOf(run.name);
+  const job = state.definitionOf(run.name);
+  const { each } = job;
+  const digest = instancesDigest(job);
+  const successes = run.successes?.digest === digest ? run.successes : { digest, ranges: [] };
   if (each !== undefined) state.parameters.put(runKey(run), each);
-  const progress = { instances, opened: 0, succeeded: 0, failed: 0, killed: 0 };
-  putWaiting(turn, { ...run, progress }, { for: "INSTANCES" });
+  const progress = {
+    instances,
+    opened: 0,
+    succeeded: successesAbove(successes, 0),
+    failed: 0,
+    killed: 0,
+  };
+  putWaiting(turn, { ...run, progress, successes }, { for: "INSTANCES" });
   tendInstances(turn, run);
 }
 
@@ -32,9 +43,20 @@ export function tendInstances(turn: JobsTurn, named: RunName): void {
   const { run, progress } = wholeOf(state, named);
   const { name, dueMs, trigger, input, readyMs, traceparent } = run;
   const live = state.instancesOf(run);
+  const excess = tooManyFailures(progress.failed, state.job(name).rules.maxFailedInstances);
+  const ended = progress.succeeded + progress.failed + progress.killed;
+  if (excess !== undefined && !progress.stop && ended < progress.instances) {
+    stopRun(turn, run, { cause: "FAILURES", message: excess });
+    return;
+  }
   const room = progress.stop ? 0 : roomFor(state, run, live);
-  const opened = Math.min(progress.opened + room, progress.instances);
-  if (live.length === 0 && opened === progress.opened) {
+  const numbers: number[] = [];
+  let opened = pastSuccesses(run.successes, progress.opened);
+  while (numbers.length < room && opened < progress.instances) {
+    numbers.push(opened + 1);
+    opened = pastSuccesses(run.successes, opened + 1);
+  }
+  if (live.length + numbers.length === 0) {
     endRun(turn, run, endingOf(progress));
     return;
   }
@@ -42,7 +64,7 @@ export function tendInstances(turn: JobsTurn, named: RunName): void {
   const ready = live.flatMap((it) =>
     it.state === "WAITING" && it.wait.for === "EARLIER_RUN" && !hasStray(state, it) ? it : [],
   );
-  for (let instance = progress.opened + 1; instance <= opened; instance++) {
+  for (const instance of numbers) {
     const seed = { name, dueMs, instance, trigger, input, readyMs };
     ready.push({ ...newRun(state, seed), traceparent });
   }

@@ -9,6 +9,7 @@ import { wakeMsOf } from "./job-table.ts";
 import { hasTurn } from "./queue.ts";
 import { isTroubled, type JobRow, type LiveRun, runKey } from "./rows.ts";
 import { liveTaskOf, type State } from "./state.ts";
+import { successesAbove } from "./successes.ts";
 
 const ALL = { limit: Infinity };
 
@@ -82,7 +83,11 @@ function checkRun(state: State, run: LiveRun): void {
     const { opened, succeeded, failed, killed } = progress;
     const live = state.instancesOf(run).length;
     assert(live > 0, `${key} has an instance to wait for`);
-    assert(opened === live + succeeded + failed + killed, `${key} counts each instance once`);
+    const skipped = successesAbove(run.successes, opened);
+    assert(
+      opened + skipped === live + succeeded + failed + killed,
+      `${key} counts each instance once`,
+    );
   }
   if (task) assert(state.session.ledger.has(task.taskId), `the ledger has the task of ${key}`);
   if (run.state !== "WAITING" || run.wait.for !== "PARENTS" || !run.wait.isChecked) return;

@@ -33,7 +33,7 @@ export type JobCommand = { readonly name: string } & (
   /** Without `dueMs`: all that waits or runs. */
   | { readonly type: "KILL"; readonly dueMs?: number | undefined }
   /** Runs a failed, killed or skipped line again, and then the descendants that it held up. */
-  | { readonly type: "RESTART"; readonly dueMs: number }
+  | { readonly type: "RESTART"; readonly dueMs: number; readonly onlyFailed?: boolean | undefined }
   /** Without `dueMs` it adds a line. */
   | { readonly type: "MARK_SUCCESS"; readonly dueMs?: number | undefined }
 );

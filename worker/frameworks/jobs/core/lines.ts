@@ -3,6 +3,7 @@
 import { least } from "../../../std/least.ts";
 import { askAgainAtMs } from "../../core/launches.ts";
 import { needsFor } from "../../core/tenants.ts";
+import { type Absence, waitEndMs } from "../../core/unreachable.ts";
 import { after } from "./alarms.ts";
 import { isExpected } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
@@ -19,6 +20,7 @@ import {
   lastAttemptOf,
   type Rules,
   type RunFacts,
+  type RunningRun,
   runKey,
   type Wait,
   type WaitingRun,
@@ -50,7 +52,13 @@ export function newRun(state: State, seed: Seed): WaitingRun {
 export function reopen({ state, nowMs }: JobsTurn, line: EndedRun): WaitingRun {
   state.history.delete(runKey(line));
   state.changeJob(line.name, { lines: state.job(line.name).lines - 1 });
-  const seed = { ...line, readyMs: nowMs, isLate: undefined, progress: undefined };
+  const seed = {
+    ...line,
+    readyMs: nowMs,
+    isLate: undefined,
+    progress: undefined,
+    successes: undefined,
+  };
   return { ...newRun(state, seed), isQueued: true };
 }
 
@@ -75,19 +83,25 @@ export function putWaiting(turn: JobsTurn, run: LiveFacts, wait: Wait): void {
 
 export function askForOffer(turn: JobsTurn, run: WaitingRun): void {
   const { state, nowMs } = turn;
-  const { name, role, author, rules } = state.job(run.name);
-  putWaiting(turn, run, {
-    for: "OFFER",
-    needs: needsFor(author, state.needsOf(name)),
-    highPriority: rules.highPriority,
-    priority: rules.priority,
-    sinceMs: nowMs,
-    limitSeconds: rules.limitSeconds,
-  });
-  state.session.revive(role);
+  putWaiting(turn, run, offerWait(state, run.name, nowMs));
+  state.session.revive(state.job(run.name).role);
 }
 
-export function putRun({ state, nowMs }: JobsTurn, run: LiveRun): void {
+export function offerWait(
+  state: State,
+  name: string,
+  sinceMs: number,
+): Extract<Wait, { readonly for: "OFFER" }> {
+  const { author, rules } = state.job(name);
+  const { highPriority, priority, limitSeconds } = rules;
+  const needs = needsFor(author, state.needsOf(name));
+  return { for: "OFFER", needs, highPriority, priority, sinceMs, limitSeconds };
+}
+
+export function putRun({ state, nowMs }: JobsTurn, given: LiveRun): void {
+  const run = given.state === "RUNNING" ? { ...given, absence: absenceOf(given, nowMs) } : given;
+  // Its alarm may have to be raised or cleared.
+  if (isAway(run) || state.absent.has(run.name)) state.untended.add(run.name);
   const times = Object.values(timesOf(state.job(run.name).rules, run));
   const hasArrived = run.attempts.at(-1)?.startedMs !== undefined;
   if (isAway(run)) times.push(askAgainAtMs(nowMs, { hasArrived }));
@@ -95,12 +109,23 @@ export function putRun({ state, nowMs }: JobsTurn, run: LiveRun): void {
   state.runs.put({ ...run, seq, tendAtMs: least(times) });
 }
 
+function absenceOf(run: RunningRun, nowMs: number): Absence | undefined {
+  if (!isAway(run)) return undefined;
+  const { absence = { sinceMs: nowMs } } = run;
+  return isReplaceable(run) ? absence : { sinceMs: absence.sinceMs };
+}
+
+/** A run from a backup may have ended long ago. */
+function isReplaceable({ stop, isImported }: RunningRun): boolean {
+  return !isImported && (stop === undefined || stop.cause === "TIME_LIMIT");
+}
+
 export function isAway(run: LiveRun): boolean {
   const state = liveTaskOf(run)?.state;
   return state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
 }
 
-type Moment = "late" | "long" | "limit" | "abandon" | "deadline" | "missed" | "resume";
+type Moment = "late" | "long" | "limit" | "abandon" | "replace" | "deadline" | "missed" | "resume";
 
 /** When each thing happens to the run unless something else happens first. */
 export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, number | undefined>> {
@@ -112,14 +137,18 @@ export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, numb
   if (run.state === "RUNNING") {
     const { launchedMs, startedMs = launchedMs, endedMs = 0 } = lastAttemptOf(run);
     if (awaitsReason(run)) return { resume: endedMs + REASON_WAIT_MS };
-    const graceMs = liveTaskOf(run) ? TIME_LIMIT_GRACE_MS : 0;
+    const graceMs = liveTaskOf(run) ? TIME_LIMIT_GRACE_MS + (run.graceMs ?? 0) : 0;
     const limit = run.timeLimitMs ? startedMs + run.timeLimitMs + graceMs : undefined;
-    const abandon = run.stop?.cause === "REPLACED" ? launchedMs : limit;
+    const waitEnd = waitEndMs(run.absence, rules.unreachableSeconds);
+    // Then the time limit does not end the wait: the task may have finished in time.
+    const awaitsRoom = waitEnd !== undefined && isReplaceable(run);
+    const abandon = run.stop?.cause === "REPLACED" ? launchedMs : least([limit, waitEnd]);
     return {
       late,
       long: run.isLong ? undefined : after(startedMs, rules.alarms.longSeconds),
       limit: run.stop ? undefined : limit,
-      abandon: isAway(run) ? abandon : undefined,
+      abandon: isAway(run) && !awaitsRoom ? abandon : undefined,
+      replace: awaitsRoom && !run.absence?.isOverdue ? waitEnd : undefined,
     };
   }
   const resume = "untilMs" in run.wait ? run.wait.untilMs : undefined;
@@ -150,8 +179,13 @@ export function forgetOldest(state: State, name: string, limit: number): readonl
 export function factsOf(run: RunFacts): RunFacts {
   const { name, dueMs, trigger, by, input, request, readyMs, isLate, launches, attempts } = run;
   const facts = { name, dueMs, trigger, by, input, request, readyMs, isLate, launches, attempts };
-  const { instance, progress } = run;
-  return { ...facts, ...(instance && { instance }), ...(progress && { progress }) };
+  const { instance, progress, successes } = run;
+  return {
+    ...facts,
+    ...(instance && { instance }),
+    ...(progress && { progress }),
+    ...(successes && { successes }),
+  };
 }
 
 export function liveFactsOf(run: LiveFacts): LiveFacts {

@@ -11,12 +11,20 @@ import { parseTaskId, taskOf } from "../model/launch.ts";
 import { after } from "./alarms.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { ATTEMPTS_MAX } from "./limits.ts";
-import { liveFactsOf, putRun } from "./lines.ts";
+import { liveFactsOf, offerWait, putRun } from "./lines.ts";
 import { countLaunch } from "./progress.ts";
 import { clearForLaunch } from "./queue.ts";
-import { type Attempt, type RunName, runKey, type Wait, type WaitingRun } from "./rows.ts";
+import {
+  type Attempt,
+  type LiveRun,
+  type RunName,
+  runKey,
+  type Wait,
+  type WaitingRun,
+} from "./rows.ts";
 import type { State } from "./state.ts";
 import { notedIfLate } from "./timers.ts";
+import { takeOverdue } from "./unreachable.ts";
 
 export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
   const { state } = turn;
@@ -24,17 +32,21 @@ export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
     items: queueOf(state, pool.roles()),
     pendingOf: (item) => pendingOf(state, item),
     request({ run, wait: { sinceMs = 0 } }) {
-      if (!clearForLaunch(turn, run)) return undefined;
+      if (run.state === "WAITING" && !clearForLaunch(turn, run)) return undefined;
       const { failedOn } = state.job(run.name);
       return {
         count: 1,
         sinceMs,
         failures: failedOn && { launches: failedOn.launches, sinceMs },
-        launch: (placement, id) => launch(turn, notedIfLate(turn, run), placement, id),
+        launch(placement, id) {
+          const next = run.state === "WAITING" ? run : takeOverdue(turn, run, placement);
+          return next && launch(turn, notedIfLate(turn, next), placement, id);
+        },
       };
     },
     recordReason({ run }, obstacle) {
-      if (obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
+      if (run.state === "WAITING" && obstacle !== run.obstacle)
+        state.runs.put({ ...run, obstacle });
     },
   });
 }
@@ -49,7 +61,8 @@ export function wishesOf(state: State): Wishes {
 }
 
 interface Queued {
-  readonly run: WaitingRun;
+  /** A running one is overdue on an unreachable agent. */
+  readonly run: LiveRun;
   readonly wait: Extract<Wait, { readonly for: "OFFER" }>;
 }
 
@@ -76,12 +89,14 @@ function pendingOf(state: State, { run, wait }: Queued): Pending {
   };
 }
 
-function queueOf({ queues, runs }: State, roles: readonly string[]): readonly Queued[] {
+function queueOf(state: State, roles: readonly string[]): readonly Queued[] {
+  const { queues, runs } = state;
   return roles
     .flatMap((role) => Array.from(queues.get(role), (key) => runs.get(key)))
-    .flatMap((run) =>
-      run?.state === "WAITING" && run.wait.for === "OFFER" ? { run, wait: run.wait } : [],
-    )
+    .flatMap((run): Queued | [] => {
+      if (run?.state === "RUNNING") return { run, wait: offerWait(state, run.name, run.readyMs) };
+      return run?.wait.for === "OFFER" ? { run, wait: run.wait } : [];
+    })
     .sort(
       (a, b) =>
         Number(b.wait.highPriority) - Number(a.wait.highPriority) ||
@@ -131,6 +146,7 @@ function launch(
     mayHaveRun: false,
     reportsResult: job.chronos?.reportsResult,
     timeLimitMs: after(0, job.timeLimitSeconds),
+    graceMs: after(0, job.taskKillGracePeriodSeconds),
   });
   return {
     operation: { type: "LAUNCH", launch: { task_infos: [task] } },

@@ -15,6 +15,7 @@ import {
   runKey,
 } from "./rows.ts";
 import type { State } from "./state.ts";
+import { withSuccess } from "./successes.ts";
 
 /** Removes what a run has beside its own row. */
 export function closeInstances(state: State, run: RunName): void {
@@ -35,15 +36,18 @@ export function countLaunch(turn: JobsTurn, instance: RunName, least: number): n
 export function endInstance(turn: JobsTurn, instance: RunFacts, ending: Ending): void {
   const { state } = turn;
   const { run, progress } = wholeOf(state, instance);
+  const number = defined(instance.instance, "an instance has a number");
   const result = RESULTS[ending.state];
   const failure = {
-    message: `Instance ${instance.instance}: ${ending.message}`,
+    message: `Instance ${number}: ${ending.message}`,
     exitCode: instance.attempts.at(-1)?.exitCode,
   };
   const isFirst = result !== "succeeded" && progress.failed + progress[result] === 0;
   state.runs.delete(runKey(instance));
   putRun(turn, {
     ...run,
+    successes:
+      result === "succeeded" ? run.successes && withSuccess(run.successes, number) : run.successes,
     attempts: keptAttempts([...run.attempts, ...instance.attempts]),
     progress: { ...progress, [result]: progress[result] + 1, ...(isFirst && { failure }) },
   });
@@ -92,6 +96,8 @@ export function endingOf({
   stop,
 }: Progress): Ending {
   if (succeeded === instances) return { state: "SUCCEEDED" };
+  if (stop?.cause === "FAILURES")
+    return { state: "FAILED", message: `${stop.message}. ${failure?.message}` };
   if (stop) return { state: "KILLED", message: stop.message };
   const of = (count: number) => `${formatNumber(count)} of ${formatCount(instances, "instance")}`;
   return failed > 0

@@ -9,6 +9,8 @@ import { defined } from "../../../std/assert.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
+import type { Absence } from "../../core/unreachable.ts";
+import type { Successes } from "./successes.ts";
 
 /** The part of a definition that decides when it runs. The rest is read only for a launch. */
 export type Rules = Pick<
@@ -26,11 +28,13 @@ export type Rules = Pick<
   | "highPriority"
   | "priority"
   | "parallel"
+  | "maxFailedInstances"
+  | "unreachableSeconds"
   | "softError"
 > & {
   /** Absent if a run has one task at a time. */
   readonly instances?: number | undefined;
-  /** The time limit, if the agent enforces it. Earlier releases did not store it here. */
+  /** The time limit and its grace period, if the agent enforces it. Absent in old rows. */
   readonly limitSeconds?: number | undefined;
 };
 
@@ -43,7 +47,7 @@ export interface Counters {
   readonly lastErrorMs?: number | undefined;
 }
 
-export type Alarm = "late" | "long" | "failing" | "missed" | "silent";
+export type Alarm = "late" | "long" | "failing" | "missed" | "silent" | "stuck";
 
 export interface Pause {
   readonly sinceMs: number;
@@ -154,6 +158,8 @@ export interface RunFacts extends RunName {
   /** The latest ones, oldest first. */
   readonly attempts: readonly Attempt[];
   readonly progress?: Progress | undefined;
+  /** Its instances that have succeeded. A retry of only the others begins with these. */
+  readonly successes?: Successes | undefined;
 }
 
 export type Ending =
@@ -186,6 +192,7 @@ export interface LiveFacts extends RunFacts, Row {
   /** Attempts since the start or restart that count against `retries`, and those that do not. */
   readonly failures: number;
   readonly losses: number;
+  /** Also set by a drain. */
   readonly wasPreempted?: boolean | undefined;
   /** Lateness counts from here: `readyMs`, or the start of the allowed hours. */
   readonly expectedMs: number;
@@ -211,6 +218,10 @@ export interface RunningRun extends LiveFacts {
   readonly mayHaveRun: boolean;
   readonly reportsResult?: boolean | undefined;
   readonly timeLimitMs?: number | undefined;
+  /** The job's own grace period after that limit. */
+  readonly graceMs?: number | undefined;
+  /** Set while its agent is unreachable. */
+  readonly absence?: Absence | undefined;
   readonly isLong?: boolean | undefined;
   /** It comes from a backup, so its task may have ended unseen. */
   readonly isImported?: boolean | undefined;
@@ -219,7 +230,7 @@ export interface RunningRun extends LiveFacts {
 }
 
 export interface Stop {
-  readonly cause: "PERSON" | "REPLACED" | "TIME_LIMIT";
+  readonly cause: "PERSON" | "REPLACED" | "TIME_LIMIT" | "FAILURES";
   readonly message: string;
 }
 

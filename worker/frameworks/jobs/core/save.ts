@@ -8,7 +8,7 @@ import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
 import { err, ok } from "../../../std/result.ts";
 import { authorOf } from "../../core/rights.ts";
 import { nextAuthor } from "../../core/tenants.ts";
-import { instancesOf, needsOf } from "../model/launch.ts";
+import { instancesOf, limitGraceSeconds, needsOf } from "../model/launch.ts";
 import { firstDueMs, nextDueMs } from "../model/schedule.ts";
 import { announce, pause, restartSilence } from "./alarms.ts";
 import { recheckFrom } from "./children.ts";
@@ -142,7 +142,9 @@ function followSave(turn: JobsTurn, run: LiveRun): void {
   } else if (run.progress) {
     closeInstances(state, run);
     enqueue(turn, { ...run, progress: undefined });
-  } else if (run.state === "RUNNING" || run.wait.for === "RETRY") putRun(turn, run);
+  } else if (run.state === "RUNNING")
+    putRun(turn, { ...run, absence: run.absence && { ...run.absence, isOverdue: undefined } });
+  else if (run.wait.for === "RETRY") putRun(turn, run);
   else if (run.wait.for !== "PARENTS") enqueue(turn, run);
 }
 
@@ -180,8 +182,10 @@ function countRole({ roles, tables }: State, role: string, by: 1 | -1): void {
 function rulesOf(job: Job): Rules {
   const { schedule, parents, when, missed, overlap, queueLimit, startDeadlineSeconds } = job;
   const { allowedHours, alarms, pauseAfterFailures, highPriority, softError } = job;
-  const { priority, parallel } = job;
-  const limitSeconds = job.chronos?.executor ? undefined : job.timeLimitSeconds;
+  const { priority, parallel, maxFailedInstances, unreachableSeconds, timeLimitSeconds } = job;
+  const limitSeconds = job.chronos?.executor
+    ? undefined
+    : timeLimitSeconds && timeLimitSeconds + limitGraceSeconds(job);
   return {
     schedule,
     parents,
@@ -195,6 +199,7 @@ function rulesOf(job: Job): Rules {
     pauseAfterFailures,
     highPriority,
     ...withoutUndefined({ priority, parallel, limitSeconds, instances: instancesOf(job) }),
+    ...withoutUndefined({ maxFailedInstances, unreachableSeconds }),
     softError,
   };
 }

@@ -8,10 +8,10 @@ import { err, ok, type Result } from "../../../std/result.ts";
 import { maySee } from "../../core/rights.ts";
 import { parentOf, relativesOf } from "./graph.ts";
 import type { JobRefusal } from "./kinds.ts";
-import { isAway } from "./lines.ts";
+import { unreachableOfJob } from "./outlook.ts";
 import { progressText } from "./progress.ts";
 import { durationMsOf, type JobRow, type Run, runKey, type WaitingRun } from "./rows.ts";
-import { liveTaskOf, type State } from "./state.ts";
+import type { State } from "./state.ts";
 
 const STATISTICS_LINES = 100;
 
@@ -108,21 +108,6 @@ export function whyWaiting(state: State, run: WaitingRun): string {
 function whyBehind(state: State, name: string): string {
   const [stray] = state.straysOf(name);
   if (stray) return `Waiting for task ${stray.taskId} of an earlier run to exit.`;
-  const parts = state.liveRunsOf(name).flatMap((run) => state.partsOf(run));
-  const earlier = parts.find(isAway) ?? parts.find(liveTaskOf);
-  const task = liveTaskOf(earlier);
-  if (task?.state === "TASK_UNREACHABLE" && earlier?.state === "RUNNING" && earlier.timeLimitMs)
-    return `An earlier run is on agent ${task.site.hostname}, which is unreachable. This run is pending until that run's time limit has passed.`;
-  if (task?.state === "TASK_UNREACHABLE")
-    return (
-      `An earlier run is on agent ${task.site.hostname}, which is unreachable. ` +
-      "This run is pending until that agent returns or is permanently removed with 'rimrock agent gone'."
-    );
-  if (task?.state === "TASK_UNKNOWN")
-    return (
-      `An earlier run was on agent ${task.site.hostname}, which the master no longer knows. ` +
-      `To continue, find that run's scheduled time with 'rimrock job history ${name}', ` +
-      `and kill the run with: rimrock job kill ${name} TIME`
-    );
-  return "Waiting for an earlier run of this job to finish.";
+  const unreachable = unreachableOfJob(state, name);
+  return `Waiting for an earlier run of this job to finish.${unreachable ? ` ${unreachable.message}` : ""}`;
 }

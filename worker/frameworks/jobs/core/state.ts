@@ -51,6 +51,8 @@ export class State {
   readonly unchecked = new TimerQueue<string>();
   /** By role, the keys of the runs that wait for an offer. */
   readonly queues = new SetIndex();
+  /** By job, the keys of the runs whose agents are unreachable. */
+  readonly absent = new SetIndex();
   /** The jobs that this step still has to tend. */
   readonly untended = new Set<string>();
   /** While memory is crowded: the agenda's last entry that was left to wait. */
@@ -80,8 +82,11 @@ export class State {
           : undefined,
       ),
       this.queues.follower((run) =>
-        run.state === "WAITING" && run.wait.for === "OFFER" ? [run.role] : [],
+        (run.state === "WAITING" ? run.wait.for === "OFFER" : run.absence?.isOverdue)
+          ? [run.role]
+          : [],
       ),
+      this.absent.follower((run) => (run.state === "RUNNING" && run.absence ? [run.name] : [])),
       this.#runsOfJob.follower(({ name, instance }) => (instance ? [] : [name])),
       this.#instancesOfRun.follower(({ name, dueMs, instance }) =>
         instance ? [runKey({ name, dueMs })] : [],

@@ -2,8 +2,7 @@
 
 import { formatSpan } from "../../../std/readable.ts";
 import { raise, runText } from "./alarms.ts";
-import { concludeAttempt, endAttempt, timeLimitText, withAttempt } from "./attempts.ts";
-import { endRun } from "./endings.ts";
+import { concludeAttempt, endAttempt, timeLimitText } from "./attempts.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { STEP_LINES } from "./limits.ts";
 import { isAway, putRun, timesOf } from "./lines.ts";
@@ -17,7 +16,7 @@ import {
 } from "./rows.ts";
 import { whyWaiting } from "./selectors.ts";
 import { liveTaskOf } from "./state.ts";
-import { addStray } from "./updates.ts";
+import { abandonAttempt } from "./unreachable.ts";
 
 export function tendRuns(turn: JobsTurn): void {
   const { runs, timers } = turn.state;
@@ -53,33 +52,18 @@ function tendWaiting(turn: JobsTurn, run: WaitingRun): void {
   else putRun(turn, run);
 }
 
-/**
- * Lets the job go on although the task's agent is unreachable: the machine has enforced the time
- * limit by now, or a later due time wins. The task is killed if the agent returns.
- */
-function abandonAttempt(turn: JobsTurn, before: RunningRun): void {
-  const { name, dueMs, stop } = before;
-  const { taskId, site, startedMs } = lastAttemptOf(before);
-  const message =
-    startedMs === undefined
-      ? `Result unknown: agent ${site.hostname} is unreachable and never reported that the task started`
-      : `Result unknown: agent ${site.hostname} is unreachable`;
-  const run = withAttempt(before, { state: "TASK_UNKNOWN", endedMs: turn.nowMs, message });
-  if (stop && stop.cause !== "TIME_LIMIT")
-    endRun(turn, run, { state: "KILLED", message: `${stop.message}. ${message}` });
-  // A launch that is not known to have started may still start, so it is not repeated.
-  else if (startedMs === undefined) endRun(turn, run, { state: "FAILED", message });
-  else endAttempt(turn, run, "TIME_LIMIT", `${timeLimitText(run)}. ${message}`);
-  const { agentId } = site;
-  addStray(turn.state, { name, dueMs, taskId, agentId, isKilled: true, isAbandoned: true });
-}
-
 function tendRunning(turn: JobsTurn, before: RunningRun): void {
   const { state, nowMs } = turn;
   const times = timesOf(state.job(before.name).rules, before);
-  const { long = Infinity, limit = Infinity, abandon = Infinity } = times;
+  const { long = Infinity, limit = Infinity, abandon = Infinity, replace = Infinity } = times;
   if (abandon <= nowMs) {
     abandonAttempt(turn, before);
+    return;
+  }
+  if (replace <= nowMs && before.absence) {
+    const { role } = state.job(before.name);
+    putRun(turn, { ...before, role, absence: { ...before.absence, isOverdue: true } });
+    state.session.revive(role);
     return;
   }
   const { taskId, site, launchedMs, startedMs = launchedMs } = lastAttemptOf(before);

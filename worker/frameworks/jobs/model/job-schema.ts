@@ -1,6 +1,7 @@
 /** The schema of a job's definition, and its defaults. */
 
 import * as v from "valibot";
+import { DEFAULT_BACKOFF } from "../../../protocol/batch.ts";
 import {
   type Job,
   missedPolicies,
@@ -50,7 +51,7 @@ export const JOB_DEFAULTS: Omit<Job, "name"> = {
   overlap: "skip",
   queueLimit: 100,
   retries: 0,
-  backoff: { seconds: 10, factor: 2, maxSeconds: 3_600 },
+  backoff: DEFAULT_BACKOFF,
   alarms: { lateSeconds: 300, longSeconds: 0, failures: 1, silentSeconds: 0 },
   highPriority: false,
   softError: false,
@@ -100,7 +101,7 @@ const allowedHours = fields({
 
 const description = v.optional(textUpTo(4_096));
 const span = v.optional(duration(amount(0.001)));
-const { backoff, alarms } = JOB_DEFAULTS;
+const { alarms } = JOB_DEFAULTS;
 
 export const jobSchema = fields(
   {
@@ -121,19 +122,8 @@ export const jobSchema = fields(
     overlap: v.optional(oneOf(...overlapPolicies)),
     queueLimit: v.optional(whole(1, QUEUE_MAX)),
     retries: v.optional(whole(0, RETRIES_MAX)),
-    backoff: v.optional(
-      v.pipe(
-        fields({
-          seconds: v.optional(seconds, backoff.seconds),
-          factor: v.optional(amount(1), backoff.factor),
-          maxSeconds: v.optional(seconds),
-        }),
-        v.transform((given) => ({
-          ...given,
-          maxSeconds: given.maxSeconds ?? Math.max(given.seconds, backoff.maxSeconds),
-        })),
-      ),
-    ),
+    backoff: queue.backoff,
+    unreachableSeconds: v.optional(seconds),
     timeLimitSeconds: span,
     startDeadlineSeconds: span,
     allowedHours: v.optional(allowedHours),
@@ -153,6 +143,7 @@ export const jobSchema = fields(
     instances: queue.instances,
     each: queue.each,
     parallel: queue.parallel,
+    maxFailedInstances: queue.maxFailedInstances,
     softError: v.optional(flag),
     chronos: v.optional(
       fields(

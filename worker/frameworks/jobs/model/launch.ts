@@ -1,5 +1,6 @@
 /** From a job to its needs and its tasks. Ids and variables are those of Chronos. */
 
+import { GRACE_SECONDS } from "../../../protocol/batch.ts";
 import { parseTaskId, taskNameOf } from "../../../protocol/jobs/framework.ts";
 import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../protocol/limits.ts";
@@ -65,12 +66,9 @@ export function secretsOf({ secrets }: Job): readonly string[] {
   return Object.values(secrets).flatMap(({ source }) => source.split(":", 1));
 }
 
-/** `retry` counts from 1. */
-export function retryDelayMs({ backoff }: Pick<Job, "backoff">, retry: number): number {
-  const { seconds, factor, maxSeconds } = backoff;
-  return seconds === 0
-    ? 0
-    : Math.round(Math.min(seconds * factor ** (retry - 1), maxSeconds) * 1_000);
+/** At the time limit. Chronos' `maxCompletionTime` has none, as in Mesos. */
+export function limitGraceSeconds(job: Job): number {
+  return job.taskKillGracePeriodSeconds ?? (job.chronos ? 0 : GRACE_SECONDS);
 }
 
 /** `ct:DUE:ATTEMPT:NAME:[INSTANCE:]ARGUMENTS`, with as much of the arguments as an id can hold. */
@@ -115,7 +113,10 @@ export function taskOf(
     agent_id: { value: site.agentId },
     resources: part?.resources,
     ...taskBody(fields, { taskId, variables: portVariables(ports), ports }),
-    ...(job.timeLimitSeconds && { max_completion_time: durationOf(job.timeLimitSeconds) }),
+    ...(job.timeLimitSeconds && {
+      max_completion_time: durationOf(job.timeLimitSeconds),
+      rimrock_terms: { limit_grace_seconds: limitGraceSeconds(job) },
+    }),
   };
   const custom = job.chronos?.executor;
   if (custom === undefined) return task;

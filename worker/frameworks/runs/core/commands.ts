@@ -4,6 +4,7 @@ import type { Author, Identity } from "../../../api/identity.ts";
 import { RUN_DEFAULTS, type RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { containerInfo, tasksOf } from "../../../sdk/run-task.ts";
+import { withoutUndefined } from "../../../std/plain-json.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { err, ok } from "../../../std/result.ts";
 import { uuid } from "../../../std/uuid.ts";
@@ -13,10 +14,11 @@ import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts"
 import { isolationRefusal, needsFor } from "../../core/tenants.ts";
 import { hasFiles, idPart, needsOf, runName, secretsOf } from "../launch.ts";
 import { withNetworks } from "../networks.ts";
-import { announce, stopRun } from "./endings.ts";
-import { createInstances, repeatUnsuccessful } from "./instances.ts";
-import type { CreateRun, RunsKinds, RunsTurn } from "./kinds.ts";
-import { countedInstances, holderOf, type RunRow } from "./rows.ts";
+import { announce, endIfDone, killLaunch, stopRun } from "./endings.ts";
+import { createInstances, repeatUnsuccessful, saveInstance } from "./instances.ts";
+import type { CreateRun, KillInstance, RunsKinds, RunsTurn } from "./kinds.ts";
+import { instancesIn } from "./listing.ts";
+import { countedInstances, holderOf, instanceKey, type RunRow } from "./rows.ts";
 import { findRun } from "./selectors.ts";
 import { type State, usageOf } from "./state.ts";
 
@@ -81,6 +83,45 @@ export function killRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["
   return ok(turn.state.run(id));
 }
 
+export function killInstance(
+  turn: RunsTurn,
+  caller: Caller,
+  { id, number }: KillInstance,
+): RunsKinds["reply"] {
+  const { state } = turn;
+  const found = findRun(state, caller, id);
+  if (!found.ok) return found;
+  const run = found.value;
+  if (!mayChange(caller, run))
+    return err({ status: 403, message: `Not authorized to kill the run '${id}'.` });
+  if (number < 1 || number > run.instances)
+    return err({
+      status: 404,
+      message: `Run '${id}' has only the instances 1 to ${run.instances}.`,
+    });
+  const conflict = (why: string) =>
+    err({
+      status: 409 as const,
+      message: `${why}. To stop the whole run: rimrock runs kill ${id}`,
+    });
+  if (run.gang) return conflict(`Run '${id}' is a gang, whose members stop together`);
+  const [shown] = instancesIn(state, run, { after: number - 1, limit: 1 });
+  if (shown?.state !== "WAITING" && shown?.state !== "RUNNING") return found;
+  const row = state.instances.get(instanceKey(shown));
+  if (row === undefined)
+    return conflict(`Instance ${number} of this large array cannot be killed until it has started`);
+  if (row.launch)
+    killLaunch(state, state.instances.put({ ...row, launch: { ...row.launch, isKilled: true } }));
+  else saveInstance(state, { ...row, state: "KILLED", retryAtMs: undefined });
+  // Another instance may take its place in `parallel`.
+  state.session.revive(run.role);
+  endIfDone(turn, run);
+  audit(turn, caller, "KILL_RUN", [
+    { subject: `run ${id}`, field: `instance ${number}`, after: "killed" },
+  ]);
+  return ok(state.run(id));
+}
+
 /** Opens an ended run again. Its instances keep their numbers, and get their retries anew. */
 export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["reply"] {
   const { state, nowMs } = turn;
@@ -105,8 +146,13 @@ export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds[
   const isOwner = caller.value === before.owner;
   const author = isOwner ? inTrace(authorOf(caller), caller.traceparent) : before.author;
   const needs = needsFor(author, needsOf(definition));
-  const anew = { gangEnd: undefined, falseStarts: undefined };
-  const run = { ...before, ...anew, author, needs, deadlineMs: deadlineOf(definition, nowMs) };
+  const run = {
+    ...before,
+    gangEnd: undefined,
+    author,
+    needs,
+    deadlineMs: deadlineOf(definition, nowMs),
+  };
   const full = totalsRefusal(state, run);
   if (full !== undefined) return conflict(`${full}.`);
   state.runs.put(run);
@@ -151,6 +197,8 @@ function newRun(
 ): RunRow {
   const { instances = RUN_DEFAULTS.instances, user } = definition;
   const { priority, parallel, retries, timeLimitSeconds, requeue, gang, placement } = definition;
+  const { backoff, maxFailedInstances, unreachableSeconds, taskKillGracePeriodSeconds } =
+    definition;
   const name = runName(definition);
   const needs = needsFor(author, needsOf(definition));
   let id: string;
@@ -177,5 +225,11 @@ function newRun(
     requeue,
     gang,
     placement,
+    ...withoutUndefined({
+      backoff,
+      maxFailedInstances,
+      unreachableSeconds,
+      taskKillGracePeriodSeconds,
+    }),
   };
 }

@@ -1,22 +1,26 @@
 /**
  * The pure core of runs. An attempt starts at most once: its launch is stored before it is sent,
  * and is repeated only if the master shows that it never reached an agent. An instance gets another
- * attempt only after the last one has ended.
+ * attempt only after the last one has ended, or has been given up as unreachable.
  */
 
 import { scheduler } from "../../core/scheduler.ts";
-import { createRun, killRun, retryRun } from "./commands.ts";
-import { killTasks, stopOverdue } from "./endings.ts";
+import { createRun, killInstance, killRun, retryRun } from "./commands.ts";
+import { killLaunch, killTasks, stopOverdue } from "./endings.ts";
+import { endBackoffs } from "./instances.ts";
 import type { RunsKinds } from "./kinds.ts";
 import { launchWaiting, wishesOf } from "./offers.ts";
 import { State } from "./state.ts";
+import { endWaits } from "./unreachable.ts";
 import { applyUpdate, askAboutUnreachable } from "./updates.ts";
 
 export const runsCore = scheduler<RunsKinds>({
   load: (stored) => new State(stored),
-  dueTimes: ({ deadlines, questions, archive }) => [
+  dueTimes: ({ deadlines, questions, retryTimes, waitEnds, archive }) => [
     deadlines.nextDueMs(),
     questions.nextDueMs(),
+    retryTimes.nextDueMs(),
+    waitEnds.nextDueMs(),
     archive.needsSweep ? 0 : undefined,
   ],
   demand: ({ roles }) => ({
@@ -31,14 +35,19 @@ export const runsCore = scheduler<RunsKinds>({
   },
   onCommand(turn, caller, command) {
     if (command.type === "CREATE") return createRun(turn, caller, command);
+    if (command.type === "KILL_INSTANCE") return killInstance(turn, caller, command);
     return (command.type === "KILL" ? killRun : retryRun)(turn, caller, command.id);
   },
   onTimer(turn) {
     askAboutUnreachable(turn);
+    endBackoffs(turn);
+    endWaits(turn);
     turn.state.archive.sweep();
   },
   onRestart(turn) {
     for (const run of turn.state.runs.values()) if (run.stop || run.gangEnd) killTasks(turn, run);
+    for (const it of turn.state.instances.rows())
+      if (it.launch?.isKilled) killLaunch(turn.state, it);
   },
   onUpdate: applyUpdate,
   usesOffers: "LAST",

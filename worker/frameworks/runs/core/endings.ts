@@ -1,11 +1,14 @@
 /** How runs stop, end and are forgotten. */
 
+import { FIRST_FAILURE } from "../../../protocol/run-text.ts";
 import { formatSpan } from "../../../std/readable.ts";
+import { tooManyFailures } from "../../core/attempts.ts";
 import type { Announcement } from "../../core/contract.ts";
 import { hasFiles, withoutContents } from "../launch.ts";
-import { saveInstance } from "./instances.ts";
+import { extendWait, saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { holderOf, instanceKey, isOver, type RunRow, type Stop } from "./rows.ts";
+import { unreachableOf } from "./outlook.ts";
+import { holderOf, type InstanceRow, instanceKey, isOver, type RunRow, type Stop } from "./rows.ts";
 import { listedRun } from "./selectors.ts";
 import type { State } from "./state.ts";
 
@@ -26,22 +29,36 @@ export function stopRun(turn: RunsTurn, before: RunRow, stop: Stop): void {
   const { state } = turn;
   const run = state.runs.put({ ...before, stop });
   for (const instance of state.instancesOf(run)) {
-    if (instance.state === "WAITING") saveInstance(state, { ...instance, state: "KILLED" });
+    if (instance.state === "WAITING")
+      saveInstance(state, { ...instance, state: "KILLED", retryAtMs: undefined });
   }
   killTasks(turn, run);
   endIfDone(turn, run);
 }
 
 export function killTasks({ state }: RunsTurn, run: RunRow): void {
-  for (const { launch } of state.instancesOf(run)) {
-    for (const task of launch?.tasks ?? []) if (!isOver(task)) state.session.ledger.kill(task.id);
-  }
+  for (const instance of state.instancesOf(run)) killLaunch(state, instance);
 }
 
+export function killLaunch(state: State, instance: InstanceRow): void {
+  const { launch } = instance;
+  for (const task of launch?.tasks ?? []) if (!isOver(task)) state.session.ledger.kill(task.id);
+  // It must not be replaced any more. Its timer gives it up instead.
+  if (launch?.absence?.isOverdue) extendWait(state, instance, 0);
+}
+
+/** Also stops a run that has too many failed instances. */
 export function endIfDone(turn: RunsTurn, before: RunRow): void {
   const { state } = turn;
-  const { WAITING, RUNNING, FINISHED } = state.countsOf(before);
-  if (before.endedMs !== undefined || WAITING + RUNNING > 0) return;
+  const { WAITING, RUNNING, FINISHED, FAILED } = state.countsOf(before);
+  if (before.endedMs !== undefined) return;
+  if (WAITING + RUNNING > 0) {
+    const excess = tooManyFailures(FAILED, before.maxFailedInstances);
+    if (excess === undefined || before.stop) return;
+    const message = `${excess}. ${FIRST_FAILURE} ${listedRun(state, before).message}`;
+    stopRun(turn, before, { state: "FAILED", message });
+    return;
+  }
   makeRoomFor(state, before);
   const definition = state.definitionOf(before);
   const keepsFiles =
@@ -51,6 +68,12 @@ export function endIfDone(turn: RunsTurn, before: RunRow): void {
   const { state: outcome, message = "" } = listedRun(state, run);
   const badEnd = outcome === "KILLED" ? "run.killed" : "run.failed";
   announce(turn, run, { type: outcome === "FINISHED" ? "run.finished" : badEnd, message });
+}
+
+export function announceIfStuck(turn: RunsTurn, run: RunRow): void {
+  const unreachable = unreachableOf(turn.state, run);
+  if (unreachable?.command)
+    announce(turn, run, { type: "run.stuck", message: unreachable.message });
 }
 
 export function announce(

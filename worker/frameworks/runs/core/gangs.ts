@@ -1,16 +1,21 @@
 /**
  * How a gang's attempt ends. The first member that ends badly stops all others, and they return to
- * the queue together once the last one has ended or is unreachable.
+ * the queue together once the last one has ended or is unreachable. A running member that
+ * becomes unreachable ends nothing until `unreachable.ts` gives it up.
  */
 
 import { isAway } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { defined } from "../../../std/assert.ts";
+import { actionAfter, avoidsAgent } from "../../core/attempts.ts";
 import { neverArrived } from "../../core/launches.ts";
+import { RETURN_WINDOW_MS } from "../../core/unreachable.ts";
 import { killTasks } from "./endings.ts";
-import { requeued, noteFailure } from "./instances.ts";
+import { extendWait, noteFailure, repeated } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
+import { causeOfAbsence, isStopping } from "./outlook.ts";
 import {
+  causeOfTask,
   type GangEnd,
   hasFailed,
   type InstanceRow,
@@ -19,7 +24,6 @@ import {
   type RunRow,
   type TaskEntry,
 } from "./rows.ts";
-import { actionAfter, avoidsAgent } from "../../core/attempts.ts";
 
 /** The task's agent is to blame for these, not its command. */
 const LOST: ReadonlySet<mesos.TaskState> = new Set([
@@ -31,40 +35,60 @@ const LOST: ReadonlySet<mesos.TaskState> = new Set([
   "TASK_UNREACHABLE",
 ]);
 
-/** `after` is `before` with the update, as if it were an instance of an ordinary run. */
-export function updateMember(
+interface MemberChange {
+  readonly before: InstanceRow;
+  /** With the update, as if it were an instance of an ordinary run. */
+  readonly after: InstanceRow;
+}
+
+export function updateMember(turn: RunsTurn, change: MemberChange, status: mesos.TaskStatus): void {
+  const { state, nowMs } = turn;
+  const { before, after } = change;
+  const run = state.run(before.runId);
+  const task = taskOf(after);
+  if (before.state !== "RUNNING") {
+    // The agent's own update adds the exit code to an end that is already known.
+    if (after !== before && taskOf(before).reason !== "GANG_ENDED")
+      state.instances.put({ ...before, launch: { ...launchOf(before), tasks: [task] } });
+    return;
+  }
+  const isWorthWaiting = !isStopping(run, before) && taskOf(before).state !== "TASK_STAGING";
+  if (isOver(task) || (isAway(task.state) && !isWorthWaiting)) {
+    const neverRan =
+      neverArrived(state.session, launchOf(before), status) || causeOfTask(task) === "NOT_STARTED";
+    endMember(turn, change, { mayHaveRun: !neverRan });
+  } else if (after !== before) state.instances.put(after);
+  if (!launchOf(before).absence || launchOf(after).absence) return;
+  for (const member of state.indexed(state.absent, run)) {
+    // Not once for each of the members that return together.
+    if ((launchOf(member).absence?.extendedToMs ?? 0) <= nowMs)
+      extendWait(state, member, nowMs + RETURN_WINDOW_MS);
+  }
+}
+
+/** The member's task has ended, or is given up. */
+export function endMember(
   turn: RunsTurn,
-  { before, after }: { readonly before: InstanceRow; readonly after: InstanceRow },
-  status: mesos.TaskStatus,
+  { before, after }: MemberChange,
+  { mayHaveRun }: Pick<Launch, "mayHaveRun">,
 ): void {
-  const { state } = turn;
+  const { state, nowMs } = turn;
   let run = state.run(before.runId);
   const launch = launchOf(after);
   let task = taskOf(after);
-  if (before.state !== "RUNNING") {
-    // The agent's own update adds the exit code to an end that is already known.
-    if (taskOf(before).reason !== "GANG_ENDED")
-      state.instances.put({ ...after, state: before.state });
-    return;
-  }
   if (isAway(task.state)) {
-    state.orphans.add(run.id, task.id, launch.site.agentId);
-    task = { ...task, isAbandoned: true };
-  }
-  if (!isOver(task)) {
-    state.instances.put(after);
-    return;
+    state.orphans.add(run, task.id, launch.site.agentId);
+    task = { ...task, isAbandoned: true, endedMs: nowMs };
   }
   const end = run.stop ? undefined : endOf(run, before, task);
   if (end !== undefined && overrules(end, run.gangEnd)) {
     run = state.runs.put({ ...run, gangEnd: end });
     killTasks(turn, run);
   } else if (run.gangEnd && task.state !== "TASK_FINISHED") task = collateral(task, run.gangEnd);
-  const mayHaveRun = !neverArrived(state.session, launchOf(before), status);
   state.instances.put({
     ...after,
     state: memberState(run, after, task),
-    launch: { ...launch, tasks: [task], mayHaveRun, askAtMs: undefined },
+    launch: { ...launch, tasks: [task], mayHaveRun, askAtMs: undefined, absence: undefined },
   });
   if (state.countsOf(run).RUNNING === 0 && !run.stop) repeatIfAllowed(turn, run);
 }
@@ -81,18 +105,23 @@ function endOf(run: RunRow, member: InstanceRow, task: TaskEntry): GangEnd | und
     if (!run.gang?.launcher) return undefined;
     return number === 1 ? end("FINISHED", "finished") : end("FAILED", "exited before member 0");
   }
-  if (task.reason === "PREEMPTED") return end("PREEMPTED", "was preempted");
-  if (task.isDrained) return end("DRAINED", "was stopped because its agent was drained");
+  const cause = causeOfTask(task);
+  if (cause === "PREEMPTED") return end(cause, "was preempted");
+  if (cause === "DRAINED") return end(cause, "was stopped because its agent was drained");
+  if (cause === "NOT_STARTED") return end(cause, "could not be started");
   if (LOST.has(task.state) && taskOf(member).state === "TASK_STAGING")
     return end("FALSE_START", "could not be started");
-  if (task.isAbandoned) return end("FAILED", "became unreachable");
-  return hasFailed(task) ? end("FAILED", "failed") : end("KILLED", "was killed");
+  if (task.isAbandoned) return end(causeOfAbsence(run), "became unreachable");
+  return end(cause, cause === "KILLED" ? "was killed" : "failed");
 }
 
 /** Members often fail because another one is missing, before the master reports why it is. */
 function overrules({ cause }: GangEnd, known: GangEnd | undefined): boolean {
   if (known === undefined) return true;
-  return known.cause === "FAILED" && (cause === "PREEMPTED" || cause === "FALSE_START");
+  return (
+    known.cause === "FAILED" &&
+    ["PREEMPTED", "DRAINED", "FALSE_START", "NOT_STARTED"].includes(cause)
+  );
 }
 
 function collateral(task: TaskEntry, { number, cause }: GangEnd): TaskEntry {
@@ -115,17 +144,15 @@ function memberState({ gangEnd }: RunRow, { number }: InstanceRow, task: TaskEnt
 
 function repeatIfAllowed(turn: RunsTurn, run: RunRow): void {
   const { state } = turn;
-  const { gangEnd, falseStarts: losses = 0 } = run;
+  const { gangEnd } = run;
   if (gangEnd === undefined) return;
   const members = state.instancesOf(run);
   const culprit = defined(members[gangEnd.number - 1], "a gang has all its members");
   const mayHaveRun = members.some((member) => launchOf(member).mayHaveRun);
-  const action = actionAfter("gang", gangEnd.cause, run, { ...culprit, losses, mayHaveRun });
+  const action = actionAfter("gang", gangEnd.cause, run, { ...culprit, mayHaveRun });
   if (action === "END") return;
-  const falseStarts = action === "RELOCATE" ? losses + 1 : undefined;
-  state.runs.put({ ...run, gangEnd: undefined, falseStarts });
-  const retriesUsed = (culprit.retriesUsed ?? 0) + (action === "RETRY" ? 1 : 0);
-  for (const member of members) state.instances.put(requeued(state, { ...member, retriesUsed }));
+  state.runs.put({ ...run, gangEnd: undefined });
+  for (const member of members) state.instances.put(repeated(turn, member, action));
   if (avoidsAgent(gangEnd.cause)) noteFailure(turn, run.id, launchOf(culprit));
   state.session.revive(run.role);
 }

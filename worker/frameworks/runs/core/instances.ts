@@ -4,11 +4,21 @@
  */
 
 import { shareOf } from "../../../api/totals.ts";
-import { defined } from "../../../std/assert.ts";
-import { type ArrayRow, holderOf, type Instance, type InstanceRow, instanceKey, type RunRow, tasksPerInstance, type Launch } from "./rows.ts";
-import type { State } from "./state.ts";
 import { withFailure } from "../../../sdk/placement/failures.ts";
-import { type RunsTurn } from "./kinds.ts";
+import { defined } from "../../../std/assert.ts";
+import { type Action, retryDelayMs } from "../../core/attempts.ts";
+import type { RunsTurn } from "./kinds.ts";
+import {
+  type ArrayRow,
+  holderOf,
+  type Instance,
+  type InstanceRow,
+  instanceKey,
+  type Launch,
+  type RunRow,
+  tasksPerInstance,
+} from "./rows.ts";
+import type { State } from "./state.ts";
 
 /** A larger run is stored as an array, unless it is a gang. */
 const ROWS_AT_CREATION_MAX = 100;
@@ -38,12 +48,15 @@ export function launchableCount(state: State, run: RunRow): number {
   const spare = Math.max(0, shareOf("runTasks", tally.heldByOthers(holder)) / 2 - tally.of(holder));
   const size = tasksPerInstance(run);
   const rows = Math.max(run.tasks / size, state.rowCountOf(run)) + Math.floor(spare / size);
-  return Math.min(wanted, rows - state.countsOf(run).RUNNING);
+  const taken = state.countsOf(run).RUNNING + state.delayed.get(run.id).size;
+  return Math.min(wanted, rows - taken + state.overdue.get(run.id).size);
 }
 
 /** Yields the pending instances in launch order. The caller stores each one that it takes. */
 export function* takePending(state: State, run: RunRow): Generator<InstanceRow, undefined> {
-  yield* state.instancesOf(run).filter((instance) => instance.state === "WAITING");
+  yield* state
+    .instancesOf(run)
+    .filter((it) => it.state === "WAITING" && it.retryAtMs === undefined);
   for (let array = state.arrays.get(run.id); array; array = state.arrays.get(run.id)) {
     const instance = takeRepeated(state, array) ?? takeUnstarted(state, run, array);
     if (instance === undefined) return;
@@ -63,7 +76,7 @@ function takeRepeated(state: State, array: ArrayRow): Instance | undefined {
     ended: { ...ended, [was]: ended[was] - 1 },
     repeating: { ...repeating, after: result.number, [was]: repeating[was] - 1 },
   });
-  return requeued(state, { ...result, retriesUsed: undefined });
+  return requeued(state, { ...result, retriesUsed: undefined, losses: undefined });
 }
 
 function takeUnstarted(state: State, run: RunRow, array: ArrayRow): Instance | undefined {
@@ -75,6 +88,33 @@ function takeUnstarted(state: State, run: RunRow, array: ArrayRow): Instance | u
 export function requeued<Given extends Instance>(state: State, instance: Given): Given {
   if (instance.launch) state.archive.addAttempt(instance, instance.launch);
   return { ...instance, state: "WAITING", launch: undefined, earlierLaunches: instance.launches };
+}
+
+/** Like `requeued`, but counts the attempt, and delays a retry. */
+export function repeated(
+  { state, nowMs }: RunsTurn,
+  instance: InstanceRow,
+  action: Exclude<Action, "END">,
+): InstanceRow {
+  const next = requeued(state, instance);
+  if (action === "REQUEUE") return next;
+  if (action === "RELOCATE") return { ...next, losses: (instance.losses ?? 0) + 1 };
+  const retriesUsed = (instance.retriesUsed ?? 0) + 1;
+  const delayMs = retryDelayMs(state.run(instance.runId), retriesUsed);
+  return { ...next, retriesUsed, retryAtMs: delayMs > 0 ? nowMs + delayMs : undefined };
+}
+
+/** Lets the instances whose backoff has passed ask for offers. */
+export function endBackoffs({ state, nowMs }: RunsTurn): void {
+  for (;;) {
+    const instance = state.instances.get(state.retryTimes.takeDue(nowMs) ?? "");
+    if (instance === undefined) return;
+    state.instances.put({ ...instance, retryAtMs: undefined });
+    const run = state.run(instance.runId);
+    // The short wait for an offer of another agent begins only now.
+    if (run.failedOn) state.runs.put({ ...run, failedOn: { ...run.failedOn, sinceMs: nowMs } });
+    state.session.revive(run.role);
+  }
 }
 
 /** Stores an instance. One of an array leaves memory when it has ended. */
@@ -97,7 +137,9 @@ export function saveInstance(state: State, row: InstanceRow): void {
 export function repeatUnsuccessful(state: State, run: RunRow): void {
   for (const instance of state.instancesOf(run)) {
     if (instance.state === "FINISHED" && !run.gang) continue;
-    state.instances.put(requeued(state, { ...instance, retriesUsed: undefined }));
+    state.instances.put(
+      requeued(state, { ...instance, retriesUsed: undefined, losses: undefined }),
+    );
   }
   const array = state.arrays.get(run.id);
   if (array === undefined) return;
@@ -106,9 +148,21 @@ export function repeatUnsuccessful(state: State, run: RunRow): void {
 }
 
 /** The run's pending instances try other agents first. */
-export function noteFailure({ state, nowMs }: RunsTurn, runId: string, { site }: Launch): void {
+export function noteFailure(
+  { state, nowMs }: RunsTurn,
+  runId: string,
+  { site, tasks }: Launch,
+): void {
   const run = state.run(runId);
   if (state.countsOf(run).WAITING === 0) return;
-  const launches = withFailure(run.failedOn?.launches, site.agentId);
+  const launches = withFailure(run.failedOn?.launches, site.agentId, tasks[0]?.message);
   state.runs.put({ ...run, failedOn: { launches, sinceMs: nowMs } });
+}
+
+/** An unreachable instance is not overdue before `extendedToMs`. */
+export function extendWait(state: State, instance: InstanceRow, extendedToMs: number): void {
+  const { launch } = instance;
+  if (launch?.absence === undefined) return;
+  const absence = { sinceMs: launch.absence.sinceMs, extendedToMs };
+  state.instances.put({ ...instance, launch: { ...launch, absence } });
 }

@@ -26,6 +26,11 @@ export function checkInvariants(state: State): void {
     const isLive = waits || alive.length > 0;
     assert(state.wantedCount(run) > 0 === isQueued, `run ${run.id} is queued while it may launch`);
     assert(!(waits && run.stop), `the stopped run ${run.id} launches nothing`);
+    assert(state.wantedCount(run) >= 0, `the retries of run ${run.id} keep their places`);
+    assert(
+      !(state.overdue.has(run.id) && (run.stop ?? run.gangEnd)),
+      `the stopped run ${run.id} replaces nothing`,
+    );
     assert(isLive === (run.endedMs === undefined), `run ${run.id} ends with its last task`);
     for (const { id } of alive) assert(state.session.ledger.has(id), `the ledger has task ${id}`);
   }

@@ -13,6 +13,12 @@ export interface CreateRun {
   readonly request?: RunRow["request"];
 }
 
+export interface KillInstance {
+  readonly type: "KILL_INSTANCE";
+  readonly id: string;
+  readonly number: number;
+}
+
 export interface RunRefusal {
   readonly status: 403 | 404 | 409;
   readonly message: string;
@@ -20,7 +26,10 @@ export interface RunRefusal {
 
 export interface RunsKinds {
   readonly state: State;
-  readonly command: CreateRun | { readonly type: "KILL" | "RETRY"; readonly id: string };
+  readonly command:
+    | CreateRun
+    | KillInstance
+    | { readonly type: "KILL" | "RETRY"; readonly id: string };
   readonly reply: Result<RunRow, RunRefusal>;
   readonly notice: never;
 }

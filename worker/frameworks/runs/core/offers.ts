@@ -1,5 +1,6 @@
 /** Launches waiting instances, in each role by priority and then by age. */
 
+import { GRACE_SECONDS } from "../../../protocol/batch.ts";
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import type { RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
@@ -16,12 +17,13 @@ import { launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { inQueueOrder, type RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
+import { takeOverdue } from "./unreachable.ts";
 
 export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
   const { state } = turn;
   launchQueue(state.session, pool, {
     items: queueOf(state, pool.roles()),
-    pendingOf,
+    pendingOf: (run) => pendingOf(state, run),
     request: (run) => requestOf(turn, run),
     recordReason(run, obstacle) {
       if (obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
@@ -31,7 +33,7 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
 
 export function wishesOf(state: State): Wishes {
   const pending = queueOf(state, [...state.roles.keys()]).map((run) => ({
-    ...pendingOf(run),
+    ...pendingOf(state, run),
     backlog: run.gang ? 0 : Math.max(0, state.wantedCount(run) - 1),
   }));
   return { pending };
@@ -49,16 +51,19 @@ export function claimIdOf({ id }: Pick<RunRow, "id">): string {
   return runClaimId(id);
 }
 
-function pendingOf(run: RunRow): Pending {
-  const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds: limitSeconds } = run;
+function pendingOf(state: State, run: RunRow): Pending {
+  const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds } = run;
+  const limitSeconds =
+    timeLimitSeconds && timeLimitSeconds + (run.taskKillGracePeriodSeconds ?? GRACE_SECONDS);
   const name = `run ${id}`;
   const size = run.gang
-    ? { count: run.instances, together: true, perAgent: needs.perAgent }
+    ? { count: state.wantedCount(run), together: true, perAgent: needs.perAgent }
     : { count: 1 };
   return { id: claimIdOf(run), name, needs, ...size, author, user, sinceMs, limitSeconds };
 }
 
-function requestOf({ state, nowMs, newSecret }: RunsTurn, run: RunRow): LaunchRequest | undefined {
+function requestOf(turn: RunsTurn, run: RunRow): LaunchRequest | undefined {
+  const { state, nowMs, newSecret } = turn;
   const count = launchableCount(state, run);
   if (count === 0) return undefined;
   const pending = takePending(state, run);
@@ -72,7 +77,10 @@ function requestOf({ state, nowMs, newSecret }: RunsTurn, run: RunRow): LaunchRe
     peers: { instances: run.instances, spread },
     failures: run.failedOn,
     launch(placement, frameworkId, gang) {
-      const instance = defined(pending.next().value, "an instance waits");
+      const instance = state.overdue.has(run.id)
+        ? takeOverdue(turn, run, gang ?? [placement])
+        : defined(pending.next().value, "an instance waits");
+      if (instance === undefined) return undefined;
       definition ??= state.definitionOf(run);
       members ??= gang && new Members(definition, gang, { ...run, newSecret });
       const index = instance.number - 1;

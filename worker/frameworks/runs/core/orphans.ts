@@ -1,6 +1,6 @@
 /**
- * The members that their gangs gave up as unreachable. Each is killed without a grace period when
- * its agent returns, and holds up its gang's next attempt until it has ended.
+ * The tasks that were given up as unreachable. Each is killed when its agent returns. A gang's
+ * member gets no grace period, and holds up the gang's next attempt until it has ended.
  */
 
 import { isAway, isTerminal } from "../../../protocol/task-state.ts";
@@ -9,6 +9,7 @@ import type { Row, Table } from "../../../std/table.ts";
 import type { Session } from "../../core/session.ts";
 import { SetIndex } from "../../core/set-index.ts";
 import type { Tables } from "../../core/tables.ts";
+import type { RunRow } from "./rows.ts";
 
 /** Beyond this, the oldest is forgotten: its machine is unlikely to return. */
 const ORPHANS_MAX = 5_000;
@@ -19,6 +20,7 @@ interface OrphanRow extends Row {
   readonly runId: string;
   readonly agentId: string;
   readonly isReachable: boolean;
+  readonly hasGrace?: boolean;
 }
 
 export class Orphans {
@@ -36,7 +38,7 @@ export class Orphans {
         ledger.forget(taskId);
         if (after === undefined) return;
         ledger.add(taskId, after.agentId);
-        ledger.kill(taskId, AT_ONCE);
+        ledger.kill(taskId, after.hasGrace ? undefined : AT_ONCE);
       },
     ]);
   }
@@ -49,10 +51,17 @@ export class Orphans {
     return this.#reachable.has(runId);
   }
 
-  add(runId: string, taskId: string, agentId: string): void {
+  add({ id: runId, gang }: RunRow, taskId: string, agentId: string): void {
     const [oldest] = this.#rows.values();
     if (oldest && this.#rows.size >= ORPHANS_MAX) this.#rows.delete(oldest.taskId);
-    this.#rows.put({ seq: this.#tables.newSeq(), taskId, runId, agentId, isReachable: false });
+    this.#rows.put({
+      seq: this.#tables.newSeq(),
+      taskId,
+      runId,
+      agentId,
+      isReachable: false,
+      hasGrace: !gang,
+    });
   }
 
   /** Returns the id of the run, if the task is an orphan. */

@@ -2,6 +2,7 @@
 
 import { isTenant } from "../../../api/identity.ts";
 import type { Holder } from "../../../api/totals.ts";
+import { UNREACHABLE_SECONDS } from "../../../protocol/batch.ts";
 import {
   type InstanceState,
   type LaunchedTask,
@@ -14,9 +15,10 @@ import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
+import { type Cause, causeOf } from "../../core/attempts.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
-import { type Cause, causeOf } from "../../core/attempts.ts";
+import type { Absence } from "../../core/unreachable.ts";
 
 /** An array is admitted as if it had so many instances, since the others take no memory. */
 const COUNTED_INSTANCES_MAX = 1_000;
@@ -24,7 +26,17 @@ const COUNTED_INSTANCES_MAX = 1_000;
 /** What the queue needs of the definition. */
 type QueueSettings = Pick<
   RunSettings,
-  "priority" | "parallel" | "retries" | "timeLimitSeconds" | "requeue" | "gang" | "placement"
+  | "priority"
+  | "parallel"
+  | "retries"
+  | "timeLimitSeconds"
+  | "requeue"
+  | "gang"
+  | "placement"
+  | "backoff"
+  | "maxFailedInstances"
+  | "unreachableSeconds"
+  | "taskKillGracePeriodSeconds"
 >;
 
 export interface RunRow extends Row, Owned, QueueSettings {
@@ -51,22 +63,20 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly failedOn?: { readonly launches: readonly FailedLaunch[]; readonly sinceMs: number };
   /** Set from the moment that a gang's members are stopped until it is queued again. */
   readonly gangEnd?: GangEnd | undefined;
-  /** A gang's attempts in a row of which a member never started. */
-  readonly falseStarts?: number | undefined;
   readonly stop?: Stop;
   readonly endedMs?: number;
 }
 
 /** The member that has ended its gang's attempt. Only a launcher does so by finishing. */
 export interface GangEnd {
-  readonly cause: "FINISHED" | "FAILED" | "KILLED" | "DRAINED" | "PREEMPTED" | "FALSE_START";
+  readonly cause: Cause;
   /** Of its instance, from 1. */
   readonly number: number;
   readonly message: string;
 }
 
 export interface Stop {
-  readonly state: "KILLED" | "TIMED_OUT";
+  readonly state: "KILLED" | "TIMED_OUT" | "FAILED";
   readonly message: string;
 }
 
@@ -92,6 +102,10 @@ export interface Instance {
   /** How many of them belong to earlier attempts. */
   readonly earlierLaunches?: number;
   readonly retriesUsed?: number;
+  /** Attempts that were repeated for free because of a machine. */
+  readonly losses?: number;
+  /** Set while it waits for its backoff to pass. */
+  readonly retryAtMs?: number;
   /** Absent while it waits, and if it was killed before a launch. */
   readonly launch?: Launch;
 }
@@ -106,16 +120,22 @@ export interface Launch {
   readonly hasArrived?: boolean;
   /** When to ask about unreachable tasks. */
   readonly askAtMs?: number;
+  /** Set while it has such tasks. */
+  readonly absence?: Absence;
+  /** A person has killed this instance alone. */
+  readonly isKilled?: true;
 }
 
-export interface TaskEntry extends Pick<LaunchedTask, "containerId" | "parentContainerId"> {
+export interface TaskEntry
+  extends Pick<LaunchedTask, "containerId" | "parentContainerId" | "preemptedBy"> {
   readonly id: string;
   readonly state: mesos.TaskState;
   readonly message?: string;
   readonly reason?: LaunchedTask["reason"];
-  /** Unreachable after its run's time limit, which its agent enforces too, or in a gang. */
+  readonly endedMs?: number;
+  /** Given up while its agent was unreachable. */
   readonly isAbandoned?: true;
-  /** Killed by a drain of its agent. Unlike any other kill, that may use a retry. */
+  /** Killed by a drain of its agent. Unlike any other kill, that can start it again. */
   readonly isDrained?: true;
 }
 
@@ -145,6 +165,11 @@ export function causeOfLaunch({ tasks }: Launch): Cause {
     causes.find((cause) => cause !== "FINISHED" && cause !== "KILLED") ??
     (causes.includes("KILLED") ? "KILLED" : "FINISHED")
   );
+}
+
+/** Undefined if the run waits for an unreachable agent without a limit. */
+export function waitSecondsOf({ unreachableSeconds, retries, gang }: RunRow): number | undefined {
+  return unreachableSeconds ?? (retries || gang ? UNREACHABLE_SECONDS : undefined);
 }
 
 export function countedInstances(instances: number): number {

@@ -20,6 +20,7 @@ import { mayChange, maySee } from "../../core/rights.ts";
 import { withoutContents } from "../launch.ts";
 import type { RunRefusal } from "./kinds.ts";
 import { instancesIn } from "./listing.ts";
+import { unreachableOf } from "./outlook.ts";
 import { hasFailed, type Instance, type Launch, type RunRow, tasksPerInstance } from "./rows.ts";
 import type { State } from "./state.ts";
 
@@ -30,6 +31,8 @@ const SHOWN_WHOLE_MAX = 1_000;
 const PAGE_TASKS_MAX = 2_000;
 /** From disk, for the message of an array. */
 const FAILURES_READ = 3;
+/** The instances whose earlier attempts a run shows. */
+const REPEATED_SHOWN = 20;
 
 export function findRun(state: State, caller: Identity, id: string): Result<RunRow, RunRefusal> {
   const run = state.runs.get(id);
@@ -43,6 +46,7 @@ export function listRuns(state: State, caller: Identity, filter: RunFilter): Run
   const matching = state.runs.rows().filter((run) => {
     if (filter.run !== undefined && filter.run !== run.id && filter.run !== run.name) return false;
     if (!maySee(caller, run)) return false;
+    if (filter.state === "stuck") return unreachableOf(state, run)?.command !== undefined;
     if (filter.state === "live") return run.endedMs === undefined;
     return filter.state === undefined || filter.state === stateOf(state, run);
   });
@@ -72,18 +76,28 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     message: run.stop?.message ?? firstFailure(state, run),
     priority: run.priority || undefined,
     gang: run.gang,
+    unreachable: unreachableOf(state, run),
   };
 }
 
 export function shownRun(state: State, caller: Identity, run: RunRow): Run {
   const instances = shownInstances(state, run);
+  const repeated = [...state.instancesOf(run).filter((it) => it.state === "WAITING"), ...instances]
+    .filter(({ earlierLaunches }) => earlierLaunches)
+    .slice(0, REPEATED_SHOWN);
   return {
     ...listedRun(state, run),
     frameworkId: frameworkIdOf(state, instances),
     tasks: instances.flatMap(({ number, launch }) => (launch ? tasksOf(number, launch) : [])),
+    earlierTasks:
+      repeated.length > 0 ? repeated.flatMap((it) => earlierTasksOf(state, it)) : undefined,
     hasParameters: run.parameterBytes === undefined ? undefined : true,
     definition: mayChange(caller, run) ? withoutContents(state.definitionOf(run)) : undefined,
   };
+}
+
+export function earlierTasksOf(state: State, instance: Instance): readonly LaunchedTask[] {
+  return state.archive.attemptsOf(instance).flatMap((launch) => tasksOf(instance.number, launch));
 }
 
 function shownInstances(state: State, run: RunRow): readonly Instance[] {
@@ -139,11 +153,12 @@ function frameworkIdOf(state: State, instances: readonly Instance[]): string | u
 }
 
 function tasksOf(instance: number, { site, tasks }: Launch): readonly LaunchedTask[] {
-  return tasks.map(({ isAbandoned: _, isDrained: __, ...task }) => ({
+  return tasks.map(({ isAbandoned: _, isDrained: __, endedMs, ...task }) => ({
     ...task,
     instance,
     agent: { id: site.agentId, hostname: site.hostname },
     exitCode: exitCodeOf(task),
+    ended: endedMs === undefined ? undefined : new Date(endedMs).toISOString(),
   }));
 }
 
@@ -161,6 +176,7 @@ function firstFailure(state: State, run: RunRow): string | undefined {
   const limit = state.arrays.has(run.id) ? FAILURES_READ : run.instances;
   const instances = instancesIn(state, run, { state: "unsuccessful", limit });
   const tasks = instances.flatMap(({ launch }) => launch?.tasks ?? []);
-  const task = tasks.find(hasFailed) ?? tasks.find((each) => each.state === "TASK_KILLED");
+  const task =
+    tasks.find(hasFailed) ?? tasks.find((each) => each.state === "TASK_KILLED" || each.isAbandoned);
   return task?.message ?? task?.state;
 }

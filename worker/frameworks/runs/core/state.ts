@@ -9,7 +9,9 @@ import { TimerQueue } from "../../../std/timer-queue.ts";
 import type { ColdTable, Stored } from "../../core/contract.ts";
 import { RoleTally } from "../../core/role-tally.ts";
 import { Session } from "../../core/session.ts";
+import { SetIndex } from "../../core/set-index.ts";
 import { dueTimes, Tables } from "../../core/tables.ts";
+import { waitEndMs } from "../../core/unreachable.ts";
 import { Archive } from "./archive.ts";
 import { Orphans } from "./orphans.ts";
 import {
@@ -20,6 +22,7 @@ import {
   isOver,
   type RunRow,
   tasksPerInstance,
+  waitSecondsOf,
 } from "./rows.ts";
 
 type Counts = Record<InstanceState, number>;
@@ -39,6 +42,13 @@ export class State {
   readonly deadlines = new TimerQueue<string>();
   /** Instance keys by `askAtMs`. */
   readonly questions = new TimerQueue<string>();
+  /** Instance keys by the end of their backoff, and of their wait for an unreachable agent. */
+  readonly retryTimes = new TimerQueue<string>();
+  readonly waitEnds = new TimerQueue<string>();
+  /** Instance keys by run: those in their backoff, the unreachable ones, and the overdue. */
+  readonly delayed = new SetIndex();
+  readonly absent = new SetIndex();
+  readonly overdue = new SetIndex();
   readonly live = new Holdings();
   readonly liveRoles = new RoleTally("runRoles");
   readonly ended = new Holdings();
@@ -71,6 +81,15 @@ export class State {
     ]);
     this.instances = this.tables.open<InstanceRow>("instance", instanceKey, [
       dueTimes(this.questions, ({ launch }) => launch?.askAtMs),
+      dueTimes(this.retryTimes, ({ retryAtMs }) => retryAtMs),
+      dueTimes(this.waitEnds, ({ runId, launch }) =>
+        launch?.absence?.isOverdue
+          ? undefined
+          : waitEndMs(launch?.absence, waitSecondsOf(this.run(runId))),
+      ),
+      this.delayed.follower(({ runId, retryAtMs }) => (retryAtMs === undefined ? [] : [runId])),
+      this.absent.follower(({ runId, launch }) => (launch?.absence ? [runId] : [])),
+      this.overdue.follower(({ runId, launch }) => (launch?.absence?.isOverdue ? [runId] : [])),
       (key, before, after) => this.#followTasks(key, before, after),
       (_, before, after) => this.#countInstance(before, after),
     ]);
@@ -97,10 +116,18 @@ export class State {
     return counts;
   }
 
-  /** The pending instances that `parallel` allows to start. */
+  /** The pending instances that `parallel` and their backoff allow to start, and the overdue. */
   wantedCount(run: RunRow): number {
     const { WAITING, RUNNING } = this.countsOf(run);
-    return Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
+    const allowed = Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
+    return allowed - this.delayed.get(run.id).size + this.overdue.get(run.id).size;
+  }
+
+  /** The run's instances in one of the indexes, in the order of their numbers. */
+  indexed(index: SetIndex, { id }: RunRow): readonly InstanceRow[] {
+    return [...index.get(id)]
+      .flatMap((key) => this.instances.get(key) ?? [])
+      .sort((a, b) => a.number - b.number);
   }
 
   rowCountOf({ id }: RunRow): number {

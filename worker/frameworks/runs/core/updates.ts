@@ -1,16 +1,26 @@
 /** Follows the tasks of runs. */
 
 import type { InstanceState } from "../../../protocol/runs.ts";
+import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { formatSpan } from "../../../std/readable.ts";
+import { type Action, actionAfter, avoidsAgent, causeOf } from "../../core/attempts.ts";
 import { askAgainAtMs, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
-import { endIfDone } from "./endings.ts";
+import { announceIfStuck, endIfDone } from "./endings.ts";
 import { updateMember } from "./gangs.ts";
-import { requeued, saveInstance, noteFailure } from "./instances.ts";
+import { noteFailure, repeated, saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { hasFailed, type InstanceRow, isOver, type Launch, type RunRow, type TaskEntry, causeOfLaunch } from "./rows.ts";
-import type { State } from "./state.ts";
-import { actionAfter, avoidsAgent } from "../../core/attempts.ts";
+import { isStopping } from "./outlook.ts";
+import {
+  causeOfLaunch,
+  causeOfTask,
+  hasFailed,
+  type InstanceRow,
+  isOver,
+  type Launch,
+  type RunRow,
+  type TaskEntry,
+} from "./rows.ts";
 
 /** Of one attempt. */
 const LAUNCHES_MAX = 10;
@@ -28,7 +38,7 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
   if (instance?.launch === undefined) {
     // A task that a restored backup does not know is still somebody's work, so it runs on.
     state.session.ledger.forget(status.task_id.value);
-    completeResult(state, status);
+    completeResult(turn, status);
     return;
   }
   const run = state.run(instance.runId);
@@ -38,28 +48,35 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
     neverArrived(state.session, launch, status) &&
     launches - earlierLaunches < LAUNCHES_MAX;
   const after: InstanceRow = isRepeated
-    ? { ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined }
+    ? { ...instance, state: isStopping(run, instance) ? "KILLED" : "WAITING", launch: undefined }
     : recorded(turn, instance, launch, status);
-  if (after === instance) return;
+  // A gang that is stopping gives up a member as soon as the kill finds it unreachable.
+  if (after === instance && !run.gang) return;
+  const wasAbsent = state.absent.has(run.id);
   if (run.gang) updateMember(turn, { before: instance, after }, status);
   else if (instance.state === "RUNNING" && after.state !== "RUNNING") {
-    endAttempt(state, run, after);
+    endAttempt(turn, run, after);
     const isFailure = isRepeated
       ? status.reason !== "REASON_INVALID_OFFERS"
       : after.launch && avoidsAgent(causeOfLaunch(after.launch));
-    if (isFailure) noteFailure(turn, run.id, launch);
+    if (isFailure) noteFailure(turn, run.id, after.launch ?? launch);
   } else saveInstance(state, after);
+  if (!wasAbsent) announceIfStuck(turn, run);
   endIfDone(turn, state.run(run.id));
 }
 
-/** The instance is requeued if it was preempted, or has a retry left after a failure or drain. */
-function endAttempt(state: State, run: RunRow, instance: InstanceRow): void {
-  const { retriesUsed = 0, launch } = instance;
+function actionOf(run: RunRow, instance: InstanceRow): Action {
+  const { launch } = instance;
+  if (launch === undefined || isStopping(run, instance)) return "END";
+  const mayHaveRun = launch.tasks.some((task) => causeOfTask(task) !== "NOT_STARTED");
+  return actionAfter("run", causeOfLaunch(launch), run, { ...instance, mayHaveRun });
+}
+
+function endAttempt(turn: RunsTurn, run: RunRow, instance: InstanceRow): void {
+  const { state } = turn;
   const wasHeldBack = state.wantedCount(run) === 0;
-  const history = { retriesUsed, mayHaveRun: true };
-  const action = launch && !run.stop ? actionAfter("run", causeOfLaunch(launch), run, history) : "END";
-  const counted = action === "RETRY" ? { ...instance, retriesUsed: retriesUsed + 1 } : instance;
-  const next = action === "END" ? instance : requeued(state, counted);
+  const action = actionOf(run, instance);
+  const next = action === "END" ? instance : repeated(turn, instance, action);
   saveInstance(state, next);
   // An offer that was declined meanwhile may suit it.
   if (next.state === "WAITING" || (wasHeldBack && state.wantedCount(run) > 0))
@@ -67,12 +84,12 @@ function endAttempt(state: State, run: RunRow, instance: InstanceRow): void {
 }
 
 /** Adds the exit code to an archived failure, if a reconciliation has overtaken its update. */
-function completeResult(state: State, status: mesos.TaskStatus): void {
+function completeResult({ state, nowMs }: RunsTurn, status: mesos.TaskStatus): void {
   const [, runId = "", number] = /^([^.]+)\.(\d{1,6})/.exec(status.task_id.value) ?? [];
   if (!state.arrays.has(runId)) return;
   const result = state.archive.result({ runId, number: Number(number) }, "UNSUCCESSFUL");
   if (result?.launch === undefined) return;
-  const tasks = result.launch.tasks.map((task) => updated(state.run(runId), task, status));
+  const tasks = result.launch.tasks.map((task) => updated(state.run(runId), task, status, nowMs));
   state.archive.putResult({ ...result, launch: { ...result.launch, tasks } });
 }
 
@@ -93,23 +110,26 @@ function recorded(
   before: Launch,
   status: mesos.TaskStatus,
 ): InstanceRow {
-  const tasks = before.tasks.map((task) => updated(state.run(instance.runId), task, status));
-  if (before.mayHaveRun && tasks.every((task, index) => task === before.tasks[index]))
-    return instance;
+  const tasks = before.tasks.map((task) => updated(state.run(instance.runId), task, status, nowMs));
   const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE" && !isOver(task));
+  // The tasks of a group return one by one, and earlier releases stored no absence.
+  const absence = isAway ? (before.absence ?? { sinceMs: nowMs }) : undefined;
+  const isSame = absence === before.absence && tasks.every((task, at) => task === before.tasks[at]);
+  if (before.mayHaveRun && isSame) return instance;
   const hasArrived = before.hasArrived || status.state !== "TASK_UNREACHABLE";
   const launch = {
     ...before,
     tasks,
     mayHaveRun: true,
     hasArrived,
+    absence,
     askAtMs: isAway ? askAgainAtMs(nowMs, { hasArrived }) : undefined,
   };
   return { ...instance, state: stateOf(tasks), launch };
 }
 
 /** The master responds to the kill of an unreachable task with TASK_UNREACHABLE. */
-function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus): TaskEntry {
+function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus, nowMs: number): TaskEntry {
   if (task.isAbandoned || task.id !== status.task_id.value) return task;
   if (run.stop?.state === "TIMED_OUT" && status.state === "TASK_UNREACHABLE" && !isOver(task)) {
     const message =
@@ -125,12 +145,14 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus): TaskEn
     message: storedMessage(status),
     containerId: container?.value ?? task.containerId,
     parentContainerId: container?.parent?.value ?? task.parentContainerId,
+    endedMs: task.endedMs ?? (isFinal(status.state) ? nowMs : undefined),
   };
-  if (status.rimrock_preempted_by !== undefined && isOver(entry) && entry.state !== "TASK_FINISHED")
-    return { ...entry, reason: "PREEMPTED" };
-  if (status.reason === "REASON_AGENT_DRAINING" && entry.state === "TASK_KILLED")
+  const cause = isOver(entry) ? causeOf(status) : undefined;
+  if (cause === "PREEMPTED")
+    return { ...entry, reason: cause, preemptedBy: status.rimrock_preempted_by };
+  if (cause === "DRAINED")
     return { ...entry, message: "Stopped because its agent was drained", isDrained: true };
-  if (status.reason !== "REASON_MAX_COMPLETION_TIME_REACHED" || !run.timeLimitSeconds) return entry;
+  if (cause !== "TIME_LIMIT" || !run.timeLimitSeconds) return entry;
   const message = `Exceeded the time limit of ${formatSpan(run.timeLimitSeconds * 1_000)}`;
   return { ...entry, message, reason: "TIME_LIMIT" };
 }

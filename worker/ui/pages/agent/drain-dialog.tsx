@@ -70,7 +70,7 @@ export function DrainDialog({
           value={deadline}
           onInput={setDeadline}
           isValid={deadlineMs !== undefined}
-          help="Service instances that have not moved to another agent by the deadline are stopped."
+          help="Service instances that have not moved to another agent by the deadline are stopped. Jobs and runs have until then to finish."
         />
       )}
       <DurationField

@@ -1,6 +1,7 @@
 /** A drain under way: a list that empties, and the time left. */
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
-import type { DrainRecord } from "../../../protocol/records/records.ts";
+import type { DrainRecord, TaskRecord } from "../../../protocol/records/records.ts";
+import { batchWorkOf } from "../../../protocol/run-tasks.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { search } from "../../client/api.ts";
 import { frameworkLink, taskLink } from "../../client/links.ts";
@@ -29,7 +30,8 @@ export function DrainProgress({
         The drain started <Time at={started} />.{" "}
         {moving_until ? (
           <strong>
-            Services are moving to other agents. The deadline is <Time at={moving_until} />.
+            Waiting for services to move, and for jobs and runs to finish. The deadline is{" "}
+            <Time at={moving_until} />.
           </strong>
         ) : deadline ? (
           <strong>
@@ -72,12 +74,7 @@ export function DrainProgress({
                 {
                   head: "Waiting for",
                   kind: "text",
-                  cell: ({ state }) =>
-                    isTerminal(state)
-                      ? "its framework to acknowledge the final status"
-                      : moving_until
-                        ? "services to move"
-                        : "its processes to stop",
+                  cell: (task) => awaitedBy(task, drain),
                 },
               ]}
             />
@@ -86,6 +83,15 @@ export function DrainProgress({
       />
     </Section>
   );
+}
+
+function awaitedBy(
+  task: Pick<TaskRecord, "id" | "name" | "state" | "framework">,
+  drain: DrainRecord,
+): string {
+  if (isTerminal(task.state)) return "its framework to acknowledge the final status";
+  if (!drain.moving_until) return "its processes to stop";
+  return batchWorkOf(task) ? "its command to finish" : "services to move";
 }
 
 /** A task that has ended holds up the drain until its framework knows. */

@@ -1,4 +1,5 @@
 /** What can be done to a job and to one of its runs. Each asks first. */
+import { useState } from "hono/jsx/dom";
 import type { JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { changeJobs } from "../../client/jobs.ts";
@@ -99,21 +100,36 @@ function confirmKill({ job: name, due }: JobRun): void {
   );
 }
 
-export function confirmRestart({ job: name, due, state, cause }: JobRun): void {
+export function confirmRestart(run: JobRun): void {
+  const isHeldUp = run.state === "skipped" && run.cause === "parents";
+  const origin = isHeldUp ? "the upstream job that did not succeed" : run.job;
+  openDialog(`Restart from ${origin}?`, <Restart run={run} origin={origin} />);
+}
+
+function Restart({ run, origin }: { readonly run: JobRun; readonly origin: string }) {
+  const { job: name, due, instances } = run;
+  const [failed, setFailed] = useState(false);
   const act = async (): Promise<string> => {
-    const { runs } = await changeJobs("POST /jobs/retry", { name, due });
+    const { runs } = await changeJobs("POST /jobs/retry", { name, due, ...(failed && { failed }) });
     setParameters({ due, attempt: "" });
     return `Restarted ${formatCount(runs.length, "run")}`;
   };
-  const origin =
-    state === "skipped" && cause === "parents" ? "the upstream job that did not succeed" : name;
-  openDialog(
-    `Restart from ${origin}?`,
-    <Confirm label="Restart" command={["job", "retry", name, due]} act={act}>
+  return (
+    <Confirm
+      label="Restart"
+      command={["job", "retry", name, due, ...(failed ? ["--failed"] : [])]}
+      act={act}
+    >
       <p>
         This repeats the run scheduled for {exactTime(due)}, starting from {origin}, followed by the
         downstream jobs that were blocked. Runs that succeeded are not repeated.
       </p>
-    </Confirm>,
+      {instances && (
+        <label>
+          <input type="checkbox" checked={failed} onInput={() => setFailed(!failed)} /> Repeat only
+          the instances that did not succeed
+        </label>
+      )}
+    </Confirm>
   );
 }

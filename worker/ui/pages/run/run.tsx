@@ -47,7 +47,12 @@ function useRun(id: string): Read<Run> {
   useEffect(() => setEveryMs(isLive ? POLL_MS.counts : undefined), [isLive]);
   // Showing a run that waits reads all agents, so the cheap list says when it has changed. The
   // counts of an array change all the time, and come from the list alone.
-  const phase = summary && [shownState(summary), summary.ended, summary.message];
+  const phase = summary && [
+    shownState(summary),
+    summary.ended,
+    summary.message,
+    summary.unreachable,
+  ];
   const laterMs = summary?.counts.RUNNING ? POLL_MS.running : POLL_MS.waiting;
   const read = useRead(() => get("GET /runs/:id", { id }), {
     keys: [id, summary && isArray(summary) ? phase : summary],
@@ -114,6 +119,7 @@ function Details({ run }: { readonly run: Run }) {
       <div>
         {message && <p class={stateMark(state) === "failed" ? "problem" : "warning"}>{message}</p>}
       </div>
+      <div>{run.unreachable && <p class="warning">{run.unreachable.message}</p>}</div>
       <div>{state === "WAITING" && <Queued run={run} />}</div>
       <div>{isArray(run) && <ArrayProgress run={run} />}</div>
       <div>

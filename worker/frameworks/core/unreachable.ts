@@ -1,0 +1,72 @@
+/**
+ * How runs and jobs wait for an unreachable agent.
+ *
+ * 1. After `unreachableSeconds`, an attempt is overdue: it asks for offers like pending work.
+ * 2. It is given up only when an offer fits. Until then it goes on if its agent returns.
+ * 3. An offer of an agent that has itself just returned extends the wait, because the machines of a
+ *    site come back one by one.
+ */
+
+import type { UnreachableAttempt } from "../../protocol/batch.ts";
+import { shortId } from "../../protocol/ids.ts";
+import type { Placement } from "../../sdk/placement/placer.ts";
+import type { Site } from "../../sdk/placement/site.ts";
+import type { OpenBatch } from "./session.ts";
+
+/** How long the other machines have to follow one that has returned. */
+export const RETURN_WINDOW_MS = 60_000;
+
+export interface Absence {
+  readonly sinceMs: number;
+  readonly extendedToMs?: number | undefined;
+  readonly isOverdue?: true | undefined;
+}
+
+/** Undefined without a limit. */
+export function waitEndMs(
+  absence: Absence | undefined,
+  seconds: number | undefined,
+): number | undefined {
+  if (absence === undefined || seconds === undefined) return undefined;
+  return Math.max(absence.sinceMs + Math.ceil(seconds * 1_000), absence.extendedToMs ?? 0);
+}
+
+/** When these placements may replace an unreachable attempt. */
+export function usableFromMs({ offers }: OpenBatch, placements: readonly Placement[]): number {
+  const agentIds = new Set(placements.map(({ site }) => site.agentId));
+  const returns = offers.flatMap(({ agent_id, rimrock_terms }) =>
+    agentIds.has(agent_id.value) ? (rimrock_terms?.returned_seconds ?? []) : [],
+  );
+  return Math.round(Math.max(...returns) * 1_000) + RETURN_WINDOW_MS;
+}
+
+export function unknownResultText({ hostname }: Site): string {
+  return `Result unknown: agent ${hostname} is unreachable`;
+}
+
+/** What ends a wait without a person. */
+export interface Outlook {
+  readonly atMs: number;
+  readonly outcome: "replaced" | "given up";
+}
+
+export function shownAbsence(
+  { agentId: id, hostname }: Site,
+  { sinceMs, isOverdue }: Absence,
+  outlook: Outlook | undefined,
+): UnreachableAttempt {
+  const facts = { agent: { id, hostname }, since: new Date(sinceMs).toISOString() };
+  const lead = `Agent ${hostname} is unreachable.`;
+  if (outlook === undefined) {
+    const command = ["agent", "gone", shortId(id)];
+    const message = `${lead} The run waits until the agent returns. If the machine is gone for good, run: rimrock ${command.join(" ")}`;
+    return { ...facts, message, command };
+  }
+  const when = isOverdue
+    ? "as soon as another agent has room"
+    : `at ${new Date(outlook.atMs).toISOString()}`;
+  return {
+    ...facts,
+    message: `${lead} Unless it returns, the attempt is ${outlook.outcome} ${when}.`,
+  };
+}

@@ -1,0 +1,38 @@
+/** What will become of a run's unreachable instances. */
+
+import type { UnreachableAttempt } from "../../../protocol/batch.ts";
+import { type Action, actionAfter, type Cause } from "../../core/attempts.ts";
+import { type Outlook, shownAbsence, waitEndMs } from "../../core/unreachable.ts";
+import { type Instance, type RunRow, waitSecondsOf } from "./rows.ts";
+import type { State } from "./state.ts";
+
+/** A gang that has not asked for another attempt waits only so that a short outage is harmless. */
+export function causeOfAbsence({ unreachableSeconds, retries }: RunRow): Cause {
+  return unreachableSeconds !== undefined || retries ? "UNREACHABLE" : "LOST";
+}
+
+export function isStopping(run: RunRow, { launch }: Instance): boolean {
+  return (run.stop ?? run.gangEnd ?? launch?.isKilled) !== undefined;
+}
+
+export function actionAfterAbsence(run: RunRow, instance: Instance): Action {
+  if (isStopping(run, instance)) return "END";
+  const history = { ...instance, mayHaveRun: true };
+  return actionAfter(run.gang ? "gang" : "run", causeOfAbsence(run), run, history);
+}
+
+/** Describes the first unreachable instance, if there is one. */
+export function unreachableOf(state: State, run: RunRow): UnreachableAttempt | undefined {
+  const [instance] = state.indexed(state.absent, run);
+  if (instance?.launch?.absence === undefined) return undefined;
+  return shownAbsence(instance.launch.site, instance.launch.absence, outlookOf(run, instance));
+}
+
+function outlookOf(run: RunRow, instance: Instance): Outlook | undefined {
+  const atMs = waitEndMs(instance.launch?.absence, waitSecondsOf(run));
+  const { deadlineMs = Infinity } = run;
+  if (!run.stop && deadlineMs < (atMs ?? Infinity))
+    return { atMs: deadlineMs, outcome: "given up" };
+  if (atMs === undefined) return undefined;
+  return { atMs, outcome: actionAfterAbsence(run, instance) === "END" ? "given up" : "replaced" };
+}

@@ -1,0 +1,47 @@
+/** The runs that are stuck on an unreachable agent. */
+
+import type { UnreachableAttempt } from "../../protocol/batch.ts";
+import type { ListPage } from "../../protocol/records/lists.ts";
+import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
+import { formatCount } from "../../std/readable.ts";
+import { SchedulerError } from "../error.ts";
+import type { Get } from "../get.ts";
+import { hasBuiltIn } from "./built-in.ts";
+import type { Concern } from "./concerns.ts";
+
+const NAMED = 10;
+
+export async function surveyRuns(
+  get: Get,
+  frameworks: ListPage<"frameworks">,
+): Promise<readonly Concern[]> {
+  if (!(await hasBuiltIn(get, RUNS_FRAMEWORK, frameworks))) return [];
+  const { runs, count } = await get("GET /runs", { state: "stuck", limit: NAMED }).catch(
+    (error: unknown) => {
+      // An earlier release does not have this filter.
+      if (SchedulerError.is(error) && error.status === 400) return { runs: [], count: 0 };
+      throw error;
+    },
+  );
+  return runs.flatMap(({ id, unreachable }, at) => {
+    const isLast = at === NAMED - 1 && count > NAMED;
+    const subject = isLast
+      ? `Run ${id}, like ${formatCount(count - NAMED, "more run")},`
+      : `Run ${id}`;
+    return stuckConcern(subject, { kind: "run", id }, unreachable) ?? [];
+  });
+}
+
+/** Undefined if the work goes on without a person. */
+export function stuckConcern(
+  subject: string,
+  about: { readonly kind: "run" | "job"; readonly id: string },
+  unreachable: UnreachableAttempt | undefined,
+): Concern | undefined {
+  if (unreachable?.command === undefined) return undefined;
+  // The command that frees it cannot be undone, so it appears only with its condition.
+  const { message: why, since } = unreachable;
+  const command = [about.kind === "run" ? "runs" : "job", "show", about.id];
+  const next = `View the ${about.kind}`;
+  return { severity: "failed", what: `${subject} is stuck`, why, since, next, command, about };
+}
