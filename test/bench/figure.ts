@@ -52,7 +52,7 @@ export interface Benchmark {
   readonly name: string;
   /** It measures the checkout at `root`. Otherwise `--beside` runs that commit's own version. */
   readonly comparable?: boolean;
-  /** It downloads programs, so a run of all benchmarks leaves it out. */
+  /** It downloads programs or takes very long, so a run of all benchmarks leaves it out. */
   readonly onlyByName?: boolean;
   /** Its figures as a Markdown table, which is printed last. */
   table?(measured: readonly Measured[]): string;

@@ -66,6 +66,7 @@ import { tasks } from "./tasks.ts";
 import { testingBugs } from "./testing/bugs.ts";
 import { testingSeeds, testingSpeed } from "./testing/kit.ts";
 import { ui } from "./ui.ts";
+import { unattended } from "./unattended/unattended.ts";
 import { why } from "./why.ts";
 
 const benchmarks: readonly Benchmark[] = [
@@ -118,6 +119,7 @@ const benchmarks: readonly Benchmark[] = [
   ...limitHeaps,
   ...scaleParts,
   peers,
+  unattended,
 ];
 
 const { values, positionals } = parseArgs({
@@ -148,6 +150,7 @@ if (values.help || unknown !== undefined) {
   console.log("For paper: [--chart] redraws docs/images/paper.svg; [--job-seconds N], default 60");
   console.log("For cost/restarts: [--job-seconds N], default 600");
   console.log("For peers, which downloads Nomad and runs only by name: [--quick] is a short trial");
+  console.log("For unattended, which runs only by name: [--quick] has one fault of each kind");
   process.exit(values.help ? 0 : 2);
 }
 
