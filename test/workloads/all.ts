@@ -1,6 +1,7 @@
 import { buildbot } from "./programs/buildbot.ts";
 import { cassandra } from "./programs/cassandra.ts";
 import { dpark } from "./programs/dpark.ts";
+import { elasticsearch } from "./programs/elasticsearch.ts";
 import { etcd } from "./programs/etcd.ts";
 import { hama } from "./programs/hama.ts";
 import { hdfs } from "./programs/hdfs.ts";
@@ -10,7 +11,6 @@ import { kafka } from "./programs/kafka.ts";
 import { memcached } from "./programs/memcached.ts";
 import { mpich } from "./programs/mpich.ts";
 import { node } from "./programs/node.ts";
-import { opensearch } from "./programs/opensearch.ts";
 import { queues } from "./programs/queue.ts";
 import { rails } from "./programs/rails.ts";
 import { s3 } from "./programs/s3.ts";
@@ -39,7 +39,7 @@ export const workloads: readonly Workload[] = [
   cassandra,
   singularity,
   spark,
-  opensearch,
+  elasticsearch,
   hpcc,
   mpich,
   buildbot,

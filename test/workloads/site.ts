@@ -102,12 +102,20 @@ export class Site {
     return found;
   }
 
-  /** Cuts the power, and then does what an operator does about a machine that will not return. */
+  /** Cuts the power. Nobody helps, unless the machine has a volume: only a person gives up data. */
   async removeMachine(nameOrAddress: string): Promise<void> {
     const machine = this.machine(nameOrAddress);
     machine.powerOff();
     this.#pointClientAtNameServers();
-    await this.sh(`rimrock agent gone --yes ${machine.name}`);
+    const listed = async () => {
+      const { get_agents } = await this.operator.ask({ type: "GET_AGENTS" });
+      return get_agents?.agents?.find((it) => it.agent_info.hostname === machine.name);
+    };
+    if ((await listed())?.total_resources?.some(({ disk }) => disk?.persistence)) {
+      await this.sh(`rimrock agent gone --yes ${machine.name}`);
+      this.say(`gave up the volumes of ${machine.name}`);
+    }
+    await this.eventually(`the master misses ${machine.name}`, async () => !(await listed()));
     this.say(`removed ${machine.name}`);
   }
 

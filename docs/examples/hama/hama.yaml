@@ -26,7 +26,7 @@ cpus: 1
 mem: 768M
 ports: [31500, 31501, 31517] # Peers also listen on 61001, which Hama does not let you change.
 files: [conf]
-rimrock: {set: {waitSeconds: 1}}
+rimrock: {set: {waitSeconds: 1, replaceAfterSeconds: 60}}
 healthChecks: [{protocol: MESOS_TCP, portIndex: 1, intervalSeconds: 5, maxConsecutiveFailures: 0}]
 # Peers run in other directories, so they need an absolute class path.
 command: exec /opt/hama/bin/java -Xmx256m -cp "$PWD/conf:/opt/hama/lib/*" -Dhama.log.dir=$PWD org.apache.hama.GroomServerRunner

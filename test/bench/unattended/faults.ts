@@ -63,7 +63,7 @@ async function offline(
   const { runs } = bed.operator;
   const probe = { command: "true", cpus: 0.1, mem: 32, retries: 2 };
   const probes = await Promise.all(
-    bed.nodes.map(({ name }) => runs.create({ ...probe, constraints: [["hostname", "IS", name]] })),
+    bed.nodes.map(({ name }) => runs.create({ ...probe, attributes: { hostname: name } })),
   );
   const haveRun = async () =>
     (await Promise.all(probes.map(({ id }) => runs.get(id)))).every(

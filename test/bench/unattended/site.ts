@@ -1,7 +1,7 @@
 /** Three machines with a web app, PostgreSQL, a job and arrays, and users who keep using them. */
 import { get } from "node:http";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { buildSync } from "esbuild";
 import { ROOT } from "../../e2e/harness.ts";
 import { TestBed } from "../../network/bed.ts";
 import { deploy, nodeService, on, ROUTER_PORT, routerFlags } from "../../network/services.ts";
@@ -10,6 +10,7 @@ import type { Machine } from "../../workloads/machine.ts";
 
 const WEB_PORT = 31_080;
 const DB_PORT = 31_432;
+const PG_CLIENT = "/usr/local/lib/pg.cjs";
 const HOST = "shop.example.test";
 const PASSWORD = { env: { PGPASSWORD: { secret: "pg" } }, secrets: { pg: { source: "db" } } };
 
@@ -24,7 +25,7 @@ exec postgres -D data/pg -h '*' -p $PORT0 -k ''`;
 
 /** The resolver does not retry, so a lost lookup fails its request. */
 const APP = `process.title = "shop";
-const { Pool } = require("${join(ROOT, "node_modules/pg")}");
+const { Pool } = require("${PG_CLIENT}");
 const timeouts = { connectionTimeoutMillis: 2000, query_timeout: 2000 };
 const pool = new Pool({ host: "db", port: ${DB_PORT}, user: "postgres", ...timeouts });
 pool.on("error", () => {});
@@ -43,11 +44,20 @@ http.createServer(({ url }, response) => {
 }).listen(80);`;
 
 /** Not beside the database, whose machine never stays dead: only a person can free a volume. */
-const BATCH = { mem: 32, retries: 2, constraints: [["hostname", "UNLIKE", "node1"]] };
+const ELSEWHERE = { constraints: [["hostname", "UNLIKE", "node1"]] };
+const BATCH = { cpus: 0.1, mem: 32, retries: 2 };
+
+/** Tasks may be unable to see the checkout. */
+function installClient(node: Machine): void {
+  const options = { absWorkingDir: ROOT, bundle: true, platform: "node" } as const;
+  const stdin = { contents: 'module.exports = require("pg")', resolveDir: ROOT };
+  node.write(PG_CLIENT, buildSync({ ...options, stdin, write: false }).outputFiles[0].text);
+}
 
 export class Site {
   readonly bed = new TestBed({
     reboots: true,
+    prepare: installClient,
     agentFlags: (node) => [...routerFlags(node), "--keep-secrets"],
   });
   readonly dbNode = this.bed.nodes[0];
@@ -91,7 +101,7 @@ export class Site {
       ...PASSWORD,
     });
     await deploy(bed, web);
-    const job = { name: "report", schedule: "*/10 * * * * *", command: "sleep 8", cpus: 0.1 };
+    const job = { name: "report", schedule: "*/10 * * * * *", command: "sleep 8", ...ELSEWHERE };
     await bed.operator.jobs.save({ kind: "job", ...job, ...BATCH, unreachableSeconds: 120 });
     for (const { address } of bed.nodes) {
       for (const port of [WEB_PORT, ROUTER_PORT])
@@ -132,10 +142,9 @@ export class Site {
     while (this.#isOpen) await Promise.all([sleep(300), ...this.bed.nodes.map(this.save, this)]);
   }
 
-  /** Six of these instances fit only on two machines together. */
   async #keepSubmitting(): Promise<void> {
     while (this.#isOpen) {
-      const array = { command: "sleep 10", instances: 6, cpus: 1, ...BATCH };
+      const array = { command: "sleep 10", instances: 6, placement: "spread", ...BATCH };
       const { id } = await this.bed.operator.runs.create(array);
       this.arrays.push(id);
       while (this.#isOpen && !(await this.hasEnded(id))) await sleep(1_000);

@@ -4,10 +4,10 @@ import type { Workload } from "../workload.ts";
 
 const NAMES = Array.from({ length: 10_000 }, (_, id) => `item-${id * 7}`);
 
-export const opensearch: Workload = {
-  name: "opensearch",
+export const elasticsearch: Workload = {
+  name: "elasticsearch",
   machines: 4,
-  // On other addresses, OpenSearch needs a limit of 65,535 open files, which a host that is itself
+  // On other addresses, Elasticsearch needs a limit of 65,535 open files, which a host that is itself
   // a container may be unable to grant. On these it runs in development mode, where its startup
   // checks only warn. `expectStartupChecks` requires that it passes all the others.
   network: "127.77.0",
@@ -21,11 +21,11 @@ export const opensearch: Workload = {
     await expectGreen(site);
     await expectStartupChecks(site);
 
-    const [manager] = await request(site, "_cat/cluster_manager?format=json");
+    const [manager] = await request(site, "_cat/master?format=json");
     await site.removeMachine(manager.ip);
-    await site.hostsOf("/opensearch", 3);
-    // Until OpenSearch notices the loss, it is green with the dead member, of the same name.
-    await site.eventually("OpenSearch has dropped the lost member", async () => {
+    await site.hostsOf("/elasticsearch", 3);
+    // Until Elasticsearch notices the loss, it is green with the dead member, of the same name.
+    await site.eventually("Elasticsearch has dropped the lost member", async () => {
       const nodes: { ip: string }[] = await request(site, "_cat/nodes?format=json");
       return nodes.every(({ ip }) => ip !== manager.ip);
     });
@@ -36,12 +36,12 @@ export const opensearch: Workload = {
 };
 
 async function request(site: Site, path: string, options = "") {
-  const curl = `curl -fsS ${options} 'opensearch.marathon.mesos:31200/${path}'`;
+  const curl = `curl -fsS ${options} 'elasticsearch.marathon.mesos:31200/${path}'`;
   return JSON.parse(await site.eventually(`${path} succeeds`, () => site.sh(curl)));
 }
 
 async function expectGreen(site: Site): Promise<void> {
-  const expected = [0, 0, 1, 1, 2, 2].map((member) => `${member}.opensearch.marathon.mesos`);
+  const expected = [0, 0, 1, 1, 2, 2].map((member) => `${member}.elasticsearch.marathon.mesos`);
   await site.eventually("the cluster is green, with 2 shards on each member", async () => {
     const { status, number_of_nodes } = await request(site, "_cluster/health");
     const shards: { node: string }[] = await request(site, "_cat/shards/items?format=json");
@@ -58,9 +58,9 @@ async function expectGreen(site: Site): Promise<void> {
 }
 
 async function expectStartupChecks(site: Site): Promise<void> {
-  const log = await site.sh("rimrock exec /opensearch/0 -- cat stdout");
-  assert.match(log, / Node: started$/m);
+  const log = await site.sh("rimrock exec /elasticsearch/0 -- cat stdout");
+  assert.match(log, / Node: started /);
   const warnings = log.match(/(?<=WARN BootstrapChecks: ).*/g) ?? [];
   for (const warning of warnings) assert.match(warning, /^max file descriptors/);
-  site.say(`failed startup checks of OpenSearch: ${warnings.join("; ") || "none"}`);
+  site.say(`failed startup checks of Elasticsearch: ${warnings.join("; ") || "none"}`);
 }

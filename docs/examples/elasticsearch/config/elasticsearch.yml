@@ -7,3 +7,4 @@ path.data: ${MESOS_SANDBOX}/data
 path.logs: ${MESOS_SANDBOX}/logs
 # Remove this line for faster searches if the machines have vm.max_map_count=262144.
 node.store.allow_mmap: false
+xpack.security.enabled: false
