@@ -183,7 +183,7 @@ export class Gateway implements DnsHost {
       this.#peer = { call: this.#local.serve };
     }
     this.#services = undefined;
-    await this.#call({ type: "UPDATE", settings: { ...this.#settings, isCurrent: false } });
+    await this.#call({ type: "UPDATE", settings: this.#settings });
     // A running gateway's services are at least as new as the stored ones.
     const { endpoints } = this.#options;
     if (!this.#status.hasCopy || (!endpoints.isRestored && endpoints.list()))

@@ -19,7 +19,7 @@ export type Role = "router" | DnsRole;
 export interface Settings extends TaskSettings {
   readonly master?: string;
   readonly hasLocalNames?: boolean;
-  /** The control plane has confirmed the services since the agent started. */
+  /** The services came from the control plane, and not from the stored copy. */
   readonly isCurrent?: boolean;
   /** The agent's program, which uninstalling removes. */
   readonly agentFile?: string;

@@ -10,7 +10,7 @@ import { type Address, dnsLabelOf } from "../../worker/protocol/services/endpoin
 import { defined, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
-import { type Found, PATIENCE_MS } from "../dns/directory.ts";
+import type { Found } from "../dns/directory.ts";
 import { type Leader, leaderOf } from "../dns/leader.ts";
 import { answerMessage } from "../dns/message.ts";
 import { type Answerer, DnsServer } from "../dns/server.ts";
@@ -32,6 +32,9 @@ import type {
   Status,
   Update,
 } from "./messages.ts";
+
+/** c-ares may give up after 250 ms, and then stays with the machine's server. */
+const PATIENCE_MS = 150;
 
 interface Listener {
   readonly address: Address;
