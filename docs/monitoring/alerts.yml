@@ -64,6 +64,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Deliveries to a webhook are failing."
+      - alert: RimrockAccessExpiring
+        expr: rimrock_hooks_expiring + rimrock_tokens_expiring > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A token or webhook expires within two weeks. See rimrock status."
   - name: rimrock-workloads
     rules:
       - alert: RimrockServiceDown

@@ -83,8 +83,10 @@ writeDurations();
 
 function changedSince(commit: string | undefined): readonly string[] {
   if (commit === undefined) return [];
-  const args = ["diff", "--name-only", "--no-renames", "-z", commit, "--"];
-  return execFileSync("git", args, { encoding: "utf8" }).split("\0");
+  return [
+    ["diff", "--name-only", "--no-renames", "-z", commit, "--"],
+    ["ls-files", "--others", "--exclude-standard", "-z"],
+  ].flatMap((args) => execFileSync("git", args, { encoding: "utf8" }).split("\0"));
 }
 
 function slowStage(name: string, paths: readonly string[]): Stage[] {

@@ -32,6 +32,10 @@ tests:
       - { series: 'rimrock_master_waiting_requests_total{instance="idle"}', values: "7+0x60" }
       - { series: 'rimrock_history_failing{instance="bad"}', values: "1+0x60" }
       - { series: 'rimrock_history_failing{instance="good"}', values: "0+0x60" }
+      - { series: 'rimrock_hooks_expiring{instance="bad"}', values: "0+0x60" }
+      - { series: 'rimrock_tokens_expiring{instance="bad"}', values: "1+0x60" }
+      - { series: 'rimrock_hooks_expiring{instance="good"}', values: "0+0x60" }
+      - { series: 'rimrock_tokens_expiring{instance="good"}', values: "0+0x60" }
       - { series: 'rimrock_hooks_failing{instance="bad"}', values: "1+0x60" }
       - { series: 'rimrock_hooks_failing{instance="good"}', values: "0+0x60" }
       - { series: 'rimrock_scrape_omitted{instance="bad",kind="agents"}', values: "3+0x60" }
@@ -110,6 +114,11 @@ tests:
         exp_alerts:
           - exp_labels: { instance: bad, severity: warning }
             exp_annotations: { summary: "Writes to the history database are failing." }
+      - alertname: RimrockAccessExpiring
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: warning }
+            exp_annotations: { summary: "A token or webhook expires within two weeks. See rimrock status." }
       - alertname: RimrockHooksFailing
         eval_time: 40m
         exp_alerts:

@@ -33,6 +33,8 @@ test("a webhook warns once of its own end, whatever its filter, and then stops",
   await scene.pass(13 * DAY_MS);
   expect(await scene.sent("a")).toEqual(["hook.expiring"]);
   expect(await scene.sent("watch")).toEqual(["token.expiring", "hook.disabled"]);
+  // This deletes the expired token.
+  await site.token(OPS);
   expect(await status()).toMatch(/Webhook a is disabled: its owner's token expired/);
   expect(await status()).not.toContain("expires in");
 });

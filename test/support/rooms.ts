@@ -113,7 +113,8 @@ export const mayImport = {
     "worker/objects",
   ],
   "worker/strict": ["worker/std", "worker/protocol", "worker/objects", "worker/"],
-  "agent/containerizer": ["worker/std", "worker/protocol"],
+  "agent/outward": ["worker/std", "worker/protocol", "worker/sdk"],
+  "agent/containerizer": ["worker/std", "worker/protocol", "agent/outward"],
   "agent/core": [
     "worker/std",
     "worker/protocol",
@@ -121,7 +122,6 @@ export const mayImport = {
     "agent/containerizer", // its contract: types only
   ],
   "agent/discovery": ["worker/std", "worker/resources", "agent/containerizer"],
-  "agent/outward": ["worker/std", "worker/protocol", "worker/sdk"],
   "agent/gang-launcher": ["worker/std", "worker/protocol"],
   "agent/task-checks": ["worker/std", "worker/protocol", "agent/containerizer", "agent/core"],
   "agent/shell": [

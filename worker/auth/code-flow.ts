@@ -132,7 +132,15 @@ export async function revokeRefreshToken(
   const server = await discover(issuer);
   if (!isSafeUrl(server.revocation_endpoint ?? "")) return;
   const response = await asClient({ keys, issuer, server }, (method) =>
-    oauth.revocationRequest(server, { client_id: issuer.audience }, method, refreshToken, options),
+    retryLostConnection(() =>
+      oauth.revocationRequest(
+        server,
+        { client_id: issuer.audience },
+        method,
+        refreshToken,
+        options,
+      ),
+    ),
   );
   await response.body?.cancel();
 }

@@ -255,19 +255,21 @@ command lists them. Use --recursive and --machines to revoke them at the same ti
 
 /** Rotating a token must not end alerts unnoticed. */
 async function ownerlessHooksText(operator: Operator): Promise<string> {
-  const { hooks } = await operator.hooks.list().catch((error: unknown) => {
-    // The caller has revoked its own token or may not see webhooks, or the cluster is too old.
-    if (SchedulerError.is(error) && [401, 403, 404].includes(error.status ?? 0))
-      return { hooks: [] };
-    throw error;
-  });
-  return hooks
-    .filter(({ disabled, owner }) => disabled && owner === undefined)
-    .map(
-      ({ name }) =>
-        `webhook ${name} has no owner and is disabled; run: rimrock hook enable ${name}\n`,
-    )
-    .join("");
+  try {
+    const { hooks } = await operator.hooks.list();
+    const lines = hooks
+      .filter(({ disabled, owner }) => disabled && owner === undefined)
+      .map(
+        ({ name, origin }) =>
+          `webhook ${name} has no owner and is disabled. If ${origin} may get the events that you ` +
+          `see, run: rimrock hook enable ${name}; otherwise: rimrock hook remove ${name}\n`,
+      );
+    return lines.join("");
+  } catch (error) {
+    if (!SchedulerError.is(error)) throw error;
+    // The revocation has succeeded. The caller may have revoked its own token.
+    return "a revoked token's webhooks stop; check them with: rimrock hook list\n";
+  }
 }
 
 function holderText({ id, machine, principal }: rimrock.Token): string {

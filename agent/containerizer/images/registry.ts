@@ -22,6 +22,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { wasStale } from "../../outward/stale-connection.ts";
 import type { RegistryLogin } from "../docker/credentials.ts";
 import { listOf, objectOf, parseJson, text } from "../docker/json.ts";
 import { describeTransferError, errnoOf } from "../host/files.ts";
@@ -193,7 +194,11 @@ export class Registry {
       asked.once("timeout", () => {
         asked.destroy(new Error(`no data received from ${url.host} for ${seconds} s`));
       });
-      asked.on("error", (cause) => resolve(err(`${url.host}: ${whyFailed(cause)}`)));
+      asked.on("error", (cause) =>
+        resolve(
+          wasStale(asked, cause) ? this.#send(url, sent) : err(`${url.host}: ${whyFailed(cause)}`),
+        ),
+      );
       asked.once("response", (body) => {
         const { statusCode: status = 0, headers: got } = body;
         // A reader gets the error anyway, but there may be no reader.

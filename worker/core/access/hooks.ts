@@ -43,8 +43,9 @@ export function hookDue(turn: Turn, row: HookRow): void {
 
 export function disownHooks(turn: Turn, credentialId: string): void {
   for (const { owner, ...row } of turn.state.tables.hook.rows()) {
-    if (owner?.proof?.id === credentialId)
-      switchOff(turn, row, "the credential that created the webhook was revoked or changed");
+    if (owner?.proof?.id !== credentialId) continue;
+    if (row.disabled) turn.state.tables.hook.put(row);
+    else switchOff(turn, row, "the credential that created the webhook was revoked or changed");
   }
 }
 

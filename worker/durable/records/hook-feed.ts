@@ -174,8 +174,10 @@ export class HookFeed {
 
   /** Nobody thinks of subscribing to an expiry, so its warning passes the filter of types. */
   #chooserFor(owner: Identity): Chooser {
-    const { name, filter } = this.row;
-    const choose = chooserOf(owner, { ...filter, types: [...filter.types, "token.expiring"] });
+    const { name, filter, format } = this.row;
+    // Every user's token would open an incident that nothing resolves.
+    const more = format === "pagerduty" ? [] : ["token.expiring"];
+    const choose = chooserOf(owner, { ...filter, types: [...filter.types, ...more] });
     return (line) =>
       line.type === "hook.expiring" && JSON.parse(line.text).hook.name === name
         ? line.text

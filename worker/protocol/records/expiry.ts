@@ -27,7 +27,8 @@ export function tokenLabel(token: Omit<ExpiringToken, "expires">): string {
 
 export const TOKEN_ADVICE =
   "Create a new one with `rimrock token create`, switch to it, and revoke this one";
-export const HOOK_ADVICE = "Take it over with a newer token, or as the administrator";
+export const HOOK_ADVICE =
+  "If its receiver may see what you see, take it over with a newer token or as the administrator";
 
 export function takeOverCommand(hook: string): readonly string[] {
   return ["hook", "enable", hook, "--take-over"];

@@ -60,10 +60,15 @@ function counted(count: number, noun: "webhook" | "token", trouble: string): Con
   return count > 0 ? [concern] : [];
 }
 
-function hookConcerns({ name, disabled, failure, expires }: ListedHook, nowMs: number): Concern[] {
+function hookConcerns(hook: ListedHook, nowMs: number): Concern[] {
+  const { name, origin, owner, disabled, failure, expires } = hook;
   const leftMs = expires === undefined ? Infinity : Date.parse(expires) - nowMs;
   if (disabled) {
-    const { since, reason: why } = disabled;
+    const { since, reason } = disabled;
+    const changesOwner = owner === undefined || leftMs <= 0;
+    const why = changesOwner
+      ? `${reason}. Enable it only if ${origin} may see what you see`
+      : reason;
     const what = `Webhook ${name} is disabled`;
     return [{ ...HOOKS, what, why, since, next: "Enable it", command: ["hook", "enable", name] }];
   }
@@ -74,7 +79,7 @@ function hookConcerns({ name, disabled, failure, expires }: ListedHook, nowMs: n
   }
   if (leftMs > EXPIRY_WARNING_MS) return [];
   const what = `Webhook ${name} stops in ${formatSpan(leftMs)}`;
-  const why = `Its owner's token expires. ${HOOK_ADVICE}`;
+  const why = `It sends to ${origin}, and its owner's token expires. ${HOOK_ADVICE}`;
   return [{ ...HOOKS, what, why, next: "Take it over", command: takeOverCommand(name) }];
 }
 

@@ -29,6 +29,7 @@ const KINDS = {
   "service.deleted": ["removal", "was deleted"],
   "service.failed": ["failure", "failed to deploy"],
   "service.crash_loop": ["failure", "entered a crash loop"],
+  "service.stuck": ["failure", "needs an operator"],
   "job.failing": ["failure", "failed"],
   "job.missed": ["failure", "missed a run"],
   "job.paused": ["pause", "was paused"],

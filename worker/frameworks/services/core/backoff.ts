@@ -135,9 +135,11 @@ function mayLackQuorum({ state }: Turn, { member, serviceId }: InstanceRow): boo
   );
 }
 
-export function crashLoopText({ id, backoff, lastFailure }: TargetRow): string {
+export function crashLoopText({ id, backoff, lastFailure, rollout }: TargetRow): string {
+  // A deployment fails instead, and is rolled back.
+  const advice = rollout ? "" : ` Deploy a fix, or try again with: rimrock service restart ${id}`;
   const failures = formatCount(backoff?.failures ?? 0, "failure");
-  return `Crash loop: stopped restarting after ${failures} in a row${failureClause(lastFailure)}. After fixing the cause, run: rimrock service restart ${id}`;
+  return `Crash loop: stopped restarting after ${failures} in a row${failureClause(lastFailure)}.${advice}`;
 }
 
 export function failureClause(failure: Failure | undefined): string {

@@ -24,7 +24,7 @@ export function whyStuck(fleet: Fleet, instance: InstanceRow): string | undefine
   const { lostSinceMs, isDrained, launch, goal, site, serviceId } = instance;
   if (lostSinceMs === undefined || isDrained) return undefined;
   const name = instanceLabel(instance);
-  const ifDown = "If the machine is permanently down";
+  const ifDown = `If the machine is permanently down${launch ? " and powered off" : ""}`;
   // `agent gone` alone may leave an instance waiting for its volumes.
   const isPinned = goal === "RUNNING" && hasVolumes(instance);
   if (fleet.keepsUnreachable && launch !== undefined && !isPinned) {
@@ -39,7 +39,8 @@ export function whyStuck(fleet: Fleet, instance: InstanceRow): string | undefine
     : ["", ""];
   return (
     `${name} is assigned to agent ${site?.hostname}, which is unreachable${data}. ` +
-    `The instance starts when the agent returns. ${ifDown}, start it elsewhere${loss}: ` +
+    `The instance ${launch ? "may still be running" : "starts when the agent returns"}. ` +
+    `${ifDown}, start it elsewhere${loss}: ` +
     `rimrock service kill ${serviceId} ${instanceName(instance)} --replace`
   );
 }

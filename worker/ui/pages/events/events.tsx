@@ -96,7 +96,7 @@ const hookColumns: readonly Column<ListedHook>[] = [
   { head: "Sends", kind: "text", cell: ({ types, origin }) => `${types.join(", ")} to ${origin}` },
   { head: "Last delivered", cell: ({ last_delivered }) => <Time at={last_delivered} /> },
   { head: "Owner", cell: ({ owner, cluster_owned }) => (cluster_owned ? "the cluster" : owner) },
-  { head: "Expires", cell: ({ expires }) => (expires ? <Time at={expires} /> : "never") },
+  { head: "Expires", cell: ({ expires }) => expires && <Time at={expires} /> },
   {
     head: "Problem",
     kind: "text",

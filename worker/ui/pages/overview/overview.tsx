@@ -16,7 +16,9 @@ import { readSummary, type Summary, totalOf } from "./summary.ts";
 
 export function OverviewPage() {
   const read = useRead(readSummary, {
-    on: { types: ["task", "agent", "framework", "quota", "hook", "service", "job", "claim"] },
+    on: {
+      types: ["task", "agent", "framework", "quota", "hook", "token", "service", "job", "claim"],
+    },
     isOfFramework: true,
     everyMs: 120_000,
   });
