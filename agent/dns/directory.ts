@@ -9,7 +9,7 @@ import type { Service } from "../endpoints/copy.ts";
 
 const FRESH_MS = 1_000;
 /** How long a question waits for a newer answer before it gets the old one. */
-const PATIENCE_MS = 500;
+export const PATIENCE_MS = 500;
 const NAMES_KEPT = 5_000;
 /** Any task can make up names, and each costs a call. */
 const NEW_NAMES_PER_SECOND = 50;
