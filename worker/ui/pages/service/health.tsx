@@ -31,7 +31,7 @@ export function Health({ service }: { readonly service: Service }) {
           ),
           Checks: checks?.length === 0 && "None. An instance is healthy while it runs.",
           ...Object.fromEntries(checkFacts),
-          Offline: service.offline?.summary,
+          "In an outage": service.offline?.summary,
           "Last deployment": last && (
             <span>
               <a href={serviceLink(id, { tab: "history" })}>{deploymentText(last)}</a>{" "}
