@@ -5,6 +5,7 @@ gang: {perAgent: 1, launcher: true}
 cpus: 1 # One rank for each CPU.
 mem: 256M
 retries: 1
+unreachableSeconds: 10 # Starting over is quicker than the default wait of two minutes.
 timeLimitSeconds: 3600
 command: |
   set -e

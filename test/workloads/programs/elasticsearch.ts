@@ -7,7 +7,7 @@ const NAMES = Array.from({ length: 10_000 }, (_, id) => `item-${id * 7}`);
 export const elasticsearch: Workload = {
   name: "elasticsearch",
   machines: 4,
-  // On other addresses, Elasticsearch needs a limit of 65,535 open files, which a host that is itself
+  // On other addresses, Elasticsearch needs a limit of 65,535 open files, which a host that is
   // a container may be unable to grant. On these it runs in development mode, where its startup
   // checks only warn. `expectStartupChecks` requires that it passes all the others.
   network: "127.77.0",
