@@ -230,6 +230,10 @@ export class FakeMaster {
     this.#numbered = this.#numbered.filter(({ number }) => (number ?? 0n) > acknowledged_command);
     this.#held?.destroy();
     this.#held = response;
+    // A call must not go to the poll of an agent that was killed.
+    response.once("close", () => {
+      if (this.#held === response) this.#held = undefined;
+    });
     this.#flush();
   }
 
