@@ -99,8 +99,9 @@ async function expectEveryInstance(site: Site, name: string, count: number, word
 
 async function expectBatchTasks(site: Site, count: number): Promise<void> {
   await site.eventually(`${count} batch tasks run`, async () => {
-    const { runs } = await site.operator.runs.list({});
-    return runs[0]?.counts.RUNNING === count;
+    // The run also counts its attempts on a dead machine, until there is room to replace them.
+    const { tasks } = await site.operator.records.search("tasks", { state: ["running"] });
+    return tasks.filter(({ role }) => role === "batch").length === count;
   });
   site.say(`batch work uses the other ${count} CPUs`);
 }
