@@ -51,7 +51,10 @@ function page(): Promise<string> {
 
 async function expectWorkToFinish(): Promise<void> {
   cluster.signal("finish");
-  await expect.poll(() => cluster.request("/runs?state=live")).toMatchObject({ runs: [] });
+  // A second retry first waits for 20 s of backoff.
+  await expect
+    .poll(() => cluster.request("/runs?state=live"), { timeout: 50_000 })
+    .toMatchObject({ runs: [] });
   const runs: Record<string, unknown> = {};
   for (const { id, name } of (await cluster.request("/runs")).runs)
     runs[name] = await cluster.request(`/runs/${id}`);

@@ -39,7 +39,6 @@ const SEVERITIES = [
   ],
   ["warning", /\.(disconnected|stopped|late|long|missed|impossible|rolled_back|gap)$/],
   ["warning", /\.(member_held|stray_found|demand_failed|expiring)$/],
-  ["error", /\.stuck$/],
 ] as const;
 
 /** The API's limits in characters. A whole event may have 512 kB. */

@@ -494,7 +494,7 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.operator.AuditChange": [["subject",1,"string","required","",false], ["field",2,"string","required","",false], ["before",3,"string","optional","",false], ["after",4,"string","optional","",false]],
   "rimrock.operator.KillTask": [["framework_id",1,"string","required","",false], ["task_id",2,"string","required","",false], ["kill_policy",3,"message:mesos.v1.KillPolicy","optional","",false]],
   "rimrock.operator.SafeDrain": [["agent_id",1,"string","required","",false], ["deadline_seconds",2,"double","optional","",false], ["max_grace_seconds",3,"double","optional","",false], ["mark_gone",4,"bool","optional","",false]],
-  "rimrock.operator.InverseOfferCause": [["is_drain",1,"bool","optional","",false], ["claim_id",2,"string","optional","",false], ["task_ids",3,"string","repeated","",false]],
+  "rimrock.operator.InverseOfferCause": [["is_drain",1,"bool","optional","",false], ["claim_id",2,"string","optional","",false], ["task_ids",3,"string","repeated","",false], ["awaits_batch_work",4,"bool","optional","",false]],
   "rimrock.operator.GetTaskCommand": [["framework_id",1,"string","required","",false], ["task_id",2,"string","required","",false]],
   "rimrock.operator.TaskCommand": [["shell",1,"bool","required","",false], ["value",2,"string","optional","",false], ["arguments",3,"string","repeated","",false]],
   "rimrock.operator.UnavailableAgents": [["agents",1,"message:rimrock.operator.UnavailableAgent","repeated","",false], ["left_out",2,"uint32","optional","",false]],

@@ -12,9 +12,9 @@ async function setUp() {
     const reason = drained.has(task.agent.hostname) ? "REASON_AGENT_DRAINING" : undefined;
     task.report({ state: "TASK_KILLED", reason });
   };
-  async function drain(hostname: string) {
+  async function drain(hostname: string, flags = "") {
     drained.add(hostname);
-    expect((await shell.start(`agent drain ${hostname}`).end()).code).toBe(0);
+    expect((await shell.start(`agent drain ${hostname}${flags}`).end()).code).toBe(0);
     await cluster.advance(60_000);
   }
   const serviceOf = async (id: string) =>
@@ -25,19 +25,27 @@ async function setUp() {
 test.each([
   [{ instances: 2, gang: { perAgent: 1 } }, /^Member \d on agent-\d was stopped because its agent/],
   [{ instances: 1 }, /^Stopped because its agent was drained$/],
-])("a drain uses a retry of %j, and kills the run once none is left", async (fields, message) => {
-  const { cluster, operator, drain } = await setUp();
-  const { id } = await operator.runs.create({ ...fields, retries: 1, command: "work" });
-  await cluster.advance(3_000);
-  await drain(cluster.tasks()[0].agent.hostname);
-  expect(cluster.tasks().map((task) => task.id.split("_")[1])).toEqual(
-    Array(fields.instances).fill("try2"),
-  );
-  await drain(cluster.tasks()[0].agent.hostname);
-  const run = await operator.runs.get(id);
-  expect(run).toMatchObject({ state: "KILLED", message: expect.stringMatching(message) });
-  expect(cluster.tasks()).toEqual([]);
-});
+])(
+  "without requeue, a drain uses a retry of %j, and then kills the run",
+  async (fields, message) => {
+    const { cluster, operator, drain } = await setUp();
+    const { id } = await operator.runs.create({
+      ...fields,
+      retries: 1,
+      requeue: false,
+      command: "work",
+    });
+    await cluster.advance(3_000);
+    await drain(cluster.tasks()[0].agent.hostname, " --deadline 5s");
+    expect(cluster.tasks().map((task) => task.id.split("_")[1])).toEqual(
+      Array(fields.instances).fill("try2"),
+    );
+    await drain(cluster.tasks()[0].agent.hostname, " --deadline 5s");
+    const run = await operator.runs.get(id);
+    expect(run).toMatchObject({ state: "KILLED", message: expect.stringMatching(message) });
+    expect(cluster.tasks()).toEqual([]);
+  },
+);
 
 test.each([
   ["it is idle", {}],

@@ -10,7 +10,7 @@
 import type { OfferId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { machineOf, unavailabilityMessage } from "../facts/agent.ts";
-import { wantsNotice } from "../facts/framework.ts";
+import { runsBatchWork, runsServices, wantsNotice } from "../facts/framework.ts";
 import { holdsResources } from "../facts/task.ts";
 import { refuseMs } from "../offer/refuse.ts";
 import type {
@@ -115,15 +115,24 @@ function askHolders(turn: Turn, agent: AgentRow, asked: Map<string, mesos.Invers
   }
   const { index, tables } = turn.state;
   const outstanding = index.inverseOffersOfAgent(agent.id);
+  const isBatchWork = (task: TaskRow): boolean =>
+    holdsResources(task) && runsBatchWork(tables.framework.get(task.frameworkId));
   for (const frameworkId of holdersOf(turn, agent)) {
     const framework = tables.framework.get(frameworkId);
     if (framework?.connection.state !== "CONNECTED") continue;
     if (terms.rimrock?.is_drain && !wantsNotice(framework)) continue;
-    if (outstanding.some((offer) => offer.frameworkId === frameworkId)) continue;
+    const waits =
+      terms.rimrock?.is_drain &&
+      runsServices(framework) &&
+      index.tasksOfAgent(agent.id).some(isBatchWork);
+    const known = outstanding.find((offer) => offer.frameworkId === frameworkId);
+    if (known && (waits || !known.awaitsBatchWork)) continue;
     const answer = tables.inverseAnswer.get(inverseKey(frameworkId, agent.id));
     if (answer?.askAgainMs !== undefined) continue;
     const offers = asked.get(frameworkId) ?? [];
-    offers.push(makeInverseOffer(turn, framework, agent, terms));
+    const { awaitsBatchWork: _, ...row } = known ?? newInverseOffer(turn, framework, agent);
+    const stored = tables.inverseOffer.put(waits ? { ...row, awaitsBatchWork: true } : row);
+    offers.push(inverseOfferMessage(stored, agent, terms));
     asked.set(frameworkId, offers);
   }
 }
@@ -139,20 +148,22 @@ function holdersOf({ state }: Turn, { id }: AgentRow): ReadonlySet<FrameworkRow[
   return holders;
 }
 
-function makeInverseOffer(
-  turn: Turn,
-  framework: FrameworkRow,
-  agent: AgentRow,
-  terms: Terms,
-): mesos.InverseOffer {
+function newInverseOffer(turn: Turn, framework: FrameworkRow, agent: AgentRow): InverseOfferRow {
   const { state, nowMs } = turn;
-  const row: InverseOfferRow = state.tables.inverseOffer.put({
+  return {
     seq: newSeq(state),
     id: `${clusterId(state)}-O${takeNumber(state, "offer")}` as OfferId,
     frameworkId: framework.id,
     agentId: agent.id,
     createdMs: nowMs,
-  });
+  };
+}
+
+function inverseOfferMessage(
+  row: InverseOfferRow,
+  agent: AgentRow,
+  terms: Terms,
+): mesos.InverseOffer {
   const { hostname, ip, port } = agent;
   return {
     id: { value: row.id },
@@ -160,6 +171,7 @@ function makeInverseOffer(
     framework_id: { value: row.frameworkId },
     agent_id: { value: row.agentId },
     ...terms,
+    ...(row.awaitsBatchWork && { rimrock: { ...terms.rimrock, awaits_batch_work: true } }),
   };
 }
 

@@ -386,6 +386,8 @@ export interface InverseOfferRow extends Row {
   readonly frameworkId: FrameworkId;
   readonly agentId: AgentId;
   readonly createdMs: number;
+  /** Sent with `awaits_batch_work`. It is sent again when the agent's jobs and runs have ended. */
+  readonly awaitsBatchWork?: true | undefined;
 }
 
 /** A framework's last answer to an inverse offer. */

@@ -57,9 +57,11 @@ const CAUSE_OF_STATE: { readonly [S in mesos.TaskState]?: Cause } = {
 const MACHINE_FAULTS = [
   /\b(ENOSPC|EDQUOT|EROFS|EIO|EMFILE|ENFILE|ENOMEM|EAGAIN)\b/,
   /no space left on|disk quota exceeded|input\/output error/i,
-  /Failed to write to the sandbox|The Docker daemon at .* is not responding/,
+  /Failed to write to the sandbox/,
   /before it (started|sent) the command/,
 ];
+/** Docker may have started the container before it stopped responding. */
+const DOCKER_SILENT = /The Docker daemon at .* is not responding/;
 
 export type LastStatus = Pick<
   mesos.TaskStatus,
@@ -72,13 +74,15 @@ export function causeOf(status: LastStatus): Cause {
   if (status.rimrock_preempted_by !== undefined) return "PREEMPTED";
   if (reason === "REASON_MAX_COMPLETION_TIME_REACHED") return "TIME_LIMIT";
   if (reason === "REASON_AGENT_DRAINING") return "DRAINED";
-  if (state === "TASK_FAILED" && isMachineFault(status)) return "NOT_STARTED";
+  if (state === "TASK_FAILED") return causeOfFailure(status);
   return CAUSE_OF_STATE[state] ?? "FAILED";
 }
 
-function isMachineFault({ message = "" }: LastStatus): boolean {
-  if (!message.startsWith("Failed to launch container: ")) return false;
-  return busyPortsOf({ message }) !== undefined || MACHINE_FAULTS.some((it) => it.test(message));
+function causeOfFailure({ message = "" }: LastStatus): Cause {
+  if (!message.startsWith("Failed to launch container: ")) return "FAILED";
+  if (DOCKER_SILENT.test(message)) return "FALSE_START";
+  if (busyPortsOf({ message }) !== undefined) return "NOT_STARTED";
+  return MACHINE_FAULTS.some((it) => it.test(message)) ? "NOT_STARTED" : "FAILED";
 }
 
 interface Work {

@@ -437,6 +437,7 @@ export interface InverseOfferCause {
   readonly is_drain?: boolean;
   readonly claim_id?: string;
   readonly task_ids?: readonly string[];
+  readonly awaits_batch_work?: boolean;
 }
 
 /** `rimrock.operator.GetTaskCommand` */

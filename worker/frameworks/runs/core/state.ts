@@ -120,7 +120,9 @@ export class State {
   wantedCount(run: RunRow): number {
     const { WAITING, RUNNING } = this.countsOf(run);
     const allowed = Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
-    return allowed - this.delayed.get(run.id).size + this.overdue.get(run.id).size;
+    // A gang can start again only with room for every unreachable member.
+    const replaced = run.gang && this.overdue.has(run.id) ? this.absent : this.overdue;
+    return allowed - this.delayed.get(run.id).size + replaced.get(run.id).size;
   }
 
   /** The run's instances in one of the indexes, in the order of their numbers. */

@@ -7,7 +7,7 @@
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../../protocol/v1/scheduler.ts";
 import { closureOf } from "../../../sdk/placement/maintenance.ts";
-import { reserves, rollingBounds } from "./bounds.ts";
+import { reserves, rollingBounds, staysInPlace } from "./bounds.ts";
 import { isServing } from "./instance-facts.ts";
 import { stopInstance } from "./instances.ts";
 import { canMove } from "./moves.ts";
@@ -30,6 +30,9 @@ export function holdInverseOffer(turn: Turn, offer: mesos.InverseOffer): void {
     agentId: offer.agent_id.value,
     isClosed: false,
     isDrain: offer.rimrock?.is_drain,
+    // The master repeats the inverse offer when the batch work has ended.
+    ...state.maintenance.get(offer.id.value),
+    awaitsBatchWork: offer.rimrock?.awaits_batch_work,
   });
   if (launchedOn(state, row).length === 0) answer(turn, row);
 }
@@ -60,7 +63,10 @@ export function answerForVacated(turn: Turn): void {
   for (const row of rowsOf(state.maintenance, ids)) {
     if (isBeingLeft(state, row)) continue;
     const rest = row.isDrain ? launchedOn(state, row) : [];
-    for (const instance of rest) if (isSpared(state, instance)) stopInstance(turn, instance);
+    for (const instance of rest) {
+      if (row.awaitsBatchWork && staysInPlace(definitionOf(state, instance).spec)) continue;
+      if (isSpared(state, instance)) stopInstance(turn, instance);
+    }
     if (rest.length === 0) answer(turn, row);
   }
 }

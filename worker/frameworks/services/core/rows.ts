@@ -384,6 +384,8 @@ export interface MaintenanceRow extends Closure, Row {
   readonly isClosed: boolean;
   /** The agent is being drained, so the instances that cannot move are stopped. */
   readonly isDrain?: boolean | undefined;
+  /** The drain waits for jobs and runs, which may need the instances that stay in place. */
+  readonly awaitsBatchWork?: boolean | undefined;
 }
 
 /** The reservation of a wiped or deleted instance, until an offer shows that it is gone. */
