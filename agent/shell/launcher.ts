@@ -137,7 +137,8 @@ export class Launcher {
     const environment = { ...made.environment, ...own.value, ...named };
     // The fetch has already contacted the registry.
     const image = fetched !== undefined && made.image && { ...made.image, cached: true };
-    const docker = launch.restart && made.docker && { ...made.docker, forcePull: false };
+    const docker = launch.restart &&
+      made.docker && { ...made.docker, forcePull: false, isRestart: true };
     const plain = { ...made, environment, ...(image && { image }), ...(docker && { docker }) };
     const wrapped = hasGangLauncher(launch.task)
       ? await withGangLauncher(plain, this.#options.workDirectory)

@@ -50,7 +50,7 @@ export function guardMounts(
   const binds: HostBind[] = [];
   for (const volume of volumes) {
     const { containerPath, readOnly } = volume;
-    const source = sourceOf(volume, spec, { own, hidden: realPath(guard.hidden) });
+    const source = sourceOf(volume, { ...spec, docker }, { own, hidden: realPath(guard.hidden) });
     if (!source.ok) return err({ code: "VOLUME_REFUSED", containerPath, why: source.error });
     if (source.value)
       binds.push({ source: source.value, target: resolve(containerPath), readOnly });
@@ -88,13 +88,14 @@ function sourceOf(
   const path = realPath(source.type === "HOST" ? source.path : join(sandboxDirectory, source.path));
   const problem = ownFileProblem(own, path);
   if (problem !== undefined) return err(problem);
-  if (confinement === undefined) return ok(path);
   if (source.type === "HOST") {
+    if (confinement === undefined) return ok(path);
     if (isWithin(path, hidden) || isWithin(hidden, path))
       return err(`the host path '${source.path}' overlaps the agent's work directory (${hidden})`);
     const found = allowedSource(confinement, { ...source, readOnly, isDocker: true }, realPath);
     return found.ok ? ok(found.value.path) : found;
   }
+  if (confinement === undefined && !spec.docker?.isRestart) return ok(path);
   const inSandbox = { containerPath, readOnly, source: { kind: "SANDBOX", ...source } } as const;
   const found = sandboxSource({ spec, account: undefined }, inSandbox);
   if (!found.ok) return found;
@@ -104,7 +105,7 @@ function sourceOf(
     );
   // A task that shares the volume could swap a part of it for a symlink.
   const isPart = agentFolders.some((it) => isWithin(dirname(found.value.path), it.path));
-  return isPart
+  return isPart && confinement
     ? err(clause("mounting a subdirectory of a persistent volume in a Docker container"))
     : ok(path);
 }

@@ -38,6 +38,8 @@ export interface DockerSpec {
   readonly credentials?: string | undefined;
   /** Pulled even when this machine has it. */
   readonly forcePull: boolean;
+  /** The task has run in this sandbox before, so it may have left symlinks there. */
+  readonly isRestart?: boolean;
   readonly network: DockerNetwork;
   readonly hostname?: string;
   readonly portMappings: readonly DockerPortMapping[];

@@ -4,6 +4,7 @@ import {
   closeSync,
   constants,
   fchownSync,
+  fstatSync,
   lstatSync,
   openSync,
   renameSync,
@@ -37,6 +38,9 @@ export function openOutput(
       // O_NONBLOCK: a FIFO that the task left before its restart would block the agent.
       const file = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK, 0o644);
       opened.push(file);
+      // A restarted task must not get to own, or write to, a device or someone else's file.
+      const stat = fstatSync(file);
+      if (!stat.isFile() || stat.nlink > 1) throw new Error("it is a hard link or a special file");
       if (account !== undefined) fchownSync(file, account.userId, account.groupId);
     }
     const [stdout = -1, stderr = -1] = opened;

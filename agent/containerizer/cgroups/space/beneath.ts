@@ -10,11 +10,12 @@ import {
   fstatSync,
   mkdirSync,
   openSync,
+  readlinkSync,
   symlinkSync,
 } from "node:fs";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account } from "../../containerizer.ts";
-import { errnoOf } from "../../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../host/files.ts";
 
 const { O_RDONLY, O_NOFOLLOW, O_DIRECTORY, O_NONBLOCK, O_CREAT, O_EXCL } = constants;
 
@@ -59,9 +60,11 @@ export function linkBeneath(
   names: readonly string[],
   { target, account }: { readonly target: string; readonly account: Account | undefined },
 ): Result<void, string> {
-  return withOpened(folder, names.slice(0, -1), { kind: "FOLDER", account, mode: 0o755 }, (at) =>
-    symlinkSync(target, `/proc/self/fd/${at}/${names.at(-1)}`),
-  );
+  return withOpened(folder, names.slice(0, -1), { kind: "FOLDER", account, mode: 0o755 }, (at) => {
+    const path = `/proc/self/fd/${at}/${names.at(-1)}`;
+    // A restarted task has the link already.
+    if (ignoreErrors(() => readlinkSync(path)) !== target) symlinkSync(target, path);
+  });
 }
 
 function withOpened<Value>(

@@ -15,7 +15,7 @@ import type {
   VolumeMount,
 } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
-import { errnoOf } from "../../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../host/files.ts";
 import { isWithin, type OwnFile, ownFileProblem, ownFilesIn } from "../../own-files.ts";
 import { type Found, findBeneath, namesOf } from "./beneath.ts";
 import type { Bind } from "./mount-table.ts";
@@ -148,7 +148,8 @@ function persistentVolume(
 ): (AgentFolder & { readonly rest: readonly string[] }) | undefined {
   for (let length = 1; length <= names.length; length++) {
     const path = join(folder, ...names.slice(0, length));
-    const stat = lstatSync(path, { throwIfNoEntry: false });
+    // The caller's own walk reports what is wrong with the path.
+    const stat = ignoreErrors(() => lstatSync(path));
     if (stat === undefined) return undefined;
     if (!stat.isSymbolicLink()) continue;
     const target = readlinkSync(path);
