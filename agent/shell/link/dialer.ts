@@ -6,6 +6,7 @@ import { agentHeaders, type ExtraHeaders } from "../../outward/headers.ts";
 import type { Outward } from "../../outward/outward.ts";
 import {
   ANSWER_BYTES_MAX,
+  KEEPALIVE_MS,
   type PostError,
   type Poster,
   type PostOptions,
@@ -67,6 +68,7 @@ function upgrade(
       if (!result.ok) socket.terminate();
     }
     socket.on("error", (cause) => settle(noAnswer(errnoOf(cause))));
+    socket.once("upgrade", (response) => response.socket.setKeepAlive(true, KEEPALIVE_MS));
     socket.once("open", () => settle(ok(wireOf(socket))));
     socket.once("unexpected-response", async (_request, response) => {
       const answer = await readAnswer(response, master);

@@ -53,6 +53,12 @@ export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
  */
 const CONNECT_TIMEOUT_MS = 10_000;
 
+/**
+ * An uplink may return without the connections that it carried. TCP keepalive notices that within
+ * 10 s more than this, at no charge. Node enables it for TLS only when it reuses a connection.
+ */
+export const KEEPALIVE_MS = 3_000;
+
 /** `base`: http or https, a path of its own is kept as a prefix. */
 export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = new Map()): Poster {
   const common = { ...agentHeaders(extra), "content-type": "application/json" };
@@ -81,6 +87,7 @@ export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = 
         clearTimeout(timer);
         resolve({ result, stale });
       }
+      sent.once("socket", (socket) => socket.setKeepAlive(true, KEEPALIVE_MS));
       sent.once("error", (cause) => {
         const errno = errnoOf(cause);
         // The other side closed a kept connection in the same moment: nothing was wrong with the

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
@@ -14,8 +14,10 @@ import {
   test,
   vi,
 } from "vitest";
+import { WebSocketServer } from "ws";
 import { Outward } from "../../../agent/outward/outward.ts";
 import { outwardTransport } from "../../../agent/outward/transport.ts";
+import { createDialer } from "../../../agent/shell/link/dialer.ts";
 import { createPoster } from "../../../agent/shell/link/poster.ts";
 import { MasterClient } from "../../../worker/sdk/master-client.ts";
 import { type Authority, makeAuthority } from "../../support/authority.ts";
@@ -276,4 +278,27 @@ test("an invalid certificate file does not disable Node's own certificates", () 
   writeFileSync(path, "");
   vi.stubEnv("NODE_EXTRA_CA_CERTS", join(folder, "missing.pem"));
   expect(() => new Outward({ certificates: authority.ca, keepAlive: false })).not.toThrow();
+});
+
+test.each(["poll", "socket"])("the kernel probes the new TLS connection of a %s", async (kind) => {
+  const { key, cert, ca } = makeAuthority(mkdtempSync(join(folder, "local-")), "localhost");
+  const server = createHttpsServer({ key, cert });
+  new WebSocketServer({ server });
+  const port = await serve(server);
+  const master = new URL(`https://localhost:${port}`);
+  const outward = new Outward({ certificates: ca, keepAlive: true });
+  const poster = createPoster(master, outward);
+  onTestFinished(poster.close);
+  if (kind === "poll") void poster.post("/", "{}", postOptions);
+  else {
+    const wire = await createDialer(
+      { master, outward, headers: new Map() },
+      { ...poster, withFreshToken: (timeoutMs, request) => request({ timeoutMs }) },
+    ).dial("/");
+    onTestFinished(() => void (wire.ok && wire.value.close()));
+  }
+  // An established connection (01) to that port, and its timer: 02 is the keepalive.
+  const line = new RegExp(`:0*${port.toString(16)} 01 \\S+ (\\d+):`, "i");
+  const timer = () => line.exec(readFileSync("/proc/net/tcp", "utf8"))?.[1];
+  await expect.poll(timer, { timeout: 4_000 }).toBe("02");
 });
