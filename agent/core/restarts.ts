@@ -11,13 +11,14 @@
  * 3. A restart replaces the run's unacknowledged updates, so a crash loop piles nothing up.
  */
 
+import { builtInPrincipal } from "../../worker/protocol/built-in-principal.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { cutText } from "../../worker/std/cut-text.ts";
 import { describeTermination } from "../containerizer/containerizer.ts";
-import { launchOf, withVolumesInUse } from "./container-launch.ts";
+import { frameworkOf, launchOf, withVolumesInUse } from "./container-launch.ts";
 import { killRun } from "./container-life.ts";
 import { taskInfo } from "./facts.ts";
 import { checkStatusOf } from "./launch.ts";
@@ -117,12 +118,21 @@ export function setRestartPolicy(
 
 /** The last process may have been of an earlier release, or had another `--keep-secrets`. */
 export function refreshPolicies(state: AgentState, context: StepContext): void {
+  const services = [...state.framework.values()].filter(
+    ({ id }) => frameworkOf(state, id).principal === builtInPrincipal("marathon"),
+  );
   for (const run of [...state.run.values()]) {
+    // Reporting any policy prompts the services framework to send the right one.
+    const interim = services.some(({ id }) => id === run.frameworkId) && { mode: "never" };
     // Searching the text is cheaper than decoding it.
-    if (!isLive(run) || run.entrustedBy || !(run.restart || run.info.includes('"restart"')))
+    if (
+      !isLive(run) ||
+      run.entrustedBy ||
+      !(interim || run.restart || run.info.includes('"restart"'))
+    )
       continue;
     const task = taskInfo(state, run);
-    const policy = run.restart?.policy ?? task.rimrock_terms?.restart;
+    const policy = run.restart?.policy ?? task.rimrock_terms?.restart ?? interim;
     const restart = policy && restartState(state, task, policy, run.restart);
     if (!restart || (run.restart && run.restart.forgetsSecrets === restart.forgetsSecrets))
       continue;

@@ -5,6 +5,7 @@ import { NO_TRACE } from "../../../agent/core/recovery.ts";
 import { imagesToRestart } from "../../../agent/core/restarts.ts";
 import { outlivesMachine } from "../../../agent/core/rows.ts";
 import { save } from "../../../agent/core/state.ts";
+import { principalOfBuiltIn } from "../../../worker/api/built-ins.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type { RestartPolicy } from "../../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -181,4 +182,15 @@ test("the image of a task that is down is protected from collection", () => {
   bench.started(1);
   bench.ended(1, exited(1));
   expect(imagesToRestart(bench.state)).toEqual(["web:1"]);
+});
+
+test.each([
+  [principalOfBuiltIn("services"), [{ count: 0 }]],
+  ["another", []],
+])("an upgraded agent tells %s of a task without a policy: %j", (principal, told) => {
+  const bench = running({ framework: { ...framework("f1"), principal } });
+  bench.crash([{ containerId: bench.containerOf(1), state: "RUNNING", pid: PID }]);
+  expect(statuses(bench.register()).map((it) => it.rimrock?.restart)).toEqual(told);
+  bench.ended(1, exited(1));
+  expect(pending(bench).at(-1)).toBe("TASK_FAILED");
 });

@@ -33,7 +33,7 @@ export function offlineStatus(spec: RunSpec, instances: readonly InstanceRow[]):
   if (unconfirmed)
     return no(
       `The mode '${mode}' is not confirmed on ${unconfirmed}. If an agent there runs an older release, ` +
-        `upgrade it (see: rimrock agent upgrade) and restart the service.${advice}`,
+        `upgrade it (see: rimrock agent upgrade).${advice}`,
     );
   if (mode === "never") return no(`${AWAY} it does not restart.${advice}`);
   if (advice) return no(`${AWAY} it restarts after a crash, but not after a reboot.${advice}`);

@@ -15,8 +15,9 @@ import { definitionOf } from "./selectors.ts";
 import type { Turn } from "./turn.ts";
 
 const REPEAT_MS = 5_000;
-/** An agent of an earlier release never answers, and may be upgraded at any time. */
 const REPEAT_MAX_MS = 3_600_000;
+/** An agent of an earlier release never answers. Once upgraded, it sends a status by itself. */
+const UNANSWERED_MAX = 10;
 
 export function setRestartPolicies(turn: Turn, { definition: { spec }, all }: Fleet): void {
   const { state, nowMs } = turn;
@@ -38,7 +39,8 @@ export function setRestartPolicies(turn: Turn, { definition: { spec }, all }: Fl
       const data = encodeUtf8(encodeJson("rimrock.checks.SetRestartPolicy", request));
       const message = { agent_id: { value: site.agentId }, executor_id: request.task, data };
       turn.effects.push({ type: "CALL", call: { type: "MESSAGE", message } });
-      const dueMs = nowMs + Math.min(REPEAT_MS * 2 ** tries, REPEAT_MAX_MS);
+      const isLast = task.restart === undefined && tries + 1 >= UNANSWERED_MAX;
+      const dueMs = isLast ? undefined : nowMs + Math.min(REPEAT_MS * 2 ** tries, REPEAT_MAX_MS);
       return { ...task, offline, policyRequest: { number, tries: tries + 1, dueMs } };
     });
     putInstance(turn, { ...instance, launch: { ...launch, tasks } });
@@ -48,7 +50,7 @@ export function setRestartPolicies(turn: Turn, { definition: { spec }, all }: Fl
 export function* policyTimesOf({ all }: Fleet): Iterable<number> {
   for (const { launch } of all)
     for (const { policyRequest } of launch?.tasks ?? [])
-      if (policyRequest) yield policyRequest.dueMs;
+      if (policyRequest?.dueMs !== undefined) yield policyRequest.dueMs;
 }
 
 /** Nothing else would wake a service whose tasks an earlier release launched. */

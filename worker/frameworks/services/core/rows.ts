@@ -295,9 +295,9 @@ export interface Task {
     | undefined;
   /** The mode that was last sent to its agent. Absent if an earlier release launched it. */
   readonly offline?: OfflineMode | undefined;
-  /** Set until its agent confirms that mode. */
+  /** Set until its agent confirms that mode. Without `dueMs`, it awaits the agent's upgrade. */
   readonly policyRequest?:
-    | { readonly number: number; readonly tries: number; readonly dueMs: number }
+    | { readonly number: number; readonly tries: number; readonly dueMs?: number | undefined }
     | undefined;
   /** As last reported. Absent if its agent has no restart policy for it. */
   readonly restart?: RestartStatus | undefined;

@@ -33,8 +33,13 @@ export function withStatus(task: Task, status: mesos.TaskStatus, nowMs: number):
       // After a restore from a backup, the agent may have a later policy, and has ignored ours.
       offline: sent.number === policy_number ? task.offline : undefined,
     };
+  const upgraded = sent && !task.restart && { policyRequest: { ...sent, tries: 0, dueMs: nowMs } };
   const known = { ...restart, policy_number: policy_number || undefined, last_end: undefined };
-  return withResults({ ...task, ...fresh, ...answered, restart: known }, status, nowMs);
+  return withResults(
+    { ...task, ...fresh, ...upgraded, ...answered, restart: known },
+    status,
+    nowMs,
+  );
 }
 
 /** Rises with each end and each restart, so that a late status about an earlier process shows. */
