@@ -15,6 +15,7 @@ import type { RunRow } from "./core/rows.ts";
 import type { AgentState } from "./core/state.ts";
 import { decodeStored } from "./core/stored.ts";
 import type { Setup } from "./setup.ts";
+import { isOnTrial } from "./shell/on-trial.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 
@@ -26,7 +27,7 @@ interface Parts extends Pick<Setup, "gateway" | "dns" | "log"> {
 
 interface Finding {
   readonly why: string | undefined;
-  /** For each port, the `fingerprint` under which it was reached. */
+  /** For each port, the `fingerprint` under which it was reached. Empty: it has failed since. */
   readonly reached: readonly (string | undefined)[];
 }
 
@@ -47,13 +48,16 @@ export function startRepairs(parts: Parts): void {
       (it) => it.stage.state === "RUNNING" && it.ipAddresses?.length,
     );
     // An agent that is not root cannot read the rules, and relies on connecting.
-    const read = runs.length > 0 ? await machine.rules("iptables") : undefined;
+    const read =
+      runs.length > 0 && process.geteuid?.() === 0 ? await machine.rules("iptables") : undefined;
     const rules = read?.ok ? [...read.value] : [];
     const general = rules.filter(
       (it) => !/^\w+ (?:-A |:)(?:CNI-(?!ADMIN)|DOCKER )| id: |MASQUERADE/.test(it),
     );
     const firewall = digestOf(general.join());
     await dns.repair(firewall);
+    // After a rollback, an earlier release would never withdraw a report.
+    if (isOnTrial()) return;
     const checks = runs
       .filter((run) => isService(state, run))
       .map(async (run) => {
@@ -61,7 +65,7 @@ export function startRepairs(parts: Parts): void {
         const last = findings.get(containerId);
         const why = unrepaired.get(containerId);
         const found = why
-          ? { why, reached: [] }
+          ? { why, reached: last?.reached.map((it) => it && "") ?? [] }
           : await probeRun(state, run, { rules, firewall, last });
         // A single failure may come from damage that the next round repairs.
         const isNews = found.why ? last?.why && found.why !== run.unreachable : run.unreachable;
@@ -82,9 +86,9 @@ function isService(state: AgentState, { frameworkId }: RunRow): boolean {
 
 /**
  * Some servers, such as MySQL, block a host that keeps connecting without a request. So only the
- * port of a health check is probed in each round, and the others when the firewall has changed.
+ * port of an HTTP check is probed in each round, and the others when the firewall has changed.
  */
-async function probeRun(
+export async function probeRun(
   state: AgentState,
   run: RunRow,
   {
@@ -93,19 +97,22 @@ async function probeRun(
     last,
   }: { rules: readonly Rule[]; firewall: string; last: Finding | undefined },
 ): Promise<Finding> {
-  const { http, tcp } = taskInfo(state, run).health_check ?? {};
+  const { http } = taskInfo(state, run).health_check ?? {};
   const probes = publishedPorts(state, run).map(async (port, index) => {
-    const fingerprint = `${firewall} ${rules.filter((it) => it.includes(port.containerIp)).length}`;
-    const isKnown =
-      last?.reached[index] === fingerprint && port.containerPort !== (http ?? tcp)?.port;
-    return { fingerprint, reach: isKnown ? "REACHED" : await probePort(port, rules) };
+    const fingerprint = `${firewall} ${run.pid} ${rules.filter((it) => it.includes(port.containerIp)).length}`;
+    const isKnown = last?.reached[index] === fingerprint && port.containerPort !== http?.port;
+    const wasReached =
+      last?.reached[index] !== undefined || Boolean(run.unreachable?.includes(`:${port.hostPort}`));
+    const reach = isKnown ? "REACHED" : await probePort(port, { rules, wasReached });
+    return {
+      reach,
+      reached: reach === "REACHED" ? fingerprint : wasReached ? "" : undefined,
+    } as const;
   });
   const results = await Promise.all(probes);
   return {
     why: results.flatMap(({ reach }) => (typeof reach === "string" ? [] : reach.why))[0],
-    reached: results.map(({ reach, fingerprint }) =>
-      reach === "REACHED" ? fingerprint : undefined,
-    ),
+    reached: results.map(({ reached }) => reached),
   };
 }
 
@@ -113,7 +120,12 @@ function publishedPorts(state: AgentState, run: RunRow): readonly PublishedPort[
   const containerIp = run.ipAddresses?.find(isIPv4);
   if (containerIp === undefined) return [];
   const { docker, type } = taskInfo(state, run).container ?? {};
-  const common = { agentIp: state.facts.ip, containerIp, isDocker: type === "DOCKER" };
+  const common = {
+    agentIp: state.facts.ip,
+    containerIp,
+    pid: run.pid,
+    isDocker: type === "DOCKER",
+  };
   return [docker, ...networksOf(state, run)]
     .flatMap((it) => it?.port_mappings ?? [])
     .filter(({ protocol = "tcp" }) => protocol.toLowerCase() === "tcp")

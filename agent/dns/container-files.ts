@@ -26,6 +26,8 @@ import type { TaskServer } from "./task-server.ts";
 const SERVER_VARIABLE = "RIMROCK_DNS_SERVER";
 /** A network that cannot reach the server is probed again after this many rounds of repairs. */
 const PROBE_ROUNDS = 4;
+/** Likewise for a failed mount. Some containers have no mount point. */
+const MOUNT_ROUNDS = 60;
 const NOTES_FILE = "notes.json";
 
 /** What the files are made from. Stored beside them, for the next agent process. */
@@ -151,7 +153,7 @@ export class ContainerFiles implements Resolvers {
     const hasChanged = firewall !== this.#firewall;
     const isRetryDue = ++this.#rounds % PROBE_ROUNDS === 0;
     this.#firewall = firewall;
-    for (const [id, { notes, pid, text = HEADER }] of this.#containers) {
+    for (const [id, { notes, pid, isUnmounted, text = HEADER }] of this.#containers) {
       if (pid === undefined) continue;
       const { network, isReadOnly, seesHost } = notes;
       const path = join(this.#directory, id, "resolv.conf");
@@ -163,7 +165,7 @@ export class ContainerFiles implements Resolvers {
         this.#write(id, notes);
         this.#options.log(`restored /etc/resolv.conf for container ${id}`);
       });
-      this.#remount(id);
+      if (!isUnmounted || this.#rounds % MOUNT_ROUNDS === 0) this.#remount(id);
       if (network && (hasChanged || (isRetryDue && this.#reach.get(network.name) === false)))
         void this.#probe(network.name, pid);
     }

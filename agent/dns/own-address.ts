@@ -13,6 +13,9 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { ignoreErrors, readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
 
+/** A round of repairs waits for the address. */
+const ASSIGN_MS = 10_000;
+
 export const DNS_PORT = 53;
 /** For an agent that cannot have port 53, which is the only one that resolv.conf can name. */
 export const OTHER_PORT = 5153;
@@ -61,7 +64,7 @@ export function isAssigned(ip: string): boolean {
 export async function assignIp(ip: string): Promise<Result<void, string>> {
   if (isAssigned(ip)) return ok(undefined);
   const argv = ["address", "replace", `${ip}/32`, "dev", "lo", "scope", "host"];
-  const exit = await captureProgram("ip", argv, { env: BARE_ENVIRONMENT });
+  const exit = await captureProgram("ip", argv, { env: BARE_ENVIRONMENT, timeout: ASSIGN_MS });
   if (exit.code === 0) return ok(undefined);
   return err(exit.error ? "the program ip is missing; install iproute2" : describeExit("ip", exit));
 }

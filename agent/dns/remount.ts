@@ -11,6 +11,9 @@ import { ignoreErrors, unescapePath } from "../containerizer/host/files.ts";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
 import type { ResolverFiles } from "../containerizer/resolver-files.ts";
 
+/** The mounts of all containers wait for each other. */
+const MOUNT_MS = 10_000;
+
 /** Mounts the files again in the namespace of `pid`, if they are missing. The error is a clause. */
 export async function remount(
   pid: number,
@@ -31,6 +34,7 @@ export async function remount(
       const argv = ["-N", "/proc/self/fd/3", "-nci", "--bind", join(directory, name), target];
       const exit = await captureProgram("mount", argv, {
         env: BARE_ENVIRONMENT,
+        timeout: MOUNT_MS,
         stdio: ["ignore", "ignore", "pipe", namespace],
       });
       if (exit.code !== 0) return err(describeExit("mount", exit));

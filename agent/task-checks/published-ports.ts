@@ -18,13 +18,18 @@ export interface PublishedPort {
   readonly containerIp: string;
   readonly containerPort: number;
   readonly isDocker: boolean;
+  /** A process in the container. */
+  readonly pid: number | undefined;
 }
 
 /** `why` is a clause. */
-export type Reach = "REACHED" | "NOT_LISTENING" | { readonly why: string };
+export type Reach = "REACHED" | "UNKNOWN" | { readonly why: string };
 
-export async function probePort(port: PublishedPort, rules: readonly Rule[]): Promise<Reach> {
-  const { agentIp, hostPort, containerIp, containerPort, isDocker } = port;
+export async function probePort(
+  port: PublishedPort,
+  { rules, wasReached }: { readonly rules: readonly Rule[]; readonly wasReached: boolean },
+): Promise<Reach> {
+  const { agentIp, hostPort, containerIp, containerPort, isDocker, pid } = port;
   const has = (start: string, part = ""): boolean =>
     rules.some((it) => it.startsWith(start) && it.includes(part));
   const isRedirected =
@@ -37,18 +42,19 @@ export async function probePort(port: PublishedPort, rules: readonly Rule[]): Pr
   // Behind NAT, a machine often cannot connect to the address that it advertises.
   if (!isLocal(agentIp)) return "REACHED";
   const lacksRule = isDocker && !isRedirected;
-  const wasQueued = lacksRule && hasQueue(hostPort);
+  const queued = lacksRule ? queueLength(process.pid, hostPort) : 0;
   const why = await whyUnconnected(agentIp, hostPort);
   if (why === undefined) {
-    if (wasQueued)
-      return { why: `nothing accepts connections at ${agentIp}:${hostPort}: ${DOCKER_ADVICE}` };
-    return lacksRule && hasQueue(hostPort) ? "NOT_LISTENING" : "REACHED";
+    // Without its userland proxy, Docker reserves a port with a socket on which it never accepts.
+    if (!lacksRule || queueLength(process.pid, hostPort) <= queued) return "REACHED";
+    if (queued === 0) return "UNKNOWN";
+    return { why: `nothing accepts connections at ${agentIp}:${hostPort}: ${DOCKER_ADVICE}` };
   }
-  if (
-    why.startsWith(REFUSED) &&
-    (await whyUnconnected(containerIp, containerPort))?.startsWith(REFUSED)
-  )
-    return "NOT_LISTENING";
+  // An overloaded server drops connections too, and removing it would overload the others.
+  if (pid !== undefined && queueLength(pid, containerPort) > 0) return "UNKNOWN";
+  const direct = await whyUnconnected(containerIp, containerPort);
+  // A firewall that denies outgoing connections still forwards those of other machines.
+  if (direct !== undefined && (direct.startsWith(REFUSED) || !wasReached)) return "UNKNOWN";
   return { why: lacksRule ? `${why}: ${DOCKER_ADVICE}` : `${why}; check that machine's firewall` };
 }
 
@@ -59,10 +65,12 @@ async function whyUnconnected(host: string, port: number): Promise<string | unde
 }
 
 /**
- * Without its userland proxy, Docker reserves a port with a socket on which it never accepts.
- * For a listening socket (state 0A), the kernel shows the waiting connections as `rx_queue`.
+ * The connections that wait to be accepted at a port in the network of a process. For a listening
+ * socket (state 0A), the kernel shows them as `rx_queue`.
  */
-function hasQueue(port: number): boolean {
-  const line = new RegExp(`:0*${port.toString(16)} \\S+ 0A \\w+:0*[1-9a-f]`, "i");
-  return ["tcp", "tcp6"].some((name) => line.test(readIfReadable(`/proc/net/${name}`) ?? ""));
+function queueLength(pid: number, port: number): number {
+  const line = new RegExp(`:0*${port.toString(16)} \\S+ 0A \\w+:(\\w+)`, "gi");
+  return ["tcp", "tcp6"]
+    .flatMap((name) => [...(readIfReadable(`/proc/${pid}/net/${name}`) ?? "").matchAll(line)])
+    .reduce((sum, [, length = "0"]) => sum + Number.parseInt(length, 16), 0);
 }

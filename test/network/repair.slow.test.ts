@@ -157,6 +157,8 @@ describe.skipIf(needs.missing)(needs.title("repairs"), () => {
       machine.sh(`iptables-save | grep -vFe '${text}' | iptables-restore`);
     const ids = ["/blocked", "/unforwarded", "/unmapped"];
     const before = await Promise.all(ids.map(endpointsOf));
+    // The agent judges a blocked port only once it has connected to it.
+    await soon(() => blockedNode.sh("conntrack -L -p tcp --reply-port-src 80")).toMatch(/ASSURED/);
     const saved = await dockerNode.sh("iptables -P FORWARD DROP; iptables-save");
     await blockedNode.sh("iptables -A OUTPUT -d 10.237.0.0/20 -p tcp --dport 80 -j DROP");
     await without(dockerNode, "-A DOCKER -d ");
