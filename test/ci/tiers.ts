@@ -50,7 +50,6 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "network/names": ["agent/dns/", "agent/endpoints/", "agent/containerizer/"],
   "simulator/built-ins": ["worker/frameworks/", "agent/core/", "test/simulator/"],
   "network/offline": ["agent/core/", "agent/shell/", "agent/endpoints/"],
-  "network/repair": ["agent/repair.ts", "agent/containerizer/", "agent/dns/", "agent/task-checks/"],
   "simulator/jobs": ["worker/frameworks/jobs/", "worker/frameworks/core/", "test/simulator/"],
   "simulator/large-teardown": ["worker/core/framework/", "test/simulator/"],
   "simulator/services": ["worker/frameworks/services/", "agent/core/", "test/simulator/"],

@@ -7,7 +7,7 @@ import { TestBed } from "./bed.ts";
 import { bridged, deploy, nodeService, on, ROUTER_PORT, routerFlags } from "./services.ts";
 
 const needs = requirement("test-bed");
-const PROGRAM = `const life = String(Math.random());
+const PROGRAM = `const life = String(Date.now());
 require("http").createServer((request, response) => {
   response.end(life, () => request.url === "/crash" && process.exit(1));
 }).listen(80)`;

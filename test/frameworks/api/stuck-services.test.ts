@@ -42,3 +42,15 @@ test.each([{}, { rimrock: { set: { replaceAfterSeconds: 300 } } }])(
     expect([await events(), (await service()).counts.ready]).toEqual([[], 1]);
   },
 );
+
+test("an instance that its agent cannot reach is reported once, with the cause", async () => {
+  const { cluster, deploy, start } = await openShell();
+  await deploy(app("web"));
+  for (const unreachable of ["restart Docker", "restart Docker"]) {
+    cluster.tasks()[0].report({ rimrock: { unreachable } });
+    await cluster.advance(5_000);
+  }
+  const { events } = (await cluster.request("GET", "/events/search?types=service.stuck")).json;
+  expect(events).toMatchObject([{ definition: { message: expect.stringContaining("Docker") } }]);
+  expect((await start("status").end()).out).toContain(events[0].definition.message);
+});

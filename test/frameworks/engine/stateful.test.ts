@@ -32,7 +32,9 @@ test("an instance returns to its volume after an outage, an update and a suspens
   const first = engine.task();
   first.agent.disconnect();
   await cluster.advance(200_000);
-  expect(engine.why()).toMatch(/unreachable and has the instance's volumes. The instance starts/);
+  expect(engine.why()).toMatch(
+    /unreachable and has the instance's volumes. The instance may still be running.*--replace$/,
+  );
   first.agent.reboot();
   await cluster.advance(3_000);
   for (const instances of [1, 0, 1]) await engine.deploy({ ...WITH_VOLUME, cmd: "v2", instances });

@@ -1,10 +1,11 @@
-/** Instances on a lost machine that only its return or an operator can free. */
+/** Instances that need an operator, because their machine is lost or its network is broken. */
 
 import { shortId } from "../../../protocol/ids.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Fleet } from "./fleet.ts";
 import { hasVolumes, putInstance } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
+import { definitionOf } from "./selectors.ts";
 import { expungeMsOf } from "./tend.ts";
 import { announce, type Turn } from "./turn.ts";
 
@@ -17,6 +18,13 @@ export function announceStuck(turn: Turn, fleet: Fleet): void {
     announce(turn, fleet.definition, "service.stuck", text);
     putInstance(turn, { ...instance, announcedLossMs: instance.lostSinceMs });
   }
+}
+
+/** Its agent has already tried to repair the network. */
+export function announceCutOff(turn: Turn, instance: InstanceRow, why: string): void {
+  const name = `${instanceLabel(instance)} on ${instance.site?.hostname}`;
+  const text = `${name} cannot be reached at its published address: ${why}`;
+  announce(turn, definitionOf(turn.state, instance), "service.stuck", text);
 }
 
 /** Ends with the command that frees the instance. Undefined unless it is stuck. */

@@ -13,6 +13,7 @@ import { isBeingDrained } from "./maintenance.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import { unknownTask } from "./strays.ts";
+import { announceCutOff } from "./stuck.ts";
 import { withReadings, withStatus } from "./task-status.ts";
 import { notifyOfTask, type Turn } from "./turn.ts";
 
@@ -123,6 +124,7 @@ function reportChanges(
       notifyOfTask(turn, instance, task, { type: "HEALTH_CHANGED", check });
     }
   }
+  if (task.unreachable && !old.unreachable) announceCutOff(turn, instance, task.unreachable);
   if (task.isReady && !old.isReady) notifyOfTask(turn, instance, task, { type: "TASK_READY" });
 }
 
