@@ -13,6 +13,8 @@ export interface Backoff {
 export const DEFAULT_BACKOFF: Backoff = { seconds: 10, factor: 2, maxSeconds: 3_600 };
 /** For runs with retries, and for gangs. */
 export const UNREACHABLE_SECONDS = 120;
+/** How long the other machines have to follow one that has returned. */
+export const RETURN_WINDOW_MS = 60_000;
 /** At a time limit. It equals the agent's default for any other kill. */
 export const GRACE_SECONDS = 3;
 

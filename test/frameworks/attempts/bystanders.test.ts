@@ -1,6 +1,6 @@
 /** Recovery and drains must not cost work that could have gone on. */
 import { expect, test } from "vitest";
-import { startWork } from "./work.ts";
+import { AGENTS, startWork } from "./work.ts";
 
 test.each(["run", "job"] as const)(
   "a %s without requeue is not repeated if Docker may have started it",
@@ -14,6 +14,34 @@ test.each(["run", "job"] as const)(
       await cluster.advance("20s");
       expect(launches).toBe(requeue ? 2 : 1);
     }
+  },
+);
+
+test.each([
+  ["returns", ["running"], "running"],
+  ["stays away", ["running", "running"], "killed"],
+])(
+  "overdue work preempts only after its site is back, and its agent %s",
+  async (fate, own, other) => {
+    const { cluster, starts } = await startWork("run", { role: "urgent", cpus: 2, retries: 1 });
+    await cluster.cli("role preemptible batch=1s");
+    await cluster.cli("role priority urgent=1");
+    await cluster.operator.runs.create({
+      command: "filler",
+      role: "batch",
+      cpus: 2,
+      instances: 2,
+      gang: {},
+    });
+    await cluster.advance("5s");
+    const [{ agent }] = starts();
+    for (const name of AGENTS) cluster.agent(name).crash(name === agent ? "1h" : "5min");
+    await cluster.advance("330s");
+    if (fate === "returns") cluster.agent(agent).restart();
+    await cluster.advance("60s");
+    const fillers = cluster.ran().filter(({ command }) => command !== "work");
+    expect(fillers.map(({ state }) => state)).toEqual([other, other]);
+    expect(starts().map(({ state }) => state)).toEqual(own);
   },
 );
 

@@ -6,6 +6,7 @@
  * is told before the claim's holds are known to need the victim.
  */
 
+import { RETURN_WINDOW_MS } from "../../protocol/batch.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { containsQuantities, quantityOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
@@ -228,7 +229,14 @@ function choose(
   const { state, nowMs } = turn;
   const { claim, key } = fitter;
   const count = neededBy(state, claim);
-  const byAgent = unitsByAgent(state, entitlement);
+  const byAgent = new Map(unitsByAgent(state, entitlement));
+  // A site returns one machine at a time, and the next one may make the claim needless.
+  for (const id of byAgent.keys()) {
+    const fromMs = (state.tables.agent.get(id)?.returnedMs ?? -Infinity) + RETURN_WINDOW_MS;
+    if (fromMs <= nowMs) continue;
+    byAgent.delete(id);
+    reviewAt(state.claims, fromMs);
+  }
   const holds = state.index.holdsOfClaim(key).map(({ agentId }) => agentId);
   const planned = [...holds, ...(state.claims.openings.get(key) ?? [])];
   const agentIds = new Set([...planned, ...likelyAgents(turn, fitter, byAgent)]);

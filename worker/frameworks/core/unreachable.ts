@@ -7,14 +7,11 @@
  *    site come back one by one.
  */
 
-import type { UnreachableAttempt } from "../../protocol/batch.ts";
+import { RETURN_WINDOW_MS, type UnreachableAttempt } from "../../protocol/batch.ts";
 import { shortId } from "../../protocol/ids.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import type { OpenBatch } from "./session.ts";
-
-/** How long the other machines have to follow one that has returned. */
-export const RETURN_WINDOW_MS = 60_000;
 
 export interface Absence {
   readonly sinceMs: number;

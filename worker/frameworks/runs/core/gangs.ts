@@ -4,12 +4,12 @@
  * becomes unreachable ends nothing until `unreachable.ts` gives it up.
  */
 
+import { RETURN_WINDOW_MS } from "../../../protocol/batch.ts";
 import { isAway } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { defined } from "../../../std/assert.ts";
 import { actionAfter, avoidsAgent } from "../../core/attempts.ts";
 import { neverArrived } from "../../core/launches.ts";
-import { RETURN_WINDOW_MS } from "../../core/unreachable.ts";
 import { killTasks } from "./endings.ts";
 import { extendWait, noteFailure, repeated } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
