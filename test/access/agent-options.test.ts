@@ -96,7 +96,7 @@ test("polls and reports wait for as long as a 429 asks", () => {
     delaysMs.push(delayMs);
     return () => {};
   };
-  const runtime: Partial<Runtime> = { log: () => {}, random: () => 0, after };
+  const runtime: Partial<Runtime> = { log: () => {}, random: () => 0, nowMs: () => 0, after };
   const session = new Session(transport as Transport, runtime as Runtime, ({ type }) =>
     inputs.push(type),
   );

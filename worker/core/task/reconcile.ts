@@ -14,6 +14,7 @@ import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { unreachable } from "../../std/assert.ts";
+import { runsBatchWork } from "../facts/framework.ts";
 import { isAwaited } from "../facts/stale.ts";
 import { executorOf } from "../facts/task.ts";
 import type { FrameworkRow, TaskRow } from "../state/rows.ts";
@@ -121,7 +122,10 @@ function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   const isUnreachable = countsAsUnreachable(task);
   const known = lastStatus(task);
   const executorId = executorOf(task);
+  // This may overtake the agent's update, and without its reason a drained run would not requeue.
+  const isDrained = task.statusState === "TASK_KILLED" && known?.reason === "REASON_AGENT_DRAINING";
   answer(turn, framework, {
+    reason: isDrained && runsBatchWork(framework) ? known.reason : undefined,
     task_id: { value: task.id },
     state: isUnreachable ? "TASK_UNREACHABLE" : task.statusState,
     message: isUnreachable
@@ -151,7 +155,7 @@ function answer(turn: Turn, framework: FrameworkRow, facts: mesos.TaskStatus): v
   sendUpdate(turn, framework, {
     ...facts,
     source: "SOURCE_MASTER",
-    reason: "REASON_RECONCILIATION",
+    reason: facts.reason ?? "REASON_RECONCILIATION",
     timestamp: timestamp(turn),
   });
 }
