@@ -19,7 +19,7 @@ const CONDITIONS: readonly Condition[] = [
   },
   { begins: ["framework.disconnected"], ends: ["framework.reconnected"] },
   {
-    begins: ["service.failed", "service.crash_loop"],
+    begins: ["service.failed", "service.crash_loop", "service.stuck"],
     ends: ["service.deployed", "service.deleted"],
   },
   {

@@ -123,7 +123,7 @@ function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   const known = lastStatus(task);
   const executorId = executorOf(task);
   // This may overtake the agent's update, and without its reason a drained run would not requeue.
-  const isDrained = task.statusState === "TASK_KILLED" && known?.reason === "REASON_AGENT_DRAINING";
+  const isDrained = isTerminal(task.statusState) && known?.reason === "REASON_AGENT_DRAINING";
   answer(turn, framework, {
     reason: isDrained && runsBatchWork(framework) ? known.reason : undefined,
     task_id: { value: task.id },

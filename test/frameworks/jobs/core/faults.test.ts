@@ -155,7 +155,7 @@ test("a restore of the master leaves jobs as they are now", async () => {
 
 test.each([
   ["returns", "10 RUNNING", 2],
-  ["stays away", "10 KILLED", 1],
+  ["stays away", "10 waits:OFFER", 1],
 ])("a reconciliation reports a drain's kill first, and the agent %s", async (way, line, tasks) => {
   const s = await startScene([{ schedule: once }]);
   await s.to(11);
