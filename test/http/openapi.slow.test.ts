@@ -206,7 +206,7 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   for (const { id } of [started, waiting]) await runs.get(id);
   await runs.queue();
   await runs.instances(started.id);
-  await runs.kill(waiting.id);
+  await runs.killInstance(waiting.id, 1);
   await runs.retry(waiting.id);
   await runs.kill(waiting.id);
   await runs.list({ limit: 1 });
