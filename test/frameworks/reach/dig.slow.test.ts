@@ -38,7 +38,7 @@ describe.skipIf(needed.missing)(needed.title("dig"), () => {
     port = await unusedPort();
     const server = await listen();
     if (!server.ok) throw new Error(server.error);
-    close = server.value.close;
+    close = () => server.value.close();
   });
   afterAll(() => close());
 
