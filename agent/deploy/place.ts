@@ -32,6 +32,10 @@ const NAMES: Readonly<Record<string, string>> = {
   fedramp: "FedRAMP data centers",
 };
 
+/** Cloudflare accepts these hints, but its "Data location" page says that no objects run there. */
+const UNSERVED = ["sam", "afr", "me"];
+const ELSEWHERE = "Cloudflare may run it on another continent";
+
 export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindings> {
   const { options, deployed, configuration } = survey;
   for (const [flag, variable] of SECRETS) {
@@ -44,6 +48,8 @@ export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindi
     return {};
   }
   const isGiven = (options.location ?? options.jurisdiction) !== undefined;
+  if (options.location && UNSERVED.includes(options.location))
+    ports.warn(`The control plane is meant for ${NAMES[options.location]}, but ${ELSEWHERE}.`);
   if (!isGiven && survey.build) {
     if (SECRETS.some(([, variable]) => survey.placeholder?.has(variable))) return {};
     fail(
@@ -85,7 +91,10 @@ async function askForPlace({ ask, warn }: Ports): Promise<Place> {
     );
   }
   const menu = alignColumns([
-    ...LOCATIONS.map((code) => [`  ${code}`, `in or near ${NAMES[code]}`]),
+    ...LOCATIONS.map((code) => [
+      `  ${code}`,
+      `in or near ${NAMES[code]}${UNSERVED.includes(code) ? `; ${ELSEWHERE}` : ""}`,
+    ]),
     ...JURISDICTIONS.map((code) => [`  ${code}`, `never outside ${NAMES[code]}`]),
   ]);
   warn(

@@ -16,7 +16,7 @@ import type { Secret } from "../../worker/std/secret.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { Bridge } from "../database/bridge.ts";
 import { outwardAddress } from "../discovery/machine.ts";
-import { parseTrustedProxies } from "../proxy/trusted-proxies.ts";
+import { parseTrustedProxies } from "../shell/trusted-proxies.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import { bridgeHistory } from "./history-bridge.ts";

@@ -4,8 +4,8 @@ import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { assert, unreachable } from "../../worker/std/assert.ts";
 import { createFrontDoor } from "../proxy/proxy.ts";
 import { StrictNetwork } from "../proxy/strict.ts";
-import { parseTrustedProxies } from "../proxy/trusted-proxies.ts";
 import { createUpstream } from "../proxy/upstream.ts";
+import { parseTrustedProxies } from "../shell/trusted-proxies.ts";
 import { cleanUpWard, type Ward } from "./supervised-process.ts";
 import { removeTemporaryFolder } from "./temporary-folder.ts";
 

@@ -11,6 +11,7 @@ import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
 import type { DnsRole, TaskSettings } from "../dns/task-server.ts";
 import type { TableChange } from "../router/table.ts";
+import type { Trust } from "../shell/trusted-proxies.ts";
 
 export const VERSION = 1;
 
@@ -19,6 +20,7 @@ export type Role = "router" | DnsRole;
 export interface Settings extends TaskSettings {
   readonly master?: string;
   readonly hasLocalNames?: boolean;
+  readonly trust?: Trust;
   /** The services came from the control plane, and not from the stored copy. */
   readonly isCurrent?: boolean;
   /** The agent's program, which uninstalling removes. */

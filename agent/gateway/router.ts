@@ -5,11 +5,13 @@ import { DEFAULT_ROUTER_PORT, type RouterInfo } from "../../worker/protocol/rout
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { lastPort, rememberPort } from "../shell/last-port.ts";
 import type { Log } from "../shell/log.ts";
+import type { Trust } from "../shell/trusted-proxies.ts";
 import type { Gateway } from "./gateway.ts";
 
 export interface RouterOptions extends Omit<RouterInfo, "port"> {
   /** 0: the previous port, or any. Undefined: the previous port, the default, or any. */
   readonly port: number | undefined;
+  readonly trust: Trust;
 }
 
 export interface Router {
@@ -25,10 +27,10 @@ export async function openRouter(
   log: Log,
 ): Promise<Result<Router | undefined, string>> {
   if (options === undefined) return ok(void (await gateway.listen("router", undefined)));
-  const { ip, port, hasLocalNames } = options;
+  const { ip, port, hasLocalNames, trust } = options;
   const path = join(metaDirectory, "router-port");
   const ports = port ? [port] : [...lastPort(path), port ?? DEFAULT_ROUTER_PORT, 0];
-  await gateway.configure({ hasLocalNames });
+  await gateway.configure({ hasLocalNames, trust });
   let started: Result<number, string> = err("EADDRINUSE");
   for (const each of ports) {
     started = await gateway.listen("router", { ip, port: each });

@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, dnsLabelOf } from "../../worker/protocol/services/endpoints.ts";
-import { defined, unreachable } from "../../worker/std/assert.ts";
+import { assert, defined, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { Found } from "../dns/directory.ts";
@@ -18,9 +18,11 @@ import { TaskQueries } from "../dns/task-queries.ts";
 import { Watchdog } from "../dns/watchdog.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 import { Counts } from "../router/counts.ts";
+import type { NamedProxies } from "../router/headers.ts";
 import { limitsOfProcess } from "../router/limits.ts";
 import { RouterServer } from "../router/server.ts";
 import { changeBetween, RouteTable } from "../router/table.ts";
+import { parseTrustedProxies, type Trust } from "../shell/trusted-proxies.ts";
 import { type Handle, handOver, type Parcel } from "./handover.ts";
 import type {
   AgentRequest,
@@ -50,6 +52,7 @@ export class Servers {
   drained: Promise<void> | undefined;
   readonly table = new RouteTable({ hasLocalNames: false });
   readonly #listeners = new Map<Role, Listener>();
+  readonly #proxies: NamedProxies = {};
   readonly #turns = new Semaphore(1);
   readonly counts = new Counts();
   readonly #tasks = new TaskQueries(() => this.#listeners.get("tasks")?.address);
@@ -119,6 +122,7 @@ export class Servers {
       this.#leader = leaderOf(new URL(settings.master));
     if (settings.networks) this.#tasks.admit(settings.networks);
     if (settings.hasLocalNames !== undefined) this.table.setLocalNames(settings.hasLocalNames);
+    if (settings.trust) this.#trust(settings.trust);
     this.settings = { ...this.settings, ...settings };
     if (services?.isWhole) this.table.apply(undefined);
     if (services) {
@@ -126,6 +130,14 @@ export class Servers {
       this.#byLabel = undefined;
     }
     this.onUpdate?.(update);
+  }
+
+  #trust({ proxies, headers }: Trust): void {
+    const parsed = parseTrustedProxies(proxies);
+    assert(parsed.ok, "the agent has checked its options");
+    // Even an empty list takes time to search.
+    this.#proxies.addresses = proxies.length > 0 ? parsed.value : undefined;
+    this.#proxies.headers = headers;
   }
 
   async #listen(role: Role, address: Address | undefined): Promise<Result<unknown, string>> {
@@ -145,7 +157,8 @@ export class Servers {
   }
 
   #newServer(role: Role): Listener["server"] {
-    if (role === "router") return new RouterServer(this.table, limitsOfProcess(), this.counts);
+    if (role === "router")
+      return new RouterServer(this.table, limitsOfProcess(), this.counts, this.#proxies);
     const answer: Answerer = (bytes, transport, from) => {
       const leader = defined(this.#leader, "settings arrive before addresses");
       const find = Object.assign((label: string) => this.#find(label), { leader });

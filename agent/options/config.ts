@@ -14,6 +14,7 @@ import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
 import type { DockerOptions } from "../containerizer/docker/spec.ts";
 import { outwardAddress } from "../discovery/machine.ts";
 import { type ExtraHeaders, readHeaders } from "../outward/headers.ts";
+import { readTrust } from "../shell/trusted-proxies.ts";
 import {
   looksForDocker,
   readContainerizer,
@@ -188,7 +189,14 @@ function readRouter(given: GivenOptions) {
     given.mistakes.push(
       "--router-local-names serves every service, so it needs a loopback address; pass --router 127.0.0.1",
     );
-  return address && { ...address, hasLocalNames };
+  const trust = readTrust("--router-trusted", {
+    proxies: [given.text("router-trusted-proxy") ?? ""],
+    headers: [given.text("router-trusted-header") ?? ""],
+  });
+  if (!trust.ok) return void given.mistakes.push(trust.error);
+  if (trust.value.proxies.length > 0 && given.text("router") === undefined)
+    given.mistakes.push("--router-trusted-proxy needs a router; pass --router 0.0.0.0:8080");
+  return address && { ...address, hasLocalNames, trust: trust.value };
 }
 
 function readResources(given: GivenOptions, defaultRole: string): Resources | undefined {

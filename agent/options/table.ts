@@ -136,6 +136,16 @@ export const agentOptions = {
   "router-local-names": {
     help: "Let a router on a loopback address serve every service with a TCP port to this machine, at names like web.localhost",
   },
+  "router-trusted-proxy": {
+    placeholder: "ADDRESS",
+    help: "IP address or network of a load balancer whose X-Forwarded-For and X-Forwarded-Proto the router accepts. Can be repeated",
+    isRepeated: true,
+  },
+  "router-trusted-header": {
+    placeholder: "NAME",
+    help: "Another forwarding header that those load balancers write, like X-Forwarded-Host. Can be repeated",
+    isRepeated: true,
+  },
   "executor-registration-timeout": {
     placeholder: "TIME",
     help: "How long a custom executor (a framework's own task runner) has to connect to the agent after it starts",

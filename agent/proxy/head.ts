@@ -9,8 +9,8 @@ import { hostname } from "node:os";
 import { PROXIED_HEADER, SCHEME_HEADER, TICKET_HEADER } from "../../worker/protocol/front-door.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../shell/accepts-gzip.ts";
 import { pageHost } from "../shell/page-host.ts";
+import { clientOf } from "../shell/trusted-proxies.ts";
 import type { Refusal } from "./errors.ts";
-import { clientOf } from "./trusted-proxies.ts";
 
 export type RequestHead =
   | {

@@ -12,7 +12,16 @@ import type { Socket } from "node:net";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { Counts } from "./counts.ts";
-import { hasBody, requestHeaders, responseHeaders, upgradeHeaders } from "./headers.ts";
+import {
+  type Head,
+  hasBody,
+  interimHead,
+  type NamedProxies,
+  requestHeaders,
+  responseHeaders,
+  risksCaching,
+  upgradeHeaders,
+} from "./headers.ts";
 import type { Limits } from "./limits.ts";
 import { type Page, sendPage } from "./pages.ts";
 import type { RouteTable } from "./table.ts";
@@ -28,6 +37,7 @@ export interface Parts {
   readonly upstreams: Upstreams;
   readonly limits: Limits;
   readonly counts: Counts;
+  readonly proxies: NamedProxies;
 }
 
 /** For a request to switch protocols: takes over the connection to the instance that agrees. */
@@ -46,6 +56,7 @@ export class Exchange {
   #replayBytes = 0;
   #repeats = 0;
   #hasFailed = false;
+  #hasContinued = false;
   #upstream: ClientRequest | undefined;
   #pause: NodeJS.Timeout | undefined;
 
@@ -114,8 +125,7 @@ export class Exchange {
     // Node reports no error if an instance switches protocols unasked.
     upstream.once("close", () => fail("HPE_UNEXPECTED_UPGRADE"));
     upstream.once("response", (response) => this.#respond(response));
-    if (this.#request.headers.expect !== undefined)
-      upstream.once("continue", () => this.#response.writeContinue());
+    upstream.on("information", (head) => this.#inform(head));
     if (this.#onSwitch === undefined) return;
     upstream.once("upgrade", (response, socket, head) => {
       this.#upstream = undefined;
@@ -127,8 +137,8 @@ export class Exchange {
   /** Undefined if Node's client rejects what its server has accepted. */
   #open({ ip, port }: Address): ClientRequest | undefined {
     const { method, url: path, socket } = this.#request;
-    const { upstreams: agent, limits } = this.#parts;
-    const headers = requestHeaders(this.#request, socket.remoteAddress ?? "unknown");
+    const { upstreams: agent, limits, proxies } = this.#parts;
+    const headers = requestHeaders(this.#request, socket.remoteAddress ?? "unknown", proxies);
     if (this.#onSwitch) headers.push(...upgradeHeaders(this.#request));
     try {
       const maxHeaderSize = limits.headerBytes;
@@ -186,6 +196,20 @@ export class Exchange {
     this.#attempt();
   }
 
+  /** RFC 9110, section 15.2. These have no backpressure, so a visitor that lags misses some. */
+  #inform(head: Head): void {
+    const { httpVersion, socket } = this.#request;
+    if (httpVersion !== "1.1") return;
+    if (
+      head.statusCode === 100 &&
+      this.#request.headers.expect !== undefined &&
+      !this.#hasContinued
+    ) {
+      this.#hasContinued = true;
+      this.#response.writeContinue();
+    } else if (!socket.writableNeedDrain) socket.write(interimHead(head), "latin1");
+  }
+
   #respond(response: IncomingMessage): void {
     const { statusCode = 0, statusMessage = "", headers } = response;
     this.#replay = undefined;
@@ -194,7 +218,10 @@ export class Exchange {
       this.#leaveUpstream();
       return void sendPage(this.#response, "BROKEN");
     }
-    this.#response.writeHead(statusCode, statusMessage, responseHeaders(response));
+    const passed = responseHeaders(response);
+    if (risksCaching(this.#request, response))
+      passed.push("Cloudflare-CDN-Cache-Control", "no-store");
+    this.#response.writeHead(statusCode, statusMessage, passed);
     if (headers["content-length"] === undefined) this.#response.write(NOTHING);
     // The visitor must not take a truncated body for a whole one.
     response.once("error", () => this.#response.destroy());

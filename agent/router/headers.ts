@@ -1,7 +1,10 @@
 /** Which headers pass the router. Lists are flat, as in `rawHeaders`: name, value, name, value. */
 
-import type { IncomingMessage } from "node:http";
+import { type IncomingMessage, STATUS_CODES } from "node:http";
+import type { BlockList } from "node:net";
 import { UI_COOKIE_PREFIX } from "../../worker/protocol/router.ts";
+import { VIA_NAME } from "../../worker/protocol/services/http-rules.ts";
+import { clientBehind, FORWARDING, isAmong } from "../shell/trusted-proxies.ts";
 
 /** RFC 9110, section 7.6.1. Trailers are not passed on, and the length is added last. */
 const HOP_BY_HOP = new Set([
@@ -17,12 +20,24 @@ const HOP_BY_HOP = new Set([
   "content-length",
 ]);
 
-/** What a proxy says about its client. CGI and its heirs read an underscore as a hyphen. */
-const FORWARDING = /^(?:forwarded|x[-_]forwarded[-_].*|x[-_]real[-_]ip|cf[-_]connecting[-_]ip)$/;
 /** The router writes these itself. */
-const REWRITTEN = new Set(["host", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto"]);
+const REWRITTEN = new Set([
+  "host",
+  "x-forwarded-for",
+  "x-forwarded-host",
+  "x-forwarded-proto",
+  "via",
+]);
 /** Node would announce a chunked body for these, unless they have a length. */
 const BODILESS_METHODS = new Set(["GET", "HEAD", "DELETE", "OPTIONS", "TRACE"]);
+
+const CACHING = ["cache-control", "expires", "cdn-cache-control", "cloudflare-cdn-cache-control"];
+
+/** The proxies that the operator has named, and the further headers that they write. */
+export interface NamedProxies {
+  addresses?: BlockList | undefined;
+  headers?: readonly string[];
+}
 
 export function isLoopback(address: string): boolean {
   return address.startsWith("127.");
@@ -42,40 +57,83 @@ export function hasBody({ headers }: IncomingMessage): boolean {
  * Node also accepts an empty Transfer-Encoding beside a length, and lists of codings. An instance
  * might end such a body elsewhere, and take the rest for a request that the router has not checked.
  */
-export function hasPlainFraming({ headers }: IncomingMessage): boolean {
-  return /^chunked$/i.test(headers["transfer-encoding"] ?? "chunked");
+export function hasPlainFraming({ headers, httpVersion }: IncomingMessage): boolean {
+  const coding = headers["transfer-encoding"];
+  return coding === undefined || (httpVersion === "1.1" && /^chunked$/i.test(coding));
 }
 
-/** `peer`: the address that the request came from. Only loopback may speak for someone else. */
-export function requestHeaders(request: IncomingMessage, peer: string): string[] {
-  const { host = "", "content-length": length, "transfer-encoding": coding } = request.headers;
-  const isTrusted = isLoopback(peer);
+/** RFC 9110, section 7.6.2. Undefined: there is no limit. */
+export function forwardsLeft({ method, headers }: IncomingMessage): number | undefined {
+  if (method !== "OPTIONS" && method !== "TRACE") return undefined;
+  const text = String(headers["max-forwards"]);
+  return /^\d+$/.test(text) ? Math.min(Number(text), 2 ** 31) : undefined;
+}
+
+/**
+ * `peer`: the address that the request came from. Tunnels and load balancers write the client's
+ * address and scheme, but pass most other forwarding headers on as the visitor wrote them.
+ */
+export function requestHeaders(
+  request: IncomingMessage,
+  peer: string,
+  named?: NamedProxies,
+): string[] {
+  const { headers, httpVersion } = request;
+  const { host = "", via, "content-length": length, "transfer-encoding": coding } = headers;
+  const isNamed = isAmong(peer, named?.addresses);
+  const client =
+    isNamed || isLoopback(peer) ? clientBehind(peer, headers, named?.addresses) : undefined;
+  const kept = isNamed ? named?.headers : undefined;
+  const forwards = forwardsLeft(request);
   const passed = endToEnd(request, (name, value) => {
     if (REWRITTEN.has(name)) return undefined;
-    // A trusted proxy does not know that a name with underscores needs checking.
-    if (FORWARDING.test(name) && (!isTrusted || name.includes("_"))) return undefined;
+    if (FORWARDING.test(name)) {
+      const isConfirmed = value === client?.address && name.endsWith("-ip");
+      return isConfirmed || kept?.includes(name) ? value : undefined;
+    }
+    if (forwards !== undefined && name === "max-forwards") return String(forwards - 1);
     return name === "cookie" ? withoutUiCookies(value) : value;
   });
-  const told = (name: string) => (isTrusted ? request.headers[name]?.toString() : undefined);
-  const clients = told("x-forwarded-for");
+  const publicHost = kept?.includes("x-forwarded-host") && headers["x-forwarded-host"]?.toString();
   passed.unshift("Host", host);
-  passed.push("X-Forwarded-For", clients ? `${clients}, ${peer}` : peer);
-  passed.push("X-Forwarded-Host", told("x-forwarded-host") ?? host);
-  passed.push("X-Forwarded-Proto", told("x-forwarded-proto") ?? "http");
+  passed.push(
+    "X-Forwarded-For",
+    client && client.address !== peer ? `${client.address}, ${peer}` : peer,
+  );
+  passed.push("X-Forwarded-Host", publicHost || host);
+  passed.push("X-Forwarded-Proto", client?.isSecure ? "https" : "http");
+  passed.push("Via", `${via ? `${via}, ` : ""}${httpVersion} ${VIA_NAME}`);
   if (coding !== undefined) passed.push("Transfer-Encoding", coding);
   else if (length !== undefined || !BODILESS_METHODS.has(request.method ?? ""))
     passed.push("Content-Length", length ?? "0");
   return passed;
 }
 
-export function responseHeaders(response: IncomingMessage): string[] {
+export type Head = Pick<IncomingMessage, "statusCode" | "headers" | "rawHeaders">;
+
+export function responseHeaders(response: Head): string[] {
   const passed = endToEnd(response, (name, value) =>
     name === "set-cookie" && isUiCookie(value) ? undefined : value,
   );
   // Node garbles a non-ASCII Content-Disposition that follows the length.
   const length = response.headers["content-length"];
-  if (length !== undefined) passed.push("Content-Length", length);
+  const { statusCode = 0 } = response;
+  if (length !== undefined && statusCode >= 200 && statusCode !== 204)
+    passed.push("Content-Length", length);
   return passed;
+}
+
+/** Cloudflare would cache such a response by its file extension, even one behind a login. */
+export function risksCaching(request: IncomingMessage, { headers }: Head): boolean {
+  return "cf-connecting-ip" in request.headers && !CACHING.some((name) => name in headers);
+}
+
+/** For a 1xx response, as Latin-1. Node's server can write only some of them. */
+export function interimHead(response: Head, more: readonly string[] = []): string {
+  const { statusCode = 0 } = response;
+  const headers = [...responseHeaders(response), ...more];
+  const lines = headers.map((text, index) => (index % 2 === 0 ? `${text}: ` : `${text}\r\n`));
+  return `HTTP/1.1 ${statusCode} ${STATUS_CODES[statusCode] ?? ""}\r\n${lines.join("")}\r\n`;
 }
 
 export function upgradeHeaders({ headers }: IncomingMessage): string[] {
@@ -84,7 +142,7 @@ export function upgradeHeaders({ headers }: IncomingMessage): string[] {
 
 /** `edit` gets names in lower case, and returns the value to pass on, if any. */
 function endToEnd(
-  { rawHeaders, headers }: IncomingMessage,
+  { rawHeaders, headers }: Head,
   edit: (name: string, value: string) => string | undefined,
 ): string[] {
   const named = new Set(headers.connection?.split(",").map((name) => name.trim().toLowerCase()));

@@ -8,6 +8,8 @@ export const LIMITS = {
   /** Connections beyond that limit, which stay open only to read the 503 page. */
   turnedAway: 32,
   turnAwayMs: 1_000,
+  /** For a visitor that is still sending to read a response that closes its connection. */
+  lingerMs: 5_000,
   /** Requests that wait behind another one on their connection, over all connections. */
   pipelined: 256,
   headerBytes: 32 * 1_024,

@@ -3,16 +3,20 @@
 import { type ServerResponse, STATUS_CODES } from "node:http";
 
 const PAGES = {
-  MALFORMED: [400, "The request needs one Host header, and a path that starts with a slash."],
-  FRAMING: [400, "The only supported Transfer-Encoding is 'chunked'."],
+  READY: [200, "The router is ready."],
+  MALFORMED: [400, "The request needs one valid Host header, and a path that starts with a slash."],
+  FRAMING: [400, "The only supported Transfer-Encoding is 'chunked', in HTTP/1.1."],
   DOT_SEGMENT: [400, "The path must not contain '..' as a segment."],
   NO_ROUTE: [404, "No service is published at this host name and path."],
   HEADERS: [431, "The request has too many headers."],
+  NO_TRACE: [501, "The router itself does not respond to TRACE."],
   UNREACHABLE: [502, "The service does not accept connections on its port."],
   BROKEN: [502, "The service closed the connection, or did not respond with valid HTTP."],
   NO_INSTANCE: [503, "The service has no ready instance. Try again later."],
   NO_TABLE: [503, "The router has not received its routes yet. Try again later."],
   FULL: [503, "The router has too many open connections. Try again later."],
+  STOPPING: [503, "The router is stopping."],
+  LOOP: [508, "The request has passed too many proxies. A service may be forwarding to itself."],
 } as const;
 
 export type Page = keyof typeof PAGES;

@@ -6,11 +6,18 @@ import { type AddressInfo, type Socket, Server as TcpServer } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import { admitRequest, asksForHealth } from "./admission.ts";
 import type { Counts } from "./counts.ts";
 import { Exchange, type Parts, type Switch } from "./exchange.ts";
-import { hasPlainFraming, responseHeaders, upgradeHeaders } from "./headers.ts";
+import {
+  hasBody,
+  hasPlainFraming,
+  interimHead,
+  type NamedProxies,
+  upgradeHeaders,
+} from "./headers.ts";
 import type { Limits } from "./limits.ts";
-import { rawPage, sendPage } from "./pages.ts";
+import { type Page, rawPage, sendPage } from "./pages.ts";
 import type { RouteTable } from "./table.ts";
 import { Upstreams } from "./upstreams.ts";
 import { VisitorRequest } from "./visitor-request.ts";
@@ -29,8 +36,8 @@ export class RouterServer {
   /** Set while the router closes. */
   #onLastResponse: (() => void) | undefined;
 
-  constructor(table: RouteTable, limits: Limits, counts: Counts) {
-    this.#parts = { table, limits, upstreams: new Upstreams(limits), counts };
+  constructor(table: RouteTable, limits: Limits, counts: Counts, proxies: NamedProxies = {}) {
+    this.#parts = { table, limits, upstreams: new Upstreams(limits), counts, proxies };
     counts.set("connections_max", limits.connections);
     const server = createServer({
       IncomingMessage: VisitorRequest,
@@ -158,8 +165,8 @@ export class RouterServer {
   }
 
   #serve(response: ServerResponse, onSwitch?: Switch): void {
-    const { socket, rawHeaders, headersDistinct, url = "" } = response.req;
-    if (socket.destroyed) return;
+    const { socket } = response.req;
+    if (!socket.writable) return;
     this.#idle.delete(socket);
     this.#open.set(socket, response);
     if (!this.#server.listening) response.shouldKeepAlive = false;
@@ -169,14 +176,23 @@ export class RouterServer {
       if (this.#connections.has(socket)) this.#idle.add(socket);
       this.#finish(socket);
     });
-    if (!hasPlainFraming(response.req)) {
-      response.shouldKeepAlive = false;
-      sendPage(response, "FRAMING");
-    } else if (rawHeaders.length > 2 * this.#parts.limits.headerCount)
-      sendPage(response, "HEADERS");
-    else if (headersDistinct.host?.length !== 1 || !url.startsWith("/"))
-      sendPage(response, "MALFORMED");
-    else new Exchange(this.#parts, response, onSwitch).start();
+    const page = this.#ownPage(response.req);
+    if (page === "FRAMING") response.shouldKeepAlive = false;
+    else if (!response.shouldKeepAlive && hasBody(response.req))
+      closeInStages(socket, this.#parts.limits.lingerMs);
+    if (page === undefined) new Exchange(this.#parts, response, onSwitch).start();
+    else sendPage(response, page);
+  }
+
+  #ownPage(request: IncomingMessage): Page | undefined {
+    const { limits, table } = this.#parts;
+    if (!hasPlainFraming(request)) return "FRAMING";
+    if (request.rawHeaders.length > 2 * limits.headerCount) return "HEADERS";
+    // A label can publish a service at an IP address.
+    if (!asksForHealth(request) || typeof table.find(request) !== "string")
+      return admitRequest(request);
+    if (this.#onLastResponse !== undefined) return "STOPPING";
+    return table.services === undefined ? "NO_TABLE" : "READY";
   }
 
   #finish(socket: Socket): void {
@@ -207,16 +223,19 @@ export class RouterServer {
       socket.off("end", giveUp);
       this.#parts.counts.addResponse(101);
       this.#finish(socket);
-      socket.write(switchingHead(answer), "latin1");
+      socket.write(interimHead(answer, upgradeHeaders(answer)), "latin1");
       join(socket, upstream);
     });
   }
 }
 
-function switchingHead(response: IncomingMessage): string {
-  const headers = [...responseHeaders(response), ...upgradeHeaders(response)];
-  const lines = headers.map((text, index) => (index % 2 === 0 ? `${text}: ` : `${text}\r\n`));
-  return `HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`;
+/** RFC 9112, section 9.6. Node closes at once, and the reset can overtake an early response. */
+function closeInStages(socket: Socket, lingerMs: number): void {
+  socket.destroySoon = () =>
+    socket.end(() => {
+      const timer = setTimeout(() => socket.destroy(), lingerMs).unref();
+      socket.once("close", () => clearTimeout(timer));
+    });
 }
 
 function join(visitor: Socket, upstream: Socket): void {

@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { localHostOf } from "../../worker/protocol/router.ts";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { type Claim, defaultPortOf, HostTable } from "../../worker/protocol/services/hosts.ts";
+import { DOT_SEGMENT } from "../../worker/protocol/services/http-rules.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 import { isLocalVisitor } from "./headers.ts";
 
@@ -29,9 +30,6 @@ export function changeBetween(before: Services, now: Services): TableChange {
     removed: [...(before?.keys() ?? [])].filter((id) => !now.has(id)),
   };
 }
-
-/** In every spelling that some server resolves, so that `/public/../admin` stays private. */
-const DOT_SEGMENT = /^[^?]*?(?:[/\\]|%2f|%5c)(?:\.|%2e){2}(?:[/\\;?#]|%2f|%5c|%3b|$)/i;
 
 interface Tables {
   readonly named: HostTable<Listed>;
@@ -75,8 +73,8 @@ export class RouteTable {
     const claim =
       tables.named.find(host, url) ??
       (isLocalVisitor(request) ? tables.local.get(host) : undefined);
+    if (claim?.route.path !== "/" && DOT_SEGMENT.test(url)) return "DOT_SEGMENT";
     if (claim === undefined) return "NO_ROUTE";
-    if (claim.route.path !== "/" && DOT_SEGMENT.test(url)) return "DOT_SEGMENT";
     const { service } = claim.service;
     if (service === UNKNOWN) return "NO_TABLE";
     const known = tables.targets.get(claim);

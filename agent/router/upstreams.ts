@@ -1,9 +1,9 @@
 /** The connections to instances, and the choice among a route's instances. */
 
-import { Agent } from "node:http";
-import { connect, type NetConnectOpts, type Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import { Agent, type ClientRequest } from "node:http";
+import type { NetConnectOpts, Socket } from "node:net";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
+import { InstanceSocket } from "./instance-socket.ts";
 import type { Limits } from "./limits.ts";
 import type { Target } from "./table.ts";
 
@@ -51,7 +51,8 @@ export class Upstreams extends Agent {
   override createConnection(options: object): Socket {
     // Node passes the request's host and port.
     const all = { ...(options as NetConnectOpts), writableHighWaterMark: QUEUED_BYTES };
-    const socket = connect(all);
+    const socket = new InstanceSocket(all, this.#limits.headerBytes);
+    socket.setTimeout(this.#limits.upstreamIdleMs).connect(all);
     const timeOut = () => socket.destroy(Object.assign(new Error(), { code: "ETIMEDOUT" }));
     // If the router was busy, the connection may be there and only not reported yet.
     const check = () => setImmediate(() => socket.connecting && timeOut());
@@ -66,7 +67,15 @@ export class Upstreams extends Agent {
   }
 
   /** Node's own limit on idle connections is per instance. */
-  override keepSocketAlive(socket: Duplex) {
-    return this.#open <= this.#limits.connections && super.keepSocketAlive(socket);
+  override keepSocketAlive(socket: InstanceSocket) {
+    socket.expects = "NOTHING";
+    return (
+      socket.isReusable && this.#open <= this.#limits.connections && super.keepSocketAlive(socket)
+    );
+  }
+
+  override reuseSocket(socket: InstanceSocket, request: ClientRequest): void {
+    socket.expects = "HEAD";
+    super.reuseSocket(socket, request);
   }
 }

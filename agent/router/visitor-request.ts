@@ -18,7 +18,8 @@ export class VisitorRequest extends IncomingMessage {
    */
   get upgrade(): boolean {
     if (!this.offersUpgrade) return false;
-    return this.method === "CONNECT" || !(hasBody(this) || /h2/i.test(this.headers.upgrade ?? ""));
+    if (this.method === "CONNECT") return true;
+    return this.httpVersion === "1.1" && !(hasBody(this) || /h2/i.test(this.headers.upgrade ?? ""));
   }
 
   set upgrade(isOffered: boolean) {

@@ -9,13 +9,17 @@ const TYPE_BYTES = 128;
 export function readContent(text: string): { content: HttpContent; isComplete: boolean } {
   const final = text.trimStart().replace(/^(?:HTTP\S* 1\d\d[\s\S]*?\n\r?\n)+/i, "");
   const gap = /\n\r?\n/.exec(final);
-  const head = final.slice(0, gap?.index);
+  const head = final.slice(0, gap?.index).replace(/\r?\n[ \t]+/g, " ");
   const rest = gap === null ? "" : final.slice(gap.index + gap[0].length);
-  const header = (name: string) => new RegExp(`^${name}:(.*)`, "im").exec(head)?.[1]?.trim();
-  const length = Number(header("content-length") ?? Number.POSITIVE_INFINITY);
-  const { body, hasEnded } = /chunked/i.test(header("transfer-encoding") ?? "")
-    ? joinChunks(rest)
-    : { body: rest.slice(0, length), hasEnded: rest.length >= length };
+  const header = (name: string) => new RegExp(`^${name}[ \t]*:(.*)`, "im").exec(head)?.[1]?.trim();
+  const isEmpty = /^\S+\s+[23]04/.test(head);
+  const length = isEmpty
+    ? 0
+    : Number(header("content-length")?.split(",")[0] ?? Number.POSITIVE_INFINITY);
+  const { body, hasEnded } =
+    !isEmpty && /chunked/i.test(header("transfer-encoding") ?? "")
+      ? joinChunks(rest)
+      : { body: rest.slice(0, length), hasEnded: rest.length >= length };
   const bytes = Buffer.from(body.slice(0, BODY_BYTES), "latin1");
   return {
     content: {

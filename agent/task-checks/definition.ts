@@ -1,5 +1,5 @@
 /** A common form for checks and health checks. */
-import type { Gauge } from "../../worker/protocol/rimrock/checks.ts";
+import type { CheckHeader, Gauge } from "../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { type CheckKind, type PlannedCheck, plannedCheck } from "../core/check-plan.ts";
@@ -20,6 +20,8 @@ export interface HttpCheck {
   readonly host: string;
   readonly port: number;
   readonly path: string;
+  /** They replace the defaults, and earlier ones of the same name. */
+  readonly headers?: readonly CheckHeader[] | undefined;
   /** Takes the first answer even if it is a redirect, or an interim one that nothing follows. */
   readonly takesFirstAnswer?: boolean;
   readonly keepsContent?: boolean;
@@ -53,7 +55,15 @@ export interface Check {
 export function checkOf(task: mesos.TaskInfo, kind: CheckKind): Check | undefined {
   const planned = plannedCheck(task, kind);
   const definition = planned && definitionOf(task, planned);
-  return definition && { definition, timeoutMs: planned.plan.timeoutMs };
+  return (
+    definition && { definition: withHeaders(definition, task), timeoutMs: planned.plan.timeoutMs }
+  );
+}
+
+function withHeaders(check: CheckDefinition, { rimrock }: mesos.TaskInfo): CheckDefinition {
+  if (check.type !== "HTTP" || !rimrock?.http_headers?.length) return check;
+  const headers = rimrock.http_headers.filter(({ port = check.port }) => port === check.port);
+  return { ...check, headers };
 }
 
 export function checkOfGauge(gauge: Gauge): Check {

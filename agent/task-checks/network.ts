@@ -99,8 +99,11 @@ export async function checkHttp(check: HttpCheck, signal: AbortSignal): Promise<
   const { scheme, host, port, path } = check;
   const name = host.includes(":") ? `[${host}]` : host;
   let url = new URL(`${scheme}://${name}:${port}${path}`);
+  const own = url;
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-    const answer = await askStatus(url, check, signal);
+    // The headers may hold a credential, which is only for the task.
+    const headers = url.host === own.host ? check.headers : undefined;
+    const answer = await askStatus(url, { ...check, headers }, signal);
     if ("cause" in answer) {
       return { kind: "NONE", why: `${describeFailure(answer.cause, signal)} at ${url.origin}` };
     }
@@ -110,6 +113,8 @@ export async function checkHttp(check: HttpCheck, signal: AbortSignal): Promise<
       return { kind: "STATUS_CODE", code: status };
     url = new URL(location, url);
     if (!/^https?:$/.test(url.protocol)) return { kind: "STATUS_CODE", code: status };
+    // The public name would lead to any instance.
+    if (url.hostname === hostnameOf(check)) url.host = `${name}:${port}`;
   }
   return { kind: "NONE", why: `more than ${REDIRECTS_MAX} redirects, the last one to ${url.href}` };
 }
@@ -158,7 +163,7 @@ const KEPT_BYTES_MAX = 32 * 1024;
 
 function askStatus(url: URL, check: HttpCheck, signal: AbortSignal): Promise<Answer> {
   return new Promise((resolve) => {
-    const socket = connectTo(url);
+    const socket = connectTo(url, check);
     const head = new Head();
     let bytes = 0;
     let kept = "";
@@ -182,18 +187,24 @@ function askStatus(url: URL, check: HttpCheck, signal: AbortSignal): Promise<Ans
     socket.once("end", () => finish(found ?? head.end()));
     socket.on("error", (cause) => finish(found ?? { cause }));
     addAbortSignal(signal, socket);
-    socket.write(requestFor(url));
+    socket.write(requestFor(url, check));
   });
 }
 
-function connectTo(url: URL): Socket {
+function hostnameOf({ headers }: HttpCheck): string | undefined {
+  const host = headers?.findLast(({ name }) => /^host$/i.test(name))?.value;
+  return host?.replace(/:\d*$/, "").toLowerCase();
+}
+
+function connectTo(url: URL, check: HttpCheck): Socket {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
   if (url.protocol === "http:") return connect({ host, port: Number(url.port || 80) });
+  const servername = hostnameOf(check) ?? host;
   return connectSecurely({
     host,
     port: Number(url.port || 443),
-    ...(isIP(host) === 0 && { servername: host }),
-    // Nothing secret is sent and the response is not trusted, so accept legacy TLS.
+    ...(isIP(servername) === 0 && { servername }),
+    // Headers go only to the task and the response is not trusted, so accept legacy TLS.
     rejectUnauthorized: false,
     minVersion: "TLSv1",
     ciphers: "DEFAULT:@SECLEVEL=0",
@@ -201,11 +212,11 @@ function connectTo(url: URL): Socket {
   });
 }
 
-function requestFor({ pathname, search, host }: URL): string {
-  const headers = [`Host: ${host}`, "User-Agent: rimrock-agent", "Accept: */*"];
-  return [`GET ${pathname}${search} HTTP/1.1`, ...headers, "Connection: close", "", ""].join(
-    "\r\n",
-  );
+function requestFor({ pathname, search, host }: URL, { headers = [] }: HttpCheck): string {
+  const usual = { Host: host, "User-Agent": "rimrock-agent", Accept: "*/*", Connection: "close" };
+  const all = [...Object.entries(usual).map(([name, value]) => ({ name, value })), ...headers];
+  const lines = new Map(all.map(({ name, value }) => [name.toLowerCase(), `${name}: ${value}`]));
+  return [`GET ${pathname}${search} HTTP/1.1`, ...lines.values(), "", ""].join("\r\n");
 }
 
 /** An incremental parser for a response's head. */
@@ -258,6 +269,7 @@ class Head {
     if (status >= 300) return { status, location: this.#location };
     this.interimStatus = status;
     this.#status = undefined;
+    this.#location = undefined;
     return undefined;
   }
 }

@@ -143,7 +143,13 @@ export const mayImport = {
     "agent/shell",
     "agent/endpoints",
   ],
-  "agent/router": ["worker/std", "worker/protocol", "agent/containerizer", "agent/endpoints"],
+  "agent/router": [
+    "worker/std",
+    "worker/protocol",
+    "agent/containerizer",
+    "agent/shell",
+    "agent/endpoints",
+  ],
   "agent/options": [
     "worker/std",
     "worker/protocol",

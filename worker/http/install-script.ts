@@ -55,6 +55,8 @@ Installs the Rimrock agent for the control plane $control_plane.
   --containerizer NAME   how tasks run: cgroups, or process for no isolation (default: cgroups)
   --work-dir DIR         directory for agent state and task files (default: /var/lib/rimrock-agent)
   --router IPV4:PORT     serve the services' hostnames over HTTP here, like 127.0.0.1:8080
+  --router-trusted-proxy LIST, --router-trusted-header LIST
+                         load balancers in front of the router, and further headers that they write
   --ca FILE              PEM certificates to trust in addition to the public CAs
   --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
   --keep-secrets         store services' secrets unencrypted on this disk, so that they start after
@@ -310,11 +312,14 @@ main() {
   : >"$work/header-files"
   while [ $# -gt 0 ]; do
     case $1 in
-      --name | --hostname | --resources | --attributes | --domain | --containerizer | --work-dir | --router)
+      --name | --hostname | --resources | --attributes | --domain | --containerizer | --work-dir | --router | --router-trusted-proxy | --router-trusted-header)
         need_value "$1" $#
         case $2 in *"
 "*) fail "$1 has a line break" ;; esac
         option=$(printf '%s' "$1" | sed 's/^--//; s/^name$/hostname/')
+        case $option in router-trusted-*)
+          ! grep -qx "$option" "$pairs" || fail "give $1 once, with commas between its values" ;;
+        esac
         [ "$option" != containerizer ] || containerizer=
         printf '%s\n%s\n' "$option" "$2" >>"$pairs"
         options_given=yes

@@ -539,7 +539,8 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.operator.Issuers": [["issuers",1,"message:rimrock.operator.Issuer","repeated","",false]],
   "rimrock.operator.IssuerRule": [["claims",1,"map:rimrock.operator.IssuerRule.ClaimsEntry","repeated","",false], ["cluster",2,"string","optional","",false], ["kind",3,"string","required","",false], ["principal",4,"string","required","",false], ["roles",5,"string","repeated","",false], ["allow_unverified_email",6,"bool","optional","",false]],
   "rimrock.operator.IssuerRule.ClaimsEntry": [["key",1,"string","optional","",false], ["value",2,"string","optional","",false]],
-  "rimrock.checks.TaskChecks": [["health_checks",1,"message:mesos.v1.HealthCheck","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessCheck","repeated","",false], ["ignoring_http_1xx",3,"uint32","repeated","",false], ["at_address",4,"uint32","repeated","",false], ["readiness_at_address",5,"bool","optional","",false], ["allows_loopback",6,"bool","optional","",false]],
+  "rimrock.checks.TaskChecks": [["health_checks",1,"message:mesos.v1.HealthCheck","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessCheck","repeated","",false], ["ignoring_http_1xx",3,"uint32","repeated","",false], ["at_address",4,"uint32","repeated","",false], ["readiness_at_address",5,"bool","optional","",false], ["allows_loopback",6,"bool","optional","",false], ["http_headers",7,"message:rimrock.checks.CheckHeader","repeated","",false]],
+  "rimrock.checks.CheckHeader": [["name",1,"string","required","",false], ["value",2,"string","required","",false], ["port",3,"uint32","optional","",false]],
   "rimrock.checks.ReadinessCheck": [["name",1,"string","required","",false], ["http",2,"message:mesos.v1.HealthCheck.HTTPCheckInfo","required","",false], ["interval_seconds",3,"double","optional","30",false], ["timeout_seconds",4,"double","optional","10",false], ["preserve_last_response",5,"bool","optional","",false]],
   "rimrock.checks.CheckResults": [["health_checks",1,"message:rimrock.checks.HealthResult","repeated","",false], ["readiness_checks",2,"message:rimrock.checks.ReadinessResult","repeated","",false], ["ready",3,"bool","optional","",false], ["unreachable",4,"string","optional","",false], ["gauges",10,"message:rimrock.checks.GaugeResults","optional","",false], ["restart",11,"message:rimrock.checks.RestartStatus","optional","",false]],
   "rimrock.checks.RestartPolicy": [["mode",1,"string","required","",false], ["number",2,"uint32","optional","",false], ["backoff_seconds",3,"double","optional","",false], ["backoff_factor",4,"double","optional","",false], ["max_delay_seconds",5,"double","optional","",false], ["variables",6,"message:mesos.v1.Parameter","repeated","",false]],
@@ -1121,6 +1122,7 @@ export interface Messages {
   "rimrock.operator.Issuers": operator.Issuers;
   "rimrock.operator.IssuerRule": operator.IssuerRule;
   "rimrock.checks.TaskChecks": checks.TaskChecks;
+  "rimrock.checks.CheckHeader": checks.CheckHeader;
   "rimrock.checks.ReadinessCheck": checks.ReadinessCheck;
   "rimrock.checks.CheckResults": checks.CheckResults;
   "rimrock.checks.RestartPolicy": checks.RestartPolicy;

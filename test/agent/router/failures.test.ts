@@ -146,7 +146,7 @@ describe("limits", () => {
   test.each([
     [400, `GET / HTTP/1.1\r\nHost: ${HOST}\r\nHost: other\r\n\r\n`],
     [400, "GET / HTTP/1.0\r\n\r\n"],
-    [400, `GET http://other/ HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`],
+    [404, `GET http://other/ HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`],
     [400, GET.replace("\r\n\r\n", "\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n")],
     [431, GET.replace("\r\n\r\n", `\r\nX: ${"x".repeat(33_000)}\r\n\r\n`)],
     [431, GET.replace("\r\n\r\n", `${"\r\nX: x".repeat(200)}\r\n\r\n`)],

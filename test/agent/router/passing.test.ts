@@ -77,6 +77,7 @@ describe("headers", () => {
       connection: "keep-alive",
       authorization: "Bearer x",
       "x-forwarded-for": "192.0.2.1, 127.0.0.1",
+      via: "1.1 rimrock",
       "x-forwarded-host": HOST,
       "x-forwarded-proto": "https",
     });
@@ -89,9 +90,14 @@ describe("headers", () => {
       host: HOST,
       ...Object.fromEntries(forged.map((n) => [n.toLowerCase(), "x"])),
     };
-    const request = { method: "GET", headers, rawHeaders: forged.flatMap((name) => [name, "x"]) };
+    const request = {
+      method: "GET",
+      httpVersion: "1.1",
+      headers,
+      rawHeaders: forged.flatMap((name) => [name, "x"]),
+    };
     expect(requestHeaders(request as IncomingMessage, "192.0.2.9").join(" ")).toBe(
-      `Host ${HOST} X-Forwarded-For 192.0.2.9 X-Forwarded-Host ${HOST} X-Forwarded-Proto http`,
+      `Host ${HOST} X-Forwarded-For 192.0.2.9 X-Forwarded-Host ${HOST} X-Forwarded-Proto http Via 1.1 rimrock`,
     );
   });
 

@@ -28,7 +28,7 @@ test("hosts and labels become routes, each to its port", async () => {
   const routes = (await services.endpoints()).map((it) => it.routes?.map(Object.values).join(" "));
   expect(routes.toSorted()).toEqual([
     "pod.example,/,1",
-    "shop.example,/,1 shop.example,/API/,1 *.shop.example,/,0 old.example,/,0 old.example,/a,0 shop.example,/a,0",
+    "shop.example,/,1 shop.example,/API/,1 *.shop.example,/,0 old.example,/,0 old.example,/a,0,true shop.example,/a,0,true",
   ]);
 });
 
@@ -111,6 +111,7 @@ test("the older service wins, roles share no host, and the most specific route m
     service("site", "a", "www.example.com"),
     service("twin", "a", "www.example.com"),
     service("api", "a", "www.example.com", "/api"),
+    service("slash", "a", "www.example.com", "/api/"),
     service("login", "b", "www.example.com", "/login"),
     service("any", "a", "*.example.com"),
     service("late", "b", "late.example.com"),

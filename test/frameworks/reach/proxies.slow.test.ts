@@ -3,9 +3,6 @@ import { writeFileSync } from "node:fs";
 import { createServer, get } from "node:http";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import { caddy } from "../../../agent/cli/commands/service/proxy/caddy.ts";
-import { haproxy } from "../../../agent/cli/commands/service/proxy/haproxy.ts";
-import { nginx } from "../../../agent/cli/commands/service/proxy/nginx.ts";
 import { proxyConfiguration } from "../../../agent/cli/commands/service/proxy/routes.ts";
 import { SYSTEM_PATH } from "../../../agent/containerizer/host/programs.ts";
 import type { Address, ServiceEndpoints } from "../../../worker/protocol/services/endpoints.ts";
@@ -20,42 +17,10 @@ import {
 import { requirement } from "../../support/require.ts";
 import { unusedPort } from "../../support/unused-port.ts";
 import { ask } from "./clients.ts";
+import { contained, programs } from "./proxy-programs.ts";
 import { sample } from "./sample.ts";
 
 afterEach(endEverything);
-
-const NGINX = "nginx -p $PWD -c config -e stderr -g 'daemon off; pid pid;'";
-const programs = [
-  {
-    name: "HAProxy",
-    program: haproxy,
-    check: "haproxy -c -dW -f config",
-    run: "haproxy -f config",
-    around: (text: string) => text,
-  },
-  {
-    name: "nginx",
-    program: nginx,
-    check: `${NGINX} -t`,
-    run: NGINX,
-    around: (text: string) => `events {} http { access_log off;\n${text}}`,
-  },
-  {
-    name: "Caddy",
-    program: caddy,
-    check: "caddy validate --adapter caddyfile --config config",
-    run: "caddy run --adapter caddyfile --config config",
-    around: (text: string) => text,
-  },
-];
-
-/** Keeps Caddy off its fixed port, and nginx out of the system's folders. */
-function contained(text: string): string {
-  const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
-    (name) => `${name}_temp_path ${name};`,
-  );
-  return text.replace("auto_https", "admin off\n$&").replace("http {", `$& ${folders.join(" ")}`);
-}
 
 async function instance(name: string): Promise<Address> {
   const address = { ip: "127.0.0.1", port: await unusedPort() };

@@ -15,6 +15,7 @@ test("the master refuses checks that cannot run, and names them", async () => {
     [{ health_checks: Array(16).fill(tcp) }, "at most 16 health checks"],
     [{ health_checks: [tcp, { type: "HTTP" }] }, "rimrock.health_checks[1] is of type HTTP"],
     [{ ignoring_http_1xx: [0] }, "has no HTTP health check at position 0"],
+    [{ http_headers: [{ name: "A", value: "\n" }] }, "http_headers: A must have"],
     [ready({ path: "/a b" }), "readiness_checks[0]'s path contains a space"],
     [ready({ statuses: [99] }), "expects the invalid HTTP status 99"],
     [ready({}, "é".repeat(129)), "longer than 256 bytes"],

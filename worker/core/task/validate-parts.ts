@@ -5,6 +5,7 @@
 
 import type { ReadinessCheck } from "../../protocol/rimrock/checks.ts";
 import { SECRET_NAME } from "../../protocol/secrets.ts";
+import { checkHeaderMistake } from "../../protocol/services/http-rules.ts";
 import { CHECK_NAME_BYTES, CHECKS_PER_TASK, healthChecksOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
@@ -142,6 +143,10 @@ function validateSeveralChecks(task: mesos.TaskInfo): string | undefined {
   if (stray !== undefined) return wrongCheck(`${owner}.ignoring_http_1xx`, stray, "HTTP");
   const local = task.rimrock.at_address?.find((index) => !(all[index]?.http ?? all[index]?.tcp));
   if (local !== undefined) return wrongCheck(`${owner}.at_address`, local, "HTTP or TCP");
+  for (const { name, value } of task.rimrock.http_headers ?? []) {
+    const mistake = checkHeaderMistake(name, value);
+    if (mistake !== undefined) return `${owner}.http_headers: ${mistake}`;
+  }
   return [
     ...health_checks.map((each, at) => validateHealthCheck(`${owner}.health_checks[${at}]`, each)),
     ...readiness_checks.map((each, at) =>

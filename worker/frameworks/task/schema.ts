@@ -121,6 +121,12 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
 ]);
 
 function unknownField(key: string, known: readonly string[]): string {
+  if (
+    /^(?:http)?headers?$/i.test(key) &&
+    known.includes("path") &&
+    known.some((it) => /^port[IN]/.test(it))
+  )
+    return "is not a known field; a service sets its checks' headers in 'rimrock.checkHeaders'";
   const other = OTHER_NAMES.get(key);
   const meant =
     (known.some((name) => name === other?.split(".")[0]) ? other : undefined) ??

@@ -10,6 +10,14 @@ export interface TaskChecks {
   readonly at_address?: readonly number[];
   readonly readiness_at_address?: boolean;
   readonly allows_loopback?: boolean;
+  readonly http_headers?: readonly CheckHeader[];
+}
+
+/** `rimrock.checks.CheckHeader` */
+export interface CheckHeader {
+  readonly name: string;
+  readonly value: string;
+  readonly port?: number;
 }
 
 /** `rimrock.checks.ReadinessCheck` */

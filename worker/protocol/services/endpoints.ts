@@ -43,8 +43,10 @@ export interface ServicePort {
 export interface HostRoute {
   /** In lowercase. `*.example.com` stands for one more label. */
   readonly host: string;
-  /** A prefix of the request's path; `/` matches all. */
+  /** The first segments of the request's path, with or without a final slash; `/` matches all. */
   readonly path: string;
+  /** From `HAPROXY_0_PATH`, where `/api` also matches `/apiary`. */
+  readonly isTextPrefix?: true | undefined;
   /** An index into the service's `ports`, and into each instance's `addresses`. */
   readonly port: number;
 }

@@ -31,6 +31,24 @@ export function routeText({ host, path }: Pick<HostRoute, "host" | "path">): str
   return path === "/" ? host : host + path;
 }
 
+export function labelRoute(route: HostRoute): HostRoute {
+  return route.path === "/" ? route : { ...route, isTextPrefix: true };
+}
+
+/** The text that a request's path must start with. */
+export function prefixOf({ path, isTextPrefix }: Pick<HostRoute, "path" | "isTextPrefix">): string {
+  return !isTextPrefix && path.endsWith("/") ? path.slice(0, -1) : path;
+}
+
+/** `target` may have a query. */
+function matches(route: HostRoute, target: string): boolean {
+  if (route.path === "/") return true;
+  const prefix = prefixOf(route);
+  return (
+    target.startsWith(prefix) && (route.isTextPrefix ?? "/?".includes(target.charAt(prefix.length)))
+  );
+}
+
 /** The index of the port that gets requests unless a route names another. */
 export function defaultPortOf(ports: readonly ServicePort[]): number | undefined {
   const tcp = [...ports.entries()].filter(([, { protocols }]) => protocols.includes("tcp"));
@@ -94,7 +112,13 @@ export class HostTable<Service extends Claimant> {
     const user = (claims[0] ?? this.#claims.get(wildcardOf(route.host))?.[0])?.service;
     // Otherwise another team could take over /login of an existing site.
     if (user !== undefined && user.role !== service.role) return { code: "ROLE", owner: user };
-    const same = claims.find((claim) => claim.route.path === route.path);
+    const same = claims.find(
+      ({ service: owner, route: other }) =>
+        other.path === route.path ||
+        (owner !== service &&
+          other.isTextPrefix === route.isTextPrefix &&
+          prefixOf(other) === prefixOf(route)),
+    );
     if (same !== undefined) return { code: "PATH", owner: same.service };
     claims.push({ service, route });
     claims.sort((a, b) => b.route.path.length - a.route.path.length);
@@ -105,6 +129,6 @@ export class HostTable<Service extends Claimant> {
   /** `host`: in lowercase, without a port. A host that has routes never falls to a wildcard. */
   find(host: string, path: string): Claim<Service> | undefined {
     const claims = this.#claims.get(host) ?? this.#claims.get(wildcardOf(host));
-    return claims?.find(({ route }) => path.startsWith(route.path));
+    return claims?.find(({ route }) => matches(route, path));
   }
 }

@@ -49,6 +49,8 @@ export interface RimrockOptions {
    * prefix `shop.example.com/api/`, or `*.example.com`. Default: none.
    */
   readonly hosts?: readonly (string | HostOptions)[] | undefined;
+  /** Headers for all HTTP checks, like `{Host: shop.example.com}`. A change restarts instances. */
+  readonly checkHeaders?: Readonly<Record<string, string>> | undefined;
 }
 
 export type OfflineMode = "always" | "crash" | "never";
@@ -56,7 +58,7 @@ export type OfflineMode = "always" | "crash" | "never";
 export interface HostOptions {
   /** A hostname, or a wildcard such as `*.example.com`. Required. */
   readonly host: string;
-  /** Only requests whose path starts with this. The path is forwarded unchanged. Default: `/`. */
+  /** Only requests for this path or below it. The path is forwarded unchanged. Default: `/`. */
   readonly path?: string | undefined;
   /**
    * The port's name, or the number that the program listens on. Default: the first port that has an

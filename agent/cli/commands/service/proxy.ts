@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServiceEndpoints } from "../../../../worker/protocol/services/endpoints.ts";
+import { readTrust } from "../../../shell/trusted-proxies.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -54,6 +55,16 @@ const flags = {
     help: "HTTP port for virtual hosts",
   },
   group: { kind: "text", placeholder: "NAME", help: "only services with this HAPROXY_GROUP label" },
+  "trusted-proxy": {
+    kind: "texts",
+    placeholder: "ADDRESS",
+    help: "accept X-Forwarded-For and X-Forwarded-Proto from this IP address or network",
+  },
+  "trusted-header": {
+    kind: "texts",
+    placeholder: "NAME",
+    help: "another forwarding header to accept from those addresses",
+  },
   fragment: { kind: "switch", help: "omit global settings, for inclusion in your own file" },
 } as const;
 
@@ -94,7 +105,13 @@ function renderer(values: FlagValues<typeof flags>, context: CommandContext): Re
   if (isIP(bind) === 0) failUsage("--bind must be an IP address, like 127.0.0.1");
   const [, from = 0, to = 0] = /^(\d+)-(\d+)$/.exec(values.ports)?.map(Number) ?? [];
   if (from < 1 || to < from || to > 65_535) failUsage("--ports must be a range, like 10000-19999");
+  const trust = readTrust("--trusted", {
+    proxies: values["trusted-proxy"],
+    headers: values["trusted-header"],
+  });
+  if (!trust.ok) return failUsage(trust.error);
   const options = {
+    trust: trust.value,
     bind,
     group,
     ports: { from, to },

@@ -243,6 +243,7 @@ function launch(
     placement,
     restart: restartPolicyOf(spec),
     allowsLoopback: !definition.checksAddress,
+    checksHost: definition.checksHost,
     enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,
     addressVariables: addressVariables(state, pool, definition),
     member:

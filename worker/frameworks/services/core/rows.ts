@@ -36,6 +36,8 @@ export interface Definition {
   readonly lastScalingAt: Version;
   /** Absent for checks that an earlier release stored: those also pass on loopback. */
   readonly checksAddress?: true | undefined;
+  /** HTTP checks send a name from `rimrock.hosts`. Earlier releases sent the address. */
+  readonly checksHost?: true | undefined;
   /** The principal that created the service. */
   readonly owner?: string | undefined;
   readonly author: Author;

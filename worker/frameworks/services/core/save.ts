@@ -93,6 +93,10 @@ function nextDefinition(
   const isSameConfig =
     before?.revision === revision && changeKind(before.spec, spec) !== "IN_PLACE";
   const isSameCount = isSameConfig && instancesOf(before.spec) === instancesOf(spec);
+  // Scaling or rolling back must not change the requests that a proven version has passed.
+  const isSameRequest =
+    before?.revision === revision && isSameJson(before.spec.rimrock.hosts, spec.rimrock.hosts);
+  const proven = restored ?? (isSameRequest ? before : undefined);
   return {
     id,
     spec,
@@ -103,6 +107,7 @@ function nextDefinition(
     lastConfigChangeAt: isSameConfig ? before.lastConfigChangeAt : version,
     lastScalingAt: isSameCount ? before.lastScalingAt : version,
     checksAddress: allowsLoopback(state, restored ?? before, spec) ? undefined : true,
+    checksHost: proven ? proven.checksHost : spec.rimrock.hosts && true,
     owner,
     author: nextAuthor((restored ?? saving).author, before?.author),
     restoredBy: restored && saving.author.value,

@@ -29,6 +29,8 @@ export function* appProblems(app: App): Problems {
   if (executorSizesOf(app) === undefined) return;
   if (/\p{Cc}/u.test([app.executor, ...app.args].join()))
     yield ["/executor", "must not have control characters in its path or its args"];
+  if (app.rimrock.checkHeaders !== undefined)
+    yield ["/rimrock/checkHeaders", "cannot be used with a custom executor, which runs the checks"];
   if (healthChecks.length > 1 || readinessChecks.length > 0) {
     yield [
       "/executor",

@@ -44,7 +44,7 @@ export function differences(before: RunSpec, after: RunSpec, diffs = 0): Differe
     const isInPlace = IN_PLACE.some(
       (field) => `${path}.`.startsWith(`${field}.`) || path.startsWith(`${field}[`),
     );
-    return { ...change, restarts: !isInPlace };
+    return { ...change, restarts: !isInPlace || path.startsWith("rimrock.checkHeaders") };
   });
 }
 

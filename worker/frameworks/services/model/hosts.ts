@@ -6,6 +6,8 @@ import {
   defaultPortOf,
   HOSTNAME,
   isRouteHost,
+  isWildcard,
+  labelRoute,
   PATH,
   PATH_RULE,
   portLabelsOf,
@@ -111,6 +113,13 @@ function portFinder(spec: RunSpec): (entry: Entry) => number | undefined {
   };
 }
 
+/** A name in `rimrock.hosts` by which visitors reach the port at `index`. */
+export function visitedHost(spec: RunSpec, index: number): string | undefined {
+  const portOf = portFinder(spec);
+  const hosts = entriesOf(spec).flatMap((entry) => (portOf(entry) === index ? entry.host : []));
+  return hosts.find((host) => !isWildcard(host)) ?? hosts[0]?.replace("*", "www");
+}
+
 export function* hostProblems(spec: RunSpec, { tree, clusterHost = "" }: Reading): Problems {
   const entries = entriesOf(spec);
   if (entries.length === 0) return;
@@ -165,6 +174,6 @@ function* askedRoutes(spec: RunSpec): Iterable<HostRoute> {
     if (!isEnabled || mode !== "http" || !protocols.includes("tcp")) continue;
     const valid = paths.filter((path) => PATH.test(path));
     for (const host of hosts.filter((each) => HOSTNAME.test(each)))
-      for (const path of valid) yield { host, path, port };
+      for (const path of valid) yield labelRoute({ host, path, port });
   }
 }

@@ -14,6 +14,8 @@ export interface Launch {
   readonly placement: Pick<Placement, "site" | "parts" | "volumes">;
   /** Checks that go to the task's address also pass on loopback. */
   readonly allowsLoopback?: boolean | undefined;
+  /** HTTP checks send a name from `rimrock.hosts`. */
+  readonly checksHost?: boolean | undefined;
   readonly restart?: RestartPolicy | undefined;
   /** Of the service's top-level group. */
   readonly enforceRole?: boolean | undefined;

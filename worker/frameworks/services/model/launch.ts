@@ -15,7 +15,7 @@ import { labelsOf, taskBody } from "../../task/task-info.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
 import { segmentsOf, taskIdOf } from "./ids.ts";
 import { hostPortsOf, type Launch } from "./launch-facts.ts";
-import { appChecks, containerChecks } from "./task-checks.ts";
+import { appChecks, containerChecks, withHeaders } from "./task-checks.ts";
 import { appVariables, containerVariables, instanceVariables } from "./variables.ts";
 
 export function launchOperation(launch: Launch): mesos.OfferOperation {
@@ -57,7 +57,7 @@ function appTask(app: App, launch: Launch, ports: readonly BoundPort[]): mesos.T
     resources: [...(parts[0]?.resources ?? []), ...volumes],
     discovery: discoveryOf(launch, ports),
     ...taskBody(app, { taskId, variables, ports }),
-    ...appChecks(app, ports, launch),
+    ...withHeaders(appChecks(app, ports, launch), ports, launch),
   };
   return executorSizesOf(app) === undefined ? task : withCustomExecutor(task, app, launch);
 }
@@ -128,7 +128,7 @@ function podTask(
     ...body,
     command: { ...body.command, ...(program && { value: program }) },
     container: podContainerInfo(pod, container),
-    ...containerChecks(container, ports),
+    ...withHeaders(containerChecks(container, ports), allPorts, launch),
   };
 }
 

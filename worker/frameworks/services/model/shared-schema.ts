@@ -1,6 +1,7 @@
 /** The schemas of the fields that apps, pods and groups share. */
 
 import * as v from "valibot";
+import { checkHeaderMistake } from "../../../protocol/services/http-rules.ts";
 import { checkRole } from "../../../resources/roles.ts";
 import { isExactlyOne } from "../../task/refusal.ts";
 import {
@@ -9,9 +10,11 @@ import {
   fields,
   flag,
   listOf,
+  mapOf,
   megabytes,
   oneOf,
   seconds,
+  spelled,
   text,
   whole,
 } from "../../task/schema.ts";
@@ -97,6 +100,16 @@ const setOptions = v.pipe(
   }),
 );
 
+const checkHeaders = v.pipe(
+  mapOf(spelled(text)),
+  v.rawCheck(({ dataset, addIssue }) => {
+    for (const [header, value] of dataset.typed ? Object.entries(dataset.value) : []) {
+      const message = checkHeaderMistake(header, value);
+      if (message !== undefined) return addIssue({ message });
+    }
+  }),
+);
+
 export const rimrock = fields({
   deadlineSeconds: v.optional(duration(amount(0))),
   rollBack: v.optional(flag),
@@ -111,6 +124,7 @@ export const rimrock = fields({
   set: v.optional(setOptions),
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
   hosts: v.optional(hostsSchema),
+  checkHeaders: v.optional(checkHeaders),
 });
 
 export const script = v.pipe(word, v.nonEmpty("must not be empty"));

@@ -10,9 +10,11 @@ import type {
   Probe,
 } from "../../../protocol/services/checks.ts";
 import type { PodContainer } from "../../../protocol/services/pod.ts";
+import { healthChecksOf } from "../../../protocol/task-checks.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { assert } from "../../../std/assert.ts";
 import type { BoundPort } from "../../task/ports.ts";
+import { visitedHost } from "./hosts.ts";
 import type { Launch } from "./launch-facts.ts";
 
 type TaskChecks = Pick<mesos.TaskInfo, "check" | "health_check" | "rimrock">;
@@ -72,6 +74,31 @@ export function containerChecks({ check, healthCheck }: PodContainer, ports: Por
     // Even when empty, `rimrock` asks the agent for Marathon's rules and for each check's result.
     ...(healthCheck && { health_check: healthInfo(healthCheck, ports), rimrock: {} }),
   };
+}
+
+/** `ports`: those of the whole instance. The agent sends the last header of each name. */
+export function withHeaders(
+  checks: TaskChecks,
+  ports: Ports,
+  { spec, checksHost }: Launch,
+): TaskChecks {
+  const { checkHeaders } = spec.rimrock;
+  if (!checksHost && checkHeaders === undefined) return checks;
+  const all = [
+    checks.check,
+    ...healthChecksOf(checks),
+    ...(checks.rimrock?.readiness_checks ?? []),
+  ];
+  const checked = all.flatMap((check) => check?.http?.port ?? []);
+  const http_headers = [
+    ...ports.flatMap(({ listening: port }, index) => {
+      const value = checksHost && checked.some((it) => it === port) && visitedHost(spec, index);
+      return value ? { name: "Host", value, port } : [];
+    }),
+    ...Object.entries(checkHeaders ?? {}).map(([name, value]) => ({ name, value })),
+  ];
+  if (checked.length === 0 || http_headers.length === 0) return checks;
+  return { ...checks, rimrock: { ...checks.rimrock, http_headers } };
 }
 
 function asProbe(check: HealthCheck): PodHealthCheck {

@@ -1,6 +1,12 @@
 /** A Caddyfile. Its sites say `http://`, so that no label makes Caddy order a certificate. */
 
 import {
+  DOT_SEGMENT,
+  LOOP_HOPS,
+  VIA_NAME,
+} from "../../../../../worker/protocol/services/http-rules.ts";
+import { forwardingOf } from "./forwarding.ts";
+import {
   type ProxyOptions,
   type ProxyProgram,
   prefixPattern,
@@ -30,17 +36,29 @@ export const caddy: ProxyProgram = {
 };
 
 /** `route` keeps the order of the rules. Caddy's plain path matcher would ignore case. */
-function site(address: string, rules: VirtualHost["rules"], { bind }: ProxyOptions): string[] {
+function site(address: string, rules: VirtualHost["rules"], options: ProxyOptions): string[] {
+  const { bind } = options;
+  const { proxies, named, kept, removed } = forwardingOf(options);
   const paths = rules.filter(({ path }) => path !== "/");
   const handlers = [
-    ...paths.flatMap(({ route }, index) => pass(`@path${index}`, route)),
-    ...pass("*", rules.find(({ path }) => path === "/")?.route),
+    "respond @loop 508",
+    ...removed.map((name) => `request_header -${name}`),
+    ...kept.map((name) => `request_header @unnamed -${name}`),
+    ...paths.flatMap(({ route }, index) => [
+      `route @path${index} {`,
+      ...["respond @climbs 400", ...pass(route, proxies)].map((line) => `\t${line}`),
+      "}",
+    ]),
+    ...pass(rules.find(({ path }) => path === "/")?.route, proxies),
   ];
   return [
     "",
     `http://${address} {`,
     `\tbind ${bind.includes(":") ? `[${bind}]` : bind}`,
-    ...paths.map(({ path }, index) => `\t@path${index} path_regexp ${prefixPattern(path)}`),
+    ...paths.map((rule, index) => `\t@path${index} path_regexp ${prefixPattern(rule)}`),
+    `\t@climbs vars_regexp {http.request.uri} \`(?i)${DOT_SEGMENT.source}\``,
+    `\t@loop vars_regexp {http.request.header.Via} ^([^,]*,){${LOOP_HOPS - 1}}`,
+    ...(kept.length > 0 ? [`\t@unnamed not remote_ip ${named.join(" ")}`] : []),
     "\troute {",
     ...handlers.map((line) => `\t\t${line}`),
     "\t}",
@@ -48,12 +66,16 @@ function site(address: string, rules: VirtualHost["rules"], { bind }: ProxyOptio
   ];
 }
 
-function pass(matcher: string, route: Route | undefined): string[] {
-  if (!route?.servers.length) return [`respond ${matcher} 503`];
+function pass(route: Route | undefined, proxies: readonly string[]): string[] {
+  if (!route?.servers.length) return ["respond * 503"];
   return [
-    `reverse_proxy ${matcher} ${route.servers.join(" ")} {`,
+    `reverse_proxy * ${route.servers.join(" ")} {`,
     "\tlb_policy round_robin",
     "\tlb_try_duration 5s",
+    `\ttrusted_proxies ${proxies.join(" ")}`,
+    // Caddy has appended its peer, which vouches only for the entry before it.
+    '\theader_up X-Forwarded-For "^.*, *([^,]+,[^,]+)$" "$1"',
+    `\theader_up +Via "1.1 ${VIA_NAME}"`,
     "}",
   ];
 }

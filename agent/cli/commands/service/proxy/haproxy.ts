@@ -2,10 +2,17 @@
 
 import { isWildcard } from "../../../../../worker/protocol/services/hosts.ts";
 import {
+  DOT_SEGMENT,
+  LOOP_HOPS,
+  VIA_NAME,
+} from "../../../../../worker/protocol/services/http-rules.ts";
+import { forwardingOf } from "./forwarding.ts";
+import {
   HEADER_KILOBYTES,
   IDLE_TIMEOUT,
   type ProxyOptions,
   type ProxyProgram,
+  prefixPattern,
   type Route,
   virtualHostsOf,
   wildcardPattern,
@@ -31,9 +38,6 @@ const DEFAULTS = [
   `  timeout server ${IDLE_TIMEOUT}`,
 ];
 
-/** A reload would otherwise close an idle connection just as its client sends a request. */
-const HTTP_FRONTEND = ["  option forwardfor", "  option idle-close-on-response"];
-
 export const haproxy: ProxyProgram = {
   passesTcp: true,
   lines: (routes, options) => [
@@ -48,15 +52,20 @@ export const haproxy: ProxyProgram = {
   ],
 };
 
-function virtualHosts(routes: readonly Route[], { bind, httpPort }: ProxyOptions): string[] {
+function virtualHosts(routes: readonly Route[], options: ProxyOptions): string[] {
+  const { bind, httpPort } = options;
   const hosts = virtualHostsOf(routes);
   const hasWildcards = hosts.some(({ host }) => isWildcard(host));
   const rules = hosts.flatMap(({ host, rules }) => {
     const pattern = isWildcard(host) ? `-m reg '${wildcardPattern(host)}'` : host;
-    const condition = `if { req.hdr(host),field(1,:) -i ${pattern} }`;
-    const uses = rules.map(({ path, route }) => {
-      const below = path === "/" ? "" : ` { path_beg ${path} }`;
-      return `  use_backend ${route.name} ${condition}${below}`;
+    const condition = `if { req.fhdr(host),field(1,:),rtrim(.) -i ${pattern} }`;
+    const uses = rules.flatMap((rule) => {
+      if (rule.path === "/") return `  use_backend ${rule.route.name} ${condition}`;
+      const below = `${condition} { path_reg '${prefixPattern(rule)}' }`;
+      return [
+        `  use_backend malformed ${below} climbs`,
+        `  use_backend ${rule.route.name} ${below}`,
+      ];
     });
     // The host's other paths must not fall to a wildcard, whose service may have another role.
     const isPartial = hasWildcards && rules.at(-1)?.path !== "/";
@@ -68,21 +77,48 @@ function virtualHosts(routes: readonly Route[], { bind, httpPort }: ProxyOptions
     "frontend virtual_hosts",
     `  bind ${bind}:${httpPort}`,
     "  mode http",
-    ...HTTP_FRONTEND,
+    ...httpFrontend(options),
+    `  acl climbs path_reg -i '${DOT_SEGMENT.source}'`,
     ...rules,
+    ...["", "backend malformed", "  mode http", "  http-request deny deny_status 400"],
     ...(hasWildcards ? ["", "backend unrouted", "  mode http"] : []),
   ];
 }
 
-function frontend({ name, mode, port }: Route, { bind }: ProxyOptions): string[] {
+function frontend({ name, mode, port }: Route, options: ProxyOptions): string[] {
   if (port === undefined) return [];
   return [
     "",
     `frontend ${name}_in`,
-    `  bind ${bind}:${port}`,
+    `  bind ${options.bind}:${port}`,
     `  mode ${mode}`,
-    ...(mode === "http" ? HTTP_FRONTEND : []),
+    ...(mode === "http" ? httpFrontend(options) : []),
     `  default_backend ${name}`,
+  ];
+}
+
+function httpFrontend(options: ProxyOptions): string[] {
+  const { proxies, named, kept, removed } = forwardingOf(options);
+  const rules = [
+    `return status 508 if { req.hdr_cnt(via) ge ${LOOP_HOPS} }`,
+    "deny deny_status 400 if { req.fhdr(host) -m reg '[^][A-Za-z0-9_.~:-]' }",
+    "set-var(txn.client) req.hdr_ip(x-forwarded-for,-1) if proxied",
+    "set-header x-forwarded-for %[src]",
+    "set-header x-forwarded-for '%[var(txn.client)], %[src]' if { var(txn.client) -m found }",
+    "set-header x-forwarded-proto http unless proxied secure",
+    "set-header x-forwarded-proto https if secure",
+    ...removed.map((name) => `del-header ${name}`),
+    ...kept.map((name) => `del-header ${name} unless named`),
+    "set-header x-forwarded-host %[req.fhdr(host)] unless { req.fhdr(x-forwarded-host) -m found }",
+    `add-header via '%[req.ver] ${VIA_NAME}'`,
+  ];
+  return [
+    // A reload would otherwise close an idle connection just as its client sends a request.
+    "  option idle-close-on-response",
+    ...proxies.map((network) => `  acl proxied src ${network}`),
+    ...named.map((network) => `  acl named src ${network}`),
+    "  acl secure req.hdr(x-forwarded-proto,-1) -i https",
+    ...rules.map((rule) => `  http-request ${rule}`),
   ];
 }
 

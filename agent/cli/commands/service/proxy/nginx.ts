@@ -3,6 +3,12 @@
 import { addressText } from "../../../../../worker/protocol/services/endpoints.ts";
 import { isWildcard } from "../../../../../worker/protocol/services/hosts.ts";
 import {
+  DOT_SEGMENT,
+  LOOP_HOPS,
+  VIA_NAME,
+} from "../../../../../worker/protocol/services/http-rules.ts";
+import { forwardingOf } from "./forwarding.ts";
+import {
   HEADER_KILOBYTES,
   IDLE_TIMEOUT,
   type ProxyOptions,
@@ -22,6 +28,8 @@ const SERVER = [
   "client_max_body_size 0;",
   `large_client_header_buffers 4 ${HEADER_KILOBYTES}k;`,
   "ignore_invalid_headers off;",
+  // Otherwise nginx passes such headers on, but cannot remove them.
+  "underscores_in_headers on;",
   `client_body_timeout ${IDLE_TIMEOUT};`,
   `send_timeout ${IDLE_TIMEOUT};`,
   "proxy_http_version 1.1;",
@@ -32,8 +40,13 @@ const SERVER = [
   "proxy_connect_timeout 3s;",
   `proxy_read_timeout ${IDLE_TIMEOUT};`,
   `proxy_send_timeout ${IDLE_TIMEOUT};`,
-  "proxy_set_header Host $http_host;",
-  "proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;",
+  `if ($http_via ~ "^([^,]*,){${LOOP_HOPS - 1}}") { return 508; }`,
+  'if ($rimrock_host ~ "[^][A-Za-z0-9_.~:-]") { return 400; }',
+  "proxy_headers_hash_bucket_size 256;",
+  "proxy_set_header Host $rimrock_host;",
+  "proxy_set_header X-Forwarded-For $rimrock_for;",
+  "proxy_set_header X-Forwarded-Proto $rimrock_proto;",
+  "proxy_set_header Via $rimrock_via;",
   "proxy_set_header Upgrade $http_upgrade;",
   "proxy_set_header Connection $rimrock_connection;",
 ];
@@ -43,18 +56,22 @@ export const nginx: ProxyProgram = {
   lines(routes, options) {
     const hosts = virtualHostsOf(routes);
     const shared = listen(options, options.httpPort);
+    const { maps, headers } = forwarding(options);
     const http = [
       ...(hosts.some(({ host }) => host.length > SHORT_NAME_LENGTH)
         ? ["server_names_hash_bucket_size 512;"]
         : []),
       ...block("map $http_upgrade $rimrock_connection", ["default upgrade;", '"" close;']),
+      ...maps,
       ...routes.flatMap(upstream),
       ...routes.flatMap((route) =>
         route.port === undefined
           ? []
-          : server([`${listen(options, route.port)};`], [{ path: "/", route }]),
+          : server([`${listen(options, route.port)};`, ...headers], [{ path: "/", route }]),
       ),
-      ...hosts.flatMap(({ host, rules }) => server([`${shared};`, serverName(host)], rules)),
+      ...hosts.flatMap(({ host, rules }) =>
+        server([`${shared};`, serverName(host), ...headers], rules),
+      ),
     ];
     if (options.isFragment) return http;
     // Otherwise the first service would get the requests for unknown hosts.
@@ -66,6 +83,57 @@ export const nginx: ProxyProgram = {
     ];
   },
 };
+
+/** `maps` define the variables of `SERVER` and `headers`. */
+function forwarding(options: ProxyOptions): { maps: string[]; headers: string[] } {
+  const { proxies, named, kept, removed } = forwardingOf(options);
+  const geo = (name: string, networks: readonly string[]) =>
+    block(`geo $rimrock_${name}`, ["default 0;", ...networks.map((it) => `${it} 1;`)]);
+  const map = (name: string, source: string, ...lines: string[]) =>
+    block(
+      `map "${source}" $rimrock_${name}`,
+      lines.map((line) => `${line};`),
+    );
+  const ownValue = (name: string) => (name === "x-forwarded-host" ? "$rimrock_host" : '""');
+  return {
+    maps: [
+      ...geo("proxied", proxies),
+      ...(kept.length > 0 ? geo("named", named) : []),
+      // nginx routes by the host of an absolute target, so the service must see that one.
+      ...map("host", "$request", '"~^[^ ]+ +[^/ ]+://([^/? ]+)" $1', "default $http_host"),
+      ...map(
+        "for",
+        "$rimrock_proxied,$http_x_forwarded_for",
+        '"~*^1.*, *([0-9a-f.:]+)$" "$1, $remote_addr"',
+        "default $remote_addr",
+      ),
+      ...map(
+        "proto",
+        "$rimrock_proxied,$http_x_forwarded_proto",
+        '"~*^1.*, *https$" https',
+        "default $scheme",
+      ),
+      ...map(
+        "via",
+        "$server_protocol $http_via",
+        `"~^HTTP/([^ ]+) (.+)" "$2, $1 ${VIA_NAME}"`,
+        `"~^HTTP/([^ ]+)" "$1 ${VIA_NAME}"`,
+      ),
+      ...kept.flatMap((name, index) =>
+        map(
+          `kept${index}`,
+          `$rimrock_named$http_${name.replaceAll("-", "_")}`,
+          '"~^1(.+)" $1',
+          `default ${ownValue(name)}`,
+        ),
+      ),
+    ],
+    headers: [
+      ...removed.map((name) => `proxy_set_header ${name} ${ownValue(name)};`),
+      ...kept.map((name, index) => `proxy_set_header ${name} $rimrock_kept${index};`),
+    ],
+  };
+}
 
 /** nginx's own wildcard would cover any number of labels. */
 function serverName(host: string): string {
@@ -82,9 +150,10 @@ function server(head: readonly string[], rules: VirtualHost["rules"]): string[] 
   const pass = (route: Route | undefined) => [
     route?.servers.length ? `proxy_pass http://${route.name};` : "return 503;",
   ];
+  const guard = `if ($request_uri ~* ${JSON.stringify(DOT_SEGMENT.source)}) { return 400; }`;
   const paths = rules
     .filter(({ path }) => path !== "/")
-    .flatMap(({ path, route }) => block(`location ~ ${prefixPattern(path)}`, pass(route)));
+    .flatMap((rule) => block(`location ~ ${prefixPattern(rule)}`, [guard, ...pass(rule.route)]));
   const rest = block("location /", pass(rules.find(({ path }) => path === "/")?.route));
   return block("server", [...head, ...SERVER, ...paths, ...rest]);
 }

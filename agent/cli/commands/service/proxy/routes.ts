@@ -16,12 +16,15 @@ import {
   HostTable,
   isRouteHost,
   isWildcard,
+  labelRoute,
   PATH,
   PATH_RULE,
   portLabelsOf,
+  prefixOf,
   routeText,
 } from "../../../../../worker/protocol/services/hosts.ts";
 import { cutText } from "../../../../../worker/std/cut-text.ts";
+import type { Trust } from "../../../../shell/trusted-proxies.ts";
 
 const PLAIN_ID = /^\/[a-z\d][a-z\d./-]{0,200}$/;
 
@@ -37,6 +40,7 @@ export interface ProxyOptions {
   /** The ports that services may claim. */
   readonly ports: { readonly from: number; readonly to: number };
   readonly group?: string | undefined;
+  readonly trust?: Trust;
   /** Omits the global settings. */
   readonly isFragment: boolean;
 }
@@ -56,10 +60,14 @@ export interface Route {
   readonly servers: readonly string[];
 }
 
+export interface Rule extends Pick<HostRoute, "path" | "isTextPrefix"> {
+  readonly route: Route;
+}
+
 export interface VirtualHost {
   readonly host: string;
   /** The longest path first. The first that matches gets the request. */
-  readonly rules: readonly { readonly path: string; readonly route: Route }[];
+  readonly rules: readonly Rule[];
 }
 
 interface Routing extends ProxyOptions, Pick<ProxyProgram, "passesTcp"> {
@@ -99,8 +107,8 @@ export function proxyConfiguration(
 export function virtualHostsOf(routes: readonly Route[]): readonly VirtualHost[] {
   const hosts = new Map<string, VirtualHost["rules"]>();
   for (const route of routes) {
-    for (const { host, path } of route.addresses)
-      hosts.set(host, [...(hosts.get(host) ?? []), { path, route }]);
+    for (const { host, path, isTextPrefix } of route.addresses)
+      hosts.set(host, [...(hosts.get(host) ?? []), { path, isTextPrefix, route }]);
   }
   const sorted = [...hosts].sort(([a], [b]) => Number(isWildcard(a)) - Number(isWildcard(b)));
   return sorted.map(([host, rules]) => ({
@@ -109,9 +117,9 @@ export function virtualHostsOf(routes: readonly Route[]): readonly VirtualHost[]
   }));
 }
 
-/** A regular expression for the paths that start with a checked `path`. */
-export function prefixPattern(path: string): string {
-  return `^${path.replaceAll(".", "[.]")}`;
+/** A regular expression for the paths that a checked rule matches. */
+export function prefixPattern(rule: Rule): string {
+  return `^${prefixOf(rule).replaceAll(".", "[.]")}${rule.isTextPrefix ? "" : "(/|$)"}`;
 }
 
 /** A regular expression for the hosts that a checked wildcard covers. */
@@ -162,7 +170,7 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   const wanted = [
     ...given.hosts
       .filter((host) => isUsable(host, HOSTNAME.test(host), named("VHOST")))
-      .flatMap((host) => paths.map((path) => ({ host, path, port: index }))),
+      .flatMap((host) => paths.map((path) => labelRoute({ host, path, port: index }))),
     ...routes.filter(
       ({ host, path }) => isUsable(host, isRouteHost(host), "rimrock.hosts") && isPath(path, omit),
     ),

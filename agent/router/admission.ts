@@ -1,0 +1,31 @@
+/** Decides whether the router passes a request on, or responds itself. */
+
+import type { IncomingMessage } from "node:http";
+import { HOST_HEADER, LOOP_HOPS } from "../../worker/protocol/services/http-rules.ts";
+import { forwardsLeft } from "./headers.ts";
+import type { Page } from "./pages.ts";
+
+const HEALTH_PATH = "/healthz";
+const ABSOLUTE = /^https?:\/\/([^/?#]*)\/?(.*)$/i;
+
+/** Undefined: pass it on. An absolute target becomes its host and path (RFC 9112, 3.2.2). */
+export function admitRequest(request: IncomingMessage): Page | undefined {
+  const { headers, method, url = "" } = request;
+  if (request.headersDistinct.host?.length !== 1) return "MALFORMED";
+  if (!url.startsWith("/") && !(url === "*" && method === "OPTIONS")) {
+    const [, host, rest] = ABSOLUTE.exec(url) ?? [];
+    if (host === undefined) return "MALFORMED";
+    headers.host = host;
+    request.url = `/${rest}`;
+  }
+  if (!HOST_HEADER.test(headers.host ?? "")) return "MALFORMED";
+  if (headers.via !== undefined && headers.via.split(",").length >= LOOP_HOPS) return "LOOP";
+  if (forwardsLeft(request) === 0) return method === "TRACE" ? "NO_TRACE" : "READY";
+  return undefined;
+}
+
+/** Not for hostnames: a monitor of a deleted service must not get the router's 200. */
+export function asksForHealth({ url, headers }: IncomingMessage): boolean {
+  if (!url?.startsWith(HEALTH_PATH) || url.split("?")[0] !== HEALTH_PATH) return false;
+  return /^(?:[\d.]*|\[.*\]|localhost)(?::\d*)?$/.test(headers.host ?? "");
+}
