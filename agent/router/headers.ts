@@ -82,7 +82,9 @@ export function requestHeaders(
   const { host = "", via, "content-length": length, "transfer-encoding": coding } = headers;
   const isNamed = isAmong(peer, named?.addresses);
   const client =
-    isNamed || isLoopback(peer) ? clientBehind(peer, headers, named?.addresses) : undefined;
+    isNamed || isLoopback(peer)
+      ? clientBehind(peer, headers, (hop) => isLoopback(hop) || isAmong(hop, named?.addresses))
+      : undefined;
   const kept = isNamed ? named?.headers : undefined;
   const forwards = forwardsLeft(request);
   const passed = endToEnd(request, (name, value) => {

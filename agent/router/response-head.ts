@@ -4,12 +4,14 @@
  * also guesses at the framing of bodies, and differs between releases.
  */
 
-const FIELDS = String.raw`(?:(?!content-length:|transfer-encoding:)[\w-]+:.*\r\n)*`;
+const FIELDS = String.raw`(?:(?!content-length:|transfer-encoding:)[\w-]+:[\t -~]*\r\n)*`;
 const FRAMING = String.raw`(?:content-length: \d+|transfer-encoding: chunked)\r\n`;
 const USUAL = new RegExp(
   String.raw`^.{9}(?!204)[2-5]\d\d .*\r\n${FIELDS}(?:${FRAMING}${FIELDS})?\r\n$`,
   "i",
 );
+/** RFC 9110, section 5.5. */
+const CONTROLS = /[^\t -~\x80-\xff]/g;
 const STATUS_LINE = /^HTTP(?:\/([\d.]+))?[ \t]+(\d{3})(?:[ \t](.*))?$/i;
 
 export interface RepairedHead {
@@ -31,7 +33,7 @@ export function repairHead(head: string): RepairedHead | undefined {
   const [first = "", ...lines] = unfolded.split(/\r?\n/).slice(0, -2);
   const [, version, status, reason = ""] = STATUS_LINE.exec(first) ?? [];
   if (status === undefined) return undefined;
-  let fields = lines.map((line) => line.replace(/^([^\s:]+)[ \t]+:/, "$1:"));
+  let fields = lines.map((line) => line.replace(CONTROLS, " ").replace(/^([^\s:]+)[ \t]+:/, "$1:"));
   const lengths = valuesOf(fields, /^content-length:/i);
   const codings = valuesOf(fields, /^transfer-encoding:/i);
   const framing = status === "204" || status < "200" ? [] : framingOf({ lengths, codings });
@@ -42,11 +44,14 @@ export function repairHead(head: string): RepairedHead | undefined {
     const others = fields.filter((it) => !/^(?:content-length|transfer-encoding):/i.test(it));
     fields = [...others, ...framing];
   }
+  const isInterim = status.startsWith("1") && status !== "101";
+  // Node's parser would take the connection as finished before the final response.
+  if (isInterim) fields = fields.filter((it) => !/^connection:/i.test(it));
   // HTTP/1.0 has no chunks (section 6.1), so that counts as a repair too.
-  const minor = version === "1.1" || codings.length > 0 ? 1 : 0;
+  const minor = version === "1.1" || isInterim || codings.length > 0 ? 1 : 0;
   return {
     text: [`HTTP/1.${minor} ${status} ${reason}`, ...fields, "", ""].join("\r\n"),
-    isInterim: status.startsWith("1") && status !== "101",
+    isInterim,
   };
 }
 

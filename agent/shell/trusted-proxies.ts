@@ -19,7 +19,7 @@ export interface Trust {
 
 /** What a proxy says about its client. CGI and its heirs read an underscore as a hyphen. */
 export const FORWARDING =
-  /^(?:forwarded|x[-_]forwarded[-_].*|(?:x[-_]real|cf[-_]connecting|(?:(?:true|x|x[-_]cluster)[-_])?client)[-_]ip)$/;
+  /^(?:(?:x[-_](?:original[-_])?)?forwarded(?:[-_].*)?|x[-_]scheme|(?:x[-_]real|cf[-_]connecting|(?:(?:true|fastly|x|x[-_]cluster)[-_])?client)[-_]ip)$/;
 
 /** Reads the values of the flags `PREFIX-proxy` and `PREFIX-header`. The error is a sentence. */
 export function readTrust(prefix: string, given: Trust): Result<Trust, string> {
@@ -71,7 +71,7 @@ export function clientOf(
 ): Client {
   const address = plainAddress(peer);
   return isAmong(address, proxies)
-    ? clientBehind(address, headers, proxies)
+    ? clientBehind(address, headers, (hop) => isAmong(hop, proxies))
     : { address, isSecure: false };
 }
 
@@ -82,13 +82,13 @@ export function clientOf(
 export function clientBehind(
   trustedPeer: string,
   headers: IncomingHttpHeaders,
-  proxies: BlockList | undefined,
+  isTrusted: (address: string) => boolean,
 ): Client {
   let address = trustedPeer;
   for (const hop of entriesOf(headers["x-forwarded-for"]).map(plainAddress).reverse()) {
     if (isIP(hop) === 0) break;
     address = hop;
-    if (!isAmong(address, proxies)) break;
+    if (!isTrusted(address)) break;
   }
   const scheme = entriesOf(headers["x-forwarded-proto"]).at(-1);
   return { address, isSecure: scheme === "https" };

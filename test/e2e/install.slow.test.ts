@@ -34,7 +34,7 @@ test("a machine is installed from the control plane, and its agent joins under i
   const { url } = await startCluster({ agents: 0 });
   const root = newFolder();
   const work = newFolder();
-  const options = `--root ${root} --name rack1-07 --router 127.0.0.1:0 --attributes 'rack:r1;note:it'\\''s "A"' --work-dir ${work} ${given}`;
+  const options = `--root ${root} --name rack1-07 --router 127.0.0.1:0 --router-trusted-proxy 192.0.2.1,192.0.2.8/29 --attributes 'rack:r1;note:it'\\''s "A"' --work-dir ${work} ${given}`;
   const dry = install(url, `${options} --dry-run`);
   expect(await dry.ended, textOf(dry)).toBe(0);
   expect(textOf(dry)).toMatch(/would install the agent as .*\/opt\/rimrock\/rimrock-agent.mjs/);
@@ -47,6 +47,7 @@ test("a machine is installed from the control plane, and its agent joins under i
     master: url,
     hostname: "rack1-07",
     router: "127.0.0.1:0",
+    "router-trusted-proxy": "192.0.2.1,192.0.2.8/29",
     attributes: `rack:r1;note:it's "A"`,
     "work-dir": work,
     containerizer,

@@ -9,6 +9,12 @@ import { ADDRESS, Checkout, tokenIn } from "./checkout.ts";
 const outage = () => new Response("<html>", { status: 502 });
 
 describe("a first deployment", () => {
+  test("warns about a location where Cloudflare runs no objects", async () => {
+    const checkout = new Checkout();
+    checkout.ask = async () => "";
+    expect(await checkout.run("--location afr")).toContain("on another continent");
+  });
+
   test("asks for the place and the isolation, and leaves a working login and three commands", async () => {
     const checkout = new Checkout();
     const answers = ["", "mars", " EU ", ""];

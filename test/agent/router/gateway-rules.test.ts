@@ -34,6 +34,9 @@ test.each([
   [`${OK}X: a\r\n Content-Length: 9\r\n${BODY}`, 2],
   [`HTTP/1.0 200 OK\r\nConnection: keep-alive\r\n${CHUNKS}`, 2],
   [`${OK + BODY}more`, 2],
+  [`HTTP/1.0 100 Continue\r\nConnection: close\r\n\r\n${OK}${BODY}`, 2],
+  [`${OK}X: a\0b\r\n${BODY}`, 2],
+  [`${OK}X: a\rContent-Length: 1\r\n${BODY}`, 2],
   [OK + BODY + OK + BODY, 2],
 ])("two requests that get %j use %i connections", async (bytes, count) => {
   const { ask, sockets } = await routeToRaw((socket) => socket.write(bytes));

@@ -53,7 +53,15 @@ test.each([
   ["a pod's health check", "shop.example", pod({ healthCheck: { http: { endpoint: "http" } } })],
   ["a pod's plain check", "shop.example", pod({ check: { http: { endpoint: "http" } } })],
   ["a wildcard", "www.shop.example", web(CHECKED, { hosts: ["*.shop.example"] })],
-  ["a port without visitors", "ADDRESS", web({ healthChecks: [{ portIndex: 1 }] })],
+  [
+    "a port with its own host",
+    "b.example",
+    web(
+      { healthChecks: [{ portIndex: 1 }] },
+      { hosts: ["a.example", { host: "b.example", port: "admin" }] },
+    ),
+  ],
+  ["a port without visitors", "shop.example", web({ healthChecks: [{ portIndex: 1 }] })],
   ["a Marathon app", "ADDRESS", web({ ...CHECKED, labels: { HAPROXY_0_VHOST: "a.example" } }, {})],
   ["checkHeaders", "own 1", web(CHECKED, { hosts, checkHeaders: { host: "own", "X-Key": 1 } })],
 ])("%s sends %s", async (_, expected, definition) => {
@@ -74,6 +82,15 @@ test("new headers replace the instances, and invalid ones are rejected", async (
     [{ "Content-Length": "1" }, "cannot set"],
   ])
     expect((await deploy(web(CHECKED, { checkHeaders }))).err).toContain(why);
+});
+
+test("the plan warns about headers that no check sends", async () => {
+  const { deploy } = await openShell();
+  expect((await deploy(web({}, { checkHeaders: { A: "b" } }))).out).toContain("has no HTTP check");
+  await deploy(web(CHECKED, {}));
+  expect((await deploy(web(CHECKED))).out).toContain("rimrock service restart /web");
+  const { out } = await deploy(web(CHECKED, { hosts: [...hosts, "c.example"] }));
+  expect(out).not.toContain("service restart");
 });
 
 test("a service of an earlier release is checked by its address until it is redeployed", async () => {

@@ -115,6 +115,18 @@ export const REQUESTS: readonly [name: string, bytes: string, gets: RegExp, exce
       { HAProxy: /x-hop: 1/i, nginx: /x-hop: 1/i },
     ],
     ["Via", request("GET /", "Via: 1.0 first"), /via: 1.0 first(, |\r\n.*via: )1.1 rimrock\r/is],
+    [
+      "an offer of HTTP/2",
+      request("GET /", "Upgrade: h2c").replace("close", "close, Upgrade"),
+      /^200(?!.*h2c)/s,
+    ],
+    ["a proxy's credentials", request("GET /", "Proxy-Authorization: a"), /^200(?!.*proxy-auth)/is],
+    [
+      "an escaped prefix",
+      request("GET /%61pi"),
+      /^200 site/,
+      { nginx: /^200 api/, Caddy: /^200 api/ },
+    ],
     ["15 proxies", request("GET /", hops(15)), /^200/],
     ["a loop", request("GET /", hops(16)), /^508 $/],
     [
@@ -134,7 +146,9 @@ export const REQUESTS: readonly [name: string, bytes: string, gets: RegExp, exce
 /** As a proxy passes it on that writes only X-Forwarded-For and X-Forwarded-Proto. */
 export const FORWARDED = request(
   "GET /",
-  "X-Forwarded-For: 10.0.0.1,192.0.2.7",
+  "X_Forwarded_Host: other.example",
+  "X_Forwarded_Proto: http",
+  "X-Forwarded-For: 10.0.0.1,192.0.2.7, 127.0.0.1",
   "X-Forwarded-Proto: https",
   ...[
     "X-Forwarded-Host",
@@ -146,6 +160,9 @@ export const FORWARDED = request(
     "CF-Connecting-IP",
     "True-Client-IP",
     "Client-IP",
+    "Forwarded-For",
+    "X-Scheme",
+    "X-Original-Forwarded-For",
     "X_Forwarded_For",
     "X-Real_IP",
   ].map((name) => `${name}: 10.0.0.1`),

@@ -115,7 +115,6 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ["depends_on", "dependencies"],
   ["healthcheck", "healthChecks"],
   ["livenessProbe", "healthChecks"],
-  ["readinessProbe", "readinessChecks"],
   ["hosts", "rimrock.hosts"],
   ["host", "rimrock.hosts"],
 ]);
@@ -127,6 +126,8 @@ function unknownField(key: string, known: readonly string[]): string {
     known.some((it) => /^port[IN]/.test(it))
   )
     return "is not a known field; a service sets its checks' headers in 'rimrock.checkHeaders'";
+  if (key === "readinessProbe" && known.includes("healthChecks"))
+    return "is not a known field; use 'healthChecks' with 'maxConsecutiveFailures: 0'";
   const other = OTHER_NAMES.get(key);
   const meant =
     (known.some((name) => name === other?.split(".")[0]) ? other : undefined) ??

@@ -21,6 +21,7 @@ import { nextNumber } from "../core/version-numbers.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
+import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
 import type { ServiceUrls } from "./urls.ts";
@@ -102,6 +103,7 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const data = volumeEffects(state, change);
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
+  if (spec && kind !== "SCALE") warnings.push(...headerWarnings(spec, before?.spec));
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const facts = { outdated: stopped, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";

@@ -7,6 +7,7 @@ import type { Author } from "../../core/contract.ts";
 import { nextAuthor } from "../../core/tenants.ts";
 import { changeKind } from "../model/difference.ts";
 import { ancestorsOf, ROOT } from "../model/ids.ts";
+import { hasSameCheckHosts } from "../model/task-checks.ts";
 import { dropUnlisted } from "./history.ts";
 import {
   dropDefinition,
@@ -94,8 +95,7 @@ function nextDefinition(
     before?.revision === revision && changeKind(before.spec, spec) !== "IN_PLACE";
   const isSameCount = isSameConfig && instancesOf(before.spec) === instancesOf(spec);
   // Scaling or rolling back must not change the requests that a proven version has passed.
-  const isSameRequest =
-    before?.revision === revision && isSameJson(before.spec.rimrock.hosts, spec.rimrock.hosts);
+  const isSameRequest = before?.revision === revision && hasSameCheckHosts(before.spec, spec);
   const proven = restored ?? (isSameRequest ? before : undefined);
   return {
     id,

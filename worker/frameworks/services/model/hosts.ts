@@ -113,10 +113,11 @@ function portFinder(spec: RunSpec): (entry: Entry) => number | undefined {
   };
 }
 
-/** A name in `rimrock.hosts` by which visitors reach the port at `index`. */
+/** A name in `rimrock.hosts` by which visitors reach the port at `index`, or else the service. */
 export function visitedHost(spec: RunSpec, index: number): string | undefined {
   const portOf = portFinder(spec);
-  const hosts = entriesOf(spec).flatMap((entry) => (portOf(entry) === index ? entry.host : []));
+  const own = entriesOf(spec).filter((entry) => portOf(entry) === index);
+  const hosts = (own.length > 0 ? own : entriesOf(spec)).map(({ host }) => host);
   return hosts.find((host) => !isWildcard(host)) ?? hosts[0]?.replace("*", "www");
 }
 

@@ -102,6 +102,7 @@ const setOptions = v.pipe(
 
 const checkHeaders = v.pipe(
   mapOf(spelled(text)),
+  v.maxEntries(16, "must not have more than 16 entries"),
   v.rawCheck(({ dataset, addIssue }) => {
     for (const [header, value] of dataset.typed ? Object.entries(dataset.value) : []) {
       const message = checkHeaderMistake(header, value);

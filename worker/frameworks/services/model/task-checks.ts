@@ -10,10 +10,12 @@ import type {
   Probe,
 } from "../../../protocol/services/checks.ts";
 import type { PodContainer } from "../../../protocol/services/pod.ts";
+import { isPod, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { healthChecksOf } from "../../../protocol/task-checks.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { assert } from "../../../std/assert.ts";
 import type { BoundPort } from "../../task/ports.ts";
+import { changeKind } from "./difference.ts";
 import { visitedHost } from "./hosts.ts";
 import type { Launch } from "./launch-facts.ts";
 
@@ -91,14 +93,42 @@ export function withHeaders(
   ];
   const checked = all.flatMap((check) => check?.http?.port ?? []);
   const http_headers = [
-    ...ports.flatMap(({ listening: port }, index) => {
-      const value = checksHost && checked.some((it) => it === port) && visitedHost(spec, index);
+    ...[...new Set(checked)].flatMap((port) => {
+      const index = ports.findIndex(({ listening }) => listening === port);
+      const value = checksHost && visitedHost(spec, index);
       return value ? { name: "Host", value, port } : [];
     }),
     ...Object.entries(checkHeaders ?? {}).map(([name, value]) => ({ name, value })),
   ];
   if (checked.length === 0 || http_headers.length === 0) return checks;
   return { ...checks, rimrock: { ...checks.rimrock, http_headers } };
+}
+
+/** For the plan of a change from `stored`. */
+export function headerWarnings(spec: RunSpec, stored: RunSpec | undefined): string[] {
+  const { checkHeaders = {} } = spec.rimrock;
+  const names = Object.keys(checkHeaders);
+  const hasHttpCheck = isPod(spec)
+    ? spec.containers.some(({ check, healthCheck }) => check?.http ?? healthCheck?.http)
+    : spec.check?.http ||
+      spec.readinessChecks.length > 0 ||
+      spec.healthChecks.some(({ protocol }) => protocol.includes("HTTP"));
+  if (!hasHttpCheck)
+    return names.length > 0
+      ? ["rimrock.checkHeaders has no effect, because the service has no HTTP check."]
+      : [];
+  if (stored === undefined || names.some((name) => /^host$/i.test(name))) return [];
+  if (hasSameCheckHosts(stored, spec) || changeKind(stored, spec) === "RESTART") return [];
+  return [
+    `HTTP checks send the new Host only to new instances. To apply it now, run: rimrock service restart ${spec.id}`,
+  ];
+}
+
+export function hasSameCheckHosts(before: RunSpec, after: RunSpec): boolean {
+  if (!before.rimrock.hosts && !after.rimrock.hosts) return true;
+  return portsOf(after).every(
+    (_, index) => visitedHost(before, index) === visitedHost(after, index),
+  );
 }
 
 function asProbe(check: HealthCheck): PodHealthCheck {

@@ -42,6 +42,8 @@ function site(address: string, rules: VirtualHost["rules"], options: ProxyOption
   const paths = rules.filter(({ path }) => path !== "/");
   const handlers = [
     "respond @loop 508",
+    // HTTP/2 would get past the routes and these rules.
+    "request_header @h2 -upgrade",
     ...removed.map((name) => `request_header -${name}`),
     ...kept.map((name) => `request_header @unnamed -${name}`),
     ...paths.flatMap(({ route }, index) => [
@@ -57,6 +59,7 @@ function site(address: string, rules: VirtualHost["rules"], options: ProxyOption
     `\tbind ${bind.includes(":") ? `[${bind}]` : bind}`,
     ...paths.map((rule, index) => `\t@path${index} path_regexp ${prefixPattern(rule)}`),
     `\t@climbs vars_regexp {http.request.uri} \`(?i)${DOT_SEGMENT.source}\``,
+    "\t@h2 header_regexp Upgrade (?i)h2",
     `\t@loop vars_regexp {http.request.header.Via} ^([^,]*,){${LOOP_HOPS - 1}}`,
     ...(kept.length > 0 ? [`\t@unnamed not remote_ip ${named.join(" ")}`] : []),
     "\troute {",
@@ -73,8 +76,8 @@ function pass(route: Route | undefined, proxies: readonly string[]): string[] {
     "\tlb_policy round_robin",
     "\tlb_try_duration 5s",
     `\ttrusted_proxies ${proxies.join(" ")}`,
-    // Caddy has appended its peer, which vouches only for the entry before it.
-    '\theader_up X-Forwarded-For "^.*, *([^,]+,[^,]+)$" "$1"',
+    // Caddy has appended its peer, which vouches for the last entry that is not loopback.
+    '\theader_up X-Forwarded-For "^.*?([^, ]+)(?:, *127[.][0-9.]+)*(,[^,]+)$" "$1$2"',
     `\theader_up +Via "1.1 ${VIA_NAME}"`,
     "}",
   ];

@@ -7,7 +7,8 @@ const REMOVED = [
   ..."host port prefix protocol scheme server ssl uri user email client-cert"
     .split(" ")
     .map((name) => `x-forwarded-${name}`),
-  ..."forwarded x-real-ip cf-connecting-ip".split(" "),
+  ..."forwarded forwarded-for x-forwarded x-original-forwarded-for x-scheme".split(" "),
+  ..."proxy-authorization x-real-ip cf-connecting-ip fastly-client-ip".split(" "),
   ..."client-ip true-client-ip x-client-ip x-cluster-client-ip".split(" "),
   // CGI and its heirs read an underscore as a hyphen.
   ...["forwarded-for", "forwarded-host", "forwarded-proto", "real-ip"].flatMap((name) => {

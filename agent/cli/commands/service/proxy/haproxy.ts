@@ -102,6 +102,9 @@ function httpFrontend(options: ProxyOptions): string[] {
   const rules = [
     `return status 508 if { req.hdr_cnt(via) ge ${LOOP_HOPS} }`,
     "deny deny_status 400 if { req.fhdr(host) -m reg '[^][A-Za-z0-9_.~:-]' }",
+    // HTTP/2 would get past the routes and these rules.
+    "del-header upgrade if { req.fhdr(upgrade) -i -m sub h2 }",
+    "replace-header x-forwarded-for '^(.+), *127[.][0-9.]+$' '\\1'",
     "set-var(txn.client) req.hdr_ip(x-forwarded-for,-1) if proxied",
     "set-header x-forwarded-for %[src]",
     "set-header x-forwarded-for '%[var(txn.client)], %[src]' if { var(txn.client) -m found }",

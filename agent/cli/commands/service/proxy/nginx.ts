@@ -27,9 +27,6 @@ const SHORT_NAME_LENGTH = 40;
 const SERVER = [
   "client_max_body_size 0;",
   `large_client_header_buffers 4 ${HEADER_KILOBYTES}k;`,
-  "ignore_invalid_headers off;",
-  // Otherwise nginx passes such headers on, but cannot remove them.
-  "underscores_in_headers on;",
   `client_body_timeout ${IDLE_TIMEOUT};`,
   `send_timeout ${IDLE_TIMEOUT};`,
   "proxy_http_version 1.1;",
@@ -47,7 +44,7 @@ const SERVER = [
   "proxy_set_header X-Forwarded-For $rimrock_for;",
   "proxy_set_header X-Forwarded-Proto $rimrock_proto;",
   "proxy_set_header Via $rimrock_via;",
-  "proxy_set_header Upgrade $http_upgrade;",
+  "proxy_set_header Upgrade $rimrock_upgrade;",
   "proxy_set_header Connection $rimrock_connection;",
 ];
 
@@ -61,7 +58,9 @@ export const nginx: ProxyProgram = {
       ...(hosts.some(({ host }) => host.length > SHORT_NAME_LENGTH)
         ? ["server_names_hash_bucket_size 512;"]
         : []),
-      ...block("map $http_upgrade $rimrock_connection", ["default upgrade;", '"" close;']),
+      // HTTP/2 would get past the routes and the rules for headers.
+      ...block("map $http_upgrade $rimrock_upgrade", ["default $http_upgrade;", '~*h2 "";']),
+      ...block("map $rimrock_upgrade $rimrock_connection", ["default upgrade;", '"" close;']),
       ...maps,
       ...routes.flatMap(upstream),
       ...routes.flatMap((route) =>
@@ -75,7 +74,7 @@ export const nginx: ProxyProgram = {
     ];
     if (options.isFragment) return http;
     // Otherwise the first service would get the requests for unknown hosts.
-    const unknown = hosts.length > 0 ? server([`${shared} default_server;`], []) : [];
+    const unknown = hosts.length > 0 ? server([`${shared} default_server;`, ...headers], []) : [];
     return [
       "worker_processes auto;",
       ...block("events", ["worker_connections 1024;"]),
@@ -104,7 +103,7 @@ function forwarding(options: ProxyOptions): { maps: string[]; headers: string[] 
       ...map(
         "for",
         "$rimrock_proxied,$http_x_forwarded_for",
-        '"~*^1.*, *([0-9a-f.:]+)$" "$1, $remote_addr"',
+        '"~*^1.*?, *([0-9a-f.:]+)(, *127[.][0-9.]+)*$" "$1, $remote_addr"',
         "default $remote_addr",
       ),
       ...map(
@@ -129,6 +128,9 @@ function forwarding(options: ProxyOptions): { maps: string[]; headers: string[] 
       ),
     ],
     headers: [
+      // nginx's variables cannot tell a proxy's X-Real-IP from a visitor's X_Real_IP.
+      `underscores_in_headers ${named.length > 0 ? "off" : "on"};`,
+      `ignore_invalid_headers ${named.length > 0 ? "on" : "off"};`,
       ...removed.map((name) => `proxy_set_header ${name} ${ownValue(name)};`),
       ...kept.map((name, index) => `proxy_set_header ${name} $rimrock_kept${index};`),
     ],
