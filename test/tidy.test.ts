@@ -86,7 +86,7 @@ const isGenerated = ({ text }: Source): boolean => text.startsWith("// Generated
 
 const TOP_LEVEL = [
   ...["package.json", "package-lock.json", "tsconfig.json", "biome.json", "wrangler.toml"],
-  ...["worker", "agent", "migrations", "test", "docs", "README.md", "LICENSE"],
+  ...["worker", "agent", "migrations", "test", "docs", "README.md", "LICENSE", "NOTICE"],
 ];
 
 /** What Git tracks or would add. A source archive has no repository, but only tracked files. */

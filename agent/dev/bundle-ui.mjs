@@ -44,6 +44,7 @@ export async function bundleUi(build, { root, folder }) {
       if (kind === "import-statement") needed.add(path);
   }
   const tags = [
+    '<link rel="license" href="/ui/assets/licenses.txt">',
     `<link rel="stylesheet" href="${urlOf(cssBundle)}">`,
     `<script type="module" src="${urlOf(outputOf(MAIN))}"></script>`,
     ...[...needed].slice(1).map((path) => `<link rel="modulepreload" href="${urlOf(path)}">`),

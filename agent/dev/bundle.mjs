@@ -50,6 +50,12 @@ const GANG_LAUNCHER_ENTRY = "agent/gang-launcher/main.ts";
 /** Carried in the same way. With the agent's bundle, the process would need more memory. */
 const GATEWAY_ENTRY = "agent/gateway/main.ts";
 const WORKER_ENTRIES = { worker: "worker/index.ts" };
+const WORKERD = {
+  target: "es2024",
+  conditions: ["workerd", "worker", "browser"],
+  mainFields: ["browser", "module", "main"],
+  external: ["cloudflare:*", "node:*"],
+};
 /** `rimrock start --strict` loads this in front of the Worker's bundle, which it imports. */
 const STRICT_ENTRIES = { "strict-worker": "worker/strict/index.ts" };
 const IMPORT_WORKER_BUNDLE = {
@@ -78,7 +84,9 @@ const EXTRA_SOURCES = [
   "agent/dev/build-facts.mjs",
   "agent/dev/bundle.mjs",
   "agent/dev/bundle-ui.mjs",
+  "agent/dev/licenses.mjs",
   "package.json",
+  "NOTICE",
   // Stands for the installed packages, which would take longer to check than our own sources.
   "node_modules/.package-lock.json",
 ];
@@ -114,6 +122,7 @@ export async function bundleInto(folder, { withLibraries }) {
   const { build, stop } = await import("esbuild");
   const { buildFacts } = await import("./build-facts.mjs");
   const { bundleUi } = await import("./bundle-ui.mjs");
+  const { writeLicenses } = await import("./licenses.mjs");
   const common = {
     absWorkingDir: ROOT,
     outdir: folder,
@@ -133,13 +142,7 @@ export async function bundleInto(folder, { withLibraries }) {
     external: ["esbuild", "miniflare", "yaml"],
     banner: { js: REQUIRE_BANNER },
   };
-  const forWorkerd = {
-    ...common,
-    target: "es2024",
-    conditions: ["workerd", "worker", "browser"],
-    mainFields: ["browser", "module", "main"],
-    external: ["cloudflare:*", "node:*"],
-  };
+  const forWorkerd = { ...common, ...WORKERD };
   const launcher = await build({ ...forNode, entryPoints: [GANG_LAUNCHER_ENTRY], write: false });
   const gateway = await build({
     ...forNode,
@@ -152,7 +155,7 @@ export async function bundleInto(folder, { withLibraries }) {
     RIMROCK_GANG_LAUNCHER: JSON.stringify(launcher.outputFiles[0].text),
     RIMROCK_GATEWAY: JSON.stringify(gateway.outputFiles[0].text),
   };
-  const [uiSources, boot, main, ...others] = await Promise.all([
+  const [uiSources, boot, main, agent, ...others] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
     build({ ...forNode, entryPoints: COMMAND_ENTRIES, banner: {} }),
     build({
@@ -169,11 +172,16 @@ export async function bundleInto(folder, { withLibraries }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
+  const command = inputsOf([boot, main]);
+  const all = [...uiSources, ...command, ...inputsOf([agent, ...others])];
+  writeLicenses(ROOT, folder, { all, agent: inputsOf([agent, launcher, gateway]) });
   for (const name of ["rimrock-main.js", "rimrock-agent.mjs", "worker.mjs"])
     escapeNonAscii(join(folder, name));
-  const inputsOf = (builds) => builds.flatMap(({ metafile }) => Object.keys(metafile.inputs));
-  const command = inputsOf([boot, main]);
-  return { all: [...uiSources, ...command, ...inputsOf(others)], command };
+  return { all, command };
+}
+
+function inputsOf(builds) {
+  return builds.flatMap(({ metafile }) => Object.keys(metafile.inputs));
 }
 
 /**

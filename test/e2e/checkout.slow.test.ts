@@ -55,6 +55,8 @@ test("a command notices a change to its own sources, and `start` to the control 
     "migrations",
     "docs/schemas",
     "package.json",
+    "LICENSE",
+    "NOTICE",
     "tsconfig.json",
   ])
     cpSync(join(ROOT, name), join(root, name), { recursive: true });

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { brokenLinks } from "../support/links.ts";
@@ -51,6 +51,19 @@ test("the npm package, in an empty folder: start, run, the SDK, the test kit, th
   );
   expect(pages).toEqual(expect.arrayContaining(["README.md", "docs/tutorial.md"]));
   expect(brokenLinks(installed, pages)).toEqual([]);
+  const read = (path) => readFileSync(join(installed, path), "utf8");
+  const licenses = read("dist/THIRD-PARTY-LICENSES.txt");
+  expect(await (await fetch(`${url}/ui/assets/licenses.txt`)).text()).toBe(licenses);
+  expect(licenses).toContain(read("NOTICE"));
+  for (const name of ["rimrock-agent.mjs", "rimrock-main.js", "worker.mjs"]) {
+    const script = read(`dist/${name}`);
+    const notices = name.includes("agent") ? script.slice(script.lastIndexOf("\n/*!\n")) : licenses;
+    const libraries = script.match(
+      /(?<=^\/\/ \S*node_modules\/)(?!\S*node_modules)(?:@[^/]+\/)?[^/]+/gm,
+    );
+    expect(libraries.filter((library) => !notices.includes(`\n${library} `))).toEqual([]);
+    expect(notices).toContain("Permission is hereby granted");
+  }
   const javaFiles = (root: string) => readdirSync(`${root}/worker/sdk/java`, { recursive: true });
   expect(javaFiles(installed).sort()).toEqual(javaFiles(ROOT).sort());
 });

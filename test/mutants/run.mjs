@@ -26,6 +26,8 @@ try {
     "test",
     "docs",
     "package.json",
+    "LICENSE",
+    "NOTICE",
     "tsconfig.json",
     "wrangler.toml",
   ]) {

@@ -18,17 +18,20 @@ const POLICY = [
   "frame-ancestors 'none'",
 ].join("; ");
 
+const SUBTYPES: Readonly<Record<string, string>> = { js: "javascript", txt: "plain" };
+
 /** Every path outside `/ui/assets` gets the page, which routes by itself. */
 export function uiRoute(assets: Assets | undefined): Route {
   return readOnly("GET, HEAD", async ({ req }) => {
     const [path = "/ui/", ending = "html"] =
-      /^\/ui\/assets\/[\w-]+\.(js|css)$/.exec(req.path) ?? [];
+      /^\/ui\/assets\/[\w-]+\.(js|css|txt)$/.exec(req.path) ?? [];
     const file = await assets?.fetch(new Request(`https://assets${path}`));
     const body = await file?.arrayBuffer();
     if (!file?.ok) return edgeErrors.NOT_FOUND(req.path);
+    const hasHash = ending === "js" || ending === "css";
     const headers = {
-      "Content-Type": `text/${ending === "js" ? "javascript" : ending}; charset=utf-8`,
-      "Cache-Control": ending === "html" ? "no-cache" : "public, max-age=31536000, immutable",
+      "Content-Type": `text/${SUBTYPES[ending] ?? ending}; charset=utf-8`,
+      "Cache-Control": hasHash ? "public, max-age=31536000, immutable" : "no-cache",
       "Content-Security-Policy": POLICY,
       "X-Content-Type-Options": "nosniff",
       "Referrer-Policy": "same-origin",

@@ -6,6 +6,7 @@
  */
 import { spawnSync } from "node:child_process";
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -72,6 +73,8 @@ function build({ jar, against, protobuf }) {
     ...["-J-XX:TieredStopAtLevel=1", "--release", "11", "-encoding", "UTF-8"],
     ...[...lint, "-cp", classPath, "-d", classes, ...copies],
   ]);
+  for (const name of ["LICENSE", "NOTICE"])
+    cpSync(join(here, "../../..", name), join(classes, "META-INF", name));
   run("jar", ["--create", "--file", join(output, jar), "-C", classes, "."]);
   process.stdout.write(`${join(output, jar)}\n`);
 }
