@@ -1,21 +1,29 @@
-/** Checks the networks that containers can join without Docker. */
+/** Checks the networks that containers can join. */
 
 import { describeNetworks } from "../../worker/protocol/networks.ts";
-import { readNetworks, reportedNetworks } from "../containerizer/network/networks.ts";
+import { MachineView } from "../containerizer/network/machine-view.ts";
+import { deviceMtu, machineMtu, networkMtu } from "../containerizer/network/mtu.ts";
+import {
+  type Networks,
+  readNetworks,
+  reportedNetworks,
+} from "../containerizer/network/networks.ts";
 import { findProgram } from "../containerizer/supervisor/host-tools.ts";
 import type { Check } from "./machine.ts";
 
 export const networksCheck: Check = {
   title: "networks",
-  run: ({ config }) => {
+  run: async ({ config }) => {
     if (config.containerizer !== "cgroups") {
-      const detail = "only Docker containers can use bridge mode and named networks";
+      const only = "only Docker containers can use bridge mode and named networks";
+      const detail = [only, ...(await mtuProblems(new Map()))].join(". ");
       return { state: "LACKING", detail, advice: "other tasks need --containerizer cgroups" };
     }
     const found = readNetworks(config.networks);
     const networks = reportedNetworks(found);
-    const isFine = found.skipped.length === 0 && networks.every(({ problem }) => !problem);
-    const detail = [describeNetworks(networks), ...found.skipped].join(". ");
+    const problems = [...found.skipped, ...(await mtuProblems(found.byName))];
+    const isFine = problems.length === 0 && networks.every(({ problem }) => !problem);
+    const detail = [describeNetworks(networks), ...problems].join(". ");
     if (networks.some(({ maps_ports }) => maps_ports) && !findProgram("conntrack")) {
       const advice =
         "install conntrack; without it, UDP clients of an ended task's mapped port may not reach " +
@@ -25,3 +33,23 @@ export const networksCheck: Check = {
     return isFine ? { state: "OK", detail } : { state: "LACKING", detail };
   },
 };
+
+/** A sentence for each network whose packets may not fit the machine's link. */
+async function mtuProblems(networks: Networks["byName"]): Promise<string[]> {
+  const machine = new MachineView();
+  const own = (await machineMtu(machine)) ?? Number.POSITIVE_INFINITY;
+  const problem = (subject: string, mtu: number | undefined, file: string): string[] =>
+    mtu !== undefined && mtu > own
+      ? [
+          `${subject} has an MTU of ${mtu} but the machine has ${own}, so large transfers may hang; set "mtu": ${own} in ${file}`,
+        ]
+      : [];
+  return [
+    ...[...networks].flatMap(([name, list]) =>
+      list.ok && list.value.followsMachineMtu === undefined
+        ? problem(`The network ${name}`, networkMtu(list.value), "its first plugin")
+        : [],
+    ),
+    ...problem("Docker's bridge", await deviceMtu(machine, "docker0"), "/etc/docker/daemon.json"),
+  ];
+}

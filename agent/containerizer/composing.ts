@@ -214,6 +214,11 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     return mesos instanceof NetworkedContainerizer ? await mesos.repair(machine) : new Map();
   }
 
+  async unmapPort(id: ContainerId, hostPort: number): Promise<boolean> {
+    const { mesos } = this.#composed;
+    return !(mesos instanceof NetworkedContainerizer) || (await mesos.unmapPort(id, hostPort));
+  }
+
   /** Either containerizer can answer for an unknown container. */
   protected delegate(id: ContainerId): Containerizer {
     const { mesos, docker } = this.#composed;

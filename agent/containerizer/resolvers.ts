@@ -21,6 +21,8 @@ export interface RoutedNetwork {
   /** Where the container's queries come from, like "172.17.0.0/16" or "10.1.0.5/32". */
   readonly subnets: readonly string[];
   readonly dns?: DnsSettings | undefined;
+  /** With Docker's `ndots:0`, an entry of the machine's /etc/hosts would hide a service. */
+  readonly triesBareNamesFirst?: boolean;
 }
 
 /**

@@ -15,6 +15,7 @@ import { complete } from "./completed.ts";
 import { beginLaunch, finish } from "./container-life.ts";
 import { secretText } from "./container-spec.ts";
 import { type DockerSource, dockerPart, hasPort } from "./docker-spec.ts";
+import type { Launch } from "./effect.ts";
 import { executorFor } from "./executors.ts";
 import { isEnding, liveRunOf, liveRunsOf } from "./facts.ts";
 import { type ContainerPlace, mesosContainerObstacle, terminalSize } from "./mesos-container.ts";
@@ -135,29 +136,53 @@ function portsObstacle(
     if (obstacle !== undefined) return obstacle;
     resources.push(...(info.resources ?? []));
   }
-  const mapped = mappedByOthers(state, resources, executor);
-  return mapped.length === 0 ? undefined : busyPortsText(mapped);
+  const mapped = mappedByOthers(state, resources, executor?.containerId);
+  // The agent does not launch a custom executor's tasks, and so removes no mapping for them.
+  const held = executor?.process ? mapped : mapped.filter((it) => isHeld(state, it));
+  return held.length === 0 ? undefined : busyPortsText(held.map(({ port }) => port));
+}
+
+interface Mapping {
+  readonly holder: ExecutorRow;
+  readonly port: number;
 }
 
 /**
  * The master offers a finished task's ports again, but its executor's mappings last as long as the
- * executor. They would take the traffic of the ports' next owner.
+ * executor. They must be removed, or they would take the traffic of the ports' next owner.
  */
+export function inheritedMappings(state: AgentState, launch: Launch): readonly Mapping[] {
+  const { task, executor, containerId } = launch;
+  const resources = [...(task.resources ?? []), ...(executor?.info.resources ?? [])];
+  const mapped = mappedByOthers(state, resources, executor?.containerId ?? containerId);
+  return mapped.filter((mapping) => !isHeld(state, mapping));
+}
+
 function mappedByOthers(
   state: AgentState,
   resources: readonly mesos.Resource[],
-  own: ExecutorRow | undefined,
-): readonly number[] {
+  own: string | undefined,
+): readonly Mapping[] {
   if (!resources.some(({ name }) => name === "ports")) return [];
-  const mappings = [...state.executor.values()].flatMap((row) => {
+  return [...state.executor.values()].flatMap((holder) => {
     // Searching the text is cheaper than decoding it.
-    if (row.containerId === own?.containerId || !row.info.includes('"port_mappings"')) return [];
-    if (!isStarted(state, row)) return [];
-    const { container } = decodeStored("mesos.v1.ExecutorInfo", row.info);
-    return namedNetworks(container).flatMap(({ port_mappings = [] }) => port_mappings);
+    if (holder.containerId === own || !holder.info.includes('"port_mappings"')) return [];
+    if (!isStarted(state, holder)) return [];
+    const { container } = decodeStored("mesos.v1.ExecutorInfo", holder.info);
+    const mappings = namedNetworks(container).flatMap(({ port_mappings = [] }) => port_mappings);
+    const ports = new Set(mappings.map(({ host_port }) => host_port));
+    return [...ports].flatMap((port) => (hasPort(resources, port) ? { holder, port } : []));
   });
-  const ports = new Set(mappings.map(({ host_port }) => host_port));
-  return [...ports].filter((port) => hasPort(resources, port));
+}
+
+/** Whether the executor or one of its tasks has the port. A custom one may need it for its next. */
+function isHeld(state: AgentState, { holder, port }: Mapping): boolean {
+  if (holder.process !== undefined) return true;
+  const runs = liveRunsOf(state, holder.containerId);
+  return [
+    decodeStored("mesos.v1.ExecutorInfo", holder.info),
+    ...runs.map(({ info }) => decodeStored("mesos.v1.TaskInfo", info)),
+  ].some(({ resources = [] }) => hasPort(resources, port));
 }
 
 /** Whether it has joined its networks, or is about to. A custom executor may outlive its tasks. */

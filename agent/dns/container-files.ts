@@ -203,7 +203,7 @@ export class ContainerFiles implements Resolvers {
   /** A tenant's short names must not lead to another tenant's services. */
   #domainOf({ environment, confinement, group }: ContainerSpec): string | undefined {
     const { MARATHON_APP_ID: id, MESOS_ALLOCATION_ROLE: role = "*" } = environment;
-    if (id !== undefined) return searchDomainOf(id, confinement && role);
+    if (id !== undefined) return searchDomainOf(id, confinement && role, role);
     if (group === undefined) return undefined;
     return [...this.#containers.values()].find(({ notes }) => notes.groupId === group.id)?.notes
       .domain;
@@ -237,11 +237,14 @@ export class ContainerFiles implements Resolvers {
     const own = {
       ...settings,
       servers: network ? routed : settings.servers,
-      search: notes.search ?? [...(ip && domain ? [domain] : []), ...(search ?? settings.search)],
+      // The server searches the machine's domains for a task that has its own (task-answer.ts).
+      search: notes.search ?? (ip && domain ? [domain] : (search ?? settings.search)),
       options: notes.options ?? options ?? settings.options,
     };
     const directory = join(this.#directory, id);
-    const text = resolvConfText(own, ip === undefined ? undefined : { ip, mark: gateway.mark });
+    const isReached = network === undefined || this.#reach.get(network.name) === true;
+    const agent = { mark: gateway.mark, isOnly: domain !== undefined && isReached };
+    const text = resolvConfText(own, ip === undefined ? undefined : { ...agent, ip });
     overwrite(join(directory, "resolv.conf"), text);
     const container = this.#containers.get(id);
     if (container) container.text = text;

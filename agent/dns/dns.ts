@@ -2,12 +2,14 @@
 
 import { realpathSync } from "node:fs";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
+import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Resolvers } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
 import { ContainerFiles } from "./container-files.ts";
 import { finderOf, type Sources } from "./finder.ts";
 import { assignIp, isAssigned, routedIpOf, unassignIp } from "./own-address.ts";
+import { serviceVariables } from "./service-variables.ts";
 import { type DnsHost, TaskServer } from "./task-server.ts";
 
 export interface DnsOptions {
@@ -56,6 +58,14 @@ export class AgentDns {
     if (servesTaskDns) await this.#server.listen({ wantsPort53: mounts.mesos || mounts.docker });
     else for (const role of ["tasks", "routed"] as const) await gateway.listen(role, undefined);
     return ok(undefined);
+  }
+
+  /** For the value of a task's `RIMROCK_SERVICES`. The error is a sentence. */
+  serviceVariables(list: string): Promise<Result<Record<string, string>, string>> {
+    return serviceVariables(
+      list,
+      defined(this.#options.gateway.find, "it listens before a launch"),
+    );
   }
 
   /** `firewall`: changes when the machine's rules do. */

@@ -27,7 +27,7 @@ export function finderOf({ endpoints, poster, log }: Sources): Find {
   const read = (label: string) => readEndpoints(poster, label);
   const directory = new Directory({ read, monotonicMs: () => performance.now(), log });
   let isAway = false;
-  return async (label) => {
+  return async (label, prefer) => {
     endpoints.follow();
     if (endpoints.isRestored && !isAway) {
       const late = sleep(PATIENCE_MS, undefined, { ref: false });
@@ -35,7 +35,7 @@ export function finderOf({ endpoints, poster, log }: Sources): Find {
       if (found?.ok) return found;
       isAway = true;
     }
-    const service = endpoints.find(label);
+    const service = endpoints.find(label, prefer);
     return service === UNKNOWN ? await directory.find(label) : ok(service);
   };
 }

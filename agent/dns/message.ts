@@ -4,23 +4,23 @@ import { randomInt } from "node:crypto";
 import * as dns from "dns-packet";
 import { prng } from "../../worker/std/prng.ts";
 import type { Forward, Transport } from "./forwarder.ts";
-import { type Find, lookUp, type Records, ZONE } from "./zone.ts";
+import { type Find, lookUp, NAME_SERVER, type Records, ZONE } from "./zone.ts";
 
-/** Short, because an instance drains for only a few seconds. */
-const TTL_SECONDS = 1;
+/** A change takes up to a second to arrive, and by default an instance drains for only two. */
+const TTL_SECONDS = 0;
 const HEADER_BYTES = 12;
 /** RFC 1035's limits, and for EDNS the size that no path fragments. */
 const BYTES_MAX = { UDP: 512, EDNS: 1_232, TCP: 65_535 };
 const OPCODE_BITS = 0x7800;
 const RESPONSE_BIT = 0x8000;
-export const CODES = { FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 };
+export const CODES = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 };
 
 const SOA: dns.Answer = {
   type: "SOA",
   name: ZONE,
   ttl: TTL_SECONDS,
   data: {
-    mname: ZONE,
+    mname: NAME_SERVER,
     rname: ZONE,
     serial: 1,
     refresh: 60,
@@ -30,6 +30,8 @@ const SOA: dns.Answer = {
     minimum: 0,
   },
 };
+
+const NS: dns.Answer = { type: "NS", name: ZONE, ttl: 60, data: NAME_SERVER };
 
 type Reply = Pick<dns.Packet, "answers" | "authorities" | "additionals"> & {
   readonly flags: number;
@@ -56,20 +58,42 @@ export async function answerMessage(
   find: Find,
   forward?: Forward,
 ): Promise<Buffer | undefined> {
+  const question = forward && isQuery(bytes) ? decoded(bytes).questions?.[0] : undefined;
+  const isLookup = question !== undefined && !(bytes.readUInt16BE(2) & OPCODE_BITS);
+  // A zone transfer takes many messages.
+  if (forward && isLookup && !isInZone(question.name) && !question.type.endsWith("XFR"))
+    return (await forward(bytes, transport)) ?? refuseMessage(bytes, CODES.SERVFAIL);
+  // Without this flag, nslookup asks the next server.
+  const recursion = forward ? dns.RECURSION_AVAILABLE : 0;
+  return await respond(bytes, transport, recursion, (asked) => replyTo(asked, find));
+}
+
+/** The response of a recursive server that has found `reply`. */
+export function replyMessage(
+  bytes: Buffer,
+  transport: Transport,
+  reply: Reply,
+): Promise<Buffer | undefined> {
+  return respond(bytes, transport, dns.RECURSION_AVAILABLE, async () => reply);
+}
+
+async function respond(
+  bytes: Buffer,
+  transport: Transport,
+  recursion: number,
+  replyFor: (question: dns.Question) => Promise<Reply>,
+): Promise<Buffer | undefined> {
   if (!isQuery(bytes)) return undefined;
   const head = { type: "response", id: bytes.readUInt16BE(0) } as const;
   const echoed = bytes.readUInt16BE(2) & (OPCODE_BITS | dns.RECURSION_DESIRED);
   if (echoed & OPCODE_BITS) return dns.encode({ ...head, flags: echoed | CODES.NOTIMP });
   const { questions = [], additionals = [] } = decoded(bytes);
   const [question, second] = questions;
-  // A zone transfer takes many messages.
-  if (forward && question && !isInZone(question.name) && !question.type.endsWith("XFR"))
-    return (await forward(bytes, transport)) ?? refuseMessage(bytes, CODES.SERVFAIL);
   // The library cannot write back a name that was not UTF-8.
   if (question === undefined || second !== undefined || question.name.includes("\ufffd"))
     return dns.encode({ ...head, flags: echoed | CODES.FORMERR });
   const edns = additionals.find((record) => record.type === "OPT");
-  const reply = edns?.ednsVersion ? { flags: 0 } : await replyTo(question, find);
+  const reply = edns?.ednsVersion ? { flags: 0 } : await replyFor(question);
   const datagram = Math.max(BYTES_MAX.UDP, Math.min(edns?.udpPayloadSize ?? 0, BYTES_MAX.EDNS));
   const own = edns ? [ownEdns(edns)] : [];
   const frame = { ...head, questions, authorities: reply.authorities, additionals: own };
@@ -79,8 +103,6 @@ export async function answerMessage(
   const answers = takeFitting(reply.answers, room);
   // Over TCP a client has nothing larger to try, and a random thousand serve it well.
   const isCut = transport === "UDP" && room.bytes < 0;
-  // Without this flag, nslookup asks the next server.
-  const recursion = forward ? dns.RECURSION_AVAILABLE : 0;
   return dns.encode({
     ...frame,
     flags: echoed | recursion | reply.flags | (isCut ? dns.TRUNCATED_RESPONSE : 0),
@@ -134,13 +156,22 @@ async function replyTo(question: dns.Question, find: Find): Promise<Reply> {
   if (!isOurs || question.type.endsWith("XFR")) return { flags: CODES.REFUSED };
   const flags = dns.AUTHORITATIVE_ANSWER;
   if (name === ZONE && question.type === "SOA") return { flags, answers: [SOA] };
+  if (name === ZONE && question.type === "NS") {
+    const ips = find.serverIp ? [find.serverIp] : [];
+    return { flags, answers: [NS], additionals: recordsOf(NAME_SERVER, { ips }) };
+  }
   const found = await lookUp(name, find);
   if (!found.ok) return { flags: CODES.SERVFAIL };
   if (found.value === undefined) return { flags: flags | CODES.NXDOMAIN, authorities: [SOA] };
   const answers = recordsOf(question.name, found.value).filter(({ type }) =>
     ["ANY", type].includes(question.type),
   );
-  if (answers.length === 0) return { flags, authorities: [SOA] };
+  if (answers.length === 0) {
+    // Without any record, glibc would go on to ask the machine's resolver for the bare name.
+    const { alias: data } = found.value;
+    const alias = { type: "CNAME", name: question.name, ttl: TTL_SECONDS } as const;
+    return { flags, answers: data ? [{ ...alias, data }] : [], authorities: [SOA] };
+  }
   const hosts = new Map(found.value.targets?.map((target) => [target.name, target.ip]));
   return {
     flags,

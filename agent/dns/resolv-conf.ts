@@ -5,6 +5,9 @@
  * musl (Alpine) asks all servers at once and takes the first response, which could be the machine's
  * NXDOMAIN for a service. It skips lines of 256 bytes or more (`resolvconf.c`), so the machine's
  * servers are padded with tabs. When the gateway ends, `WATCHDOG_SCRIPT` turns those into newlines.
+ *
+ * After one slow response, c-ares stays with the next server, and finds no service again. In a
+ * service's tasks, which run for long, the machine's servers are therefore comments until then.
  */
 
 import type { ResolvConf } from "./host-resolver.ts";
@@ -27,6 +30,8 @@ export interface AgentServer {
   readonly ip: string;
   /** Identifies the gateway. */
   readonly mark: string;
+  /** No resolver sees the machine's servers while the gateway runs. */
+  readonly isOnly: boolean;
 }
 
 /** `agent`: undefined if the container cannot reach it. */
@@ -38,7 +43,9 @@ export function resolvConfText(host: ResolvConf, agent: AgentServer | undefined)
     ...(host.search.length > 0 ? [`search ${host.search.join(" ")}`] : []),
     ...(options.length > 0 ? [`options ${options.join(" ")}`] : []),
     ...host.otherLines,
-    ...host.servers.map((ip) => `nameserver ${ip}${agent ? PADDING : ""}`),
+    ...host.servers.map((ip) =>
+      agent?.isOnly ? `#\tnameserver ${ip}` : `nameserver ${ip}${agent ? PADDING : ""}`,
+    ),
   ];
   return `${lines.join("\n")}\n`;
 }

@@ -5,18 +5,24 @@
 
 import { BlockList } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import { Recent } from "../../worker/std/recent.ts";
 import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { RoutedNetwork } from "../containerizer/resolvers.ts";
 import { type Forward, forwarderOf, type Transport } from "./forwarder.ts";
 import { HostResolver } from "./host-resolver.ts";
+import { HostsFile } from "./hosts-file.ts";
 import { refuseMessage } from "./message.ts";
 import { resolverIps } from "./own-address.ts";
 import { answerTask, type Upstream } from "./task-answer.ts";
 import type { Find } from "./zone.ts";
 
+const HOSTS_KEPT = 1_000;
+
 export class TaskQueries {
   readonly #address: () => Address | undefined;
   readonly #host = new HostResolver(() => resolverIps(this.#address()));
+  readonly #file = new HostsFile();
+  readonly #hosts = new Recent<string, true>(HOSTS_KEPT);
   /** By their servers. */
   readonly #forwarders = new Map<string, Forward>();
   #sources: (readonly [BlockList, RoutedNetwork])[] = [];
@@ -58,6 +64,8 @@ export class TaskQueries {
     const forward =
       this.#forwarders.get(key) ?? forwarderOf(() => servers ?? this.#host.settings.servers);
     this.#forwarders.set(key, forward);
-    return { forward, search };
+    const plain = { forward, search, hosts: this.#hosts };
+    if (network === undefined || network.triesBareNamesFirst) return plain;
+    return { ...plain, forward: this.#file.before(forward), isListed: this.#file.isListed };
   }
 }

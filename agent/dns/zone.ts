@@ -14,12 +14,23 @@ import { readShortName } from "./search-domain.ts";
 
 export const ZONE = "mesos";
 
-export type Find = ((label: string) => Promise<Found>) & { readonly leader?: Leader };
+export const NAME_SERVER = `ns1.${ZONE}`;
+
+export type Prefer = (service: Pick<Service, "id" | "role">) => boolean;
+
+/** Finds the oldest service with the label, or if it can, the oldest that `prefer` accepts. */
+export type Find = ((label: string, prefer?: Prefer) => Promise<Found>) & {
+  readonly leader?: Leader;
+  /** The address that the query was sent to. */
+  readonly serverIp?: string;
+};
 
 export interface Records {
   readonly ips?: readonly string[];
   readonly targets?: readonly Target[];
   readonly text?: string;
+  /** The full name for a short one. */
+  readonly alias?: string | undefined;
 }
 
 interface Target {
@@ -34,12 +45,13 @@ const BRANCH = /^(?:ip\.|_tcp\.|_udp\.|(?:(?:_tcp\.|_udp\.)?marathon\.)?(?:slave
 /** An SRV record needs a name as its target. This one spells the address. */
 const ADDRESS = /^([\d-]+)\.ip\.mesos$/;
 const PORTS = /^(?:_([\w-]+)\.)?_([a-z\d.-]+)\._(tcp|udp)\.marathon(?:\.slave)?\.mesos$/;
-const HOSTS = /^([a-z\d.-]+)\.marathon(\.slave)?\.mesos$/;
+/** A leading number always names a member, so that no other service can take a member's name. */
+const HOSTS = /^(?:(\d+)\.)?([a-z\d.-]+)\.marathon(\.slave)?\.mesos$/;
 const LEADER = /^(?:leader|master0?|(_(?:leader|master)\._(?:tcp|udp)))\.mesos$/;
 
 /** Mesos-DNS has other records than the agent for these names, such as `slave.mesos`. */
 export function isSharedName(name: string): boolean {
-  return BRANCH.test(name) || LEADER.test(name);
+  return BRANCH.test(name) || LEADER.test(name) || name === NAME_SERVER;
 }
 
 /** `name` is in lower case. Undefined: it does not exist. */
@@ -52,31 +64,37 @@ export async function lookUp(
   if (ip !== undefined) return ok(isIPv4(ip) ? { ips: [ip] } : undefined);
   const leader = LEADER.exec(name);
   if (leader && find.leader) return await leaderRecords(find.leader, { isSrv: !!leader[1] });
+  if (name === NAME_SERVER && find.serverIp) return ok({ ips: [find.serverIp] });
+  const found = await serviceOf(name, find);
+  if (!found.ok || found.value === undefined) return found.ok ? ok(undefined) : found;
+  const service = found.value;
+  const [, portName, , protocol] = PORTS.exec(name) ?? [];
+  if (protocol !== undefined) return ok(targetsOf(service, { portName, protocol }));
+  const short = readShortName(name);
+  const [, member = short?.member, , ofAgents] = HOSTS.exec(name) ?? [];
+  const records = ipsOf(hostsOf(service, member), ofAgents ? "agentIp" : "ip");
+  if (short === undefined || records === undefined) return ok(records);
+  const oldest = await find(short.label);
+  const alias = `${member === undefined ? "" : `${member}.`}${dnsNameOf(service.id)}`;
+  return ok(oldest.ok && oldest.value?.id === service.id ? { ...records, alias } : records);
+}
+
+/** The service that a name belongs to, even if it lacks that member or port. */
+export async function serviceOf(name: string, find: Find): Promise<Found> {
   const short = readShortName(name);
   if (short !== undefined) {
-    const found = await find(short.label);
-    if (!found.ok) return found;
-    const isInGroup = found.value !== undefined && short.matches(found.value);
-    return ok(isInGroup ? ipsOf(hostsOf(found.value, short.member), "ip") : undefined);
+    const found = await find(short.label, short.matches);
+    return found.ok && found.value && !short.matches(found.value) ? ok(undefined) : found;
   }
-  const [, portName, service, protocol = ""] = PORTS.exec(name) ?? [];
-  if (service !== undefined) {
-    const found = await find(dnsLabelOf(service));
-    return found.ok ? ok(found.value && targetsOf(found.value, { portName, protocol })) : found;
-  }
-  const [, path, ofAgents] = HOSTS.exec(name) ?? [];
-  if (path === undefined) return ok(undefined);
-  // A leading number always names a member, so that no other service can take a member's name.
-  const [, member, rest = path] = /^(\d+)\.(.+)$/.exec(path) ?? [];
-  const found = await find(dnsLabelOf(rest));
-  return found.ok ? ok(ipsOf(hostsOf(found.value, member), ofAgents ? "agentIp" : "ip")) : found;
+  const path = (PORTS.exec(name) ?? HOSTS.exec(name))?.[2];
+  return path === undefined ? ok(undefined) : await find(dnsLabelOf(path));
 }
 
 type Hosts = readonly InstanceHost[] | undefined;
 
-function hostsOf(service: Service | undefined, number: string | undefined): Hosts {
-  if (number === undefined) return service?.instances;
-  const host = service?.members.find(({ member }) => String(member) === number);
+function hostsOf(service: Service, number: string | undefined): Hosts {
+  if (number === undefined) return service.instances;
+  const host = service.members.find(({ member }) => String(member) === number);
   return host && [host];
 }
 

@@ -78,11 +78,14 @@ export class EndpointCopy implements EndpointFollower {
     return true;
   }
 
-  /** The oldest service with this DNS label. Undefined: there is none. */
-  find(label: string): Service | typeof UNKNOWN | undefined {
+  /** The oldest service with this DNS label that `accepts`. Undefined: there is none. */
+  find(
+    label: string,
+    accepts: (service: Listed) => boolean = () => true,
+  ): Service | typeof UNKNOWN | undefined {
     if (this.#named === undefined) return UNKNOWN;
     const listed = [...(this.#named.get(label)?.values() ?? [])];
-    return listed.sort((a, b) => a.number - b.number)[0]?.service;
+    return listed.sort((a, b) => a.number - b.number).find(accepts)?.service;
   }
 
   /** All services, oldest first. Undefined: there is no copy. */

@@ -16,6 +16,7 @@ import { answerMessage } from "../dns/message.ts";
 import { type Answerer, DnsServer } from "../dns/server.ts";
 import { TaskQueries } from "../dns/task-queries.ts";
 import { Watchdog } from "../dns/watchdog.ts";
+import type { Prefer } from "../dns/zone.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 import { Counts } from "../router/counts.ts";
 import type { NamedProxies } from "../router/headers.ts";
@@ -58,7 +59,7 @@ export class Servers {
   readonly #tasks = new TaskQueries(() => this.#listeners.get("tasks")?.address);
   readonly #watchdog = new Watchdog();
   #mark: string = randomUUID();
-  #byLabel: ReadonlyMap<string, Listed> | undefined;
+  #byLabel: ReadonlyMap<string, readonly Listed[]> | undefined;
   #leader: Leader | undefined;
 
   /** Undefined: the request is for the successor. */
@@ -159,9 +160,9 @@ export class Servers {
   #newServer(role: Role): Listener["server"] {
     if (role === "router")
       return new RouterServer(this.table, limitsOfProcess(), this.counts, this.#proxies);
-    const answer: Answerer = (bytes, transport, from) => {
+    const answer: Answerer = (bytes, transport, from, serverIp) => {
       const leader = defined(this.#leader, "settings arrive before addresses");
-      const find = Object.assign((label: string) => this.#find(label), { leader });
+      const find = Object.assign(this.#find.bind(this), { leader, serverIp });
       return role === "dns"
         ? answerMessage(bytes, transport, find)
         : this.#tasks.answer(bytes, transport, from, find);
@@ -170,20 +171,15 @@ export class Servers {
   }
 
   /** The agent looks up what the copy lacks, or may have wrong. */
-  async #find(label: string): Promise<Found> {
+  async #find(label: string, prefer: Prefer = () => true): Promise<Found> {
     const { services } = this.table;
-    // The oldest service with a label comes last, and so gets it.
-    this.#byLabel ??= new Map(
-      [...(services?.values() ?? [])]
-        .sort((a, b) => b.number - a.number)
-        .map((it) => [dnsLabelOf(it.id), it]),
-    );
-    const known = services ? this.#byLabel.get(label)?.service : UNKNOWN;
+    this.#byLabel ??= byLabel(services?.values() ?? []);
+    const known = services ? this.#byLabel.get(label)?.find(prefer)?.service : UNKNOWN;
     if (known !== UNKNOWN && this.settings.isCurrent) return ok(known);
     const asked = this.agent?.({ type: "FIND", label });
     if (known === UNKNOWN) return (await asked) ?? err("the agent is not running");
     const found = await Promise.race([asked, sleep(PATIENCE_MS, undefined)]);
-    return found?.ok ? found : ok(known);
+    return found?.ok && (!found.value || prefer(found.value)) ? found : ok(known);
   }
 
   async #handOver(argv: readonly [string, ...string[]]): Promise<Result<unknown, string>> {
@@ -201,4 +197,14 @@ export class Servers {
     this.drained = Promise.all(drains).then(handed.value);
     return handed;
   }
+}
+
+/** The services of each DNS label, oldest first. */
+function byLabel(services: Iterable<Listed>): ReadonlyMap<string, readonly Listed[]> {
+  const labeled = new Map<string, Listed[]>();
+  for (const service of [...services].sort((a, b) => a.number - b.number)) {
+    const label = dnsLabelOf(service.id);
+    labeled.set(label, [...(labeled.get(label) ?? []), service]);
+  }
+  return labeled;
 }

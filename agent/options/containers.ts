@@ -110,6 +110,7 @@ export function readNetworkOptions(given: GivenOptions): NetworkOptions {
     configDirectory: given.value("network-cni-config-dir"),
     pluginDirectories: given.value("network-cni-plugins-dir"),
     bridgeSubnet: given.value("network-bridge-subnet"),
+    bridgeMtu: given.value("network-bridge-mtu"),
     readJson: readJsonFile,
   };
 }

@@ -8,7 +8,11 @@ import { parseUserRange } from "../containerizer/cgroups/user-namespaces.ts";
 import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
 import { containerizers, mesosContainerizerKinds } from "../containerizer/index.ts";
 import { isolatorNames, parseIsolation } from "../containerizer/isolators.ts";
-import { DEFAULT_BRIDGE_SUBNET, parseSubnet } from "../containerizer/network/default-bridge.ts";
+import {
+  DEFAULT_BRIDGE_SUBNET,
+  parseMtu,
+  parseSubnet,
+} from "../containerizer/network/default-bridge.ts";
 import {
   DEFAULT_CONFIG_DIRECTORY,
   DEFAULT_PLUGIN_DIRECTORIES,
@@ -259,6 +263,12 @@ export const agentOptions = {
     help: "Addresses for containers in bridge mode that run without Docker. They are private to this machine",
     fallback: DEFAULT_BRIDGE_SUBNET,
     parse: parseSubnet,
+  },
+  "network-bridge-mtu": {
+    placeholder: "BYTES",
+    help: "MTU of containers in bridge mode that run without Docker",
+    otherwise: "that of the interface with the default route",
+    parse: parseMtu,
   },
   containerizers: {
     placeholder: "LIST",

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from "node:http";
 import { localHostOf } from "../../worker/protocol/router.ts";
-import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import { type Address, teamOf } from "../../worker/protocol/services/endpoints.ts";
 import { type Claim, defaultPortOf, HostTable } from "../../worker/protocol/services/hosts.ts";
 import { DOT_SEGMENT } from "../../worker/protocol/services/http-rules.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
@@ -70,9 +70,10 @@ export class RouteTable {
     if (tables === undefined) return "NO_TABLE";
     const { headers, url = "/" } = request;
     const host = (headers.host ?? "").toLowerCase().replace(/\.?(?::\d{0,5})?$/, "");
-    const claim =
-      tables.named.find(host, url) ??
-      (isLocalVisitor(request) ? tables.local.get(host) : undefined);
+    const local = tables.local.get(host);
+    const named = tables.named.find(host, url);
+    const isLocal = local !== undefined && !(named && mayShare(named, local));
+    const claim = isLocal ? (isLocalVisitor(request) ? local : undefined) : named;
     if (claim?.route.path !== "/" && DOT_SEGMENT.test(url)) return "DOT_SEGMENT";
     if (claim === undefined) return "NO_ROUTE";
     const { service } = claim.service;
@@ -97,6 +98,12 @@ export class RouteTable {
     };
     return this.#tables;
   }
+}
+
+/** Only a service of the same team can take over a local URL, and only by listing exactly that. */
+function mayShare(named: Claim<Listed>, local: Claim<Listed>): boolean {
+  const isSameTeam = teamOf(named.service.role) === teamOf(local.service.role);
+  return isSameTeam && named.route.host === local.route.host;
 }
 
 /** `/a.b` and `/b/a` have the same name, and the older service gets it. */

@@ -19,10 +19,12 @@ import { errnoOf } from "../containerizer/host/files.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
 import { runImageTool } from "../containerizer/images/unpack.ts";
+import type { PortUnmapper } from "../containerizer/network/spec.ts";
 import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
 import { findUser, isUnprivileged, ownerOf } from "../containerizer/supervisor/users.ts";
 import { commandEnvironment } from "../core/container-spec.ts";
 import type { Launch } from "../core/effect.ts";
+import { inheritedMappings } from "../core/launch.ts";
 import { hasImage, imageOf } from "../core/mesos-image.ts";
 import type { AgentState } from "../core/state.ts";
 import type { Outward } from "../outward/outward.ts";
@@ -58,8 +60,11 @@ import {
 const FETCHES_AT_ONCE = 16;
 
 export interface LauncherOptions {
-  readonly containerizer: Containerizer & Partial<ImageFetcher>;
-  readonly state: Pick<AgentState, "facts">;
+  readonly containerizer: Containerizer & Partial<ImageFetcher & PortUnmapper>;
+  readonly state: AgentState;
+  readonly dns: {
+    serviceVariables(list: string): Promise<Result<Record<string, string>, string>>;
+  };
   readonly specs: ContainerSpecs;
   readonly workDirectory: string;
   readonly taskDefaults: TaskDefaults;
@@ -119,7 +124,14 @@ export class Launcher {
       : this.#fetched.get(launch.containerId);
     this.#fetched.delete(launch.containerId);
     const ports = hostPortsOf(launch.task, this.#options.specs.networksOf(launch));
-    const busy = ports.length === 0 ? [] : await busyPorts(ports, this.#options.state.facts.ip);
+    const { state, dns, containerizer, executorApi, specs } = this.#options;
+    const busy = ports.length === 0 ? [] : [...(await busyPorts(ports, state.facts.ip))];
+    for (const { holder, port } of inheritedMappings(state, launch))
+      if (!(await containerizer.unmapPort?.(holder.containerId, port))) busy.push(port);
+    const named = commandEnvironment(launch.task.command);
+    const { RIMROCK_SERVICES: services } = named;
+    const addresses = services ? await dns.serviceVariables(services) : ok({});
+    if (!addresses.ok) return addresses;
     const sandbox = fetched === undefined ? this.#makeSandbox(launch) : ok(fetched);
     if (!sandbox.ok) return sandbox;
     if (busy.length > 0) {
@@ -127,14 +139,12 @@ export class Launcher {
       tellTask(sandbox.value, `The task was not started: ${busyPortsText(busy)}`);
       return err(busyPortsText(busy));
     }
-    const { containerizer, executorApi, specs } = this.#options;
     const own = executorEnvironment(executorApi, launch);
     if (!own.ok) return own;
     const files = this.#writeSecrets(launch, sandbox.value);
     if (!files.ok) return files;
     const made = withSecretMounts(specs.launch(launch), files.value);
-    const named = commandEnvironment(launch.task.command);
-    const environment = { ...made.environment, ...own.value, ...named };
+    const environment = { ...made.environment, ...own.value, ...addresses.value, ...named };
     // The fetch has already contacted the registry.
     const image = fetched !== undefined && made.image && { ...made.image, cached: true };
     const docker = launch.restart &&

@@ -20,6 +20,7 @@ import type { Effect } from "../core/effect.ts";
 import { hasOwnNetwork } from "../core/networks.ts";
 import { type Check, checkOf, checkOfGauge, type Target } from "./definition.ts";
 import { measureCommand, measureCpus } from "./gauges.ts";
+import { withListeningPorts } from "./listening.ts";
 import { checkNetwork, hasOtherNetwork, type NetworkCheck } from "./network.ts";
 
 export interface CheckerOptions {
@@ -110,12 +111,14 @@ export class Checker {
           signal,
         });
       case "HTTP":
-      case "TCP":
-        return await checkNetwork(
+      case "TCP": {
+        const result = await checkNetwork(
           { ...definition, target: targetOf(request, definition) },
           { pid: request.pid, program: OWN_PROGRAM },
           signal,
         );
+        return withListeningPorts(result, definition.port, request);
+      }
       default:
         return unreachable(definition);
     }

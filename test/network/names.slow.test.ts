@@ -56,7 +56,9 @@ const KINDS = [...Object.keys(TASKS), "pod"];
 
 describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names in tasks"), () => {
   const bed = new TestBed({
-    agentFlags: () => [
+    agentFlags: (machine) => [
+      ...(machine === node ? ["--attributes", "name:first"] : []),
+      ...(machine === dbNode ? ["--dns", "0.0.0.0:8053"] : []),
       ...["--docker-registry", "/srv/images", "--docker-socket", "/run/docker.sock"],
       // The machine's disk is an overlay, which cannot hold another one.
       ...["--docker-store-dir", "/run/images"],
@@ -298,6 +300,42 @@ describe.skipIf(missing)((missing ?? defined(needs[0], "a need")).title("names i
       await expectEverywhere("db", dbNode.address);
     }
     expect(await node.sh("cat /etc/resolv.conf")).toBe(hostFile("127.0.0.53").trim());
+  });
+
+  test("a wildcard in the machine's search domain gets no service's name", async () => {
+    const flags = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--bind-interfaces"];
+    flags.push(
+      "--listen-address=127.0.0.54",
+      "--address=/#/",
+      "--address=/example.test/192.0.2.66",
+    );
+    await says(node.start(["dnsmasq", "--no-hosts", ...flags], { PATH }), /started/);
+    await deploy(app("idle", node, { instances: 0 }));
+    const follow = async (server: string, address: string) => {
+      await node.sh('printf %s "$TEXT" >/etc/resolv.conf', { TEXT: hostFile(server) });
+      await bed.eventually(
+        server,
+        async () => (await lookUp("cni", "musl", "stub"))[0] === address,
+      );
+    };
+    await follow("127.0.0.54", "192.0.2.66");
+    await expectEverywhere("db", dbNode.address);
+    for (const name of ["idle", "1.db", "idle-shop.marathon.mesos"])
+      await expectEverywhere(name, "-");
+    const run = "rimrock run --agent-attribute name=first --env RIMROCK_SERVICES=/shop/db --";
+    const script = "getent hosts idle-shop.marathon.mesos; echo db=$RIMROCK_SERVICE_DB_HOST";
+    expect(await bed.sh(`${run} sh -c '${script}' 2>/dev/null`)).toBe(`db=${dbNode.address}`);
+    await node.sh("echo '192.0.2.77 nas db' >>/etc/hosts");
+    for (const kind of ["cni", "cni-image", "docker-bridge"])
+      expect(await lookUp(kind, "glibc", "nas", "db")).toEqual(["192.0.2.77", dbNode.address]);
+    await node.sh('rest=$(grep -v nas /etc/hosts); echo "$rest" >/etc/hosts');
+    await follow("127.0.0.53", "192.0.2.53");
+  });
+
+  test("--dns 0.0.0.0 responds from the address that was asked, also a new one", async () => {
+    await dbNode.sh("ip address add 192.0.2.200/32 dev lo");
+    const ask = "dig +short +tries=1 -b 127.0.0.1 -p 8053 @192.0.2.200 ns1.mesos || true";
+    await bed.eventually("it responds", async () => (await dbNode.sh(ask)) === "192.0.2.200");
   });
 
   test("musl waits for a busy gateway instead of taking the machine's NXDOMAIN", async () => {

@@ -31,7 +31,12 @@ export async function withResolver(
   // Other networks, such as macvlan, do not lead through this machine.
   if (Driver !== "bridge" || Internal === true) return ok(spec);
   const subnets = listOf(objectOf(IPAM).Config).flatMap((it) => text(objectOf(it).Subnet) ?? []);
-  return await resolvers.inNetwork(spec, { name: `${name} (Docker)`, subnets, dns });
+  return await resolvers.inNetwork(spec, {
+    name: `${name} (Docker)`,
+    subnets,
+    dns,
+    triesBareNamesFirst: network.mode === "user",
+  });
 }
 
 /**

@@ -22,6 +22,7 @@ import { Semaphore } from "../host/waiting.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
 import { admitMappedPorts, forgetUdpFlows, mayLeaveRules, removeRules } from "./firewall-rules.ts";
 import { MachineView } from "./machine-view.ts";
+import { withMachineMtu } from "./mtu.ts";
 import { endHolder, namespacePath, startHolder } from "./namespace-holder.ts";
 import { mapsPorts, type PluginConfig, type PluginList } from "./network-file.ts";
 import { findNetwork, findPlugin } from "./networks.ts";
@@ -118,7 +119,7 @@ export class Attachments {
     for (const info of infos) {
       const list = this.#find(info);
       if (!list.ok) return list;
-      wanted.push([list.value, info]);
+      wanted.push([await withMachineMtu(list.value, new MachineView()), info]);
     }
     makeDirectory(this.folderOf(id), 0o700);
     const holder = await startHolder(this.#recordOf(id));
@@ -173,6 +174,36 @@ export class Attachments {
     // A newer iptables may spell a rule differently, which would then be added in every round.
     record.rules = await currentRules(record, new MachineView());
     return undefined;
+  }
+
+  /**
+   * Deletes one port's rules, because portmap's DEL would interrupt the others too. Idempotent. The
+   * error is a clause. Throws file system errors.
+   */
+  async unmapPort(record: AttachmentRecord, hostPort: number): Promise<Result<unknown, string>> {
+    const present = await currentRules({ ...record, rules: {} }, new MachineView());
+    const kept = Object.entries(record.rules ?? present);
+    if (!kept.some(([, rules]) => rules.some((rule) => rule.includes(" -j CNI-DN-"))))
+      return err("its plugins do not map ports with iptables");
+    if (kept.some(([firewall]) => !(firewall in present))) return err("cannot read its rules");
+    const maps = (rule: string): boolean =>
+      rule.startsWith("nat -A CNI-DN-") && rule.includes(` --dport ${hostPort} `);
+    // First, so that no repair restores them.
+    record.rules = Object.fromEntries(
+      kept.map(([name, all]) => [name, all.filter((it) => !maps(it))]),
+    );
+    await this.save(record);
+    return await this.#withPrograms(record.id, "", async (run) => {
+      for (const [firewall, rules] of Object.entries(present)) {
+        const lines = rules.filter(maps).map((rule) => rule.replace("nat -A", "-D"));
+        const input = ["*nat", ...lines, "COMMIT\n"].join("\n");
+        const deleted = await run([`${firewall}-restore`, "-w", "--noflush"], { input });
+        if (!deleted.ok) return deleted;
+      }
+      for (const { calls, result } of record.networks)
+        if (calls.some(mapsUdp)) await forgetUdpFlows(run, addressesIn(result));
+      return ok(undefined);
+    });
   }
 
   async #keepRules(record: AttachmentRecord, machine: MachineView): Promise<void> {

@@ -26,6 +26,12 @@ export function parseSubnet(text: string): Result<string, string> {
   return subnet === text ? ok(text) : err(`'${text}' is not the start of a subnet; use ${subnet}`);
 }
 
+/** IPv4 needs at least 576. The error completes a sentence that starts with the option's name. */
+export function parseMtu(text: string): Result<number, string> {
+  const mtu = /^\d+$/.test(text) ? Number(text) : 0;
+  return mtu >= 576 && mtu <= 65_535 ? ok(mtu) : err(`'${text}' is not a number from 576 to 65535`);
+}
+
 /** The name of the interface, at most 15 characters. */
 export function bridgeDevice(subnet: string): string {
   if (subnet === DEFAULT_BRIDGE_SUBNET) return "rimrock0";
@@ -37,7 +43,8 @@ export function addressPoolDirectory(subnet: string): string {
   return `/run/rimrock/cni/${statSync("/proc/self/ns/net").ino}/${bridgeDevice(subnet)}`;
 }
 
-export function defaultBridge(subnet: string): PluginList {
+/** Without `mtu`, a launch adds the machine's. */
+export function defaultBridge(subnet: string, mtu?: number): PluginList {
   const ipam = {
     type: "host-local",
     ranges: [[{ subnet }]],
@@ -45,11 +52,11 @@ export function defaultBridge(subnet: string): PluginList {
     dataDir: addressPoolDirectory(subnet),
   };
   // Hairpin mode lets a container reach itself through its own host port.
-  const settings = { isGateway: true, ipMasq: true, hairpinMode: true };
+  const settings = { isGateway: true, ipMasq: true, hairpinMode: true, ...(mtu && { mtu }) };
   const bridge = { type: "bridge", bridge: bridgeDevice(subnet), ...settings, ipam };
   // 0.4.0 is the first version that the firewall plugin supports.
   const plugins = [bridge, PORTMAP, { type: "firewall" }];
-  return { name: BRIDGE_NETWORK, cniVersion: "0.4.0", plugins };
+  return { name: BRIDGE_NETWORK, cniVersion: "0.4.0", plugins, followsMachineMtu: !mtu };
 }
 
 /** A clause, if the bridge would take over addresses that the machine reaches another way. */

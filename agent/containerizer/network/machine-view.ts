@@ -20,6 +20,12 @@ export class MachineView {
     return this.#rules[firewall];
   }
 
+  /** How the kernel would reach the internet, including policy routing. It sends nothing. */
+  defaultRoute(): Promise<Result<Json, string>> {
+    const parse = (text: string): Json => objectOf(listOf(JSON.parse(text))[0]);
+    return read("ip", ["-json", "route", "get", "203.0.113.254"], parse);
+  }
+
   links(): Promise<Result<readonly Json[], string>> {
     const parse = (text: string): Json[] => listOf(JSON.parse(text)).map(objectOf);
     this.#links ??= read("ip", ["-json", "address", "show"], parse);

@@ -18,12 +18,16 @@ export interface PluginList {
   readonly name: string;
   readonly cniVersion: string;
   readonly plugins: readonly PluginConfig[];
+  /** Set only for the default bridge. */
+  readonly followsMachineMtu?: boolean;
 }
 
 export const PORTMAP: PluginConfig = { type: "portmap", capabilities: { portMappings: true } };
 
 /** For files without a version, as Mesos' usually are. Plugins have supported it since 2017. */
 const DEFAULT_VERSION = "0.3.1";
+/** Version 1.1 adds GC and STATUS, which the agent does not call. */
+const VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.3.1", "0.4.0", "1.0.0"];
 const MESOS_PORT_MAPPER = "mesos-cni-port-mapper";
 /** The specification's rule for network names. It also keeps a plugin's type from being a path. */
 const NAME = /^[A-Za-z0-9][\w.-]{0,254}$/;
@@ -39,7 +43,11 @@ export function readPluginList(json: unknown): Result<PluginList, string> {
   if (!isObject(json)) return err('expected a JSON object like {"name": "…", "plugins": […]}');
   const name = networkNameIn(json);
   if (name === undefined) return err("'name' must consist of letters, digits, '_', '.' and '-'");
-  const { cniVersion = DEFAULT_VERSION, plugins: written = [json] } = json;
+  const { cniVersions = [], plugins: written = [json] } = json;
+  if (!Array.isArray(cniVersions)) return err(`'cniVersions' must be a list like ["1.0.0"]`);
+  const offered: unknown[] = [json.cniVersion, ...cniVersions].filter((it) => it !== undefined);
+  const cniVersion =
+    VERSIONS.findLast((it) => offered.includes(it)) ?? offered[0] ?? DEFAULT_VERSION;
   if (typeof cniVersion !== "string" || !/^\d+\.\d+\.\d+$/.test(cniVersion)) {
     return err(`'cniVersion' must be a string like "1.0.0"`);
   }

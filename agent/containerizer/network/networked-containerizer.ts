@@ -196,6 +196,18 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     return broken;
   }
 
+  /** See `PortUnmapper`. */
+  async unmapPort(id: ContainerId, hostPort: number): Promise<boolean> {
+    const record = await this.#namespaces.get(id)?.attached;
+    const unmap = async (): Promise<Result<unknown, string>> =>
+      record?.ok && this.#namespaces.has(id)
+        ? await this.#attachments.unmapPort(record.value, hostPort)
+        : ok(undefined);
+    const done = await this.#turns.run(id, unmap).catch((cause) => err(errnoOf(cause)));
+    if (!done.ok) this.#log(`cannot take port ${hostPort} from container ${id}: ${done.error}`);
+    return done.ok;
+  }
+
   #join(member: ContainerId, network: NetworkSpec): Namespace {
     const { id, peers = [] } = network;
     const namespace = this.#namespaces.get(id) ?? {

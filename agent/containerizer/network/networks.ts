@@ -46,7 +46,10 @@ export function readNetworks(options: NetworkOptions): Networks {
   const { byName, skipped } = readFiles(options);
   if (!byName.has(BRIDGE_NETWORK)) {
     const conflict = subnetConflict(options.bridgeSubnet);
-    byName.set(BRIDGE_NETWORK, conflict ? err(conflict) : ok(defaultBridge(options.bridgeSubnet)));
+    byName.set(
+      BRIDGE_NETWORK,
+      conflict ? err(conflict) : ok(defaultBridge(options.bridgeSubnet, options.bridgeMtu)),
+    );
   }
   for (const [name, list] of byName) {
     const missing = list.ok ? missingProgram(list.value, options) : undefined;

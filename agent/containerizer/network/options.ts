@@ -8,6 +8,8 @@ export interface NetworkOptions {
   /** Searched in order. Plugins get them as CNI_PATH. */
   readonly pluginDirectories: readonly string[];
   readonly bridgeSubnet: string;
+  /** Default: the machine's. */
+  readonly bridgeMtu?: number | undefined;
   /** Reads a JSON file as people save it. The error is a clause. */
   readonly readJson: (path: string) => Result<unknown, string>;
   /** Where plugins find iptables. Default: `SYSTEM_PATH`. */

@@ -36,3 +36,8 @@ export interface NetworkError {
   /** A sentence. */
   readonly message: string;
 }
+
+export interface PortUnmapper {
+  /** Stops sending a host port's connections to the namespace `id`. False if it cannot. */
+  unmapPort(id: ContainerId, hostPort: number): Promise<boolean>;
+}

@@ -7,6 +7,7 @@ import {
   parseSubnet,
   subnetConflict,
 } from "../../../agent/containerizer/network/default-bridge.ts";
+import { machineMtu } from "../../../agent/containerizer/network/mtu.ts";
 import { findNetwork, readNetworks } from "../../../agent/containerizer/network/networks.ts";
 import type { NetworkOptions } from "../../../agent/containerizer/network/options.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
@@ -177,4 +178,27 @@ test("the agent takes Mesos' flags", () => {
   expect(readCommandLine({ args, env, readFile: readTextFile })).toMatchObject({
     value: { config: { networks } },
   });
+});
+
+test.each([
+  [{ cniVersion: "0.3.1", cniVersions: ["0.4.0", "1.1.0", "1.0.0"] }, "1.0.0"],
+  [{ cniVersion: "1.1.0", cniVersions: ["0.4.0"] }, "0.4.0"],
+  [{ cniVersions: ["1.1.0"] }, "1.1.0"],
+])("a file with %j runs at version %s", (versions, cniVersion) => {
+  save("lan.conflist", { name: "lan", ...versions, plugins: [bridge] });
+  expect(network("lan")).toMatchObject({ cniVersion });
+});
+
+test.each([
+  [{ dev: "eth0" }, 9_000],
+  [{ dev: "wg0" }, 1_420],
+  [{ dev: "eth0", metrics: [{ mtu: 1_460 }] }, 1_460],
+  [undefined, 9_000],
+])("a machine with the default route %j has the MTU %s", async (route, mtu) => {
+  const value = [
+    { ifname: "eth0", mtu: 9_000, operstate: "UP" },
+    { ifname: "wg0", mtu: 1_420 },
+  ];
+  const defaultRoute = async () => ({ ok: route !== undefined, value: route });
+  expect(await machineMtu({ links: async () => ({ ok: true, value }), defaultRoute })).toBe(mtu);
 });

@@ -49,6 +49,19 @@ describe("routes", () => {
       expect(await ask({ headers: { host, [name]: "192.0.2.1" } })).toMatch(/^404/);
   });
 
+  test.each([
+    ["web.shop.localhost", "other", "owner"],
+    ["*.shop.localhost", "*", "owner"],
+    ["web.shop.localhost", "*", "taker"],
+  ])("a local URL that is listed as %s in the role %s leads to the %s", async (host, role, who) => {
+    const { ask, publish } = await startRouter({}, { hasLocalNames: true });
+    publish(
+      { id: "/taker", role, hosts: [host], ports: [await listen(createServer(says("taker")))] },
+      { id: "/shop/web", hosts: [], ports: [await listen(createServer(says("owner")))] },
+    );
+    expect(await ask(at("web.shop.localhost"))).toBe(`200 ${who}`);
+  });
+
   test("a path cannot climb out of the prefix that is published", async () => {
     const { ask, publish } = await startRouter();
     publish({ hosts: [`${HOST}/pub`], ports: [await listen(createServer(says("in")))] });

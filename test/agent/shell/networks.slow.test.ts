@@ -225,6 +225,55 @@ describe.skipIf(cni.missing)(cni.title("a container in CNI networks"), { timeout
     await registry.close();
   });
 
+  test("gives up the port of a pod's finished task, and keeps the others", async () => {
+    const lab = await openNetworkLab();
+    await lab.start();
+    const port_mappings = [31_000, 31_010].map((host_port) => ({ host_port, container_port: 80 }));
+    const { container, resources } = inNetworks({ ...BRIDGE, port_mappings });
+    const ranges = { range: [{ begin: 31_010n, end: 31_010n }] };
+    const tasks = [
+      { ...taskOf("short", "true"), resources },
+      { ...taskOf("long", WEB), resources: [{ name: "ports", type: "RANGES", ranges }] },
+    ];
+    const executor = { type: "DEFAULT", executor_id: { value: "e" }, container };
+    const framework = { ...FRAMEWORK, user: "" };
+    lab.master.send({
+      type: "RUN_TASK_GROUP",
+      run_task_group: { framework, executor, task_group: { tasks } },
+    });
+    await lab.status("short", "TASK_FINISHED");
+    const served = (port) =>
+      lab.sh(`until ${get(`${MACHINE_IP}:${port}`)} 2>/dev/null; do sleep 0.05; done`);
+    for (const [id, port, more] of [
+      ["host", 31_000, { resources }],
+      ["bridge", 80, inNetworks(MAPPED)],
+    ]) {
+      lab.master.run(id, `echo ${id} >index.html; exec busybox httpd -f -p ${port}`, more);
+      await lab.status(id, "TASK_RUNNING");
+      expect([await served(31_000), await served(31_010)]).toEqual([id, "hello"]);
+      kill(lab, id, id === "host" ? 2n : 4n);
+      await lab.status(id, "TASK_KILLED");
+    }
+    kill(lab, "long");
+    await lab.status("long", "TASK_KILLED");
+    expect(await lab.leftovers()).toEqual([]);
+  });
+
+  test("has the machine's MTU, and a check says if it listens on its host port", async () => {
+    const lab = await openNetworkLab();
+    await lab.sh(`ip link set "$(ip -o address show to ${MACHINE_IP} | cut -d' ' -f2)" mtu 1400`);
+    await lab.start();
+    const timing = { delay_seconds: 0, interval_seconds: 0.1, grace_period_seconds: 0 };
+    const health_check = { type: "TCP", tcp: { port: 80 }, consecutive_failures: 3, ...timing };
+    const command = "ip link show eth0; exec busybox httpd -f -p 31000";
+    lab.master.run("web", command, { ...inNetworks(MAPPED), health_check });
+    await lab.status("web", "TASK_KILLED");
+    expect(lab.master.updates.map(({ status }) => status.message).join()).toContain(
+      "listens on 31000, which is its host port; make it listen on the container port 80",
+    );
+    expect(outputOf(lab, "web")).toContain("mtu 1400");
+  });
+
   test("may listen on port 80 as a tenant, in a user namespace", async () => {
     const lab = await openNetworkLab();
     // As with systemd-resolved. A tenant gets an emptied /run, which must not hide its own file.

@@ -32,9 +32,9 @@ describe("a host port that an executor maps", () => {
     expect(types(effects)).not.toContain("LAUNCH");
   });
 
-  test("is refused to other tasks while the pod runs, even if they do not say that they use it", () => {
+  test("is refused to other tasks while its task runs, even if they do not say that they use it", () => {
     const bench = new ExecutorBench();
-    const executor = { type: "DEFAULT", executor_id: { value: "e" }, container } as const;
+    const executor = { type: "DEFAULT", executor_id: { value: "pod" }, container } as const;
     const task_group = { tasks: [task("short", { resources }), task("long")] };
     const run_task_group = { framework: framework("f1"), executor, task_group };
     bench.commands({ type: "RUN_TASK_GROUP", number: 1n, run_task_group });
@@ -46,10 +46,11 @@ describe("a host port that an executor maps", () => {
       }
       bench.reportsDone();
     };
-    end("short");
     expect(busyPorts(bench.run(2, task("early", { resources })))).toEqual([31_000]);
-    end("long");
-    expect(types(bench.run(3, task("late", { resources })))).toContain("LAUNCH");
+    end("short");
+    const custom = task("custom", { command: undefined, executor: info, resources });
+    expect(busyPorts(bench.run(3, custom))).toEqual([31_000]);
+    expect(types(bench.run(4, task("late", { resources })))).toContain("LAUNCH");
   });
 
   test("is refused to other tasks until a custom executor ends, even an idle one", () => {

@@ -61,6 +61,7 @@ test.for<[object, object]>([
     { image: "nginx:1", ports: [80, "31443:443", { name: "dns", port: 53, protocol: "udp" }] },
     {
       networks: BRIDGE,
+      rimrock: { portVariable: "container" },
       container: {
         ...docker(),
         portMappings: [

@@ -63,3 +63,35 @@ test("a large group yields a task's dependencies and its newest services, within
   expect([0, 1, 21].map(has)).toEqual([true, false, true]);
   expect(Object.entries(variables).flat().join("").length).toBeLessThanOrEqual(4_096);
 });
+
+const image = { kind: "service", name: "web", image: "app", cpus: 0.1 };
+const bridged = { ...image, networks: [{ mode: "container/bridge" }] };
+test.each([
+  ["an image's service", "apply -f -", { ...image, ports: [8080] }, "8080"],
+  ["a service with a host port", "apply -f -", { ...image, ports: ["31001:8080"] }, "8080"],
+  ["a service without a number", "apply -f -", { ...bridged, ports: ["http"] }, undefined],
+  [
+    "Marathon's form",
+    "apply -f -",
+    { ...bridged, container: { portMappings: [{ containerPort: 8080 }] } },
+    undefined,
+  ],
+  [
+    "a service that opts out",
+    "apply -f -",
+    { ...image, ports: [8080], rimrock: { portVariable: "host" } },
+    undefined,
+  ],
+  ["a job", "apply -f -", { ...image, kind: "job", ports: [8080] }, "8080"],
+  ["a run", "runs submit -", { ...bridged, kind: "run", ports: [8080] }, "8080"],
+])("the variable PORT of %s", async (_, command, input, port) => {
+  const { cluster, start } = await openShell({
+    agents: [{ lacks: [], networks: [{ name: "mesos-bridge", maps_ports: true }] }],
+  });
+  expect(await start(command, { input }).end()).toMatchObject({ code: 0 });
+  if (input.kind === "job") await start("job run web").end();
+  const { variables } = cluster.tasks().at(-1).info.command.environment;
+  const { PORT, PORT0 } = Object.fromEntries(variables.map(({ name, value }) => [name, value]));
+  expect(PORT0).toMatch(/^3\d{4}$/);
+  expect(PORT).toBe(port ?? PORT0);
+});

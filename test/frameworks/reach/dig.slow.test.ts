@@ -48,6 +48,7 @@ describe.skipIf(needed.missing)(needed.title("dig"), () => {
     ["web.shop.marathon.mesos", ["192.0.2.1"]],
     ["_web-shop._tcp.marathon.mesos SRV", ports],
     ["_http._web-shop._tcp.marathon.mesos SRV", ports],
+    ["mesos NS", ["ns1.mesos."]],
     ["192-0-2-1.ip.mesos", ["192.0.2.1"]],
     ["+tcp +keepopen db.marathon.mesos db.marathon.slave.mesos", ["192.0.2.7", "192.0.2.8"]],
     ["1.db.marathon.mesos", ["192.0.2.9"]],

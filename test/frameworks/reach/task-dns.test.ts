@@ -64,7 +64,9 @@ test.each([
   const service = { ...sample(id, [{ ip: "192.0.2.1", port: 80 }]), role: "red" };
   const find = async (label: string) => ok(label === dnsLabelOf(id) ? service : undefined);
   const found = await lookUp(`${name}.${searchDomainOf(from, role)}`, find);
-  expect(found).toEqual(ok(isFound ? { ips: ["192.0.2.1"] } : undefined));
+  expect(found).toEqual(
+    ok(isFound ? { ips: ["192.0.2.1"], alias: `${dnsLabelOf(id)}.marathon.mesos` } : undefined),
+  );
 });
 
 test("a task's variable cannot add lines to its resolv.conf", () => {

@@ -78,6 +78,54 @@ test("an older service cannot take a host from another role, also by a rollback"
   expect((await deploy([old(["shop.a.example"]), web("site", [])], "--force")).code).toBe(0);
 });
 
+const label = (HAPROXY_0_VHOST, more) => ({ labels: { HAPROXY_0_VHOST, ...more } });
+test.each([
+  ["a local URL", web("web"), web("new", ["web.localhost"]), "web.localhost"],
+  ["a path of one", web("a/b"), web("old", ["b.a.localhost/login"]), "b.a.localhost"],
+  ["one by a label", web("web"), web("new", [], label("web.localhost")), "web.localhost"],
+  ["a listed local URL", web("site", ["new.localhost"]), web("new"), "new.localhost"],
+  ["a DNS name", web("shop/db"), web("db-shop"), "db-shop.marathon.mesos"],
+  [
+    "a host below a wildcard",
+    web("site", ["*.a.example"]),
+    web("old", ["b.a.example"]),
+    "b.a.example",
+  ],
+  [
+    "a host in a label",
+    web("site", [], label("a.example")),
+    web("old", ["a.example"]),
+    "a.example",
+  ],
+])("only its own role can share %s", async (_, owner, taker, name) => {
+  const { deploy } = await openShell({ agents: [{ attributes: LOCAL }] });
+  await deploy([web("old", [], { role: "x" }), owner]);
+  const { err } = await deploy({ ...taker, role: "x" }, "--force");
+  expect(err).toContain(name);
+  expect(err).toContain("a service in another role");
+  expect((await deploy({ ...taker, role: "*" }, "--force")).code).toBe(0);
+});
+
+test("proxies of different groups may each serve a host", async () => {
+  const { deploy } = await openShell();
+  const inGroup = (HAPROXY_GROUP) => label("a.example", { HAPROXY_GROUP });
+  await deploy([web("old", [], { role: "x" }), web("site", [], inGroup("external"))]);
+  for (const [group, code] of [
+    ["external", 1],
+    ["internal", 0],
+  ])
+    expect((await deploy(web("old", [], { role: "x", ...inGroup(group) }), "--force")).code).toBe(
+      code,
+    );
+});
+
+test("a service shows no name that leads to another one", async () => {
+  const { deploy, services } = await openShell({ agents: [{ attributes: LOCAL }] });
+  await deploy([web("a/b"), web("web"), web("next", ["web.localhost"])]);
+  expect((await deploy(web("b.a"))).out).toContain("b-a.marathon.mesos leads to /a/b");
+  for (const id of ["web", "b.a"]) expect((await services.get(id)).urls).toBeUndefined();
+});
+
 test("service endpoints takes -o", async () => {
   const { run, deploy } = await openShell();
   await deploy(web("web", ["a.example"]));

@@ -127,7 +127,10 @@ export function launchOf(
   const tasks = tasksOf(definition).map((task, index): mesos.TaskInfo => {
     const name = nameOf(task);
     const ports = bound.filter(({ container }) => container === String(index));
-    const env = { ...portVariables(ports), ...runVariables(task, { runId, number, parameter }) };
+    const env = {
+      ...portVariables(ports, "container"),
+      ...runVariables(task, { runId, number, parameter }),
+    };
     return {
       name: isAlone ? name : `${name}-${number}`,
       task_id: { value: isGroup ? `${id}.${idPart(name)}` : id },

@@ -186,7 +186,10 @@ function withPorts(document: Document, { ports }: Short, kind: Kind): Document {
   const placed = isBridged ? { ...document, networks: [{ mode: "container/bridge" }] } : document;
   if (!isOnHost(placed)) {
     const portMappings = ports.map(({ port, ...rest }) => ({ ...rest, containerPort: port }));
-    return withContainer(placed, { portMappings });
+    const mapped = withContainer(placed, { portMappings });
+    const rimrock = document.rimrock ?? {};
+    if (kind === "job" || !ports[0]?.port || !isObject(rimrock)) return mapped;
+    return { ...mapped, rimrock: { portVariable: "container", ...rimrock } };
   }
   const own = short.hostPortsOf(ports);
   return kind === "job"

@@ -1,5 +1,6 @@
 /** The ports of a task once an agent has been chosen. */
 
+import type { PortVariable } from "../../protocol/services/policies.ts";
 import type { Port } from "../../protocol/services/run-spec.ts";
 import type { HostPort } from "../../protocol/services/task-fields.ts";
 
@@ -35,14 +36,18 @@ export function bindAnyPorts(ports: readonly Port[]): BoundPort[] {
   );
 }
 
-export function portVariables(ports: readonly BoundPort[]): Record<string, string> {
+/** `meaning` is that of `PORT`. Programs announce their address with the other variables. */
+export function portVariables(
+  ports: readonly BoundPort[],
+  meaning: PortVariable,
+): Record<string, string> {
   const variables: Record<string, string> = {};
   for (const [
     index,
     { name, hostPort, containerPort, servicePort, listening },
   ] of ports.entries()) {
     const number = String(hostPort ?? listening);
-    variables.PORT ??= number;
+    variables.PORT ??= meaning === "host" ? number : String(listening);
     variables.PORTS = index === 0 ? number : `${variables.PORTS},${number}`;
     variables[`PORT${index}`] = number;
     variables[`PORT_${(containerPort ?? servicePort) || number}`] = number;

@@ -100,3 +100,29 @@ export function dnsLabelOf(id: string): string {
 export function dnsNameOf(id: string): string {
   return `${dnsLabelOf(id)}.marathon.mesos`;
 }
+
+/** Sets and services with volumes get the role `marathon` where others get `*`. */
+export function teamOf(role = "*"): string {
+  return role === "marathon" ? "*" : role;
+}
+
+export function variableName(name: string): string {
+  return name.replace(/\W+/g, "_").toUpperCase();
+}
+
+/** The variables that give a task the address of one instance. */
+export function addressVariablesOf(
+  { id, ports }: { readonly id: string; readonly ports: readonly Pick<ServicePort, "name">[] },
+  { ip, addresses }: Pick<ServingInstance, "ip" | "addresses">,
+): Record<string, string> {
+  const first = addresses.find((address) => address !== null);
+  const prefix = `RIMROCK_SERVICE_${variableName(id.slice(id.lastIndexOf("/") + 1))}`;
+  const variables = { [`${prefix}_HOST`]: first?.ip ?? ip };
+  if (first) variables[`${prefix}_PORT`] = String(first.port);
+  for (const [index, { name }] of ports.entries()) {
+    const address = addresses[index];
+    if (name && address && address.ip === first?.ip)
+      variables[`${prefix}_PORT_${variableName(name)}`] = String(address.port);
+  }
+  return variables;
+}

@@ -51,7 +51,15 @@ export interface RimrockOptions {
   readonly hosts?: readonly (string | HostOptions)[] | undefined;
   /** Headers for all HTTP checks, like `{Host: shop.example.com}`. A change restarts instances. */
   readonly checkHeaders?: Readonly<Record<string, string>> | undefined;
+  /**
+   * Which number of a mapped port `$PORT` holds. Default: `container`, on which the program must
+   * listen, with the short field `ports`; otherwise `host`, as in Marathon. A change applies from
+   * the next launch.
+   */
+  readonly portVariable?: PortVariable | undefined;
 }
+
+export type PortVariable = "container" | "host";
 
 export type OfflineMode = "always" | "crash" | "never";
 

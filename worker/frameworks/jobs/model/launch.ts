@@ -108,11 +108,12 @@ export function taskOf(
     mesos_task_id: taskId,
   };
   const fields = { ...job, ...(refusal ?? withArguments(job, launch.input?.arguments)), env };
+  const variables = portVariables(ports, job.chronos ? "host" : "container");
   const task: mesos.TaskInfo = {
     name: taskNameOf(job.name),
     agent_id: { value: site.agentId },
     resources: part?.resources,
-    ...taskBody(fields, { taskId, variables: portVariables(ports), ports }),
+    ...taskBody(fields, { taskId, variables, ports }),
     ...(job.timeLimitSeconds && {
       max_completion_time: durationOf(job.timeLimitSeconds),
       rimrock_terms: { limit_grace_seconds: limitGraceSeconds(job) },

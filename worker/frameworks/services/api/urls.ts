@@ -9,12 +9,17 @@ import {
   type RouterInfo,
   routerOf,
 } from "../../../protocol/router.ts";
-import type { HostRoute } from "../../../protocol/services/endpoints.ts";
+import {
+  dnsLabelOf,
+  dnsNameOf,
+  type HostRoute,
+  teamOf,
+} from "../../../protocol/services/endpoints.ts";
 import { conflictText, defaultPortOf, routeText } from "../../../protocol/services/hosts.ts";
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { maySee } from "../../core/rights.ts";
-import { type LostRoute, lostRoutes } from "../core/host-claims.ts";
+import { HostClaims, type LostRoute } from "../core/host-claims.ts";
 import { ownedOf } from "../core/selectors.ts";
 import { routesOf } from "../model/hosts.ts";
 import { shownPortsOf } from "../model/ports.ts";
@@ -73,15 +78,14 @@ function listens(spec: RunSpec): boolean {
 export class ServiceUrls {
   readonly #visit: ServicesVisit;
   readonly #routers: Routers;
-  readonly #change: TreeChange;
+  readonly #claims: HostClaims;
   readonly #changed: ReadonlySet<string>;
-  #conflicts: Map<string, LostRoute[]> | undefined;
 
   /** Describes the services as they are after `change`. */
   constructor(visit: ServicesVisit, routers: Routers, change: TreeChange = NO_CHANGE) {
     this.#visit = visit;
     this.#routers = routers;
-    this.#change = change;
+    this.#claims = new HostClaims(visit.state(), change);
     this.#changed = new Set(change.specs.map(({ id }) => id));
   }
 
@@ -90,23 +94,29 @@ export class ServiceUrls {
     const lost = new Set(this.#lostBy(spec).map(({ route }) => route));
     const own = routesOf(spec).flatMap((route) => (lost.has(route) ? [] : this.#urlOf(route)));
     const local = this.#routers?.find(({ hasLocalNames }) => hasLocalNames);
-    const urls = local && listens(spec) ? [httpUrl(localHostOf(spec.id), local), ...own] : own;
+    const urls =
+      local && listens(spec) && this.#hasLocalHost(spec)
+        ? [httpUrl(localHostOf(spec.id), local), ...own]
+        : own;
     return urls.length > 0 ? [...new Set(urls)] : undefined;
   }
 
-  /** About the routes that older services keep from this one. */
+  /** About the routes and the DNS name that older services keep from this one. */
   warnings(spec: RunSpec): readonly string[] {
-    return this.#lostBy(spec)
+    const [named = spec] = this.#claims.named(dnsLabelOf(spec.id));
+    const routes = this.#lostBy(spec)
       .slice(0, CONFLICTS_NAMED)
       .map(
         ({ route, code, owner }) =>
           `Requests for ${routeText(route)} do not reach this service, because ${conflictText(code, this.#nameOf(owner.id))}.`,
       );
+    if (named.id === spec.id) return routes;
+    const name = `${dnsNameOf(spec.id)} leads to ${this.#nameOf(named.id)}, which has the same DNS name. Rename one of them.`;
+    return [...routes, name];
   }
 
   /** Also about the routes that the change takes from younger services, and a missing router. */
   planWarnings(spec: RunSpec): readonly string[] {
-    if (routesOf(spec).length === 0) return [];
     const stored = this.#visit.state().services.get(spec.id)?.spec;
     const had = new Set((stored ? routesOf(stored) : []).map(routeText));
     const taken = this.#conflictsOf(spec)
@@ -137,22 +147,26 @@ export class ServiceUrls {
     return this.#conflictsOf(spec).filter(({ loser }) => loser.id === spec.id);
   }
 
+  /** Those that it loses or wins. */
   #conflictsOf(spec: RunSpec): readonly LostRoute[] {
-    if (routesOf(spec).length === 0) return [];
-    this.#conflicts ??= this.#findConflicts();
-    return this.#conflicts.get(spec.id) ?? [];
+    const all = routesOf(spec).flatMap(({ host }) =>
+      this.#claims
+        .contestFor(host)
+        .lost.filter((it) => [it.loser.id, it.owner.id].includes(spec.id)),
+    );
+    return [...new Map(all.map((lost) => [lost.route, lost])).values()];
   }
 
-  /** Each is listed under both services. */
-  #findConflicts(): Map<string, LostRoute[]> {
-    const conflicts = new Map<string, LostRoute[]>();
-    for (const lost of lostRoutes(this.#visit.state(), this.#change)) {
-      for (const { id } of [lost.loser, lost.owner]) {
-        if (!conflicts.has(id)) conflicts.set(id, []);
-        conflicts.get(id)?.push(lost);
-      }
-    }
-    return conflicts;
+  /** Another service of its team may have the same name, or list it. */
+  #hasLocalHost({ id, role }: RunSpec): boolean {
+    const host = localHostOf(id);
+    const takes = (other: RunSpec): boolean =>
+      other.id !== id &&
+      teamOf(other.role) === teamOf(role) &&
+      routesOf(other).some((route) => routeText(route) === host);
+    return (
+      (this.#claims.localOwnerOf(host)?.id ?? id) === id && !this.#claims.listing(host).some(takes)
+    );
   }
 
   #nameOf(id: string): string {

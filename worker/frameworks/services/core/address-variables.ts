@@ -5,9 +5,9 @@
  */
 
 import { isTenant } from "../../../api/identity.ts";
+import { addressVariablesOf } from "../../../protocol/services/endpoints.ts";
 import { dependenciesOf, portsOf } from "../../../protocol/services/run-spec.ts";
 import { parentOf } from "../model/ids.ts";
-import { variableName } from "../model/variables.ts";
 import { isServing } from "./instance-facts.ts";
 import type { Definition, InstanceRow, ServiceRow } from "./rows.ts";
 import { addressesOf, definitionOf, hostOf, rowsOf } from "./selectors.ts";
@@ -80,16 +80,7 @@ function variablesOf(state: State, service: ServiceRow): Variables {
   if (instance === undefined || host === undefined) return {};
   const ports = portsOf(definitionOf(state, instance).spec);
   const addresses = addressesOf(instance, ports, host);
-  const first = addresses.find((address) => address !== null);
-  const prefix = `RIMROCK_SERVICE_${variableName(service.id.slice(service.id.lastIndexOf("/") + 1))}`;
-  const variables = { [`${prefix}_HOST`]: first?.ip ?? host.ip };
-  if (first) variables[`${prefix}_PORT`] = String(first.port);
-  for (const [index, { name }] of ports.entries()) {
-    const address = addresses[index];
-    if (name && address && address.ip === first?.ip)
-      variables[`${prefix}_PORT_${variableName(name)}`] = String(address.port);
-  }
-  return variables;
+  return addressVariablesOf({ id: service.id, ports }, { ip: host.ip, addresses });
 }
 
 /** A ready instance, preferably of the newest version; then a set's first member, or the oldest. */

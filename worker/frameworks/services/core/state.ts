@@ -11,6 +11,7 @@ import type { Author, Stored } from "../../core/contract.ts";
 import { Session } from "../../core/session.ts";
 import { SetIndex } from "../../core/set-index.ts";
 import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
+import { hostBucketsOf } from "../model/hosts.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
 import { keepOf } from "./bounds.ts";
@@ -63,6 +64,7 @@ function emptyIndex() {
     servicesOfGroup: new SetIndex(),
     groupsOfGroup: new SetIndex(),
     servicesOfName: new SetIndex(),
+    servicesOfHost: new SetIndex<number>(),
     servicesOfPort: new SetIndex<number>(),
     servicesOfRole: new SetIndex(),
     budgeted: new Set<string>(),
@@ -89,20 +91,25 @@ function emptyIndex() {
   };
 }
 
+function serviceFollowers(index: Index): Follower<rows.ServiceRow>[] {
+  return [
+    index.servicesOfGroup.follower(({ id }) => [parentOf(id)]),
+    index.servicesOfName.follower(({ id }) => [dnsLabelOf(id)]),
+    index.servicesOfHost.follower(({ spec }) => hostBucketsOf(spec)),
+    index.servicesOfPort.follower(({ spec }) => servicePortsOf(spec)),
+    index.servicesOfRole.follower(({ spec }) => [spec.role]),
+    (id, _, after) =>
+      after && keepOf(after.spec, 0) !== undefined
+        ? index.budgeted.add(id)
+        : index.budgeted.delete(id),
+    index.usage.followService,
+  ];
+}
+
 function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
   const idOf = ({ id }: { readonly id: string }) => id;
   return {
-    services: tables.open<rows.ServiceRow>("service", idOf, [
-      index.servicesOfGroup.follower(({ id }) => [parentOf(id)]),
-      index.servicesOfName.follower(({ id }) => [dnsLabelOf(id)]),
-      index.servicesOfPort.follower(({ spec }) => servicePortsOf(spec)),
-      index.servicesOfRole.follower(({ spec }) => [spec.role]),
-      (id, _, after) =>
-        after && keepOf(after.spec, 0) !== undefined
-          ? index.budgeted.add(id)
-          : index.budgeted.delete(id),
-      index.usage.followService,
-    ]),
+    services: tables.open<rows.ServiceRow>("service", idOf, serviceFollowers(index)),
     groups: tables.open<rows.GroupRow>("group", idOf, [
       index.groupsOfGroup.follower(({ id }) => (id === ROOT ? [] : [parentOf(id)])),
       index.usage.followGroup,

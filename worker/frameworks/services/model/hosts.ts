@@ -16,6 +16,7 @@ import {
 } from "../../../protocol/services/hosts.ts";
 import type { HostOptions } from "../../../protocol/services/policies.ts";
 import { type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { textHash } from "../../../std/text-hash.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { fields, listOf, text, textThat, textUpTo, whole } from "../../task/schema.ts";
 import { shownPortsOf } from "./ports.ts";
@@ -162,6 +163,27 @@ export function routesOf(spec: RunSpec): readonly HostRoute[] {
   }
   knownRoutes.set(spec, [...routes.values()]);
   return routesOf(spec);
+}
+
+/** The index of services by host has this many buckets. A set for each host would take 7 MB. */
+const HOST_BUCKETS = 4_093;
+
+export function bucketOf(host: string): number {
+  return textHash(host) % HOST_BUCKETS;
+}
+
+/** Where the hosts below a wildcard are filed. No other host has any below it. */
+export function bucketBelow(host: string): number {
+  return host.startsWith("*") ? HOST_BUCKETS + bucketOf(host) : -1;
+}
+
+export function hostBucketsOf(spec: RunSpec): number[] {
+  const mayHaveRoutes = spec.rimrock.hosts || Object.keys(spec.labels).length > 0;
+  const routes = mayHaveRoutes ? routesOf(spec) : [];
+  return routes.flatMap(({ host }) => [
+    bucketOf(host),
+    bucketBelow(`*${host.replace(/^[^.]+/, "")}`),
+  ]);
 }
 
 function* askedRoutes(spec: RunSpec): Iterable<HostRoute> {

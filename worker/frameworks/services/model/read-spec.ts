@@ -176,6 +176,8 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
   const sent = parse(podSchema, document, dialect);
   if (!sent.ok) return sent;
   const { scheduling, ...pod } = sent.value;
+  if (pod.rimrock?.portVariable)
+    return refuse("/rimrock/portVariable", "a pod has no $PORT; listen on $ENDPOINT_NAME");
   const rimrock = { ...defaultOptions(dialect, tree.spec(id)), ...pod.rimrock };
   const { constraints, acceptedResourceRoles = [] } = scheduling.placement;
   const traits = { ...pod, id, rimrock, acceptedResourceRoles };

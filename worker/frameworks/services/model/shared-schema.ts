@@ -126,6 +126,7 @@ export const rimrock = fields({
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
   hosts: v.optional(hostsSchema),
   checkHeaders: v.optional(checkHeaders),
+  portVariable: v.optional(oneOf("container", "host")),
 });
 
 export const script = v.pipe(word, v.nonEmpty("must not be empty"));

@@ -1,6 +1,7 @@
 /** The environment variables that Marathon gives a task, and ours for the members of a set. */
 
 import type { App } from "../../../protocol/services/app.ts";
+import { variableName } from "../../../protocol/services/endpoints.ts";
 import type { PodContainer } from "../../../protocol/services/pod.ts";
 import type { Labels, Sizes } from "../../../protocol/services/task-fields.ts";
 import { type BoundPort, portVariables } from "../../task/ports.ts";
@@ -29,7 +30,7 @@ export function appVariables(app: App, ports: readonly BoundPort[]): Variables {
   const variables = sizeVariables("MARATHON_APP_RESOURCE", app);
   const { type, docker } = app.container ?? {};
   if (type === "DOCKER" && docker) variables.MARATHON_APP_DOCKER_IMAGE = docker.image;
-  return { ...variables, ...portVariables(ports) };
+  return { ...variables, ...portVariables(ports, app.rimrock.portVariable ?? "host") };
 }
 
 /** `ports` are those of the whole pod. */
@@ -71,10 +72,6 @@ function labelVariables(labels: Labels): Variables {
     MARATHON_APP_LABELS: [...short.keys()].join(" "),
     ...Object.fromEntries([...short].map(([name, value]) => [LABEL_PREFIX + name, value])),
   };
-}
-
-export function variableName(name: string): string {
-  return name.replace(/\W+/g, "_").toUpperCase();
 }
 
 function memberVariables(launch: Launch): Variables {
