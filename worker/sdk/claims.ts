@@ -17,6 +17,8 @@ export interface ResourceClaim {
   readonly role: string;
   /** What each instance needs, such as `{ cpus: 8, mem: 16384 }`. Memory and disk are in MB. */
   readonly resources: Readonly<Record<string, number>>;
+  /** The host ports of each instance; 0 means any free port. */
+  readonly ports?: readonly number[];
   /** The number of instances. Default: 1. */
   readonly count?: number;
   /** The most instances on one agent. Default: no limit. */
@@ -167,6 +169,7 @@ function claimProblem(claim: sharing.Claim): string | undefined {
   }
   if (!Object.values(resources).some((amount) => amount > 0))
     return "'resources' needs an amount above 0, such as { cpus: 1 }";
+  if (claim.ports?.some((port) => !isWhole(port, 0))) return "'ports' must be whole numbers from 0";
   const both = claim.agents?.find((id) => claim.avoided_agents?.includes(id));
   return both && `agent ${both} is in both 'agents' and 'avoidedAgents'`;
 }

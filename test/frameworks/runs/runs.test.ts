@@ -28,9 +28,7 @@ test("a waiting run says why, lets others pass, and starts when there is room", 
   const large = await api.create({ command, cpus: 5, instances: 2 });
   await cluster.advance(1_000);
   cluster.restartFramework("runs");
-  expect((await api.get(far.id)).why).toBe(
-    "Agent agent-1 is excluded by the constraint rack:HAS:r1.",
-  );
+  expect((await api.get(far.id)).why).toBe("Agent agent-1 is excluded by the constraint rack=r1.");
   expect((await api.get(large.id)).why).toMatch(/Insufficient CPU.*needs 5, only \d is free/);
   cluster.tasks()[0]?.end("TASK_FINISHED");
   await cluster.advance(1_000);

@@ -1,6 +1,6 @@
 /** Which tasks a hold waits for, and when they end. */
 
-import { subtract } from "../../resources/algebra.ts";
+import { common, subtract } from "../../resources/algebra.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
@@ -26,11 +26,15 @@ export function endMsOf({ tables }: MasterState, task: TaskRow): number {
 
 /** The tasks that have something that the hold lacks, soonest end first. Not all need to end. */
 export function blockersOf(state: MasterState, hold: HoldRow): readonly TaskRow[] {
-  const lacking = new Set(subtract(hold.wanted, hold.resources).map(({ name }) => name));
+  const lacking = subtract(hold.wanted, hold.resources);
+  const kinds = new Set(lacking.flatMap(({ kind, name }) => (kind === "SCALAR" ? name : [])));
   const latestMs = hold.readyMs ?? UNKNOWN;
   return state.index
     .tasksOfAgent(hold.agentId)
     .filter((task) => holdsResources(task) && endMsOf(state, task) <= latestMs)
-    .filter(({ resources }) => resources.some(({ name }) => lacking.has(name)))
+    .filter(
+      ({ resources }) =>
+        resources.some(({ name }) => kinds.has(name)) || common(lacking, resources).length > 0,
+    )
     .sort((a, b) => endMsOf(state, a) - endMsOf(state, b));
 }

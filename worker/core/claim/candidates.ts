@@ -181,7 +181,7 @@ export function roomBy(
   fitter: Fitter,
   { agent, atMs }: { readonly agent: AgentRow; readonly atMs: number },
 ): Quantities {
-  const room: Record<string, number> = { ...quantitiesOf(fitter.paperOf(agent)) };
+  const room: Record<string, number> = { ...fitter.amountsIn(fitter.paperOf(agent)) };
   for (const { resources, endMs } of fitter.occupantsOf(agent)) {
     if (endMs <= atMs) break;
     const used = fitter.usableIn(agent, resources);

@@ -32,7 +32,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   if (claim.together && claims.starts.get(fitter.key) !== 0) return;
   const holds = index.holdsOfClaim(fitter.key);
   const full = holds
-    .map((hold) => ({ hold, instances: fitter.instancesIn(hold.resources) }))
+    .map((hold) => ({ hold, instances: fitter.instancesHeld(hold) }))
     .filter(({ hold, instances }) => instances >= (claim.together ? hold.instances : 1))
     // An agent has one delivery at a time, because that takes all its free ports.
     .filter(({ hold }) => !index.offersOfAgent(hold.agentId).some(({ delivery }) => delivery));
@@ -68,7 +68,7 @@ function takeFrom(
   }
 }
 
-/** What a claim cannot name: ports, and the role's volumes. Offers that have any are rescinded. */
+/** What is not held: the free ports, and the role's volumes. Offers that have any are rescinded. */
 function extrasOf(turn: Turn, framework: FrameworkRow, hold: HoldRow, agent: AgentRow): Resources {
   const { state } = turn;
   const isExtra = (it: Resource): boolean =>

@@ -5,7 +5,7 @@
 
 import { lackOf, limitsLacking } from "../../protocol/abilities.ts";
 import type { AgentId } from "../../protocol/ids.ts";
-import { common, contains, resourcesFor, subtract } from "../../resources/algebra.ts";
+import { add, common, contains, resourcesFor, subtract } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
@@ -22,11 +22,13 @@ import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER, UNKNOWN } from "./blockers.ts";
+import { isPorts, portAmounts, portFits, portNeeds, takePorts } from "./ports.ts";
 
 /** A task, an executor or a delivered offer. */
 export interface Occupant {
   readonly resources: Resources;
   readonly endMs: number;
+  readonly isOffer?: true;
 }
 
 /** A claim without a time limit keeps away from maintenance that begins within this time. */
@@ -41,14 +43,14 @@ const OCCUPANT_WORK = 15;
 export function occupantsOf(state: MasterState, agentId: AgentId): Occupant[] {
   const { index, claims } = state;
   const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
-  const occupants = tasks.map((task) => ({
+  const occupants: Occupant[] = tasks.map((task) => ({
     resources: task.resources,
     endMs: endMsOf(state, task),
   }));
   for (const executor of index.executorsOfAgent(agentId))
     occupants.push({ resources: executor.resources, endMs: executorEndMs(state, executor, tasks) });
   for (const { resources, delivery } of index.offersOfAgent(agentId))
-    if (delivery) occupants.push({ resources, endMs: UNKNOWN });
+    if (delivery) occupants.push({ resources, endMs: UNKNOWN, isOffer: true });
   claims.work -= AGENT_WORK + OCCUPANT_WORK * occupants.length;
   return occupants.sort((a, b) => (a.endMs === b.endMs ? 0 : a.endMs < b.endMs ? 1 : -1));
 }
@@ -65,6 +67,11 @@ function executorEndMs(
   const lastMs = own.reduce((ms, task) => Math.max(ms, endMsOf(state, task)), exits ? 0 : UNKNOWN);
   const notice = preemption ?? own.find((it) => it.preemption && it.role === role)?.preemption;
   return Math.min(lastMs, notice?.endsMs ?? lastMs);
+}
+
+/** A delivery has all free ports for a moment, which is no reason to preempt or move. */
+function withoutOfferedPorts(it: Occupant): Occupant {
+  return it.isOffer ? { ...it, resources: it.resources.filter((each) => !isPorts(each)) } : it;
 }
 
 /** Claims outside the line come last. */
@@ -107,6 +114,8 @@ function remembering<A, B, R>(compute: (a: A, b: B) => R): (a: A, b: B) => R {
 export class Fitter {
   readonly claim: ClaimRow;
   readonly key: string;
+  /** What one instance needs, in the kinds of `amountsIn`. */
+  readonly shape: Quantities;
   readonly #state: MasterState;
   readonly #framework: FrameworkRow;
   readonly #size: readonly (readonly [kind: string, thousandths: number])[];
@@ -118,13 +127,14 @@ export class Fitter {
   #occupantsAt = 0;
   readonly #without = remembering(without);
   readonly #wanted = remembering((room: Resources, instances: number) =>
-    this.#state.shared.resources(this.take(room, instances)),
+    this.#state.shared.resources(this.#takeScalars(room, instances)),
   );
-  readonly #common = remembering((a: Resources, b: Resources) => quantitiesOf(common(a, b)));
+  readonly #common = remembering((a: Resources, b: Resources) => this.amountsIn(common(a, b)));
 
   constructor(state: MasterState, claim: ClaimRow) {
     this.claim = claim;
     this.key = keyOf.claim(claim);
+    this.shape = claim.ports ? { ...claim.resources, ...portNeeds(claim.ports) } : claim.resources;
     this.#state = state;
     this.#framework = defined(state.tables.framework.get(claim.frameworkId), "it has a framework");
     this.#size = Object.entries(claim.resources);
@@ -162,7 +172,22 @@ export class Fitter {
     return count < this.#least ? 0 : count;
   }
 
+  amountsIn(resources: Resources): Quantities {
+    const { ports } = this.claim;
+    return { ...quantitiesOf(resources), ...(ports && portAmounts(ports, resources)) };
+  }
+
   instancesIn(resources: Resources): number {
+    const { ports } = this.claim;
+    return Math.min(this.#scalarFits(resources), ports ? portFits(ports, resources) : Infinity);
+  }
+
+  /** How many instances the hold can deliver now. It may want no ports: see `#portsOn`. */
+  instancesHeld({ wanted, resources }: HoldRow): number {
+    return wanted.some(isPorts) ? this.instancesIn(resources) : this.#scalarFits(resources);
+  }
+
+  #scalarFits(resources: Resources): number {
     let count = this.claim.perAgent ?? this.claim.count;
     for (const [kind, each] of this.#size) {
       let sum = 0;
@@ -175,6 +200,11 @@ export class Fitter {
 
   /** What so many instances take of `resources`, which has enough. Reservations go first. */
   take(resources: Resources, instances: number): Resources {
+    const { ports = [] } = this.claim;
+    return add(this.#takeScalars(resources, instances), takePorts(ports, resources, instances));
+  }
+
+  #takeScalars(resources: Resources, instances: number): Resources {
     const left = new Map(this.#size.map(([kind, each]) => [kind, each * instances]));
     const taken = new Map<Resource, number>();
     for (const it of resources.toSorted((a, b) => b.reservations.length - a.reservations.length)) {
@@ -193,7 +223,8 @@ export class Fitter {
     const { changes } = this.#state;
     if (this.#occupantsAt !== changes.length) this.#occupants.clear();
     this.#occupantsAt = changes.length;
-    const occupants = this.#occupants.get(id) ?? occupantsOf(this.#state, id);
+    const occupants =
+      this.#occupants.get(id) ?? occupantsOf(this.#state, id).map(withoutOfferedPorts);
     this.#occupants.set(id, occupants);
     return occupants;
   }
@@ -225,10 +256,25 @@ export class Fitter {
     let room = this.paperOf(agent);
     for (const { resources } of this.occupantsOf(agent)) {
       const less = this.#without(room, resources);
-      if (this.instancesIn(less) < instances) break;
+      if (this.#scalarFits(less) < instances) break;
       room = less;
     }
-    return this.#wanted(room, instances);
+    const [scalars, ports] = [this.#wanted(room, instances), this.#portsOn(agent, instances)];
+    return ports.length > 0 ? add(scalars, ports) : scalars;
+  }
+
+  /** Ports are held only if they are fixed or scarce. A delivery includes the free ones anyway. */
+  #portsOn(agent: AgentRow, instances: number): Resources {
+    const { ports } = this.claim;
+    if (ports === undefined) return [];
+    let room = this.paperOf(agent);
+    let isHeld = ports.some(Boolean);
+    for (const { resources } of this.occupantsOf(agent)) {
+      const less = this.#without(room, resources);
+      if (portFits(ports, less) >= instances) room = less;
+      else isHeld = true;
+    }
+    return isHeld ? takePorts(ports, room, instances) : [];
   }
 
   /** When all of `wanted` is free: 0, a time, `UNKNOWN` or `NEVER`. */
@@ -269,8 +315,8 @@ export class Fitter {
     if (usable === undefined) {
       usable = strip(this.#framework, resourcesFor(total, this.claim.role)).filter(
         (it) =>
-          it.kind === "SCALAR" &&
-          Object.hasOwn(this.claim.resources, it.name) &&
+          (it.kind === "SCALAR" || isPorts(it)) &&
+          Object.hasOwn(this.shape, it.name) &&
           !it.revocable &&
           !isIndivisible(it),
       );

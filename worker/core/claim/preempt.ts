@@ -257,7 +257,7 @@ function choose(
     .filter(({ frees }) => frees.size > 0);
   const spare = spareOf(state, new Set(candidates.flatMap(({ disrupts }) => [...disrupts.keys()])));
   const shortage = {
-    shape: claim.resources,
+    shape: fitter.shape,
     count,
     perAgent: claim.perAgent ?? Infinity,
     room,
@@ -315,7 +315,7 @@ function likelyAgents(
 function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): readonly TaskRow[] {
   const { state } = turn;
   const atMs = lastEndOf(victims);
-  const size = Object.entries(fitter.claim.resources);
+  const size = Object.entries(fitter.shape);
   const slack = new Map<string, Quantities>();
   for (const { agentId, instances } of victims.length > 0
     ? state.index.holdsOfClaim(fitter.key)

@@ -4,6 +4,7 @@
  */
 
 import type { AgentFeature } from "../../protocol/abilities.ts";
+import { LOST_CONNECTION } from "../../protocol/records/agent-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { Recent } from "../../std/recent.ts";
@@ -63,8 +64,7 @@ export function standingOf({
   disconnectedMs,
 }: AgentConnection & { readonly state: "CONNECTED" }): AgentStanding | undefined {
   if (disconnectedMs === undefined || (standing && standing.state !== "READY")) return standing;
-  const obstacle = "it has lost its connection to the master";
-  return { state: "OBSTRUCTED", number: 0, obstacle, sinceMs: disconnectedMs };
+  return { state: "OBSTRUCTED", number: 0, obstacle: LOST_CONNECTION, sinceMs: disconnectedMs };
 }
 
 /** The scheduled machine with the agent's host name and IP address. */

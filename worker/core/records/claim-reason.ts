@@ -12,6 +12,8 @@ interface Waits {
   /** The numbers of tasks that must end by themselves, and that are being preempted. */
   readonly blockers: number;
   readonly victims: number;
+  /** What takes the room that it lacks. */
+  readonly causes: readonly string[];
   readonly shortage: HoldShortage | undefined;
   readonly seesRole: Reader["seesRole"];
 }
@@ -42,7 +44,8 @@ export function claimReason(standing: ClaimStanding, waits: Waits): string {
         : PAUSES[status.cause];
     case "QUEUED":
       if (place === undefined) return "Earlier work of the same framework and role comes first.";
-      if (status.obstacle !== undefined) return obstacleReason(claim, status.obstacle, seesRole);
+      if (status.obstacle !== undefined)
+        return obstacleReason(claim, status.obstacle, seesRole, waits.causes);
       return place === 1
         ? "First in the queue; the master is choosing agents for it."
         : `Waiting behind ${formatCount(place - 1, "other claim")} in the queue.`;
@@ -78,6 +81,7 @@ export function obstacleReason(
   { count, role }: ClaimRow,
   obstacle: ClaimObstacle,
   seesRole: Reader["seesRole"],
+  causes: readonly string[] = [],
 ): string {
   switch (obstacle.type) {
     case "TOO_LARGE": {
@@ -87,10 +91,11 @@ export function obstacleReason(
       return `${room} ${roomFor(instances, count)}. Request fewer resources, or add agents.`;
     }
     case "NO_ROOM":
-      return (
-        `There is ${roomFor(obstacle.instances, count)}: the rest is held for earlier claims, used ` +
-        "by services and other tasks that do not end, or on unavailable agents."
-      );
+      return [
+        `There is ${roomFor(obstacle.instances, count)}.`,
+        ...causes,
+        "Free some resources, or add agents.",
+      ].join(" ");
     case "QUOTA_LIMIT":
     case "QUOTA_HEADROOM":
       return quotaReason(obstacle, { role, seesRole });

@@ -13,7 +13,9 @@ import type {
 import { type FrameworkRef, timeOf } from "../../protocol/records/records.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import { defined } from "../../std/assert.ts";
+import { formatCount } from "../../std/readable.ts";
 import { endMsOf, UNKNOWN } from "../claim/blockers.ts";
+import { hasPort } from "../claim/ports.ts";
 import { holdShortage } from "../claim/shortage.ts";
 import { blockingTasks, type ClaimStanding } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
@@ -23,10 +25,13 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { claimReason } from "./claim-reason.ts";
 import { frameworkRef } from "./framework.ts";
+import { type Crowding, crowdingOf } from "./room-reason.ts";
 import { amountsOf, shortText } from "./values.ts";
 
 /** The most agents, blockers and victims that one entry names. */
 const NAMED_MAX = 20;
+const PORT_ADVICE =
+  "Use a named port such as `ports: [http]`, or extend an agent's `--resources 'ports:[…]'`.";
 
 export const CLAIM_STATUSES: { readonly [S in ClaimStanding["status"]["state"]]: ClaimStatus } = {
   QUEUED: "PENDING",
@@ -73,7 +78,7 @@ export class ClaimView {
 
   /** Takes time in proportion to the tasks on the claim's agents. */
   details(standing: ClaimStanding, nowMs: number): Omit<ListedClaim, keyof ClaimRecord> {
-    const { place, status, holds } = standing;
+    const { claim, place, status, holds } = standing;
     const victims = this.#victimsOf(standing.claim);
     // The task that ends last decides the start, so it must survive the cut to `NAMED_MAX`.
     const blockers = blockingTasks(this.#state, standing)
@@ -85,16 +90,29 @@ export class ClaimView {
     const expectedStartMs = shortage ? undefined : standing.expectedStartMs;
     const seesAgents = this.#sees?.({ type: "VIEW_AGENT" }) ?? true;
     const named = seesAgents ? holds.slice(0, NAMED_MAX) : [];
+    const lacksRoom =
+      cause?.type === "NO_ROOM" || (cause?.type === "TOO_LARGE" && claim.ports?.some(Boolean));
+    const {
+      causes = [],
+      staying = [],
+      absentPort,
+    }: Partial<Crowding> = lacksRoom ? crowdingOf(this.#state, claim, nowMs) : {};
+    const taken = this.#takenPort(claim, [...staying, ...victims, ...blockers]);
+    const reason = claimReason(standing, {
+      nowMs,
+      blockers: blockers.length,
+      victims: victims.length,
+      shortage,
+      causes: seesAgents ? causes : [],
+      seesRole: (role) => isRoleSeen(this.#sees, role),
+    });
     return {
       place,
       status: CLAIM_STATUSES[status.state],
-      reason: claimReason(standing, {
-        nowMs,
-        blockers: blockers.length,
-        victims: victims.length,
-        shortage,
-        seesRole: (role) => isRoleSeen(this.#sees, role),
-      }),
+      reason: absentPort
+        ? `Host port ${absentPort} is outside the port range of every matching agent. ${PORT_ADVICE}`
+        : `${taken?.text ?? ""}${reason}`,
+      blocked_port: absentPort ?? taken?.port,
       blocked_by: cause && QUOTA_CAUSES[cause.type],
       held: amountsOf(Object.fromEntries(heldBy(holds))),
       expected_start: expectedStartMs === undefined ? undefined : timeOf(expectedStartMs),
@@ -120,6 +138,23 @@ export class ClaimView {
       };
     });
     return holds.length > 0 ? holds : undefined;
+  }
+
+  /** The first fixed port that one of the tasks has. */
+  #takenPort(
+    { ports = [] }: ClaimRow,
+    tasks: readonly TaskRow[],
+  ): { readonly port: number; readonly text: string } | undefined {
+    for (const port of ports.filter(Boolean)) {
+      const users = tasks.filter(({ resources }) => hasPort(resources, port));
+      if (users.length === 0) continue;
+      const [seen] = this.#tasks(users);
+      const user = seen ? `task ${seen.name} on ${seen.hostname}` : "another task";
+      const more =
+        users.length > 1 ? `, and on ${formatCount(users.length - 1, "other agent")}` : "";
+      return { port, text: `Host port ${port} is in use by ${user}${more}. ` };
+    }
+    return undefined;
   }
 
   /** Victims belong to claims that hold resources, and those are few. */

@@ -8,6 +8,7 @@ import {
   CLAIM_KINDS_MAX,
   CLAIM_LIMIT_SECONDS_MAX,
   CLAIM_NAME_LENGTH_MAX,
+  CLAIM_PORTS_MAX,
 } from "../../protocol/claim-limits.ts";
 import { isNetworkAbility, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
@@ -98,9 +99,13 @@ function isName(name: string): boolean {
 
 /** The error continues "claim 'ID' ". */
 export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
-  const { id, role, count = 1, per_agent, together, limit_seconds, backlog = 0 } = claim;
+  const { id, role, count = 1, ports = [], together, limit_seconds, backlog = 0 } = claim;
+  const per_agent = claim.per_agent ?? (ports.some(Boolean) ? 1 : undefined);
   const { agents = [], avoided_agents = [], abilities = [] } = claim;
-  const problem = checkNumbers(claim) ?? checkAgents(claim);
+  const problem =
+    checkNumbers({ ...claim, ...(per_agent && { per_agent }) }) ??
+    checkPorts(claim) ??
+    checkAgents(claim);
   if (problem !== undefined) return err(problem);
   const known = readAbilities(abilities);
   if (!known.ok) return known;
@@ -115,6 +120,7 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
     ...(backlog > 0 &&
       !together && { asked: { count, most: Math.min(count + backlog, CLAIM_COUNT_MAX) } }),
     resources: resources.value,
+    ...(ports.length > 0 && { ports }),
     ...(per_agent !== undefined && { perAgent: per_agent }),
     ...(together && { together }),
     ...(constraints.value !== undefined && { constraints: constraints.value }),
@@ -138,6 +144,15 @@ function checkNumbers(claim: sharing.Claim): string | undefined {
   return `needs ${formatNumber(agents)} agents at once, but a gang may use at most ${formatNumber(CLAIM_AGENTS_MAX)}; lower count or raise per_agent`;
 }
 
+function checkPorts({ ports = [], per_agent = 1 }: sharing.Claim): string | undefined {
+  if (ports.length > CLAIM_PORTS_MAX) return `lists more than ${CLAIM_PORTS_MAX} ports`;
+  const wrong = ports.find((port, at) => port > 65_535 || (port > 0 && ports.indexOf(port) < at));
+  if (wrong)
+    return `has the port ${wrong}; list each of 1 to 65535 at most once, or 0 for any port`;
+  if (per_agent === 1 || !ports.some(Boolean)) return undefined;
+  return "has a fixed port, which only one instance on an agent can use; omit per_agent";
+}
+
 function checkAgents({ agents = [], avoided_agents = [] }: sharing.Claim): string | undefined {
   if (agents.length + avoided_agents.length > LISTED_AGENTS_MAX)
     return `lists more than ${formatNumber(LISTED_AGENTS_MAX)} agents; use constraints instead`;
@@ -153,7 +168,10 @@ function readResources(amounts: Readonly<Record<string, number>>): Result<Quanti
   if (entries.length > CLAIM_KINDS_MAX) return err(`names more than ${CLAIM_KINDS_MAX} resources`);
   for (const [name, amount] of entries) {
     if (!isName(name) || name === "__proto__") return err("has a resource with an invalid name");
-    if (name === "ports") return err("asks for ports; claim only amounts, such as cpus and mem");
+    if (name === "ports")
+      return err(
+        "asks for ports; claim only amounts, such as cpus and mem, and list ports in 'ports'",
+      );
     if (amount !== 0 && !(amount >= 0.001 && amount <= CLAIM_AMOUNT_MAX))
       return err(`asks for ${amount} ${name}; use 0.001 to ${formatNumber(CLAIM_AMOUNT_MAX)}`);
   }

@@ -25,6 +25,8 @@ export interface ClaimRow extends Row {
   readonly asked?: { readonly count: number; readonly most: number };
   /** Thousandths, for each instance. */
   readonly resources: Quantities;
+  /** The host ports of each instance; 0 stands for any. With a fixed one, `perAgent` is 1. */
+  readonly ports?: readonly number[];
   /** The most instances on one agent; absent = any number. */
   readonly perAgent?: number;
   /** A gang: it is offered only when all instances fit. */

@@ -129,14 +129,17 @@ const ROW_BYTES = 100;
 
 type ClaimParts = Pick<
   Rows["claim"],
-  "id" | "name" | "resources" | "constraints" | "agents" | "avoidedAgents"
+  "id" | "name" | "resources" | "constraints" | "agents" | "avoidedAgents" | "ports"
 >;
 
 export function claimBytesOf(row: ClaimParts | Pick<Rows["budget"], "key">): number {
   if ("key" in row) return ROW_BYTES + row.key.length;
   const { id, name = "", resources, constraints = "", agents = [], avoidedAgents = [] } = row;
   const texts = [id, constraints, ...Object.keys(resources), ...agents, ...avoidedAgents];
-  return texts.reduce((sum, text) => sum + text.length + 16, ROW_BYTES + name.length);
+  return texts.reduce(
+    (sum, text) => sum + text.length + 16,
+    ROW_BYTES + name.length + 8 * (row.ports?.length ?? 0),
+  );
 }
 
 export function taskBytesOf(

@@ -102,7 +102,7 @@ export class Claims {
     if (this.#standing.delete(id)) this.#pausedUntilMs = 0;
   }
 
-  /** The master cannot see every obstacle, such as a port in use, and would hold these again. */
+  /** The master cannot see every obstacle, such as a kind of disk, and would hold these again. */
   avoid(id: string, agentIds: readonly string[], nowMs: number): void {
     if (!this.has(id)) return;
     const { agents = [], times = 0 } = this.#standing.get(id)?.avoided ?? {};

@@ -6,6 +6,7 @@ import {
   CLAIM_KINDS_MAX,
   CLAIM_LIMIT_SECONDS_MAX,
   CLAIM_NAME_LENGTH_MAX,
+  CLAIM_PORTS_MAX,
 } from "../../protocol/claim-limits.ts";
 import { compileExpression } from "../../protocol/expression.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
@@ -95,6 +96,7 @@ export function claimOf(
     role: needs.role,
     count: Math.min(count, usable?.length ?? CLAIM_COUNT_MAX),
     resources,
+    ports: claimedPorts(needs),
     per_agent: perAgent <= CLAIM_COUNT_MAX ? perAgent : undefined,
     together: together || undefined,
     constraints: isShort ? constraints : undefined,
@@ -112,6 +114,13 @@ function resourcesOf({ parts, volumes = [] }: Needs): Record<string, number> {
   const disks = volumes.filter(({ type }) => type === "root").map(({ sizeMb }) => sizeMb);
   const all = [...parts, ...disks.map((disk) => ({ scalars: { disk } }))];
   return Object.fromEntries(totalScalars({ parts: all }));
+}
+
+/** The fixed ones come first, in case there are too many. */
+function claimedPorts({ parts }: Needs): readonly number[] | undefined {
+  const all = parts.flatMap(({ ports = [] }) => ports);
+  const ports = [...new Set(all.filter(Boolean)), ...all.filter((port) => port === 0)];
+  return ports.length > 0 ? ports.slice(0, CLAIM_PORTS_MAX) : undefined;
 }
 
 /** A limit for any field is also one for each agent, and a fixed port can be used once. */

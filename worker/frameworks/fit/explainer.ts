@@ -3,6 +3,7 @@
  * an agent made none.
  */
 
+import { shortId } from "../../protocol/ids.ts";
 import type { ListedClaim } from "../../protocol/records/claims.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { WhyAnswer, WhyGroup } from "../../protocol/rimrock/operator.ts";
@@ -63,7 +64,8 @@ export class Explainer<Context extends FitContext> {
     const [claims, text] = await Promise.all([this.#claims, reason]);
     const own = claims.find(({ id }) => id === claimId);
     if (own === undefined) return text;
-    if (own.blocked_by || text === undefined || text === NO_OBSTACLE) return own.reason;
+    if (own.blocked_by || own.blocked_port || text === undefined || text === NO_OBSTACLE)
+      return own.reason;
     return own.status === "HOLDING" ? `${text} ${own.reason}` : text;
   }
 
@@ -153,7 +155,12 @@ function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): FailureGroup 
     return { ...counted, phrase: shortagePhrase(shortage), shortage };
   }
   const cause = clauseOf(text);
-  return { ...counted, phrase: `blocked (${cause})`, cause };
+  const isPaused = /^AGENT_(?:DRAIN|DEACTIVATED)/.test(reason);
+  const advice =
+    isPaused && others[0]
+      ? `; to undo that, run \`rimrock agent reactivate ${shortId(others[0].id)}\``
+      : "";
+  return { ...counted, phrase: `blocked (${cause})`, cause: cause + advice };
 }
 
 /** Drops the ids of frameworks, which follow their names. */

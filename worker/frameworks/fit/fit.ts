@@ -8,6 +8,7 @@ import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
+import { unavailableText } from "../../sdk/placement/failure-text.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
@@ -110,6 +111,20 @@ export class FitCheck {
     });
   }
 
+  /** Leads the `sentence` of `place` with the agents that match but take no tasks. */
+  withUnavailable(needs: Needs, sentence: string): string {
+    const matches = (machine: Machine): boolean =>
+      capacityFor([emptied(machine)], { needs, instances: 1, homeRegion: this.#homeRegion }).sites
+        .length > 0;
+    const lead = unavailableText(
+      this.survey.machines.filter((it) => it.state !== "ACTIVE" && matches(it)),
+    );
+    if (lead === undefined) return sentence;
+    return [...this.#active.values()].some((it) => matches(it.machine))
+      ? `${lead} ${sentence}`
+      : lead;
+  }
+
   /** Negative amounts are freed. */
   allocate(agentId: string, amounts: Amounts): void {
     const agent = this.#active.get(agentId);
@@ -173,7 +188,8 @@ function fitOn(check: FitCheck, needs: Needs, instances: number): RunFit {
   const { sites, sentence } = check.place(needs, instances);
   const used = [...new Set(sites)];
   const agents = used.slice(0, AGENTS_NAMED).map(({ agentId: id, hostname }) => ({ id, hostname }));
-  if (sentence !== undefined) return { starts: "LATER", sentence, agents };
+  if (sentence !== undefined)
+    return { starts: "LATER", sentence: check.withUnavailable(needs, sentence), agents };
   const where = formatCount(used.length, "agent");
   return { starts: "NOW", sentence: `Can start now, on ${where}.`, agents };
 }

@@ -16,6 +16,7 @@ const FIELDS = [
   "id",
   "hostname",
   "state",
+  "obstacle",
   "region",
   "zone",
   "attributes",

@@ -53,6 +53,8 @@ export interface ListedClaim extends ClaimRecord {
   readonly reason: string;
   /** Set if its role's quota limit, or the quota guarantee of another role, keeps it waiting. */
   readonly blocked_by?: "QUOTA_LIMIT" | "QUOTA_GUARANTEE" | undefined;
+  /** A fixed host port that it needs, and that a task uses or no agent offers. */
+  readonly blocked_port?: number | undefined;
   /** What is free and kept for the claim, in total. */
   readonly held: Amounts;
   /** The latest start. Known only if every task that the claim waits for has a time limit. */

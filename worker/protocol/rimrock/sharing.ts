@@ -24,6 +24,7 @@ export interface Claim {
   readonly avoided_agents?: readonly string[];
   readonly abilities?: readonly string[];
   readonly limit_seconds?: number;
+  readonly ports?: readonly number[];
   readonly backlog?: number;
   readonly name?: string;
   readonly author?: string;

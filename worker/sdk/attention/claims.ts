@@ -56,12 +56,18 @@ interface Trouble {
   ofOne(claim: ListedClaim): string;
 }
 
+/** The built-in frameworks name their claims "run solver". Others may use any text. */
+function subjectOf({ name, framework }: ListedClaim): string {
+  if (/^(?:service|job|run) /.test(name)) return name.replace(/^./, (it) => it.toUpperCase());
+  return `Queued work "${name}" of framework ${framework.name}`;
+}
+
 function concernsOf(claims: readonly ListedClaim[], trouble: Trouble): Concern[] {
   const { severity } = trouble;
   const named = claims.slice(0, NAMED_MAX).map(
     (claim): Concern => ({
       severity,
-      what: `The claim for ${claim.name} ${trouble.ofOne(claim)}`,
+      what: `${subjectOf(claim)} ${trouble.ofOne(claim)}`,
       why: claim.reason,
       since: claim.since,
       next: "See why",
@@ -73,9 +79,9 @@ function concernsOf(claims: readonly ListedClaim[], trouble: Trouble): Concern[]
   if (next === undefined) return named;
   return named.concat({
     severity,
-    what: `${formatCount(rest.length + 1, "more claim")} ${trouble.ofRest}`,
-    why: `Including the claim for ${next.name}`,
-    next: "List the claims",
+    what: `${formatCount(rest.length + 1, "more queued item")} ${trouble.ofRest}`,
+    why: `Including ${next.name}`,
+    next: "Show the queue",
     command: ["claim", "list", "-o", "wide"],
     about: { kind: "role", id: next.role },
   });

@@ -72,6 +72,8 @@ export function capacityFor(
     const isTotal = wish.areTotals || undefined;
     const groups = failures.map((it) => ({
       ...it,
+      // Nothing is in use on an empty agent.
+      phrase: isTotal ? it.phrase.replace("in use, or ", "") : it.phrase,
       shortage: it.shortage && { ...it.shortage, isTotal },
     }));
     return { sites, sentence: failuresText(groups, agents.length) };

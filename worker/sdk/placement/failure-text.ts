@@ -1,8 +1,11 @@
 /** Puts placement failures into sentences, such as "Insufficient CPU on all 3 agents: …". */
 
-import { agentLabel } from "../../protocol/ids.ts";
+import { agentLabel, shortId } from "../../protocol/ids.ts";
+import { agentStateWord } from "../../protocol/records/agent-state.ts";
+import type { AgentRecord } from "../../protocol/records/records.ts";
 import { formatAmount, formatNumber } from "../../std/readable.ts";
 
+export const EXCLUDED = "excluded by the constraint";
 const HOSTS_NAMED = 5;
 const RESOURCE_NOUNS = new Map([
   ["cpus", "CPU"],
@@ -42,7 +45,7 @@ export function shortagePhrase({ name, needed }: Shortage): string {
   return `short of ${resourceNoun(name)} (needs ${formatAmount(name, needed)})`;
 }
 
-/** Merges the groups with equal phrases. Larger groups come first. */
+/** Merges the groups with equal phrases. Agents that match come first, then larger groups. */
 export function mergeFailures(groups: readonly FailureGroup[]): readonly FailureGroup[] {
   const byPhrase = new Map<string, FailureGroup>();
   for (const group of groups) {
@@ -57,12 +60,27 @@ export function mergeFailures(groups: readonly FailureGroup[]): readonly Failure
       shortage: roomier?.shortage && { ...roomier.shortage, isTotal },
     });
   }
-  return [...byPhrase.values()].sort((a, b) => b.agents - a.agents);
+  const rankOf = ({ phrase }: FailureGroup): number => Number(phrase.startsWith(EXCLUDED));
+  return [...byPhrase.values()].sort((a, b) => rankOf(a) - rankOf(b) || b.agents - a.agents);
 }
 
 /** A sentence for each group. `total` counts the agents that were examined, if that is known. */
 export function failuresText(groups: readonly FailureGroup[], total?: number): string {
   return groups.map((group) => failureText(group, total)).join(" ");
+}
+
+/** For agents that match the work, but take no tasks. Undefined if there are none. */
+export function unavailableText(
+  agents: readonly Pick<AgentRecord, "id" | "hostname" | "state" | "obstacle">[],
+): string | undefined {
+  const [first] = agents;
+  if (first === undefined) return undefined;
+  const more =
+    agents.length > 1 ? ` (${formatNumber(agents.length)} matching agents are unavailable)` : "";
+  const next = /^DRAIN|^DEACTIVATED/.test(first.state)
+    ? "To use it again, run `rimrock agent reactivate"
+    : "See `rimrock agent show";
+  return `Agent ${first.hostname} matches, but is ${agentStateWord(first)}${more}. ${next} ${shortId(first.id)}\`.`;
 }
 
 /** Names the agents of a group. An older master sends no ids. */

@@ -89,8 +89,9 @@ export interface Constraint {
   readonly byMember?: boolean | undefined;
 }
 
-/** "rack:GROUP_BY:3" */
+/** "rack:GROUP_BY:3". Nobody writes HAS: it stands for a run's attribute, such as "rack=r1". */
 export function constraintText({ field, operator, value }: Constraint): string {
+  if (operator === "HAS") return `${field}=${value}`;
   return value ? `${field}:${operator}:${value}` : `${field}:${operator}`;
 }
 

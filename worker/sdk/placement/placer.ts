@@ -8,6 +8,7 @@ import { cutText } from "../../std/cut-text.ts";
 import { err } from "../../std/result.ts";
 import { Candidates } from "./candidates.ts";
 import { admits, meets, type Peers } from "./constraints.ts";
+import { EXCLUDED } from "./failure-text.ts";
 import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./failures.ts";
 import { type Constraint, constraintText, type Needs } from "./needs.ts";
 import { type Leftovers, roomFor } from "./packing.ts";
@@ -259,7 +260,7 @@ export class Placer {
     return (
       broken && {
         reason,
-        phrase: `excluded by the constraint ${cutText(constraintText(broken), 200)}`,
+        phrase: `${EXCLUDED} ${cutText(constraintText(broken), 200)}`,
       }
     );
   }

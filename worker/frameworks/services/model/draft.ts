@@ -10,8 +10,8 @@ import {
 } from "../../../protocol/services/run-spec.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
-import { refusalAsWritten } from "../../task/long-form.ts";
-import { type Refusal, refusalBelow, refuse } from "../../task/refusal.ts";
+import { refusalAsWritten, SHORT_FIELDS } from "../../task/long-form.ts";
+import { invalid, type Refusal, refusalBelow, refuse } from "../../task/refusal.ts";
 import { amount, fields, flag, listOf, parse, text } from "../../task/schema.ts";
 import { withoutHeader } from "../../task/short-fields.ts";
 import { absoluteId, parentOf, ROOT, segmentsOf } from "./ids.ts";
@@ -74,17 +74,26 @@ export function addEntry(draft: Draft, sent: Entry): Result<string, Refusal> {
   if (!plain.ok) return err(refusalBelow(path, plain.error));
   const document = plain.value;
   const entry = { ...sent, document };
+  if (draft.reading.dialect === "RIMROCK" && sent.id === undefined && lacksName(written))
+    return refuse(`${path}/name`, "is required");
   const found = idOf(entry, draft.reading);
   if (!found.ok) return err(refusalBelow(path, refusalAsWritten(written, found.error)));
   const id = found.value;
   if ((kind === "groups" ? draft.groups : draft.specs).has(id)) {
-    return refuse(`${path}/id`, `'${id}' is defined more than once`);
+    const twice = invalid([["/id", `'${id}' is defined more than once`]]);
+    return err(refusalBelow(path, refusalAsWritten(written, twice)));
   }
   if (kind === "groups") return addGroup(draft, id, entry);
   const read = (reading: Reading) =>
     kind === "apps" ? readApp(id, document, reading, draft.mode) : readPod(id, document, reading);
   draft.specs.set(id, { path, written, read });
   return found;
+}
+
+/** The author of a file in the short form has never seen `id`. */
+function lacksName(written: unknown): boolean {
+  if (!isObject(written) || (written.name ?? null) !== null || "id" in written) return false;
+  return ["name", "kind", ...SHORT_FIELDS].some((field) => field in written);
 }
 
 /** Our own API takes `name` for `id`, as in jobs and runs. */

@@ -50,7 +50,7 @@ export function claimedFacts(
     const id = state.tables.stream.get(trialStream(number))?.frameworkId;
     const standing = standings.find(({ claim }) => claim.frameworkId === id);
     const all = view.details(defined(standing, "it has a claim"), nowMs);
-    const { held: _held, blocked_by: _cause, ...details } = all;
+    const { held: _held, blocked_by: _cause, blocked_port: _port, ...details } = all;
     return { resources, role, count, ...details };
   });
 }

@@ -1,0 +1,81 @@
+/** Finds what takes the room that a claim lacks, on the agents that match it. It only reads. */
+
+import { agentStateWord } from "../../protocol/records/agent-state.ts";
+import { quantityOf } from "../../resources/quantities.ts";
+import { formatAmounts, formatCount } from "../../std/readable.ts";
+import { endMsOf, NEVER } from "../claim/blockers.ts";
+import { Fitter, without } from "../claim/openings.ts";
+import { hasPort } from "../claim/ports.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import { increment } from "../state/counters.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { agentStanding } from "./agent.ts";
+import { amountsOf } from "./values.ts";
+
+/** A list explains many claims, and each agent costs as much as its tasks. */
+const AGENTS_READ = 100;
+
+export interface Crowding {
+  /** Sentences that say what has the resources, and how much. */
+  readonly causes: readonly string[];
+  /** The tasks that stay on agents where the claim would otherwise have more room. */
+  readonly staying: readonly TaskRow[];
+  /** A fixed port that none of the agents offers to the role. */
+  readonly absentPort: number | undefined;
+}
+
+export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): Crowding {
+  const fitter = new Fitter(state, claim);
+  const all = state.tables.agent.rows().filter((agent) => fitter.accepts(agent));
+  const suitable = all.filter((agent) => fitter.capacityOf(agent) > 0);
+  const [used, held, unavailable] = [
+    new Map<string, number>(),
+    new Map<string, number>(),
+    new Map<string, number>(),
+  ];
+  const available: AgentRow[] = [];
+  for (const agent of suitable) {
+    if (fitter.mayHold(agent, nowMs)) available.push(agent);
+    else increment(unavailable, unavailability(agent));
+  }
+  const staying = available.slice(0, AGENTS_READ).flatMap((agent) => {
+    const tasks = state.index
+      .tasksOfAgent(agent.id)
+      .filter((it) => holdsResources(it) && endMsOf(state, it) === NEVER);
+    const paper = fitter.paperOf(agent);
+    const rest = tasks.reduce((room, { resources }) => without(room, resources), paper);
+    const next = fitter.instancesIn(rest) + 1;
+    if (next > fitter.capacityOf(agent)) return [];
+    const amounts = [fitter.usableOf(agent), paper, rest].map((it) => fitter.amountsIn(it));
+    for (const [kind, each] of Object.entries(fitter.shape)) {
+      const [total = 0, unheld = 0, left = 0] = amounts.map((it) => quantityOf(it, kind));
+      if (left >= next * each) continue;
+      const isFixedPort = kind.startsWith("ports:");
+      if (total > unheld) increment(held, isFixedPort ? "ports" : kind, total - unheld);
+      if (unheld > left && !isFixedPort) increment(used, kind, unheld - left);
+    }
+    return tasks;
+  });
+  const about = available.length > AGENTS_READ ? "at least " : "";
+  const sentence = (lead: string, sums: ReadonlyMap<string, number>): readonly string[] =>
+    sums.size > 0 ? [`${lead} ${about}${formatAmounts(amountsOf(Object.fromEntries(sums)))}.`] : [];
+  const causes = [
+    ...sentence("Services and other tasks that do not end use", used),
+    ...sentence("Earlier work in the queue holds", held),
+    ...Array.from(
+      unavailable,
+      ([word, count]) =>
+        `${formatCount(count, "matching agent is", "matching agents are")} ${word}.`,
+    ),
+  ];
+  const isAbsent = (port: number): boolean =>
+    port > 0 && all.length > 0 && !all.some((it) => hasPort(fitter.usableOf(it), port));
+  return { causes, staying, absentPort: claim.ports?.find(isAbsent) };
+}
+
+function unavailability(agent: AgentRow): string {
+  const standing = agentStanding(agent);
+  return standing.state === "ACTIVE" ? "due for maintenance" : agentStateWord(standing);
+}

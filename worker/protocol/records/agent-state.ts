@@ -1,0 +1,16 @@
+/** An agent's state as people read it. */
+
+/** The `obstacle` of an agent that has no connection, and is not yet marked unreachable. */
+export const LOST_CONNECTION = "it has lost its connection to the master";
+
+/** In lowercase. The API's OBSTRUCTED stands for two things. */
+export function agentStateWord({
+  state,
+  obstacle,
+}: {
+  readonly state: string;
+  readonly obstacle?: string | undefined;
+}): string {
+  if (state !== "OBSTRUCTED") return state.toLowerCase();
+  return obstacle === LOST_CONNECTION ? "disconnected" : "unready";
+}
