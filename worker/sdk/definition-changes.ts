@@ -1,6 +1,7 @@
 /** The fields in which two definitions differ. */
 
 import type { RunFile } from "../protocol/runs.ts";
+import { type RunSpec, shownCountOf } from "../protocol/services/run-spec.ts";
 import type { Artifact } from "../protocol/services/task-fields.ts";
 import { archiveParts, bytesOfFiles, shownName, splitFetch } from "../protocol/task-files.ts";
 import { isObject } from "../protocol/wire/descriptor.ts";
@@ -50,6 +51,15 @@ export function* definitionChanges(
       ...(diff && { diff }),
     };
   }
+}
+
+/** As `definitionChanges`, with the instance counts as people read them. */
+export function serviceChanges(before: RunSpec, after: RunSpec, diffs = 0): Change[] {
+  return Array.from(definitionChanges(before, after, diffs), (change) =>
+    /^(?:scaling\.)?instances$/.test(change.field)
+      ? { ...change, before: shownCountOf(before), after: shownCountOf(after) }
+      : change,
+  );
 }
 
 /** The files are keyed by their field. */

@@ -21,6 +21,14 @@ export function instancesOf(spec: RunSpec): number {
   return isPod(spec) ? spec.scaling.instances : spec.instances;
 }
 
+/** For people. A service that sets its own count stores only whether it is on, as 1 or 0. */
+export function shownCountOf(spec: RunSpec): number | string {
+  const { pool, everyAgent } = spec.rimrock;
+  if (instancesOf(spec) === 0) return 0;
+  if (pool) return `${pool.min} to ${pool.max}`;
+  return everyAgent ? "one per agent" : instancesOf(spec);
+}
+
 export function withInstances(spec: RunSpec, instances: number): RunSpec {
   return isPod(spec) ? { ...spec, scaling: { kind: "fixed", instances } } : { ...spec, instances };
 }

@@ -11,6 +11,7 @@ import { PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
 import { maySee } from "../../core/rights.ts";
+import { dependencyWarnings } from "../core/awaited.ts";
 import { rollingBounds } from "../core/bounds.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import type { ChangePlan, ServiceChange } from "../core/plan.ts";
@@ -21,9 +22,11 @@ import { nextNumber } from "../core/version-numbers.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
+import { leastInstancesOf } from "../model/pool.ts";
 import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
+import { countsOf } from "./shapes.ts";
 import type { ServiceUrls } from "./urls.ts";
 import { serviceWarnings } from "./warnings.ts";
 
@@ -39,7 +42,7 @@ const ACTIONS = {
 export function wishesOf({ services }: ChangePlan): readonly Wish[] {
   return services.flatMap(({ before, spec, kind }) => {
     const restarts = kind === "RESTART";
-    const grows = countOf(spec) > countOf(before?.spec);
+    const grows = spec && leastInstancesOf(spec) > (before ? leastInstancesOf(before.spec) : 0);
     const isConstrained =
       spec && before && !isSameJson(constraintsOf(spec), constraintsOf(before.spec));
     return spec && (restarts || grows || isConstrained) ? [{ spec, restarts }] : [];
@@ -49,11 +52,13 @@ export function wishesOf({ services }: ChangePlan): readonly Wish[] {
 export function shownPlan(
   visit: ServicesVisit,
   plan: ChangePlan,
-  { change: { specs }, isRollBack }: Pick<ChangeRequest, "change" | "isRollBack">,
+  { change, isRollBack }: Pick<ChangeRequest, "change" | "isRollBack">,
   { misfits, unchecked, secrets }: Fit,
   urls: ServiceUrls,
 ): Plan {
   const state = visit.state();
+  const { specs } = change;
+  const ofDependencies = dependencyWarnings(state, visit.caller, change);
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
   const changed = plan.services
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
@@ -69,7 +74,7 @@ export function shownPlan(
         id: spec.id,
         action: "none",
         summary: `No changes to ${spec.id}`,
-        instances: { before: countOf(spec), after: countOf(spec) },
+        instances: realCounts(state, spec, spec),
         fields: [],
         destroys_data: false,
         warnings: secrets && serviceWarnings(visit, secrets, spec, unprotected),
@@ -77,7 +82,9 @@ export function shownPlan(
     );
   const specsById = new Map(specs.map((spec) => [spec.id, spec]));
   return {
-    services: [...changed, ...unchanged].map((it) => withUrls(it, specsById.get(it.id), urls)),
+    services: [...changed, ...unchanged]
+      .map((it) => withUrls(it, specsById.get(it.id), urls))
+      .map((it) => withWarnings(it, ofDependencies.get(it.id) ?? [])),
     locked_by: plan.lockedBy,
     replaces: plan.replaces,
     unchecked,
@@ -90,8 +97,13 @@ function withUrls(
   urls: ServiceUrls,
 ): PlannedService {
   if (spec === undefined || service.action === "scale") return service;
-  const warnings = [...(service.warnings ?? []), ...urls.planWarnings(spec)];
-  return { ...service, urls: urls.of(spec), ...(warnings.length > 0 && { warnings }) };
+  return withWarnings({ ...service, urls: urls.of(spec) }, urls.planWarnings(spec));
+}
+
+function withWarnings(service: PlannedService, added: readonly string[]): PlannedService {
+  return added.length > 0
+    ? { ...service, warnings: [...(service.warnings ?? []), ...added] }
+    : service;
 }
 
 type Described = ServiceChange & Pick<ChangeRequest, "isRollBack">;
@@ -115,7 +127,7 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
     action: ACTIONS[kind],
     version_number: spec && nextNumber(state, { before }),
     summary: notes.length > 0 ? `${[title, ...notes].join(". ")}.` : title,
-    instances: { before: countOf(before?.spec), after: countOf(spec) },
+    instances: realCounts(state, before?.spec, spec),
     // Access lists can let an owner replace a definition that it may not read.
     fields: before && maySee(visit.caller, ownedOf(before)) ? fields : [],
     destroys_data: data.destroys,
@@ -170,6 +182,8 @@ function titleOf(
     return `${from === 0 ? "Start" : "Update"} ${id} (${size})`;
   if (!pool && before?.spec.rimrock.pool && from > 0)
     return `Stop autoscaling ${id}, and scale it to ${size}`;
+  if (!everyAgent && before?.spec.rimrock.everyAgent && from > 0)
+    return `Scale ${id} from one instance per agent to ${size}`;
   if (from !== to && everyAgent) return `${to > 0 ? "Start" : "Stop"} ${id} on every agent`;
   if (from !== to) return `Scale ${id} from ${formatNumber(from)} to ${size} (${effect})`;
   return kind === "SCALE" && to > 0
@@ -185,6 +199,18 @@ function rolloutNotes({ rimrock }: RunSpec, { isRollBack }: Described): readonly
     ...(!isRollBack && canaries > 0 ? [pause] : []),
     ...(rollBack && deadlineSeconds > 0 ? [deadline] : []),
   ];
+}
+
+/** A service that sets its own count keeps it, within its new bounds. */
+function realCounts(
+  state: State,
+  old: RunSpec | undefined,
+  spec: RunSpec | undefined,
+): PlannedService["instances"] {
+  const before = old ? countsOf(state, old.id).wanted : 0;
+  const { pool, everyAgent } = spec?.rimrock ?? {};
+  if (countOf(spec) === 0 || !(pool || everyAgent)) return { before, after: countOf(spec) };
+  return { before, after: Math.max(pool?.min ?? 1, Math.min(pool?.max ?? before, before)) };
 }
 
 function countOf(spec: RunSpec | undefined): number {

@@ -2,7 +2,6 @@
 
 import { anyText, single } from "../../../api/parameters.ts";
 import type { PoolStatus } from "../../../protocol/services/answers.ts";
-import { sizesOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { parametersOf, required } from "../../route.ts";
@@ -35,7 +34,7 @@ export function poolStatus(state: State, id: string, nowMs: number): PoolStatus 
   const fleet = fleetOf(state, id, nowMs);
   const { spec } = fleet.definition;
   const options = defined(spec.rimrock.pool, "a pool's target has a pool's definition");
-  const { cpus, instances } = cpuUseOf(fleet);
+  const { percent, instances } = cpuUseOf(state, fleet);
   const gauge = busyGauge(spec);
   const running = fleet.active.filter(isRunning);
   const { scaled } = pool;
@@ -46,8 +45,7 @@ export function poolStatus(state: State, id: string, nowMs: number): PoolStatus 
     demand: options.demand ? pool.measured?.value : pool.pushed,
     demand_from: sourceIdOf(spec),
     per_instance: options.perInstance,
-    cpu_percent:
-      instances > 0 ? Math.round((100 * cpus) / instances / sizesOf(spec).cpus) : undefined,
+    cpu_percent: instances > 0 ? Math.round(percent / instances) : undefined,
     cpu_target_percent: options.cpu?.targetPercent,
     busy: gauge && running.filter((it) => idleSinceMs(gauge, it) === Infinity).length,
     idle_seconds: options.idleSeconds,

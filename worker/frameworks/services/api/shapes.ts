@@ -54,7 +54,7 @@ export function listedService(
 }
 
 export function stateOf(state: State, id: string, nowMs: number): ServiceState {
-  const { backoff, rollout, pool } = state.targets.get(id) ?? {};
+  const { backoff, rollout, pool, awaits } = state.targets.get(id) ?? {};
   const { wanted, ready, waiting } = countsOf(state, id);
   if (backoff?.isCrashLoop && waiting > 0) return "stopped";
   if (rollout?.isPaused) return "paused";
@@ -62,7 +62,7 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   const isStuck = (it: rows.InstanceRow) =>
     isWaiting(it) && !it.site && nowMs - it.sinceMs >= STUCK_MS;
   if (lockOf(state, id) && !instancesOfService(state, id).some(isStuck)) return "deploying";
-  if (waiting > 0) return "waiting";
+  if (waiting > 0 || awaits) return "waiting";
   if (ready < wanted) return "degraded";
   return wanted === 0 && !pool?.isOn ? "suspended" : "running";
 }

@@ -2,7 +2,7 @@
 
 import type { AuditedChange } from "../../../protocol/records/records.ts";
 import type { WorkloadCall } from "../../../protocol/records/workload-calls.ts";
-import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { shownCountOf } from "../../../protocol/services/run-spec.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { audit } from "../../core/audit.ts";
 import type { Caller } from "../../core/contract.ts";
@@ -96,7 +96,7 @@ function callOf(
 
 function differences({ id, before, after }: Sides): readonly AuditedChange[] {
   const subject = `service ${id}`;
-  const [was, is] = [before, after].map((each) => each && String(instancesOf(each.spec)));
+  const [was, is] = [before, after].map((each) => each && String(shownCountOf(each.spec)));
   const version = { subject, field: "version", before: before?.version, after: after?.version };
   return was === is
     ? [version]

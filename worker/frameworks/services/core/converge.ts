@@ -10,7 +10,7 @@ import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { crashLoopText } from "./backoff.ts";
 import { staysInPlace } from "./bounds.ts";
 import { hasPassed } from "./deadlines.ts";
-import { advanceDeployment } from "./deployments.ts";
+import { advanceDeployment, aimedInOrder, wakeWaiters } from "./deployments.ts";
 import { keepOnePerAgent } from "./every-agent.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
 import { gaugeTimesOf, setGauges } from "./gauges.ts";
@@ -39,6 +39,7 @@ export function converge(turn: Turn, serviceId: string): void {
   if (!turn.state.targets.has(serviceId)) return;
   const fleet = fleetOf(turn.state, serviceId, turn.nowMs);
   for (const stage of [
+    awaitDependencies,
     tendAll,
     announceStuck,
     detachUnusable,
@@ -54,6 +55,16 @@ export function converge(turn: Turn, serviceId: string): void {
     stage(turn, fleet);
     if (turn.dirty.has(serviceId)) return;
   }
+}
+
+function awaitDependencies(turn: Turn, { target }: Fleet): void {
+  const { state } = turn;
+  const service = target.awaits && state.services.get(target.id);
+  if (!service || lockOf(state, target.id)) return;
+  const aimed = aimedInOrder(turn, service);
+  if (aimed.awaits === target.awaits) return;
+  state.targets.put(aimed);
+  turn.dirty.add(target.id);
 }
 
 function keepCount(turn: Turn, fleet: Fleet): void {
@@ -156,7 +167,9 @@ function rest(turn: Turn, fleet: Fleet): void {
   times.push(gatheredMs);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
-  const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
+  const isProved =
+    old.length === 0 && lockOf(state, id) === undefined && !target.awaits && isReached(fleet);
+  if (isProved && target.provedVersion !== target.version) wakeWaiters(turn, id);
   const rested = {
     ...target,
     queuedMs,

@@ -1,14 +1,23 @@
 /** The life of a deployment. Each step hands its services new targets, and waits for them. */
 
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { uuid } from "../../../std/uuid.ts";
+import { unmetDependency } from "./awaited.ts";
 import { recordDeployment } from "./history.ts";
 import { isWaiting } from "./instance-facts.ts";
 import { decommission, putInstance, retire } from "./instances.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
 import { aimPool, releaseSource } from "./pool.ts";
 import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "./rows.ts";
-import { affectedIds, definitionAt, instancesOfService, ownedOf, straysOf } from "./selectors.ts";
+import {
+  affectedIds,
+  definitionAt,
+  instancesOfService,
+  ownedOf,
+  rowsOf,
+  straysOf,
+} from "./selectors.ts";
 import { endStray, killStrayTasks } from "./strays.ts";
 import { announce, notify, type Turn } from "./turn.ts";
 import { mayHaveData } from "./volumes.ts";
@@ -47,7 +56,7 @@ export function advanceDeployment(turn: Turn, deployment: DeploymentRow): void {
 
 /**
  * Lifts the locks. Services whose step never began now follow their definitions, unless the
- * `successor` takes them over. Old instances stay as they are.
+ * `successor` takes them over or they must wait for a dependency. Old instances stay as they are.
  */
 export function endDeployment(
   turn: Turn,
@@ -62,6 +71,10 @@ export function endDeployment(
   recordDeployment(state, past);
   notify(turn, row.scopes, { type: "DEPLOYMENT_ENDED", deployment: past });
   const takenOver = new Set(successor && affectedIds(successor));
+  // As in Marathon, canceling without a rollback gives up the order.
+  const ordered = new Set(
+    ending.outcome === "CANCELLED" ? [] : affectedIds({ steps: row.steps.slice(row.step + 1) }),
+  );
   for (const id of affectedIds(row)) {
     const target = state.targets.get(id);
     const service = state.services.get(id);
@@ -72,7 +85,8 @@ export function endDeployment(
       markDeployed(turn, service, row);
       continue;
     }
-    if (!takenOver.has(id)) state.targets.put(aimedAt(turn, service));
+    if (!takenOver.has(id))
+      state.targets.put(ordered.has(id) ? aimedInOrder(turn, service) : aimedAt(turn, service));
     const type = ending.outcome === "FAILED" ? "service.failed" : "service.cancelled";
     announce(turn, service, type, ending.reason ?? "");
   }
@@ -104,6 +118,7 @@ function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
   if (type === "STOP") {
     const target = state.targets.get(id);
     releaseSource(turn, target);
+    wakeWaiters(turn, id);
     if (target)
       state.targets.put({ seq: target.seq, id, version: target.version, count: 0, rollout });
     state.cold.offers.delete(id);
@@ -141,12 +156,30 @@ function handDownDelay(turn: Turn, id: string): void {
   }
 }
 
+/** The target stays as it is while a dependency has not finished deploying. */
+export function aimedInOrder(turn: Turn, service: Definition): TargetRow {
+  const { state } = turn;
+  const { id, version, spec } = service;
+  const awaits = instancesOf(spec) > 0 ? unmetDependency(state, id) : undefined;
+  if (awaits === undefined) return aimedAt(turn, service);
+  return {
+    ...(state.targets.get(id) ?? { seq: state.tables.newSeq(), id, version, count: 0 }),
+    awaits,
+  };
+}
+
+/** Call it when the service has been deployed or deleted. */
+export function wakeWaiters({ state, dirty }: Turn, id: string): void {
+  for (const waiter of rowsOf(state.targets, state.index.waitersOfService.get(id)))
+    dirty.add(waiter.id);
+}
+
 /** A new definition starts without a backoff; a new count does not. */
 function aimedAt(turn: Turn, service: Definition): TargetRow {
   const { state } = turn;
   const { id, version, spec, lastConfigChangeAt } = service;
   const target = state.targets.get(id);
-  const aim = { id, version, ...aimPool(turn, target, spec) };
+  const aim = { id, version, awaits: undefined, ...aimPool(turn, target, spec) };
   if (target === undefined) return { ...aim, seq: state.tables.newSeq() };
   const isSame = definitionAt(state, id, target.version).lastConfigChangeAt === lastConfigChangeAt;
   return { ...target, ...aim, backoff: isSame ? target.backoff : undefined };
@@ -157,6 +190,7 @@ function markDeployed(turn: Turn, service: Definition, { id, isRollBack }: Deplo
   const target = defined(state.targets.get(service.id), "a deployed service has a target");
   if (!hasOutdated(state, service))
     state.targets.put({ ...target, provedVersion: service.version });
+  wakeWaiters(turn, service.id);
   // All that was asked for runs now, so tasks from before a restore are surplus.
   killStrayTasks(turn, service.id);
   if (isRollBack) {

@@ -36,11 +36,13 @@ export function setGauges(turn: Turn, fleet: Fleet): void {
     if (!isSameJson(pool?.measured, measuredDemand(state, poolId, source))) turn.dirty.add(poolId);
   }
   if (!isInformed(state)) return;
-  const [busy, cpu] = [busyGauge(definition.spec) ?? [], cpuGauge(definition.spec) ?? []];
+  const [busy, load] = [busyGauge(definition.spec) ?? [], cpuGauge(definition.spec) ?? []];
   for (const instance of all) {
     const { launch } = instance;
     if (launch === undefined || launch.stop || instance.lostSinceMs !== undefined) continue;
     const sources = instance === measuring ? demands : [];
+    // The CPU time that an instance takes to start is not load.
+    const cpu = launch.isProved ? load : [];
     const tasks = launch.tasks.map((task, index) => {
       if (index > 0) return request(turn, instance, task, [cpu].flat());
       const gauges = [busy, cpu, allowedGauges(task, sources)].flat();

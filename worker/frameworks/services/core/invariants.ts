@@ -4,7 +4,8 @@
  * 1. Every service and group lies in a group.
  * 2. At most one deployment locks a service. A deployment has a pending service, and a rollout
  *    belongs to the current step of its deployment.
- * 3. An unlocked service's target is its definition. A pool's count is within its bounds.
+ * 3. An unlocked service's target is its definition, unless it awaits a dependency. A pool's count
+ *    is within its bounds.
  * 4. A deleted service has only instances that are going for good, or that keep volumes.
  * 5. Every instance has a target, and every version that either of them names is stored.
  * 6. A launch has a site on a known agent, and a task that has not ended. A launch whose instance
@@ -47,7 +48,8 @@ function* breaches(state: State): Iterable<string> {
     const { min = count, max = count } = (count > 0 && spec.rimrock.pool) || {};
     const isAimed = target?.version === version && min <= target.count && target.count <= max;
     if (locks > 1) yield `2: ${id} is locked twice`;
-    if (locks === 0 && !isAimed) yield `3: the target of ${id} is not its definition`;
+    if (locks === 0 && !isAimed && !target?.awaits)
+      yield `3: the target of ${id} is not its definition`;
   }
   for (const target of targets.values()) yield* targetBreaches(state, target);
   for (const instance of state.instances.values()) yield* instanceBreaches(state, instance);

@@ -22,9 +22,14 @@ export function poolsFedBy(state: State, sourceId: string): readonly TargetRow[]
   return rowsOf(state.targets, state.index.poolsOfSource.get(sourceId));
 }
 
-/** The instance that runs the demand commands: the oldest that is ready. */
+/** The instance that runs the demand commands: the oldest that is ready, or else has been. */
 export function measuringInstance(instances: readonly InstanceRow[]): InstanceRow | undefined {
-  return instances.find(isServing);
+  return instances.find(isServing) ?? instances.find(hasWarmedUp);
+}
+
+/** It may fail its checks by now, as an overloaded server does. */
+function hasWarmedUp(instance: InstanceRow): boolean {
+  return instance.launch?.isProved === true && isRunning(instance);
 }
 
 /** Why the instance must not or cannot run the pool's demand command. */
@@ -68,9 +73,9 @@ export function unansweredText({ launch, site }: InstanceRow): string | undefine
   return `agent ${site?.hostname} does not respond, or is too old for autoscaling (see: rimrock agent upgrade)`;
 }
 
-/** The CPUs that a ready instance uses. Undefined until all its running tasks are measured. */
+/** The CPUs that an instance uses. Undefined until it has been ready, and all its tasks are measured. */
 export function usedCpus(gauge: Gauge, instance: InstanceRow): number | undefined {
-  if (!isServing(instance)) return undefined;
+  if (!hasWarmedUp(instance)) return undefined;
   let sum = 0;
   for (const task of instance.launch?.tasks ?? []) {
     const value = task.state === "TASK_RUNNING" ? readingOf(task, gauge)?.value : 0;

@@ -4,14 +4,16 @@
  */
 
 import type { PoolOptions } from "../../../protocol/services/policies.ts";
-import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, type RunSpec, sizesOf } from "../../../protocol/services/run-spec.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
-import { busyGauge, cpuGauge, demandGauge, sourceIdOf, targetCpusOf } from "../model/pool.ts";
+import { busyGauge, cpuGauge, demandGauge, sourceIdOf } from "../model/pool.ts";
 import type { Fleet } from "./fleet.ts";
-import { isRunning } from "./instance-facts.ts";
+import { isDone, isRunning } from "./instance-facts.ts";
 import { idleSinceMs, measuredDemand, usedCpus } from "./pool-readings.ts";
 import type { Definition, DemandSource, InstanceRow, Pool, TargetRow } from "./rows.ts";
+import { definitionAt, definitionOf } from "./selectors.ts";
+import type { State } from "./state.ts";
 import { announce, type Turn } from "./turn.ts";
 
 /** CPU use may exceed its target by this factor before the pool grows. */
@@ -71,9 +73,10 @@ export function steerPool(turn: Turn, fleet: Fleet): void {
     return;
   }
   const measured = source && measuredDemand(state, target.id, source);
-  const need = needOf(fleet, options, source ? measured?.value : target.pool.pushed);
+  const need = needOf(state, fleet, options, source ? measured?.value : target.pool.pushed);
   const peaks = peaksOf(fleet, options, need.count);
-  const count = within(options, Math.max(need.count, peaks[0]?.count ?? 0, updateFloorOf(fleet)));
+  const floor = updateFloorOf(state, fleet);
+  const count = within(options, Math.max(need.count, peaks[0]?.count ?? 0, floor));
   const held =
     count > target.count
       ? "an update is replacing busy instances"
@@ -91,6 +94,23 @@ export function steerPool(turn: Turn, fleet: Fleet): void {
   if (count === target.count && isSameJson(pool, target.pool)) return;
   state.targets.put({ ...target, count, pool });
   turn.dirty.add(target.id);
+}
+
+/**
+ * The version that follows demand while an update's own version has yet to work or be promoted.
+ * Undefined unless the service is a pool in that phase.
+ */
+export function provenOf(state: State, fleet: Fleet): Definition | undefined {
+  const { target, definition, isUpdating, fresh, old } = fleet;
+  const { id, pool, provedVersion, rollout, count } = target;
+  if (!isUpdating || !pool?.isOn || provedVersion === undefined) return undefined;
+  const proven = definitionAt(state, id, provedVersion);
+  if (proven.revision === definition.revision || instancesOf(proven.spec) === 0) return undefined;
+  if (rollout?.canaries !== undefined) return proven;
+  // Once the old version has been replaced, a failing check must not bring it back.
+  const works = fresh.some((it) => (old.length > 0 ? isDone(it) : it.launch?.isProved));
+  // A higher minimum is part of the update, and not demand.
+  return works || count === definition.spec.rimrock.pool?.min ? undefined : proven;
 }
 
 /** Tells when each instance may be stopped in order to shrink. */
@@ -117,11 +137,21 @@ export function poolTimesOf(fleet: Fleet): readonly number[] {
   ];
 }
 
-/** The CPUs that the ready instances use together, and how many of them have a reading. */
-export function cpuUseOf({ definition, active }: Fleet): { cpus: number; instances: number } {
+/** The sum of the instances' CPU use, each in percent of its own `cpus`, and how many have a reading. */
+export function cpuUseOf(
+  state: State,
+  { definition, active }: Fleet,
+): { percent: number; instances: number } {
   const gauge = cpuGauge(definition.spec);
-  const used = gauge ? active.flatMap((it) => usedCpus(gauge, it) ?? []) : [];
-  return { cpus: used.reduce((sum, each) => sum + each, 0), instances: used.length };
+  const used = active.flatMap((it) => {
+    const cpus = gauge && usedCpus(gauge, it);
+    if (cpus === undefined) return [];
+    // A version from before autoscaling may have no `cpus`.
+    return (
+      (100 * cpus) / (sizesOf(definitionOf(state, it).spec).cpus || sizesOf(definition.spec).cpus)
+    );
+  });
+  return { percent: used.reduce((sum, each) => sum + each, 0), instances: used.length };
 }
 
 function sourceOf({ spec, author, demandGrant: grant }: Definition): DemandSource | undefined {
@@ -132,7 +162,12 @@ function sourceOf({ spec, author, demandGrant: grant }: Definition): DemandSourc
 }
 
 /** The larger of what demand and CPU use ask for. An unknown demand asks for the present count. */
-function needOf(fleet: Fleet, options: PoolOptions, demand: number | undefined): Need {
+function needOf(
+  state: State,
+  fleet: Fleet,
+  options: PoolOptions,
+  demand: number | undefined,
+): Need {
   const kept = { count: fleet.target.count, reason: "nothing has been measured" };
   const { cpu, perInstance, min, max } = options;
   const needs: Need[] = [];
@@ -140,7 +175,7 @@ function needOf(fleet: Fleet, options: PoolOptions, demand: number | undefined):
     const reason = `demand is ${formatNumber(demand)}, at ${formatNumber(perInstance)} per instance`;
     needs.push({ count: roundUp(demand / perInstance), reason });
   } else if (options.demand || !cpu) needs.push(kept);
-  if (cpu) needs.push(cpuNeedOf(fleet, cpu.targetPercent) ?? kept);
+  if (cpu) needs.push(cpuNeedOf(state, fleet, cpu.targetPercent) ?? kept);
   const need = needs.reduce((most, each) => (each.count > most.count ? each : most));
   const count = within(options, need.count);
   if (count === need.count) return need;
@@ -149,12 +184,12 @@ function needOf(fleet: Fleet, options: PoolOptions, demand: number | undefined):
 }
 
 /** An instance without a reading counts as idle for growing, and as needed for shrinking. */
-function cpuNeedOf(fleet: Fleet, targetPercent: number): Need | undefined {
-  const { target, definition, active } = fleet;
-  const { cpus, instances } = cpuUseOf(fleet);
+function cpuNeedOf(state: State, fleet: Fleet, targetPercent: number): Need | undefined {
+  const { target, active } = fleet;
+  const { percent: sum, instances } = cpuUseOf(state, fleet);
   if (instances === 0) return undefined;
-  const filled = cpus / targetCpusOf(definition.spec);
-  const percent = Math.round((filled / instances) * targetPercent);
+  const filled = sum / targetPercent;
+  const percent = Math.round(sum / instances);
   const reason = `CPU use is ${percent}% on ${formatCount(instances, "instance")}, for a target of ${targetPercent}%`;
   if (filled > target.count * CPU_TOLERANCE) return { count: roundUp(filled), reason };
   const unmeasured = active.filter(isRunning).length - instances;
@@ -183,11 +218,13 @@ function peaksOf(
 }
 
 /** An update also stops old instances that are busy, so each of those gets a successor. */
-function updateFloorOf(fleet: Fleet): number {
+function updateFloorOf(state: State, fleet: Fleet): number {
   const { isUpdating, old, target, nowMs } = fleet;
   if (!isUpdating || old.length === 0) return 0;
   const releaseMsOf = releaseTimes(fleet);
-  return Math.max(target.count, old.filter((it) => nowMs < releaseMsOf(it)).length);
+  // Until the replacement is under way, the pool only needs an instance to try the new version.
+  const kept = provenOf(state, fleet) ? 1 : target.count;
+  return Math.max(kept, old.filter((it) => nowMs < releaseMsOf(it)).length);
 }
 
 /** Announces what is due. Changes within one period become one event. */

@@ -4,6 +4,7 @@ import { rollingBounds } from "./bounds.ts";
 import { awaitedOf, type Fleet, patienceEndMs, usedCapacity } from "./fleet.ts";
 import { isDone, isServing } from "./instance-facts.ts";
 import { retire, stopInstance } from "./instances.ts";
+import { provenOf } from "./pool.ts";
 import type { InstanceRow } from "./rows.ts";
 import { addInstances, inKillOrder, isInformed, retireSurplus, shrink } from "./scale.ts";
 import { definitionAt } from "./selectors.ts";
@@ -13,23 +14,34 @@ import type { Turn } from "./turn.ts";
 /** Starts new instances beside the old ones. */
 export function replace(turn: Turn, fleet: Fleet): void {
   const { target, definition, fresh, old } = fleet;
-  const { count, rollout: { canaries, isRollBack } = {} } = target;
+  const { count, rollout: { canaries, isRollBack, startedMs = 0 } = {} } = target;
   const { minHealthy, maxCapacity } = rollingBounds(definition.spec, { count, isRollBack });
   const wanted = Math.min(count, canaries ?? count);
-  addInstances(turn, fleet, Math.min(wanted - fresh.length, maxCapacity - usedCapacity(fleet)));
-  shrink(turn, fleet, fresh);
-  const failed = new Set(failedAttempts(turn.state, fleet));
-  for (const instance of failed) retire(turn, instance);
   const needed = Math.max(0, minHealthy - fresh.filter(isDone).length);
   // Before a promotion, old instances go only to make room for the canaries.
   const kept = canaries === undefined ? needed : Math.max(needed, maxCapacity - wanted);
+  const failed = new Set(failedAttempts(turn.state, fleet));
+  const usable = old.filter((it) => !failed.has(it));
+  const room = maxCapacity - usedCapacity(fleet);
+  const proven = provenOf(turn.state, fleet);
+  if (proven) {
+    addInstances(turn, fleet, Math.min(Math.min(count, kept) - usable.length, room), proven);
+    shrink(turn, fleet, usable);
+    if (turn.dirty.has(target.id)) return;
+  }
+  // More of a version that does not work would only take the agents that the proven one needs.
+  const hasScaled = (target.pool?.scaled?.atMs ?? 0) > startedMs;
+  const tried = proven && hasScaled ? Math.min(wanted, canaries ?? 1) : wanted;
+  addInstances(turn, fleet, Math.min(tried - fresh.length, room));
+  shrink(turn, fleet, fresh);
+  for (const instance of failed) retire(turn, instance);
   // Stopping it would make no room, and a rollback can keep it if it returns.
   const isAwaited = (it: InstanceRow): boolean =>
     fleet.keepsUnreachable && it.lostSinceMs !== undefined && fresh.length < count;
   retireSurplus(
     turn,
     fleet,
-    old.filter((it) => !failed.has(it) && !isAwaited(it)),
+    usable.filter((it) => !isAwaited(it)),
     kept,
   );
 }

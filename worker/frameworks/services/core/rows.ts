@@ -88,6 +88,8 @@ export interface TargetRow extends Row {
   readonly readyAs?: Readonly<Record<number, ReadyMember>> | undefined;
   readonly pool?: Pool | undefined;
   readonly rollout?: Rollout | undefined;
+  /** Its deployment ended before its step: the target lags until this dependency is deployed. */
+  readonly awaits?: string | undefined;
   readonly backoff?: Backoff | undefined;
   readonly lastFailure?: Failure | undefined;
   readonly failedOn?: FailedOn | undefined;

@@ -7,9 +7,9 @@ import { forbidsOverlap } from "./bounds.ts";
 import { type Fleet, usedCapacity } from "./fleet.ts";
 import { isDone, isRunning, isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
 import { createInstance, putInstance, retire } from "./instances.ts";
-import { releaseTimes } from "./pool.ts";
+import { provenOf, releaseTimes } from "./pool.ts";
 import { wasLastSeenBusy } from "./pool-readings.ts";
-import type { InstanceRow } from "./rows.ts";
+import type { Definition, InstanceRow } from "./rows.ts";
 import { agentOf, isOutdated } from "./selectors.ts";
 import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
@@ -20,18 +20,24 @@ const WAITING_MAX = 1_000;
 export function scale(turn: Turn, fleet: Fleet): void {
   const { active, target, definition } = fleet;
   const used = forbidsOverlap(definition.spec, target.count) ? usedCapacity(fleet) : active.length;
-  addInstances(turn, fleet, target.count - used);
+  addInstances(turn, fleet, target.count - used, provenOf(turn.state, fleet));
   shrink(turn, fleet, active);
 }
 
-/** Instances that keep volumes come back first. */
-export function addInstances(turn: Turn, fleet: Fleet, count: number): void {
+/** Instances that keep volumes come back first. With `proven`, they run that version. */
+export function addInstances(turn: Turn, fleet: Fleet, count: number, proven?: Definition): void {
   if (count <= 0) return;
   const stopped = fleet.all.filter(({ goal }) => goal === "STOPPED").slice(0, count);
-  for (const instance of stopped) resume(turn, instance);
-  const room = WAITING_MAX - fleet.fresh.filter(isWaiting).length;
+  for (const instance of stopped) {
+    // One that is still stopping keeps the version of its launch.
+    const { version, revision } = proven && !instance.launch ? proven : instance;
+    if (proven)
+      putInstance(turn, { ...instance, goal: "RUNNING", version, revision, isUpdating: undefined });
+    else resume(turn, instance);
+  }
+  const room = WAITING_MAX - (proven ? fleet.old : fleet.fresh).filter(isWaiting).length;
   for (let left = Math.min(count - stopped.length, room); left > 0; left--) {
-    createInstance(turn, fleet.definition);
+    createInstance(turn, proven ?? fleet.definition);
   }
 }
 

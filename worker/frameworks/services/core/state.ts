@@ -70,6 +70,7 @@ function emptyIndex() {
     budgeted: new Set<string>(),
     wantingOfRole: new SetIndex(),
     poolsOfSource: new SetIndex(),
+    waitersOfService: new SetIndex(),
     rolloutsOfDeployment: new SetIndex(),
     deploymentsOfService: new SetIndex(),
     instancesOfService: new SetIndex(),
@@ -106,8 +107,9 @@ function serviceFollowers(index: Index): Follower<rows.ServiceRow>[] {
   ];
 }
 
+const idOf = ({ id }: { readonly id: string }): string => id;
+
 function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
-  const idOf = ({ id }: { readonly id: string }) => id;
   return {
     services: tables.open<rows.ServiceRow>("service", idOf, serviceFollowers(index)),
     groups: tables.open<rows.GroupRow>("group", idOf, [
@@ -119,6 +121,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
     ]),
     targets: tables.open<rows.TargetRow>("target", idOf, [
       index.poolsOfSource.follower(({ pool }) => (pool?.source ? [pool.source.id] : [])),
+      index.waitersOfService.follower(({ awaits }) => (awaits ? [awaits] : [])),
       index.wantingOfRole.follower(({ want }) => want?.roles ?? []),
       (id, before, after) => index.line.follow(id, before?.want, after?.want),
       index.rolloutsOfDeployment.follower(({ rollout }) => (rollout ? [rollout.deploymentId] : [])),

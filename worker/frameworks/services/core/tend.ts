@@ -6,6 +6,7 @@ import { staysInPlace } from "./bounds.ts";
 import { type Fleet, inactiveMsOf, launchMsOf, patienceEndMs } from "./fleet.ts";
 import { isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
 import { hasVolumes, putInstance, removeInstance } from "./instances.ts";
+import { provenOf } from "./pool.ts";
 import type { InstanceRow } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -130,7 +131,8 @@ function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
   const { goal, incarnation, isUpdating, reservation, site } = instance;
   if (goal !== "RUNNING" || (instance.version === version && !isUpdating)) return;
   const isOld = instance.revision !== revision;
-  if (isOld && fleet.isUpdating && !isUpdating && (incarnation > 0 || !staysInPlace(spec))) return;
+  const awaitsTurn = incarnation > 0 || !staysInPlace(spec) || provenOf(turn.state, fleet);
+  if (isOld && fleet.isUpdating && !isUpdating && awaitsTurn) return;
   const keepsPlace = reservation
     ? reservation.role === spec.role
     : site === undefined || staysInPlace(spec);

@@ -27,6 +27,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
       : `Its own step is done; the deployment is still waiting for ${others}.`;
   }
   if (target === undefined) return undefined;
+  if (target.awaits) return awaitingText(state, serviceId, target.awaits);
   if (target.backoff?.isCrashLoop) return crashLoopText(target);
   if (target.rollout?.isPaused)
     return `The canaries are ready. Run "rimrock service promote ${serviceId}" to continue, or "rimrock service cancel ${serviceId}" to roll back.`;
@@ -39,6 +40,16 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const why = first && whyInFleet(fleet, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
   return "The service scheduler is synchronizing task states with the master.";
+}
+
+function awaitingText({ services }: State, id: string, awaited: string): string {
+  // A group among its dependencies may hold services that its owner cannot see.
+  if (
+    services.get(id)?.owner !== services.get(awaited)?.owner &&
+    services.get(id)?.spec.role !== services.get(awaited)?.spec.role
+  )
+    return "Waiting for a dependency in another role to become ready.";
+  return `Waiting for its dependency ${awaited} to become ready. See: rimrock service show ${awaited}`;
 }
 
 /** As `whyWaiting`, with what the offers have shown. */

@@ -9,6 +9,7 @@ import {
   portsOf,
   type RunSpec,
   sizesOf,
+  withInstances,
 } from "../../../protocol/services/run-spec.ts";
 import { mayUse, topRole } from "../../../resources/roles.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
@@ -23,6 +24,7 @@ import { rollingBounds } from "../core/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { needsOf } from "../model/needs.ts";
+import { leastInstancesOf } from "../model/pool.ts";
 import { noRoomToGrow } from "./growth.ts";
 
 /** Agents looked at plus instances placed, in one request. */
@@ -51,7 +53,9 @@ export async function checkFit(
   all: readonly Wish[],
   named: readonly RunSpec[] = all.map(({ spec }) => spec),
 ): Promise<Fit> {
-  const wishes = all.filter(({ spec }) => instancesOf(spec) > 0);
+  const wishes = all
+    .filter(({ spec }) => instancesOf(spec) > 0)
+    .map((wish) => ({ ...wish, spec: withInstances(wish.spec, leastInstancesOf(wish.spec)) }));
   const [fit, secrets] = await Promise.all([
     checkAgents(visit, wishes),
     KnownSecrets.read(visit, named.flatMap(secretNamesOf)),
@@ -167,7 +171,8 @@ function takeRoom(
     check.allocate(instance.site?.agentId ?? "", amountsOf(definitionOf(state, instance).spec, -1));
   const { sites, sentence } = check.place(needs, instancesOf(spec));
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
-  return sentence ?? (isStuck ? STUCK : undefined);
+  if (sentence !== undefined) return check.withUnavailable(needs, sentence);
+  return isStuck ? STUCK : undefined;
 }
 
 function takeQuota(

@@ -1,15 +1,15 @@
 /** Hands a change to the core, and answers with its deployment. */
 
-import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { warningHeader } from "../../task/warnings.ts";
+import { dependencyWarnings } from "../core/awaited.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import type { Deployment } from "../core/rows.ts";
 import { treeOf } from "../core/selectors.ts";
 import { misfitWarning } from "../fit/warning.ts";
 import { parentOf } from "../model/ids.ts";
-import type { Reading } from "../model/tree.ts";
+import type { Reading, TreeChange } from "../model/tree.ts";
 import { specWarnings } from "../model/warnings.ts";
 import { commandFailure, json, LOCKED } from "./answers.ts";
 import { type Exchange, flag } from "./exchange.ts";
@@ -63,19 +63,26 @@ export async function deploy(
   const deployment = defined(reply.value.deployment, "a change makes a deployment");
   const response = answer(deployment);
   response.headers.set(DEPLOYMENT_HEADER, deployment.id);
-  const warning = warningHeader(warningsOf(exchange, specs, await misfitWarning(visit, specs)));
+  const warning = warningHeader(
+    warningsOf(exchange, request.change, await misfitWarning(visit, specs)),
+  );
   if (warning !== undefined) response.headers.set("Warning", warning);
   return response;
 }
 
 function* warningsOf(
-  { dropped }: Exchange,
-  specs: readonly RunSpec[],
+  { dropped, state, caller }: Exchange,
+  change: TreeChange,
   misfit: string | undefined,
 ): Iterable<string> {
   if (misfit !== undefined) yield misfit;
-  for (const spec of specs) {
-    for (const warning of [...(dropped.get(spec.id) ?? []), ...specWarnings(spec)])
+  const ofDependencies = dependencyWarnings(state, caller, change);
+  for (const spec of change.specs) {
+    for (const warning of [
+      ...(dropped.get(spec.id) ?? []),
+      ...specWarnings(spec),
+      ...(ofDependencies.get(spec.id) ?? []),
+    ])
       yield `${spec.id}: ${warning}`;
   }
 }

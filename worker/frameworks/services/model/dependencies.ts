@@ -49,7 +49,8 @@ function walk(ids: readonly string[], tree: Tree) {
   return { depths, cycle: cycle?.slice(cycle.indexOf(cycle.at(-1) ?? "")) };
 }
 
-function awaitedBy(id: string, tree: Tree): string[] {
+/** The services and groups that come directly before a service or group. */
+export function awaitedBy(id: string, tree: Tree): string[] {
   const ofGroup = (groupId: string) => tree.group(groupId)?.dependencies ?? [];
   const spec = tree.spec(id);
   if (spec === undefined) return [...tree.children(id), ...ofGroup(id)];

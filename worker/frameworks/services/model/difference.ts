@@ -1,7 +1,7 @@
 /** What differs between two definitions, and whether running tasks have to restart for it. */
 
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
-import { type Change, definitionChanges } from "../../../sdk/definition-changes.ts";
+import { type Change, serviceChanges } from "../../../sdk/definition-changes.ts";
 
 export interface Difference extends Change {
   readonly restarts: boolean;
@@ -39,7 +39,7 @@ const IN_PLACE = [
 ];
 
 export function differences(before: RunSpec, after: RunSpec, diffs = 0): Difference[] {
-  return Array.from(definitionChanges(before, after, diffs), (change) => {
+  return serviceChanges(before, after, diffs).map((change) => {
     const path = change.field.replace(/\[\d+\]/g, "[]");
     const isInPlace = IN_PLACE.some(
       (field) => `${path}.`.startsWith(`${field}.`) || path.startsWith(`${field}[`),

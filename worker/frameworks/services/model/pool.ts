@@ -85,13 +85,18 @@ export function sourceIdOf({ id, rimrock: { pool } }: RunSpec): string | undefin
   return pool?.demand && absoluteId(pool.demand.from, parentOf(id));
 }
 
+/** The instances that a deployment must find room for. */
+export function leastInstancesOf(spec: RunSpec): number {
+  return instancesOf(spec) * (spec.rimrock.pool?.min || 1);
+}
+
 /** The most instances that a definition can have. */
 export function mostInstancesOf(spec: RunSpec): number {
   return instancesOf(spec) * (spec.rimrock.pool?.max ?? 1);
 }
 
 /** The CPUs that one instance should use. */
-export function targetCpusOf(spec: RunSpec): number {
+function targetCpusOf(spec: RunSpec): number {
   return (sizesOf(spec).cpus * (spec.rimrock.pool?.cpu?.targetPercent ?? 0)) / 100;
 }
 

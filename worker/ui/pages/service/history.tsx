@@ -1,7 +1,7 @@
 /** A service's deployments and versions, and what each version changed. */
 import { actionText } from "../../../protocol/services/action-text.ts";
 import type { Deployment, Service, ServiceVersion } from "../../../protocol/services/answers.ts";
-import { definitionChanges, PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
+import { PLAN_DIFFS, serviceChanges } from "../../../sdk/definition-changes.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { linkWith, useParameters } from "../../client/location.ts";
@@ -132,7 +132,7 @@ function Changes({ id, version }: { readonly id: string; readonly version: strin
     ]);
     if (!earlier) return null;
     const before = await definition(earlier.version);
-    return [...definitionChanges(before, after, PLAN_DIFFS)].flatMap(shownChange);
+    return serviceChanges(before, after, PLAN_DIFFS).flatMap(shownChange);
   });
   return (
     <Loaded
