@@ -4,9 +4,13 @@ import { chmodSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { inspect } from "node:util";
 import { afterEach, expect, test, vi } from "vitest";
+import { withSignOn } from "../../agent/cli/toolkit/sign-on.ts";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
+import { Operator } from "../../worker/sdk/operator.ts";
+import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";
+import { Machine } from "./machine.ts";
 import { Browser, CLIENT_SECRET, Provider, refusal } from "./provider.ts";
 import { SITE, User } from "./user.ts";
 
@@ -347,3 +351,59 @@ test("rimrock login reports why a sign-in or a session has failed", async () => 
   for (const port of ["0", "65536", "80@other.example"])
     expect(await scene.site.status(begin + port)).toBe(400);
 });
+
+test.each(["disabled", "demoted"])(
+  "a stream outlasts its ID token, until its user is %s",
+  async (how) => {
+    const scene = await configured();
+    const { admin, site, provider } = scene;
+    const rules = [
+      { claims: { groups: "ops" }, kind: "operator", principal: "{sub}" },
+      { claims: { sub: "u1" }, kind: "viewer", principal: "{sub}" },
+    ];
+    await admin.json(`${SET} --rules ${admin.file(JSON.stringify(rules))}`);
+    const { user } = await logIn(scene);
+    const machine = await Machine.joined(site);
+    const [{ tokenFile }] = JSON.parse(readFileSync(user.contextsFile, "utf8")).contexts;
+    const reply = async (call_id: string, fields: object) =>
+      (await machine.send("call-reply", { ...machine.sender, call_id, status: 200, ...fields })).ok;
+    const calls: string[] = [];
+    // The agent keeps the first call open, and completes the others.
+    const edge = inProcessTransport(async (request) => {
+      const response = site.settle(Promise.resolve(site.edge.fetch(request)));
+      if (!request.url.includes("/agent/")) return await response;
+      const polled = await machine.poll();
+      calls.push(polled.value.commands.at(-1).call.call_id);
+      await reply(calls.at(-1), { sequence: 0, last: calls.length > 1 });
+      return await response;
+    });
+    const timers = vi.spyOn(globalThis, "setTimeout");
+    const transport = withSignOn(edge, { url: SITE }, tokenFile);
+    await new Operator({ master: SITE, transport }).openAgentStream(
+      machine.agentId,
+      { type: "GET_HEALTH" },
+      new AbortController().signal,
+    );
+    let sequence = 1;
+    const lasts = async (minutes: number): Promise<boolean> => {
+      for (let left = minutes; left > 0; left -= 0.25) {
+        passMinutes(0.25);
+        await site.clock.runUntil(Date.now());
+        await machine.report();
+        const due = timers.mock.calls.flatMap(([renew, , id], at) => {
+          if (id !== machine.agentId) return [];
+          clearTimeout(timers.mock.results[at].value);
+          return [() => renew(id)];
+        });
+        timers.mockClear();
+        for (const renew of due) await renew();
+        if (!(await reply(calls[0], { sequence: sequence++ }))) return false;
+      }
+      return true;
+    };
+    expect([await lasts(17), calls.length]).toEqual([true, 4]);
+    if (how === "disabled") provider.refreshTokens.clear();
+    else provider.claims = { sub: "u1" };
+    expect(await lasts(6)).toBe(false);
+  },
+);

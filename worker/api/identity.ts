@@ -67,6 +67,8 @@ export interface Proof {
   /** The version of the directory that the issuer's rules came from. */
   readonly version?: number;
   readonly expiresMs?: number;
+  /** Names a single sign-on session, for as long as its refreshes give the same rights. */
+  readonly session?: string;
 }
 
 /** PBKDF2-SHA-256: see `auth/passwords.ts`. */

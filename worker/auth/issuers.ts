@@ -139,9 +139,14 @@ async function discover(issuer: string): Promise<string> {
 /** `staleMs` is the token's `exp`. */
 export function identityOf(
   { principal, kind, roles }: Grant,
-  { issuer, version, staleMs }: { issuer: string; version: number; staleMs: number },
+  {
+    issuer,
+    version,
+    staleMs,
+    session,
+  }: { issuer: string; version: number; staleMs: number; session?: string },
 ): Identity {
   const expiresMs = staleMs + CLOCK_TOLERANCE_SECONDS * 1_000;
   const proof = { type: "ISSUER", id: issuerId(issuer), version, expiresMs } as const;
-  return { value: principal, kind, roles, proof };
+  return { value: principal, kind, roles, proof: session ? { ...proof, session } : proof };
 }

@@ -12,7 +12,7 @@ import { openEnvelope } from "../auth/envelopes.ts";
 import { IssuerVerifier, identityOf } from "../auth/issuers.ts";
 import type { Keys } from "../auth/keys.ts";
 import { isPassword } from "../auth/passwords.ts";
-import { digestsOf, isSealed } from "../auth/sign-on.ts";
+import { digestsOf, isSealed, shortDigest } from "../auth/sign-on.ts";
 import { peekClaims, TOKEN_ISSUER, verifyToken } from "../auth/tokens.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
 import { browserIssuers, issuerFor } from "../directory/listing.ts";
@@ -113,7 +113,8 @@ export class Authenticator {
       browserIssuers(listing, name).find((each) => each.name === signOn.issuer),
     );
     const { version } = this.#directory;
-    const identity = identityOf(signOn.grant, { ...signOn, version });
+    const session = await shortDigest([signOn.client, signOn.subject, signOn.endsMs, signOn.grant]);
+    const identity = identityOf(signOn.grant, { ...signOn, version, session });
     const isCurrent =
       issuer !== undefined &&
       (await digestsOf(issuer)).rules === signOn.rules &&

@@ -10,11 +10,23 @@ import type { RelayTurn } from "./state.ts";
 
 /** Most calls end sooner, and cost no question. */
 const ASK_AFTER_MS = 500;
+/** For a client to refresh its session. A hidden browser tab runs its timers once a minute. */
+const RENEWAL_MS = 60_000;
 
+/** A call of a single sign-on session also extends the open calls of that session. */
 export function watchCaller({ state, nowMs }: RelayTurn, callId: string): void {
   const proof = state.calls.get(callId)?.proof;
   if (proof !== undefined) state.timers.set(`caller|${callId}`, nowMs + ASK_AFTER_MS);
-  if (proof?.expiresMs !== undefined) state.timers.set(`expiry|${callId}`, proof.expiresMs);
+  const { session, expiresMs } = proof ?? {};
+  if (expiresMs === undefined) return;
+  if (session === undefined) state.timers.set(`expiry|${callId}`, expiresMs);
+  else {
+    for (const [id, call] of state.calls) {
+      if (call.proof?.session !== session || (call.proof.expiresMs ?? 0) > expiresMs) continue;
+      call.proof = { ...call.proof, expiresMs };
+      state.timers.set(`expiry|${id}`, expiresMs + RENEWAL_MS);
+    }
+  }
 }
 
 export function askAboutCaller(turn: RelayTurn, callId: string): void {

@@ -62,7 +62,7 @@ export interface RelayedAgent extends Session {
 export interface ParkedCall {
   readonly agentId: AgentId;
   /** The caller's credential; undefined in an open realm. */
-  readonly proof: Proof | undefined;
+  proof: Proof | undefined;
   /** Set until the command is handed to the agent's session. */
   call: RelayedCall | undefined;
   /** The agent's request for a piece of its body, while it is held. */

@@ -27,6 +27,7 @@ const CALL_TIMEOUT_MS = 45_000;
 /** The holder of an older lock has died, even if another process has its ID now. */
 const LOCK_STALE_MS = 60_000;
 const LOCK_POLL_MS = 20;
+const RENEWAL_POLL_MS = 10_000;
 
 /** Returns the session's token. Source: RFC 8252, section 7.3, on loopback redirects. */
 export async function signOnInBrowser(
@@ -98,7 +99,10 @@ export function withSignOn(
     headers,
     credentials: { token: () => current.token },
   });
-  return {
+  const keepOpen = streamKeeper((id) =>
+    new Operator({ master, transport: signed }).askAgent(id, { type: "GET_HEALTH" }),
+  );
+  const signed: RequestMaker = {
     newRequest: sender.newRequest,
     send: async (request, signal) => {
       if (Date.now() >= current.untilMs) {
@@ -107,11 +111,39 @@ export function withSignOn(
         });
         await abortable(refreshing, signal);
       }
+      const { untilMs } = current;
       const response = await sender.send(request, signal);
+      const agentId =
+        /\/agent\/([^/?]+)\//.exec(request.url)?.[1] ?? response.headers.get("Rimrock-Agent");
+      if (agentId && response.status < 400) keepOpen(decodeURIComponent(agentId), untilMs);
       // The login rules may have changed.
       if (response.status === 401) current = { ...current, untilMs: 0 };
       return response;
     },
+  };
+  return signed;
+}
+
+/**
+ * A stream from an agent ends with its token, unless the session calls that agent with a newer one.
+ * The result takes the agent of each request, and the time at which its token is stale.
+ */
+function streamKeeper(
+  call: (agentId: string) => Promise<unknown>,
+): (agentId: string, staleMs: number) => void {
+  const due = new Map<string, number>();
+  const renew = async (id: string): Promise<void> => {
+    try {
+      if (Date.now() >= (due.get(id) ?? 0)) await call(id);
+    } catch (error) {
+      // If the failure lasts, the stream itself reports its end.
+      if (!SchedulerError.is(error) || !error.retryable) return void due.delete(id);
+    }
+    setTimeout(renew, RENEWAL_POLL_MS, id).unref();
+  };
+  return (id, staleMs) => {
+    if (!due.has(id)) setTimeout(renew, RENEWAL_POLL_MS, id).unref();
+    due.set(id, staleMs);
   };
 }
 

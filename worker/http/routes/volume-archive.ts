@@ -87,7 +87,12 @@ async function transfer(
   } as const;
   const answer = await cluster.relay(relayId).call(relayId, agentId, call, body);
   if (!(answer instanceof Response)) return relayErrors[answer](agentId);
-  if (answer.status !== 501) return answer;
+  if (answer.status !== 501) {
+    // A client with single sign-on calls this agent to keep a long download open.
+    const named = new Response(answer.body, answer);
+    named.headers.set("Rimrock-Agent", agentId);
+    return named;
+  }
   await answer.body?.cancel();
   return volumeErrors.VOLUME_CALL_UNKNOWN({ id: agentId, hostname: volume.hostname ?? "" });
 }

@@ -36,7 +36,7 @@ export async function withSessionLock<T>(change: () => Promise<T>): Promise<T> {
 let refreshing: Promise<boolean> | undefined;
 
 /** Resolves with whether there is a single sign-on session, which is then up to date. */
-function refresh(prefix: string): Promise<boolean> {
+export function refresh(prefix: string): Promise<boolean> {
   refreshing ??= withSessionLock(async () => {
     const response = await send(prefix + pathOf("POST /session/refresh", {}), {
       method: "POST",

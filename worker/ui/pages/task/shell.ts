@@ -5,7 +5,9 @@ import type * as agent from "../../../protocol/v1/agent.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { pause } from "../../../sdk/back-off.ts";
 import { Inbox } from "../../../sdk/inbox.ts";
+import { PREFIX } from "../../client/links.ts";
 import { operator } from "../../client/operator.ts";
+import { refresh } from "../../client/request.ts";
 
 const command: mesos.CommandInfo = {
   shell: false,
@@ -16,6 +18,7 @@ const command: mesos.CommandInfo = {
 
 /** Input fails when the shell has just ended, which its output is about to show. */
 const OUTPUT_ENDS_MS = 2_000;
+const RENEWAL_MS = 30_000;
 
 export class Shell {
   readonly #agentId: string;
@@ -56,6 +59,7 @@ export class Shell {
         this.#signal,
       );
       void this.#sendAll();
+      void this.#keepSignedOn();
       for await (const { data } of output) if (data?.data) await show(data.data);
     } finally {
       this.#end.abort();
@@ -82,6 +86,19 @@ export class Shell {
 
   resize(window_size: mesos.TTYInfoWindowSize): void {
     this.#typed.put({ type: "CONTROL", control: { type: "TTY_INFO", tty_info: { window_size } } });
+  }
+
+  /** The output ends with a single sign-on token, unless the agent is called with a newer one. */
+  async #keepSignedOn(): Promise<void> {
+    for (;;) {
+      await pause(RENEWAL_MS, this.#signal);
+      try {
+        if (this.#signal.aborted || !(await refresh(PREFIX))) return;
+        await operator.askAgent(this.#agentId, { type: "GET_HEALTH" }, { signal: this.#signal });
+      } catch {
+        // The next round tries again. If the failure lasts, the output reports its end.
+      }
+    }
   }
 
   async #sendAll(): Promise<void> {
