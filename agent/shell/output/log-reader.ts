@@ -18,7 +18,7 @@ import {
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { type FilesError, type FilesRoot, openedPath, openSandboxFile } from "../files.ts";
-import type { LogDrop } from "../upkeep/log-rotation.ts";
+import { continuesDeleted, type LogDrop } from "../upkeep/log-rotation.ts";
 
 /** How many bytes a position's `check` covers: a few lines. */
 const CHECKED_BYTES = 256;
@@ -102,20 +102,23 @@ export class LogReader {
   }
 
   /** Whether the position still means the same place. `bytes` are those around it. */
-  #isIntact({ rotated, newest }: Chain, bytes: Uint8Array): boolean {
-    const { offset, check } = this.#position;
+  #isIntact({ after, rotated, newest }: Chain, bytes: Uint8Array): boolean {
+    const { after: previous, offset, check } = this.#position;
+    // A reader that has finished a deleted file has no bytes left to compare.
+    if (offset === 0 && check !== undefined && previous && previous !== after)
+      return continuesDeleted(newest.path, previous);
     if (offset > sizeOf([...rotated, newest])) return false;
     if (this.#within !== undefined && this.#within !== rotated[0]?.id) return false;
     const before = bytes.subarray(0, Math.min(offset, CHECKED_BYTES));
     return check === undefined || check === digest(before);
   }
 
-  /** Counts from the file that has the last of `bytes`, which end at `end`. */
+  /** Counts from the file that has the byte after `bytes`, which end at `end`. */
   #moveTo(chain: Chain, end: number, bytes: Uint8Array): void {
     let [after, offset] = [chain.after, end];
     this.#within = undefined;
     for (const { id, size } of chain.rotated) {
-      if (offset <= size) {
+      if (offset < size) {
         this.#within = id;
         break;
       }

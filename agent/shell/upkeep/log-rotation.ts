@@ -11,9 +11,11 @@
  */
 import { randomUUID } from "node:crypto";
 import { constants, fstatSync, ftruncateSync, lstatSync, readSync, writeSync } from "node:fs";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, open, realpath, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { rotatedFileId } from "../../../worker/protocol/log-stream.ts";
 import { timesPathOf } from "../../../worker/protocol/output-times.ts";
+import { Recent } from "../../../worker/std/recent.ts";
 import { errnoOf, ignoreErrors, withFile } from "../../containerizer/host/files.ts";
 import { withLoggerPaused } from "../../containerizer/supervisor/logger.ts";
 import type { Log } from "../log.ts";
@@ -43,6 +45,14 @@ const REST_BYTES = 4 * CHUNK_BYTES;
 /** Give up catching up with a fast writer after this many rounds. */
 const ROUNDS_MAX = 10;
 const { O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDWR, O_WRONLY } = constants;
+
+/** By a log's real path: the ID of the deleted file that its oldest file continues. */
+const lastDeleted = new Recent<string, string>(1_000);
+
+/** Whether nothing is missing between this deleted file and the log's oldest one. */
+export function continuesDeleted(realPath: string, id: string): boolean {
+  return lastDeleted.get(realPath) === id;
+}
 
 /** Rotates a sandbox's oversized logs. Failures are logged. */
 export async function rotateLogs(sandbox: string, options: LogRotationOptions): Promise<void> {
@@ -126,7 +136,11 @@ async function rotate(log: OpenLog, options: LogRotationOptions): Promise<void> 
     // A task that outpaces the copy must not make it grow without limit.
     const isOutpaced = end - most > keptBytesMax(options);
     const copied = await copyRange(log, isOutpaced ? end - options.bytesMax : most, end);
-    await makeRoomForOlder(path, { ...options, newBytes: end - from });
+    await makeRoomForOlder(path, {
+      ...options,
+      newBytes: end - from,
+      isCut: from > 0 || isOutpaced,
+    });
     await rename(copyPath, `${path}.1`);
     if (from === 0 && !isOutpaced) await moveIfExists(timesPathOf(path), timesPathOf(`${path}.1`));
     copyRestAndCut(file.fd, copy.fd, copied);
@@ -138,7 +152,7 @@ async function dropBeginning(log: OpenLog, options: LogRotationOptions): Promise
   const newBytes = options.filesMax * options.bytesMax;
   await release(log, size - newBytes, options);
   await copyRange(log, size - newBytes, size);
-  await makeRoomForOlder(path, { ...options, newBytes });
+  await makeRoomForOlder(path, { ...options, newBytes, isCut: true });
   await rename(copyPath, path);
 }
 
@@ -211,12 +225,20 @@ function copyRestAndCut(file: number, copy: number, from: number): void {
 /** Renames `.1` to `.2`, and so on. Removes the files that `newBytes` more make too many. */
 async function makeRoomForOlder(
   path: string,
-  { bytesMax, filesMax, newBytes }: LogRotationOptions & { readonly newBytes: number },
+  {
+    bytesMax,
+    filesMax,
+    newBytes,
+    isCut,
+  }: LogRotationOptions & { readonly newBytes: number; readonly isCut?: boolean },
 ): Promise<void> {
   let kept = 0;
   for (let bytes = newBytes; kept < filesMax - 1 && bytes < filesMax * bytesMax; ) {
     bytes += sizeOf(`${path}.${++kept}`);
   }
+  const newest = lstatSync(`${path}.${kept + 1}`, { bigint: true, throwIfNoEntry: false });
+  if (isCut) lastDeleted.delete(await realpath(path));
+  else if (newest) lastDeleted.set(await realpath(path), rotatedFileId(newest));
   for (let number = filesMax; number >= 1; number--) {
     const [from, to] = [`${path}.${number}`, `${path}.${number + 1}`];
     if (number > kept) {

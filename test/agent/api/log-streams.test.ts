@@ -163,6 +163,26 @@ test.each([1, 3])("a reader continues after rotations that it missed (%i files)"
   expect(String(await done)).toBe("first line\none\ntwo, unseen\nthree\n");
 });
 
+test.each([
+  [["second line\n"], "second line\n"],
+  [["second line\n", "third line\n"], "[gap]third line\n"],
+  [["too long to keep: its start\n"], "[gap]its start\n"],
+])("a reader at the end of a rotated file that %j replaces gets %j", async (lines, rest) => {
+  const { follow, write, rotate, exit, link, disconnect } = lab({ filesMax: 1 });
+  write("first line\n");
+  await rotate();
+  const { done, shows } = follow();
+  await shows("first line\n");
+  disconnect();
+  for (const line of lines) {
+    write(line);
+    await rotate();
+  }
+  link.isDown = false;
+  await exit();
+  expect(String(await done)).toBe(`first line\n${rest}`);
+});
+
 test("a record that is cut off is read again", async () => {
   const { follow, write, link, disconnect } = lab();
   write("one\n");
