@@ -1,5 +1,5 @@
 /** The process of the `rimrock` command. */
-import { writeSync } from "node:fs";
+import { fstatSync, writeSync } from "node:fs";
 import { waitForFarHosts } from "../outward/proxy.ts";
 import { openTransport } from "../outward/transport.ts";
 import { loadCommands } from "./load-commands.ts";
@@ -50,6 +50,10 @@ function processKeyboard(): Keyboard {
   return {
     get isTerminal() {
       return stdin.isTTY === true;
+    },
+    get isRedirected() {
+      const input = fstatSync(0);
+      return input.isFIFO() || (input.isFile() && input.size > 0);
     },
     size: () => (stdout.isTTY ? { rows: stdout.rows, columns: stdout.columns } : undefined),
     onResize: (listener) => {

@@ -278,7 +278,7 @@ export interface Limitation {
 /** How a container ended. `waitStatus` is wait(2)'s raw number: `code << 8`, or the signal. */
 export type ContainerTermination =
   /** 127 means that the command was not found, 126 that it could not be executed. */
-  | { readonly kind: "EXITED"; readonly code: number; readonly waitStatus: number }
+  | { readonly kind: "EXITED"; readonly code: number; readonly waitStatus: number; why?: string }
   /** `signal`: like "SIGTERM". */
   | { readonly kind: "SIGNALED"; readonly signal: string; readonly waitStatus: number }
   /** Killed for exceeding a limit. `waitStatus` is absent if the command's end was not seen. */

@@ -275,7 +275,7 @@ function commandMessage(
 ): string {
   if (termination.kind === "EXITED") {
     const what = task.container?.type === "DOCKER" ? "Container" : "Command";
-    return `${what} exited with status ${termination.code}`;
+    return `${what} exited with status ${termination.code}${termination.why ? `: ${termination.why}` : ""}`;
   }
   const dumped = (termination.waitStatus & 0x80) !== 0 ? " (core dumped)" : "";
   const { signal } = termination;

@@ -36,7 +36,9 @@ import {
 import { Launcher, type LauncherOptions } from "./launcher.ts";
 import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
+import { START_FAILURE_CODES, whyNotStarted } from "./output/start-failure.ts";
 import type { EndpointFollower, Runtime, Transport } from "./ports.ts";
+import { outputFolder } from "./sandbox.ts";
 import { KeptSecrets } from "./secrets/kept-secrets.ts";
 import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
@@ -366,7 +368,16 @@ export class AgentRunner {
   }
 
   async #watch(containerId: ContainerId): Promise<void> {
-    const termination = await this.#options.containerizer.wait(containerId);
+    const { containerizer, state, workDirectory } = this.#options;
+    let termination = await containerizer.wait(containerId);
+    const run = state.run.get(containerId);
+    if (run && termination.kind === "EXITED" && START_FAILURE_CODES.includes(termination.code)) {
+      const root = { workDirectory, agentId: run.agentId };
+      const why = await whyNotStarted(root, outputFolder(workDirectory, run)).catch((cause) =>
+        this.#options.log(`cannot examine the failure of task ${run.taskId}: ${cause}`),
+      );
+      if (why) termination = { ...termination, why };
+    }
     this.host.submit({ type: "CONTAINER_ENDED", containerId, termination });
   }
 }

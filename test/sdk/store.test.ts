@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { longLived, memoryStore, Scheduler, type SchedulerStore } from "../../worker/sdk/index.ts";
 import { FRAMEWORK, gate, listen, newCluster, start, subscribed } from "./start-scheduler.ts";
 
@@ -225,4 +225,13 @@ test("a scheduler that was replaced stores no more launches", async () => {
 test("stored tasks cannot be read without a store", async () => {
   const scheduler = new Scheduler({ master: "http://master.test", framework: FRAMEWORK });
   await expect(scheduler.storedTasks()).rejects.toThrow("set the `store` option");
+});
+
+test("metadata without a store gets one warning", async () => {
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const { launch } = await subscribed({});
+  await launch(KEPT);
+  await launch({ ...KEPT, task_id: "second" });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("give the Scheduler a 'store'")]]);
 });

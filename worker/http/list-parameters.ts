@@ -165,11 +165,14 @@ export function listParameters<K extends ListKind>(kind: K) {
   };
 }
 
-/** `failed` stands for `TASK_FAILED`. */
+/** `failed` stands for `TASK_FAILED`, and the words of `agentStateWord` for `OBSTRUCTED`. */
 export function stateParameter(states: readonly string[]): Parameter<string> {
   const short = (text: string): string => text.toLowerCase().replace(/^(task|operation)_/, "");
-  return single(`one of ${states.map(short).join(", ")}`, (text) =>
-    states.find((state) => short(state) === short(text)),
+  return single(
+    `one of ${states.map(short).join(", ")}`,
+    (text) =>
+      states.find((state) => short(state) === short(text)) ??
+      states.find((state) => state === "OBSTRUCTED" && /^(?:unready|disconnected)$/i.test(text)),
   );
 }
 

@@ -42,3 +42,8 @@ export function commandExitCode(message: string): number | undefined {
     : SIGNALS.find((row) => row.includes(signal))?.[0];
   return number === undefined ? undefined : 128 + number;
 }
+
+/** Whether the agent has added a cause to the exit code. */
+export function explainsExit(message: string): boolean {
+  return /\bexited with status \d+: /.test(message);
+}

@@ -19,6 +19,17 @@ const CERTAIN_ENDS: readonly (mesos.TaskState | undefined)[] = [
   "TASK_KILLED",
 ];
 
+const warned = new WeakSet<object>();
+
+/** For a scheduler without a store. Warns once for each. */
+export function warnOfLostMetadata(scheduler: object, metadata: object = {}): void {
+  if (Object.keys(metadata).length === 0 || warned.has(scheduler)) return;
+  warned.add(scheduler);
+  console.warn(
+    "rimrock: the tasks' 'metadata' is not kept; give the Scheduler a 'store' to keep it",
+  );
+}
+
 export class FrameworkRecord<Metadata> {
   readonly #store: SchedulerStore<Metadata>;
   #frameworkId: string | undefined;

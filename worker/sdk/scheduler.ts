@@ -30,7 +30,7 @@ import { type Clock, timingOf } from "./clock.ts";
 import { Connection } from "./connection.ts";
 import { SchedulerError } from "./error.ts";
 import type { SchedulerEvent } from "./event.ts";
-import { FrameworkRecord } from "./framework-record.ts";
+import { FrameworkRecord, warnOfLostMetadata } from "./framework-record.ts";
 import { type CallOptions, MasterClient } from "./master-client.ts";
 import { type PlainIds, withWireIds } from "./plain-ids.ts";
 import { type ReceivedEvent, withPlainIds } from "./received-event.ts";
@@ -214,6 +214,7 @@ export class Scheduler<Metadata = unknown> {
     if (this.#record && frameworkId !== undefined && tasks.length > 0) {
       await this.#record.launching(frameworkId, tasks, options.metadata);
     }
+    if (!this.#record) warnOfLostMetadata(this, options.metadata);
     this.#reconciliation.accepting(operations);
     try {
       await this.#connection.once({ type: "ACCEPT", accept }, options);

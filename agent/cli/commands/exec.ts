@@ -55,6 +55,8 @@ ${TASK_HELP}`,
         "-it requires a terminal, but standard input is not one; use -i without -t for a file or pipe",
       );
     }
+    if (!interactive && keyboard.isRedirected)
+      warn(context, "standard input is not passed to the command; add -i to pass it");
     const place = placeOf(await lookUpTask(context, operands.words[0] ?? ""));
     const { TERM } = context.environment;
     const texts = tty && TERM !== undefined ? [`TERM=${TERM}`, ...env] : env;

@@ -89,6 +89,8 @@ export interface Terminal {
 export interface Keyboard {
   /** False: it is a file or a pipe. */
   readonly isTerminal: boolean;
+  /** It is a pipe, or a file with content. Finding that out consumes nothing. */
+  readonly isRedirected?: boolean;
   /** Undefined if the output is not a terminal. */
   size(): WindowSize | undefined;
   /** Returns a function that removes the listener. */

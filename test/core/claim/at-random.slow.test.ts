@@ -105,6 +105,7 @@ function disturb(market: Market, random: Prng): void {
     resources: { cpus: id === "x" ? 2 : 1 + random.below(5) },
     together: name < "c" || random.below(4) === 0,
     per_agent: pick([1, undefined, undefined]),
+    ports: { lab: [31000, 0], bio: [0, 0, 0], web: [31000] }[name],
   });
   const request = () =>
     market.request(name, {
@@ -112,8 +113,9 @@ function disturb(market: Market, random: Prng): void {
       backfill_roles: [name],
     });
   const work = { cpus: 1 + random.below(2), limitSeconds: pick([20, 60, 90, undefined]) };
+  const ports = pick(["31000-31000", "31002-31009", undefined, undefined]);
   const launch = () =>
-    offer && market.launch(offer, [{ ...work, endless: random.below(12) === 0 }]);
+    offer && market.launch(offer, [{ ...work, ports, endless: random.below(12) === 0 }]);
   const finish = () => task && market.finish(task);
   const rarely = [
     () => market.quota(name, "limits", 1 + random.below(12)),

@@ -286,3 +286,12 @@ test("an agent's room is not lent if a later claim there might need it sooner", 
   market.finish(market.tasksOn("a1")[0]);
   expect([market.held("lab"), market.held("bio")]).toEqual(["a1:2 a2:0", "a1:2 a3:0"]);
 });
+
+test.each([
+  [{ ports: [70_000] }, "has the port 70000"],
+  [{ ports: [80, 80] }, "at most once"],
+  [{ ports: [80], per_agent: 2 }, "omit per_agent"],
+  [{ ports: Array(65).fill(0) }, "more than 64 ports"],
+])("a claim with invalid ports is rejected: %#", (claim, message) => {
+  expect(new Market(1, ["lab"]).claim("lab", claim)).toContain(message);
+});

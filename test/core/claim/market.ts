@@ -12,6 +12,7 @@ export interface Work {
   readonly cpus: number;
   readonly limitSeconds?: number | undefined;
   readonly endless?: boolean;
+  readonly ports?: string | undefined;
   readonly terms?: sharing.TaskTerms;
 }
 
@@ -92,11 +93,11 @@ export class Market extends World {
   launch(offer: OfferRow | undefined, works: readonly Work[]): string {
     const { id, agentId, frameworkId } = defined(offer, "there is an offer");
     const task_infos = works.map(
-      ({ cpus, limitSeconds, endless, terms }): mesos.TaskInfo => ({
+      ({ cpus, limitSeconds, endless, terms, ports }): mesos.TaskInfo => ({
         name: "task",
         task_id: { value: `t${++this.#tasks}` },
         agent_id: { value: agentId },
-        resources: resourceMessages([`cpus=${cpus}`]),
+        resources: resourceMessages([`cpus=${cpus}`, ...(ports ? [`ports=[${ports}]`] : [])]),
         command: { value: "true" },
         ...(limitSeconds && { max_completion_time: { nanoseconds: BigInt(limitSeconds * 1e9) } }),
         ...((endless || terms) && { rimrock_terms: { endless, ...terms } }),

@@ -81,11 +81,11 @@ test("status reports a claim that has waited long, and one that can never fit", 
   const id = await submit({ name: "solver", role: "lab", cpus: 4 });
   expect(await rimrock("status")).not.toContain("claim");
   await cluster.advance(600_000);
-  expect(await rimrock("status")).toContain(`claim for run ${id} has been waiting for 10 min`);
+  expect(await rimrock("status")).toContain(`Run ${id} has been waiting for 10 min`);
   await rimrock("quota set lab --limit cpus=2");
   await cluster.advance(2_000);
   expect(await rimrock("status")).toContain(
-    `claim for run ${id} cannot be scheduled: Needs 4 cpus, but the role 'lab' has a quota limit of 2.`,
+    `Run ${id} cannot be scheduled: Needs 4 cpus, but the role 'lab' has a quota limit of 2.`,
   );
   await rimrock(`runs kill ${id} -y`);
   await cluster.advance(2_000);

@@ -119,5 +119,5 @@ test("status reports a claim that has waited long without a place in the queue",
   const ids = [await post("/runs", WORK), await post("/runs", { ...WORK, cpus: 7 })];
   await cluster.advance(600_000);
   const status = await rimrock("status");
-  for (const id of ids) expect(status).toContain(`claim for run ${id} has been waiting for 10 min`);
+  for (const id of ids) expect(status).toContain(`Run ${id} has been waiting for 10 min`);
 });

@@ -49,6 +49,7 @@ export async function openShell(options: ClusterOptions = {}) {
     const keyboard = new FakeKeyboard();
     if (answer !== undefined)
       Object.assign(keyboard, { isTerminal: true, window: { rows: 24, columns: 80 } });
+    Object.assign(keyboard, { isRedirected: input !== undefined });
     keyboard.type(answer ?? JSON.stringify(input) ?? "");
     keyboard.end();
     const printed = { out: "", err: "" };

@@ -129,3 +129,22 @@ test("checks go to the task's address, and those of an earlier release also pass
   await run("rollback web");
   expect(sent()).toEqual([[[1, 2], true]]);
 });
+
+test.each([
+  ["run -d -- cat", "data", true],
+  ["run -d -- cat", undefined, false],
+  ["run -d --each - -- cat", "data", false],
+  ["exec web -- cat", "data", true],
+  ["exec -i web -- cat", "data", false],
+])("`%s` with the input %s warns that it is unused: %s", async (line, input, warns) => {
+  const { err } = await (await openShell()).start(line, { input }).end();
+  expect(err.includes("standard input is not passed")).toBe(warns);
+});
+
+test("the Chronos API reads a start time with fields of one digit", async () => {
+  const { cluster } = await openShell();
+  const job = { name: "short", command: "true", schedule: "R/2041-6-9T5:0:00Z/P1D" };
+  await cluster.request("POST", "/chronos/v1/scheduler/iso8601", job);
+  const { json } = await cluster.request("GET", "/chronos/v1/scheduler/jobs");
+  expect(json[0].schedule).toMatch(/^R\/2041-06-09T05:00:00/);
+});

@@ -135,3 +135,15 @@ test("service endpoints takes -o", async () => {
   expect((await run("endpoints -o json")).out).toBe((await run("endpoints --json")).out);
   expect((await run("endpoints -o name --json")).code).toBe(2);
 });
+
+test.each([
+  [["postgres"], false],
+  [["postgres", "http"], true],
+  [["web"], true],
+  [[6379], false],
+  [[8080], true],
+])("a service with the ports %j shows a local URL: %s", async (ports, isShown) => {
+  const { deploy } = await openShell({ agents: [{ attributes: LOCAL }] });
+  const { out } = await deploy({ name: "s", command: "serve $PORT", ports }, "--plan");
+  expect([out.includes("Create /s"), out.includes("URL")]).toEqual([true, isShown]);
+});

@@ -115,3 +115,9 @@ export function claimRef({ framework, id }: Pick<ListedClaim, "framework" | "id"
 export function claimSize({ count, resources }: Pick<ListedClaim, "count" | "resources">): string {
   return count === 1 ? formatAmounts(resources) : `${count} x (${formatAmounts(resources)})`;
 }
+
+/** Starts a sentence. The built-in frameworks name claims like "run solver"; others use any text. */
+export function claimSubject({ name, framework }: ClaimRecord): string {
+  if (/^(?:service|job|run) /.test(name)) return name.replace(/^./, (it) => it.toUpperCase());
+  return `Queued work "${name}" of framework ${framework.name}`;
+}

@@ -5,7 +5,7 @@ import { isBuiltIn } from "../built-in-principal.ts";
 import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
-import { claimSize, type PreemptionRecord } from "./claims.ts";
+import { claimSize, claimSubject, type PreemptionRecord } from "./claims.ts";
 import type { EventBody, Quota } from "./events.ts";
 import { HOOK_ADVICE, TOKEN_ADVICE, takeOverCommand, tokenLabel } from "./expiry.ts";
 import type { HookRecord } from "./hooks.ts";
@@ -70,7 +70,7 @@ export function describeEvent(event: EventBody): string {
   }
   if ("claim" in event) {
     const { claim, reason = claimSize(claim) } = event;
-    return explained(`Claim for ${claim.name} ${CLAIM_PHRASES[verb] ?? phrase}`, reason);
+    return explained(`${claimSubject(claim)} ${CLAIM_PHRASES[verb] ?? phrase}`, reason);
   }
   if ("audit" in event) return describeAudit(event.audit);
   if ("hook" in event) return describeHook(event.hook, verb);

@@ -1,6 +1,6 @@
 /** The claims that need attention: they can never fit, quota blocks them, or they wait long. */
 
-import { claimRef, type ListedClaim } from "../../protocol/records/claims.ts";
+import { claimRef, claimSubject, type ListedClaim } from "../../protocol/records/claims.ts";
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import type { Concern } from "./concerns.ts";
@@ -56,18 +56,12 @@ interface Trouble {
   ofOne(claim: ListedClaim): string;
 }
 
-/** The built-in frameworks name their claims "run solver". Others may use any text. */
-function subjectOf({ name, framework }: ListedClaim): string {
-  if (/^(?:service|job|run) /.test(name)) return name.replace(/^./, (it) => it.toUpperCase());
-  return `Queued work "${name}" of framework ${framework.name}`;
-}
-
 function concernsOf(claims: readonly ListedClaim[], trouble: Trouble): Concern[] {
   const { severity } = trouble;
   const named = claims.slice(0, NAMED_MAX).map(
     (claim): Concern => ({
       severity,
-      what: `${subjectOf(claim)} ${trouble.ofOne(claim)}`,
+      what: `${claimSubject(claim)} ${trouble.ofOne(claim)}`,
       why: claim.reason,
       since: claim.since,
       next: "See why",

@@ -1,6 +1,7 @@
 /** Decides what needs an operator's attention. */
 
 import { agentLabel } from "../../protocol/ids.ts";
+import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { Counts, ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
 import { type TaskRecord, type Time, timeOf } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
@@ -149,7 +150,7 @@ export function agentConcerns(agents: readonly ListedAgent[], count: number): Co
     severity: "away",
     what:
       `Agent ${agent.hostname} ` +
-      `${agent.state === "OBSTRUCTED" ? "cannot start tasks" : `is ${agent.state.toLowerCase()}`}`,
+      `${agentStateWord(agent) === "unready" ? "cannot start tasks" : `is ${agentStateWord(agent)}`}`,
     why: agentTrouble(agent) ?? "",
     since: agent.since,
     next: "Check the machine",

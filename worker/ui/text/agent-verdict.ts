@@ -1,4 +1,6 @@
 /** Agents' states in sentences. */
+
+import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { ListCounts, ListedAgent } from "../../protocol/records/lists.ts";
 import { type AgentState, type Amounts, agentStates } from "../../protocol/records/records.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
@@ -45,7 +47,7 @@ export function agentsVerdict(states: ListCounts["states"]): string {
   const count = present.reduce((sum, state) => sum + (states[state] ?? 0), 0);
   const unusual = present
     .filter((state) => state !== "ACTIVE")
-    .map((state) => `${formatNumber(states[state] ?? 0)} ${state.toLowerCase()}`);
+    .map((state) => `${formatNumber(states[state] ?? 0)} ${agentStateWord({ state })}`);
   if (count === 0) return "No agents";
   if (unusual.length > 0) return `${formatCount(count, "agent")}: ${unusual.join(", ")}`;
   return count === 1 ? "1 agent, active" : `${formatNumber(count)} agents, all active`;

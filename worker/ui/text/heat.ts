@@ -1,4 +1,6 @@
 /** What the heat map shows: agents in groups, each with its share of one resource. */
+
+import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import { compareNaturally } from "../../std/natural-order.ts";
 import { formatAmount, formatCount } from "../../std/readable.ts";
@@ -67,7 +69,7 @@ export function attributeOf(by: string): string | undefined {
 }
 
 function groupValue(agent: Placed, by: string): string | undefined {
-  if (by === "state") return agent.state.toLowerCase();
+  if (by === "state") return agentStateWord({ state: agent.state });
   return by === "zone" || by === "region"
     ? agent[by]
     : own(agent.attributes, attributeOf(by) ?? by);

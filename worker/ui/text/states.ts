@@ -1,5 +1,6 @@
 /** Each state has a word and a mark. Marks differ in shape, so colour is never the only sign. */
 
+import { agentStateWord } from "../../protocol/records/agent-state.ts";
 export type Mark =
   | "waiting"
   | "running"
@@ -37,15 +38,14 @@ const MARKS: Readonly<Record<string, Mark>> = {
   "timed out": "failed",
   error: "failed",
   dropped: "failed",
-  obstructed: "failed",
+  unready: "failed",
 };
 
 /** Takes the state of a task, an agent or a framework. */
 export function stateWord(state: string): string {
-  return state
-    .replace(/^TASK_/, "")
-    .replaceAll("_", " ")
-    .toLowerCase();
+  return agentStateWord({ state })
+    .replace(/^task_/, "")
+    .replaceAll("_", " ");
 }
 
 export function stateMark(state: string): Mark {

@@ -1,6 +1,7 @@
 import { FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
 import { describeNetworks } from "../../../../worker/protocol/networks.ts";
+import { agentStateWord } from "../../../../worker/protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -49,7 +50,7 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
       columns: {
         ID: ({ id }) => id,
         HOSTNAME: ({ hostname }) => hostname,
-        STATE: ({ state }) => state,
+        STATE: stateText,
         "CPUS (ALLOCATED)": (agent) => usage(agent, "cpus"),
         "MEM MB (ALLOCATED)": (agent) => usage(agent, "mem"),
         ATTRIBUTES: attributesText,
@@ -127,7 +128,7 @@ function pageOf(
   return {
     title: `agent ${agentLabel(agent)}`,
     facts: {
-      state: `${state}${ago ?? ""}${why === undefined ? "" : `: ${why}`}`,
+      state: `${stateText(agent)}${ago ?? ""}${why === undefined ? "" : `: ${why}`}`,
       "desired state":
         agent.service === state || agent.service === "ACTIVE" ? undefined : agent.service,
       id,
@@ -163,6 +164,16 @@ function pageOf(
       }),
     },
   };
+}
+
+function stateText({
+  state,
+  why,
+}: {
+  readonly state: string;
+  readonly why?: string | null | undefined;
+}): string {
+  return agentStateWord({ state, obstacle: why ?? undefined }).toUpperCase();
 }
 
 function nextOf({ id, state, service }: KnownAgent): readonly Next[] {

@@ -5,7 +5,7 @@
 import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { comparedText, hasValue } from "../../../../worker/sdk/placement/site.ts";
+import { comparedText, hasValue, isHostname } from "../../../../worker/sdk/placement/site.ts";
 import { takeResources, type Wanted } from "../../../../worker/sdk/resources.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { attributeText } from "../../toolkit/print.ts";
@@ -35,6 +35,10 @@ export function fitTasks(
   if (lack !== undefined) return err({ isPermanent: true, sentence: `${where} is ${lack}` });
   for (const [name, value] of demand.attributes) {
     const attribute = offer.attributes?.find((it) => it.name === name);
+    if (attribute === undefined && isHostname(name)) {
+      if (offer.hostname === value) continue;
+      return err({ isPermanent: true, sentence: `${where} is not ${value}` });
+    }
     if (attribute === undefined) {
       return err({ isPermanent: true, sentence: `${where} has no attribute ${name}` });
     }

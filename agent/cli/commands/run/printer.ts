@@ -3,18 +3,21 @@
  * lines.
  */
 
-import { commandExitCode } from "../../../../worker/protocol/exit-code.ts";
+import { commandExitCode, explainsExit } from "../../../../worker/protocol/exit-code.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { statusText } from "../../../../worker/protocol/records/status-text.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { unavailableText } from "../../../../worker/sdk/placement/failure-text.ts";
+import { hasValue, isHostname } from "../../../../worker/sdk/placement/site.ts";
 import { isFromOldAgent } from "../../../../worker/sdk/run-task.ts";
 import { followFile, outputPath } from "../../../../worker/sdk/sandbox.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import { paint } from "../../toolkit/print.ts";
 import { outputSink } from "../../toolkit/task-place.ts";
+import type { Demand } from "./offer-fit.ts";
 import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./tasks.ts";
 
 /** For agents that do not push output. Each poll is a billed request on Cloudflare. */
@@ -33,7 +36,7 @@ export interface RunPrinter extends RunListener {
 
 export function runPrinter(
   context: CommandContext,
-  { areMany }: { readonly areMany: boolean },
+  { areMany, attributes }: { readonly areMany: boolean } & Pick<Demand, "attributes">,
 ): RunPrinter {
   const { terminal, json, master, operator } = context;
   const event = (fields: Readonly<Record<string, unknown>>): void =>
@@ -83,7 +86,9 @@ export function runPrinter(
       ),
     reconnected: () => note(`reconnected to ${master.url}`),
     waiting: (state) => {
-      if (state.pending > 0) note(waitSentence(state));
+      if (state.pending === 0) return;
+      note(waitSentence(state));
+      void unavailableMatches(context, attributes).then((text) => text && note(text));
     },
     exit: (code) => {
       if (json) event({ event: "EXIT", exit_code: code });
@@ -91,10 +96,29 @@ export function runPrinter(
   };
 }
 
+/** Such agents make no offers, so only the master knows them. */
+async function unavailableMatches(
+  { operator }: CommandContext,
+  wanted: Demand["attributes"],
+): Promise<string | undefined> {
+  const state = ["away", "faulty", "DRAINING", "DRAINED", "DEACTIVATED"];
+  const fields = ["id", "hostname", "state", "obstacle", "attributes"] as const;
+  // Mesos has no such list, and the caller may not see agents. The offers' reasons remain.
+  const found = await operator.records.search("agents", { state, fields }).catch(() => undefined);
+  const matching = found?.agents.filter(({ hostname, attributes }) =>
+    [...wanted].every(([name, value]) => {
+      const own = attributes[name] ?? (isHostname(name) ? hostname : undefined);
+      return typeof own === "string" && hasValue(own.replaceAll(", ", ","), value);
+    }),
+  );
+  return unavailableText(matching ?? []);
+}
+
 /** Normal progress is silent, as for a local command, which also reports its own failure. */
 function isWorthANote({ state, message }: mesos.TaskStatus): boolean {
   if (state === "TASK_FINISHED" || state === "TASK_KILLED") return false;
-  if (state === "TASK_FAILED") return commandExitCode(message ?? "") === undefined;
+  if (state === "TASK_FAILED")
+    return commandExitCode(message ?? "") === undefined || explainsExit(message ?? "");
   return isTerminal(state) || state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
 }
 

@@ -34,6 +34,7 @@ import {
 } from "../../toolkit/exit-code.ts";
 import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
+import { warn } from "../../toolkit/print.ts";
 import { imageOf, pairs, taskFlags, taskName, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
 import { openSpareConnections } from "../../toolkit/spare-connections.ts";
@@ -169,6 +170,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
       volumes: orFail(parseEach(values.volume, volumeOf), refuse),
       files: readFileFlags(values.file, "run", refuse),
     };
+    warnOfInput(context, [values.each, ...values.file]);
     const gang = gangSettings(values);
     const { instances = 1, ...queue } = { ...(await queueSettings(values, context)), ...gang };
     const needsQueue =
@@ -197,6 +199,16 @@ Exits with the command's exit code (with several instances, the first nonzero on
   },
 });
 
+/** `paths` are the flags' files, one of which may be standard input. */
+function warnOfInput(context: CommandContext, paths: readonly (string | undefined)[]): void {
+  const isRead = paths.some((path = "") => /^-$|\/dev\/(?:stdin|fd\/0)\b/.test(path));
+  if (isRead || !context.keyboard.isRedirected) return;
+  warn(
+    context,
+    "standard input is not passed to the task; send the data with --file, or silence this with </dev/null",
+  );
+}
+
 const AGENTS_READ = 1_000;
 
 interface AttachedSettings {
@@ -219,7 +231,7 @@ async function runAttached(
   const abilities = containerAbilities(container);
   openSpareConnections(context, CONNECTIONS);
   if (container !== undefined) await requireCapableAgent(context, abilities);
-  const printer = runPrinter(context, { areMany: instances > 1 });
+  const printer = runPrinter(context, { areMany: instances > 1, attributes });
   const framework = new RunFramework({
     master: context.master.url,
     transport: context.transport,

@@ -1,5 +1,6 @@
 /** Prints the merged output of a run's instances. */
 
+import { explainsExit } from "../../../../worker/protocol/exit-code.ts";
 import type { LaunchedTask, ListedRun, RunInstance } from "../../../../worker/protocol/runs.ts";
 import { isFinal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
@@ -232,7 +233,9 @@ class OutputReader {
     const isBad = isFinal(state) ? state !== "TASK_FINISHED" : state === "TASK_UNREACHABLE";
     const isRepeated = earlierTasks.includes(task);
     // Like a local command, a single task reports its own failure.
-    const isPlain = state === "TASK_KILLED" || (this.#run.instances === 1 && task.exitCode);
+    const isPlain =
+      state === "TASK_KILLED" ||
+      (this.#run.instances === 1 && task.exitCode && !explainsExit(message ?? ""));
     if (reason === "GANG_ENDED" && state === "TASK_KILLED") return;
     if (!isBad || (isPlain && !isRepeated && !reason)) return;
     const what = reason === "PREEMPTED" ? "was preempted" : `is ${state}`;

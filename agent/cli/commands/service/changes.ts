@@ -86,11 +86,10 @@ async function confirmDeletion(
   if (deleted.length === 0) return;
   judgePlan(plan, values);
   const ids = deleted.map(({ id }) => id);
-  const data = deleted.some((service) => service.destroys_data) ? " and persistent volumes" : "";
-  await confirmOrFail(
-    context,
-    `Permanently delete ${lastOf(ids, 10)}, including all versions${data}?`,
-  );
+  const data = deleted.some((service) => service.destroys_data)
+    ? ", and permanently destroy the persistent volumes"
+    : "";
+  await confirmOrFail(context, `Delete ${lastOf(ids, 10)}${data}?`);
 }
 
 export const deploy = defineCommand({
@@ -225,7 +224,8 @@ were rolled back are skipped. To roll back a deployment that is still in progres
 
 export const remove = defineCommand({
   name: "service delete",
-  summary: "Delete a service or a group, with its versions and volumes",
+  summary: "Delete a service or a group, with its volumes",
+  description: "Its versions are kept for 30 days.",
   flags: { ...changeFlags, ...yesFlag },
   operands: serviceOperand,
   examples: ["rimrock service delete web", "rimrock service delete /shop --plan"],

@@ -1,5 +1,6 @@
 /** The tables that the master filters, sorts and pages: tasks, agents and frameworks. */
 import { jobOf } from "../../../../worker/protocol/jobs/framework.ts";
+import { agentStateWord } from "../../../../worker/protocol/records/agent-state.ts";
 import type {
   ListedAgent,
   ListedFramework,
@@ -143,7 +144,7 @@ export const tasks: View = {
 
 const agentColumns: readonly ItemColumn<ListedAgent>[] = [
   { head: "NAME", key: "N", sort: "name", cell: ({ hostname }) => hostname },
-  { head: "STATE", key: "S", sort: "state", cell: ({ state }) => state },
+  { head: "STATE", key: "S", sort: "state", cell: (agent) => agentStateWord(agent).toUpperCase() },
   { head: "TASKS", key: "T", sort: "-tasks", isNumber: true, cell: (agent) => String(agent.tasks) },
   ...resourceColumns<ListedAgent>(
     "allocated",

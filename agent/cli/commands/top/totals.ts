@@ -1,4 +1,6 @@
 /** The head of `rimrock top`: how full the cluster is, how much it runs, and what is wrong. */
+
+import { agentStateWord } from "../../../../worker/protocol/records/agent-state.ts";
 import type { Counts } from "../../../../worker/protocol/records/lists.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { formatAmount, formatNumber } from "../../../../worker/std/readable.ts";
@@ -70,7 +72,7 @@ export async function readTotals(operator: Operator, signal: AbortSignal): Promi
 
 function problemsOf(kind: Kind, states: Counts = {}, bad: readonly string[]): string[] {
   const parts = bad.flatMap((state) =>
-    states[state] ? `${formatNumber(states[state])} ${state.toLowerCase()}` : [],
+    states[state] ? `${formatNumber(states[state])} ${agentStateWord({ state })}` : [],
   );
   return parts.length > 0 ? [`${kind}: ${parts.join(", ")}`] : [];
 }

@@ -83,7 +83,9 @@ function forPeople(column: readonly string[]): readonly string[] {
 
 export function stateColour(state: string): Colour {
   if (
-    /FAIL|TIMED_OUT|ERROR|LOST|DROPPED|UNREACHABLE|UNHEALTHY|OBSTRUCTED|DISCONNECTED/i.test(state)
+    /FAIL|TIMED_OUT|ERROR|LOST|DROPPED|UNREACHABLE|UNHEALTHY|OBSTRUCTED|UNREADY|DISCONNECTED/i.test(
+      state,
+    )
   )
     return "red";
   if (/RUNNING|^ACTIVE|^CONNECTED/i.test(state)) return "cyan";

@@ -89,8 +89,10 @@ function nthWallMs({ startWallMs, period }: Interval, index: number): number {
 }
 
 function parseStart(text: string, zoneName: string | undefined) {
+  // Chronos also reads fields of one digit.
+  const padded = text.replace(/(?<=[-+T:])\d(?!\d)/g, "0$&");
   const [, year, month, day, hour = "00", minute = "00", second = "00", part = "", offset = "Z"] =
-    START.exec(text) ?? [];
+    START.exec(padded) ?? [];
   const wall = `${year}-${month}-${day}T${hour}:${minute}:${second}.${part.padEnd(3, "0").slice(0, 3)}Z`;
   const startWallMs = Date.parse(wall);
   // `Date` takes 30 February for a day in March.

@@ -22,7 +22,7 @@ import { maySee } from "../../core/rights.ts";
 import { HostClaims, type LostRoute } from "../core/host-claims.ts";
 import { ownedOf } from "../core/selectors.ts";
 import { routesOf } from "../model/hosts.ts";
-import { shownPortsOf } from "../model/ports.ts";
+import { shownPortsOf, speaksOtherProtocol } from "../model/ports.ts";
 import { NO_CHANGE, type TreeChange } from "../model/tree.ts";
 import type { ServicesVisit } from "./asking.ts";
 
@@ -70,7 +70,9 @@ function mayBeLocal({ clusterUrl, state }: ServicesVisit): boolean {
 /** An app without ports gets one named `default`, which a background worker does not use. */
 function listens(spec: RunSpec): boolean {
   const ports = shownPortsOf(spec);
-  const port = ports[defaultPortOf(ports) ?? -1];
+  const index = defaultPortOf(ports) ?? -1;
+  const port = ports[index];
+  if (!port?.isHttp && speaksOtherProtocol(spec, index)) return false;
   if (port?.name !== "default" || port.isHttp || isPod(spec)) return port !== undefined;
   return spec.healthChecks.length > 0 || [spec.cmd, ...spec.args].join().includes("PORT");
 }

@@ -10,6 +10,7 @@ import {
   truth,
   wholeNumber,
 } from "../../../api/parameters.ts";
+import { agentStateWord } from "../../../protocol/records/agent-state.ts";
 import {
   type Volume,
   type VolumePage,
@@ -84,7 +85,10 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
     agents.find(({ id }) => id === agentId) ??
     refuse(404, `There is no agent '${cutText(agentId, 200)}'. See: rimrock agent list`);
   if (state !== "ACTIVE")
-    refuse(409, `Agent ${hostname} is ${state.toLowerCase()}, so volumes cannot be created on it.`);
+    refuse(
+      409,
+      `Agent ${hostname} is ${agentStateWord({ state })}, so volumes cannot be created on it.`,
+    );
   const command = { type: "CREATE_VOLUMES", serviceId, agentId, hostname, member } as const;
   return volumesOfInstance(visit, serviceId, accepted(visit.command(command)).volumeKey);
 }

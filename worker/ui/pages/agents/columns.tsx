@@ -1,4 +1,6 @@
 /** The columns of the table of agents, and the keys of its rows. */
+
+import { agentStateWord } from "../../../protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { formatAmount, formatNumber } from "../../../std/readable.ts";
 import { agentLink } from "../../client/links.ts";
@@ -25,7 +27,12 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
       </a>
     ),
   },
-  { head: "State", width: "100px", sort: "state", cell: ({ state }) => <State state={state} /> },
+  {
+    head: "State",
+    width: "110px",
+    sort: "state",
+    cell: (agent) => <State state={agent.state} word={agentStateWord(agent)} />,
+  },
   {
     head: "Zone or rack",
     kind: "extra",
