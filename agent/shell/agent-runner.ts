@@ -14,7 +14,7 @@ import {
 import { readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { launchOf } from "../core/container-launch.ts";
 import type { Launch } from "../core/effect.ts";
-import { containerOwner } from "../core/facts.ts";
+import { containerOwner, taskInfo } from "../core/facts.ts";
 import { containersToRecover } from "../core/recovery.ts";
 import { mayRestart } from "../core/restart-policy.ts";
 import { isLive, outlivesMachine, type VolumeName, volumeKey } from "../core/rows.ts";
@@ -36,7 +36,7 @@ import {
 import { Launcher, type LauncherOptions } from "./launcher.ts";
 import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
-import { START_FAILURE_CODES, whyNotStarted } from "./output/start-failure.ts";
+import { mayBeStartFailure, whyNotStarted } from "./output/start-failure.ts";
 import type { EndpointFollower, Runtime, Transport } from "./ports.ts";
 import { outputFolder } from "./sandbox.ts";
 import { KeptSecrets } from "./secrets/kept-secrets.ts";
@@ -371,7 +371,9 @@ export class AgentRunner {
     const { containerizer, state, workDirectory } = this.#options;
     let termination = await containerizer.wait(containerId);
     const run = state.run.get(containerId);
-    if (run && termination.kind === "EXITED" && START_FAILURE_CODES.includes(termination.code)) {
+    const isDocker = (): boolean =>
+      run !== undefined && taskInfo(state, run).container?.type === "DOCKER";
+    if (run && termination.kind === "EXITED" && mayBeStartFailure(termination.code, isDocker)) {
       const root = { workDirectory, agentId: run.agentId };
       const why = await whyNotStarted(root, outputFolder(workDirectory, run)).catch((cause) =>
         this.#options.log(`cannot examine the failure of task ${run.taskId}: ${cause}`),

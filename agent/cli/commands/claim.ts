@@ -85,7 +85,7 @@ function claimPage(claim: ListedClaim): Page {
   const more = agent_count - agents.length;
   const isImpossible = status === "IMPOSSIBLE";
   return {
-    title: `claim for ${name} is ${status.toLowerCase()}`,
+    title: `${name} in the queue: ${status.toLowerCase()}`,
     facts: {
       reason: claim.reason,
       id: claim.id,

@@ -99,9 +99,10 @@ export function withSignOn(
     headers,
     credentials: { token: () => current.token },
   });
-  const keepOpen = streamKeeper((id) =>
-    new Operator({ master, transport: signed }).askAgent(id, { type: "GET_HEALTH" }),
-  );
+  const keepOpen = streamKeeper(async (id) => {
+    await new Operator({ master, transport: signed }).askAgent(id, { type: "GET_HEALTH" });
+    return current.untilMs;
+  });
   const signed: RequestMaker = {
     newRequest: sender.newRequest,
     send: async (request, signal) => {
@@ -113,9 +114,8 @@ export function withSignOn(
       }
       const { untilMs } = current;
       const response = await sender.send(request, signal);
-      const agentId =
-        /\/agent\/([^/?]+)\//.exec(request.url)?.[1] ?? response.headers.get("Rimrock-Agent");
-      if (agentId && response.status < 400) keepOpen(decodeURIComponent(agentId), untilMs);
+      const agentId = streamingAgent(request, response);
+      if (agentId) keepOpen(agentId, untilMs);
       // The login rules may have changed.
       if (response.status === 401) current = { ...current, untilMs: 0 };
       return response;
@@ -124,17 +124,24 @@ export function withSignOn(
   return signed;
 }
 
+/** For a shell or a volume's archive. Logs, events and port forwards reconnect by themselves. */
+function streamingAgent({ url, headers }: Request, response: Response): string | null {
+  const [, id] = /\/agent\/([^/?]+)\/api\//.exec(url) ?? [];
+  const isShell = id !== undefined && headers.get("Accept") === "application/recordio";
+  return isShell ? decodeURIComponent(id) : response.headers.get("Rimrock-Agent");
+}
+
 /**
  * A stream from an agent ends with its token, unless the session calls that agent with a newer one.
- * The result takes the agent of each request, and the time at which its token is stale.
+ * The result takes the agent of a stream. `staleMs`, like the result of `call`, is its token's end.
  */
 function streamKeeper(
-  call: (agentId: string) => Promise<unknown>,
+  call: (agentId: string) => Promise<number>,
 ): (agentId: string, staleMs: number) => void {
   const due = new Map<string, number>();
   const renew = async (id: string): Promise<void> => {
     try {
-      if (Date.now() >= (due.get(id) ?? 0)) await call(id);
+      if (Date.now() >= (due.get(id) ?? 0)) due.set(id, await call(id));
     } catch (error) {
       // If the failure lasts, the stream itself reports its end.
       if (!SchedulerError.is(error) || !error.retryable) return void due.delete(id);

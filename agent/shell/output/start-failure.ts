@@ -7,8 +7,10 @@ import { withFile } from "../../containerizer/host/files.ts";
 import { type FilesRoot, openSandboxFile } from "../files.ts";
 import { readTail } from "./tail.ts";
 
-/** Those of shells and env(1), and that of Docker's runtime. */
-export const START_FAILURE_CODES: readonly number[] = [126, 127, 255];
+/** Shells and env(1) exit with 126 or 127. Docker's runtime uses 1 or 255, by its version. */
+export function mayBeStartFailure(code: number, isDocker: () => boolean): boolean {
+  return code === 126 || code === 127 || ((code === 1 || code === 255) && isDocker());
+}
 
 const READ_BYTES = 1_024;
 /** The program and the error, as dash, bash, BusyBox, env(1) and runc print them. */
@@ -28,6 +30,9 @@ export async function whyNotStarted(root: FilesRoot, sandbox: string): Promise<s
   if (lines.some((line) => /(?:\r|\\r|\^M)['’]?: /.test(line))) return `the script ${CRLF}`;
   const [, name = "", error = ""] = COMPLAINT.exec(lines.at(-1) ?? "") ?? [];
   const path = name.replace(`${sandbox}/`, "").replace(/^(?:\.|\/mnt\/mesos\/sandbox)\//, "");
+  // Docker's runtime prints this only after it has found the file, here in the image.
+  if (path.startsWith("/") && lines.at(-1) === `exec ${name}: no such file or directory`)
+    return `the interpreter or dynamic loader of ${name} is missing. In a script, check the #! line, also for Windows line endings (CRLF)`;
   if (path === "" || path.startsWith("/") || path.split("/").includes("..")) return undefined;
   const opened = await openSandboxFile(root, join(sandbox, path));
   if (!opened.ok) return undefined;
@@ -56,7 +61,7 @@ function headerProblem(
     (isProgram ? /(\/[\w/.-]*\/ld[\w.-]+)/ : /^#! *([!-~]{1,200})/).exec(head) ?? [];
   if (needed === undefined || /denied/.test(error)) return undefined;
   return (
-    `${path} exists, but needs the ${isProgram ? "dynamic loader" : "interpreter"} ${needed}. ` +
-    `Use an image or agent that has it. From another working directory, run $MESOS_SANDBOX/${path}`
+    `${path} is in the sandbox. Either the task has another working directory (write $MESOS_SANDBOX/${path}), ` +
+    `or its image or agent lacks the ${isProgram ? "dynamic loader" : "interpreter"} ${needed}`
   );
 }

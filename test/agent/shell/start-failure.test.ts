@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { filesRoot } from "../../../agent/api/view.ts";
-import { START_FAILURE_CODES, whyNotStarted } from "../../../agent/shell/output/start-failure.ts";
+import { mayBeStartFailure, whyNotStarted } from "../../../agent/shell/output/start-failure.ts";
 import { outputFolder } from "../../../agent/shell/sandbox.ts";
 import { addRun, paperView } from "../api/paper-view.ts";
 
@@ -34,7 +34,7 @@ describe.each(["env", "sh -c", "bash -c"])("%s", (starter) => {
       env: { PATH: "/usr/bin:/bin" },
     });
     writeFileSync(join(cwd, "stderr"), stderr);
-    expect(START_FAILURE_CODES).toContain(status);
+    expect(mayBeStartFailure(status, () => false)).toBe(true);
     expect(await whyNotStarted(filesRoot(view), cwd)).toEqual(why && expect.stringContaining(why));
   });
 });

@@ -143,7 +143,7 @@ test("a tenant sees its own claims, and no name of another's", async () => {
   const [ann, bob] = [await tenant("ann"), await tenant("bob")];
   const id = await submit({ name: "secret", role: "lab", cpus: 4 }, ann);
   const own = await rimrock(`claim show ${id}`, ann);
-  expect(own).toContain(`claim for run ${id} is holding`);
+  expect(own).toContain(`run ${id} in the queue: holding`);
   expect(own).toMatch(/waits for\n {2}1 other task\n/);
   expect(await rimrock("claim list", bob)).toBe("No work is waiting in the queue.\n");
   expect(await rimrock("why task cpus:1", bob)).toContain("are held for other work, which");

@@ -56,9 +56,9 @@ test("the wait outlasts a correction and a stop of the dependency, but not its d
   expect(await it.running()).toEqual(["web"]);
 });
 
-test("a service that is deployed without its failed dependency starts, with a warning", async () => {
-  const it = await failed(web());
-  const { out, err } = await it.deploy(web());
+test("a service that is created apart from its failed dependency starts, with a warning", async () => {
+  const it = await failed();
+  const { out, err } = await it.deploy(web({ dependencies: ["/data"] }));
   expect(out + err).toContain("/data/db has not finished deploying");
   expect(await it.running()).toEqual(["db", "web"]);
 });
@@ -71,4 +71,18 @@ test("both APIs warn of dependencies that are not services", async () => {
   const { headers } = await cluster.request("POST", "/marathon/v2/groups", group);
   for (const text of [out + err, headers.get("Warning")])
     expect(text).toContain("no such service or group exists: /shop/pgg, /migrate.");
+});
+
+test.each([
+  ["alone", web({ instances: 2 }), 0],
+  ["with its dependency", [db(), web({ instances: 2 })], 0],
+  ["beyond its own deadline", web({ instances: 2 }), 3_600_000],
+])("a waiting service that is deployed again %s keeps waiting", async (_, file, ms) => {
+  const it = await failed(web());
+  await it.cluster.request("POST", "/services", file);
+  await it.cluster.advance(ms);
+  expect(await it.running()).toEqual(["db"]);
+  it.cluster.tasks()[0].setHealthy(true);
+  expect(await it.running()).toEqual(["db", "web", "web"]);
+  expect((await it.services.get("/shop/web")).state).toBe("running");
 });

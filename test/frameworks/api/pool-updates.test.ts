@@ -14,6 +14,7 @@ const appWith =
 const KINDS = {
   app: appWith({}),
   tight: appWith({ upgradeStrategy: { minimumHealthCapacity: 1, maximumOverCapacity: 0 } }),
+  half: appWith({ upgradeStrategy: { minimumHealthCapacity: 0.5, maximumOverCapacity: 1 } }),
   volume: appWith({
     ...WITH_VOLUME,
     upgradeStrategy: { minimumHealthCapacity: 0.9, maximumOverCapacity: 0 },
@@ -85,6 +86,13 @@ test.each(Object.keys(KINDS).flatMap((kind) => UPDATES.map((it) => ({ kind, ...i
     expect([it.tasks(winner).length, it.cluster.tasks().length]).toEqual([6, 6]);
   },
 );
+
+test("the proven version follows demand after an update has failed without a rollback", async () => {
+  const it = await open(KINDS.app("old"));
+  await it.apply(KINDS.app("slow", { rollBack: false, deadlineSeconds: 5 }));
+  await it.demand(8);
+  expect(it.tasks("old")).toHaveLength(8);
+});
 
 test("a pool that shrinks beside a canary keeps its busy instances", async () => {
   const busy = { pool: { ...pool, min: 0, busy: { cmd: "busy" } } };

@@ -30,6 +30,7 @@ import { amountsOf, shortText } from "./values.ts";
 
 /** The most agents, blockers and victims that one entry names. */
 const NAMED_MAX = 20;
+const TAKEN_ADVICE = "Stop that task, add an agent, or use a named port such as `ports: [http]`.";
 const PORT_ADVICE =
   "Use a named port such as `ports: [http]`, or extend an agent's `--resources 'ports:[…]'`.";
 
@@ -111,7 +112,7 @@ export class ClaimView {
       status: CLAIM_STATUSES[status.state],
       reason: absentPort
         ? `Host port ${absentPort} is outside the port range of every matching agent. ${PORT_ADVICE}`
-        : `${taken?.text ?? ""}${reason}`,
+        : `${taken?.text ?? ""}${taken && lacksRoom && causes.length === 0 ? TAKEN_ADVICE : reason}`,
       blocked_port: absentPort ?? taken?.port,
       blocked_by: cause && QUOTA_CAUSES[cause.type],
       held: amountsOf(Object.fromEntries(heldBy(holds))),

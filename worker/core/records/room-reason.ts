@@ -28,7 +28,10 @@ export interface Crowding {
 
 export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): Crowding {
   const fitter = new Fitter(state, claim);
-  const all = state.tables.agent.rows().filter((agent) => fitter.accepts(agent));
+  const all: AgentRow[] = [];
+  for (const agent of state.tables.agent.values())
+    if (fitter.accepts(agent) && all.push(agent) > AGENTS_READ) break;
+  const isPartial = all.length > AGENTS_READ;
   const suitable = all.filter((agent) => fitter.capacityOf(agent) > 0);
   const [used, held, unavailable] = [
     new Map<string, number>(),
@@ -40,7 +43,7 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
     if (fitter.mayHold(agent, nowMs)) available.push(agent);
     else increment(unavailable, unavailability(agent));
   }
-  const staying = available.slice(0, AGENTS_READ).flatMap((agent) => {
+  const staying = available.flatMap((agent) => {
     const tasks = state.index
       .tasksOfAgent(agent.id)
       .filter((it) => holdsResources(it) && endMsOf(state, it) === NEVER);
@@ -58,7 +61,7 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
     }
     return tasks;
   });
-  const about = available.length > AGENTS_READ ? "at least " : "";
+  const about = isPartial ? "at least " : "";
   const sentence = (lead: string, sums: ReadonlyMap<string, number>): readonly string[] =>
     sums.size > 0 ? [`${lead} ${about}${formatAmounts(amountsOf(Object.fromEntries(sums)))}.`] : [];
   const causes = [
@@ -67,11 +70,14 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
     ...Array.from(
       unavailable,
       ([word, count]) =>
-        `${formatCount(count, "matching agent is", "matching agents are")} ${word}.`,
+        `${isPartial ? "At least " : ""}${formatCount(count, "matching agent is", "matching agents are")} ${word}.`,
     ),
   ];
   const isAbsent = (port: number): boolean =>
-    port > 0 && all.length > 0 && !all.some((it) => hasPort(fitter.usableOf(it), port));
+    port > 0 &&
+    !isPartial &&
+    all.length > 0 &&
+    !all.some((it) => hasPort(fitter.usableOf(it), port));
   return { causes, staying, absentPort: claim.ports?.find(isAbsent) };
 }
 

@@ -1,6 +1,7 @@
 /** Each state has a word and a mark. Marks differ in shape, so colour is never the only sign. */
 
 import { agentStateWord } from "../../protocol/records/agent-state.ts";
+
 export type Mark =
   | "waiting"
   | "running"

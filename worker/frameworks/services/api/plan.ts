@@ -58,7 +58,7 @@ export function shownPlan(
 ): Plan {
   const state = visit.state();
   const { specs } = change;
-  const ofDependencies = dependencyWarnings(state, visit.caller, change);
+  const ofDependencies = dependencyWarnings(state, visit.caller, change, plan);
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
   const changed = plan.services
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))

@@ -6,6 +6,7 @@ import type { Pending } from "../../core/pending.ts";
 import { needsFor } from "../../core/tenants.ts";
 import { needsOf } from "../model/needs.ts";
 import { fleetOf, launchMsOf, placeableOf } from "./fleet.ts";
+import { provenOf } from "./pool.ts";
 import { agentOf, definitionAt, ownedOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 
@@ -47,7 +48,9 @@ function pendingOf(
   const fleet = fleetOf(state, id, nowMs);
   // An instance with a reservation has its resources already.
   const waiting = placeableOf(fleet, nowMs).filter((it) => !it.isUpdating && !it.reservation);
-  const [first] = waiting;
+  // A new version that fits nowhere must not keep the proven one from its claim.
+  const proven = provenOf(state, fleet);
+  const first = waiting.find(({ revision }) => revision === proven?.revision) ?? waiting[0];
   if (first === undefined) return undefined;
   const definition = definitionAt(state, id, first.version);
   const { spec, author } = definition;

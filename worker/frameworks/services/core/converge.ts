@@ -10,7 +10,7 @@ import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { crashLoopText } from "./backoff.ts";
 import { staysInPlace } from "./bounds.ts";
 import { hasPassed } from "./deadlines.ts";
-import { advanceDeployment, aimedInOrder, wakeWaiters } from "./deployments.ts";
+import { advanceDeployment, aimedInOrder, beginAction, wakeWaiters } from "./deployments.ts";
 import { keepOnePerAgent } from "./every-agent.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
 import { gaugeTimesOf, setGauges } from "./gauges.ts";
@@ -60,10 +60,13 @@ export function converge(turn: Turn, serviceId: string): void {
 function awaitDependencies(turn: Turn, { target }: Fleet): void {
   const { state } = turn;
   const service = target.awaits && state.services.get(target.id);
-  if (!service || lockOf(state, target.id)) return;
+  const lock = service ? lockOf(state, target.id) : undefined;
+  if (!service || (lock && !target.rollout)) return;
   const aimed = aimedInOrder(turn, service);
   if (aimed.awaits === target.awaits) return;
-  state.targets.put(aimed);
+  const action = lock?.steps[lock.step]?.find(({ id }) => id === target.id);
+  if (lock && action) beginAction(turn, lock, action);
+  else state.targets.put(aimed);
   turn.dirty.add(target.id);
 }
 
@@ -120,7 +123,7 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
 
 function isReached(fleet: Fleet): boolean {
   const { target, definition, old, leaving, isUpdating } = fleet;
-  if (leaving.length > 0 || (isUpdating && old.length > 0)) return false;
+  if (target.awaits || leaving.length > 0 || (isUpdating && old.length > 0)) return false;
   const counted = [...awaitedOf(fleet), ...old];
   // A pool's deployment waits neither for busy surplus instances, nor for room to grow.
   if (target.pool?.isOn) {
@@ -167,8 +170,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   times.push(gatheredMs);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
-  const isProved =
-    old.length === 0 && lockOf(state, id) === undefined && !target.awaits && isReached(fleet);
+  const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
   if (isProved && target.provedVersion !== target.version) wakeWaiters(turn, id);
   const rested = {
     ...target,

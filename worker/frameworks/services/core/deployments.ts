@@ -71,10 +71,7 @@ export function endDeployment(
   recordDeployment(state, past);
   notify(turn, row.scopes, { type: "DEPLOYMENT_ENDED", deployment: past });
   const takenOver = new Set(successor && affectedIds(successor));
-  // As in Marathon, canceling without a rollback gives up the order.
-  const ordered = new Set(
-    ending.outcome === "CANCELLED" ? [] : affectedIds({ steps: row.steps.slice(row.step + 1) }),
-  );
+  const later = new Set(affectedIds({ steps: row.steps.slice(row.step + 1) }));
   for (const id of affectedIds(row)) {
     const target = state.targets.get(id);
     const service = state.services.get(id);
@@ -85,8 +82,10 @@ export function endDeployment(
       markDeployed(turn, service, row);
       continue;
     }
+    // As in Marathon, canceling without a rollback gives up the order.
+    const isOrdered = ending.outcome !== "CANCELLED" && (later.has(id) || target?.awaits);
     if (!takenOver.has(id))
-      state.targets.put(ordered.has(id) ? aimedInOrder(turn, service) : aimedAt(turn, service));
+      state.targets.put(isOrdered ? aimedInOrder(turn, service) : aimedAt(turn, service));
     const type = ending.outcome === "FAILED" ? "service.failed" : "service.cancelled";
     announce(turn, service, type, ending.reason ?? "");
   }
@@ -109,7 +108,7 @@ function beginStep(turn: Turn, before: DeploymentRow, step: number): void {
   advanceDeployment(turn, deployment);
 }
 
-function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
+export function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
   const { state } = turn;
   const { type, id, keepsVolumes } = action;
   const { isRollBack } = deployment;
@@ -131,7 +130,13 @@ function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
     return;
   }
   const service = defined(state.services.get(id), "a locked service keeps its definition");
-  const target = aimedAt(turn, service);
+  const target = (state.targets.get(id)?.awaits ? aimedInOrder : aimedAt)(turn, service);
+  if (target.awaits) {
+    // The action begins again when the dependency is ready.
+    const deadlineMs = deadlineOf(turn, service);
+    state.targets.put({ ...target, rollout: { ...rollout, action: "SCALE", deadlineMs } });
+    return;
+  }
   if (type === "START") {
     state.targets.put({ ...target, count: 0, pool: undefined });
     return;

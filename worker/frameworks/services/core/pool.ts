@@ -103,7 +103,9 @@ export function steerPool(turn: Turn, fleet: Fleet): void {
 export function provenOf(state: State, fleet: Fleet): Definition | undefined {
   const { target, definition, isUpdating, fresh, old } = fleet;
   const { id, pool, provedVersion, rollout, count } = target;
-  if (!isUpdating || !pool?.isOn || provedVersion === undefined) return undefined;
+  // A failed update without a rollback leaves old instances behind.
+  const isMixed = isUpdating || (old.length > 0 && rollout === undefined);
+  if (!isMixed || !pool?.isOn || provedVersion === undefined) return undefined;
   const proven = definitionAt(state, id, provedVersion);
   if (proven.revision === definition.revision || instancesOf(proven.spec) === 0) return undefined;
   if (rollout?.canaries !== undefined) return proven;

@@ -17,21 +17,23 @@ export function replace(turn: Turn, fleet: Fleet): void {
   const { count, rollout: { canaries, isRollBack, startedMs = 0 } = {} } = target;
   const { minHealthy, maxCapacity } = rollingBounds(definition.spec, { count, isRollBack });
   const wanted = Math.min(count, canaries ?? count);
+  const proven = provenOf(turn.state, fleet);
+  // More of a version that does not work would only take the agents that the proven one needs.
+  const hasScaled = (target.pool?.scaled?.atMs ?? 0) > startedMs;
+  const tried = proven && hasScaled ? Math.min(wanted, canaries ?? 1) : wanted;
   const needed = Math.max(0, minHealthy - fresh.filter(isDone).length);
-  // Before a promotion, old instances go only to make room for the canaries.
-  const kept = canaries === undefined ? needed : Math.max(needed, maxCapacity - wanted);
+  // While a few instances try the new version, old ones go only to make room for them.
+  const isTrial = canaries !== undefined || (tried < wanted && minHealthy > 0);
+  const trying = canaries === undefined ? Math.max(tried, fresh.length) : wanted;
+  const kept = isTrial ? Math.max(needed, maxCapacity - trying) : needed;
   const failed = new Set(failedAttempts(turn.state, fleet));
   const usable = old.filter((it) => !failed.has(it));
   const room = maxCapacity - usedCapacity(fleet);
-  const proven = provenOf(turn.state, fleet);
   if (proven) {
     addInstances(turn, fleet, Math.min(Math.min(count, kept) - usable.length, room), proven);
     shrink(turn, fleet, usable);
     if (turn.dirty.has(target.id)) return;
   }
-  // More of a version that does not work would only take the agents that the proven one needs.
-  const hasScaled = (target.pool?.scaled?.atMs ?? 0) > startedMs;
-  const tried = proven && hasScaled ? Math.min(wanted, canaries ?? 1) : wanted;
   addInstances(turn, fleet, Math.min(tried - fresh.length, room));
   shrink(turn, fleet, fresh);
   for (const instance of failed) retire(turn, instance);

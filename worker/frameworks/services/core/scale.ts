@@ -20,14 +20,23 @@ const WAITING_MAX = 1_000;
 export function scale(turn: Turn, fleet: Fleet): void {
   const { active, target, definition } = fleet;
   const used = forbidsOverlap(definition.spec, target.count) ? usedCapacity(fleet) : active.length;
-  addInstances(turn, fleet, target.count - used, provenOf(turn.state, fleet));
-  shrink(turn, fleet, active);
+  const proven = provenOf(turn.state, fleet);
+  addInstances(turn, fleet, target.count - used, proven);
+  // Stopping an instance that tries the new version would only make the update take another.
+  const count = target.count - fleet.fresh.length;
+  if (proven && fleet.isUpdating && count >= 0)
+    shrink(turn, { ...fleet, target: { ...target, count } }, fleet.old);
+  else shrink(turn, fleet, active);
 }
 
 /** Instances that keep volumes come back first. With `proven`, they run that version. */
 export function addInstances(turn: Turn, fleet: Fleet, count: number, proven?: Definition): void {
   if (count <= 0) return;
-  const stopped = fleet.all.filter(({ goal }) => goal === "STOPPED").slice(0, count);
+  const stopped = fleet.all
+    .filter(({ goal }) => goal === "STOPPED")
+    // The new version may have converted the data.
+    .filter(({ revision }) => !proven || revision !== fleet.definition.revision)
+    .slice(0, count);
   for (const instance of stopped) {
     // One that is still stopping keeps the version of its launch.
     const { version, revision } = proven && !instance.launch ? proven : instance;

@@ -131,8 +131,8 @@ function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
   const { goal, incarnation, isUpdating, reservation, site } = instance;
   if (goal !== "RUNNING" || (instance.version === version && !isUpdating)) return;
   const isOld = instance.revision !== revision;
-  const awaitsTurn = incarnation > 0 || !staysInPlace(spec) || provenOf(turn.state, fleet);
-  if (isOld && fleet.isUpdating && !isUpdating && awaitsTurn) return;
+  const awaitsTurn = fleet.isUpdating && (incarnation > 0 || !staysInPlace(spec));
+  if (isOld && !isUpdating && (awaitsTurn || provenOf(turn.state, fleet))) return;
   const keepsPlace = reservation
     ? reservation.role === spec.role
     : site === undefined || staysInPlace(spec);

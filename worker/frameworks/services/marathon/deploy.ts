@@ -64,7 +64,7 @@ export async function deploy(
   const response = answer(deployment);
   response.headers.set(DEPLOYMENT_HEADER, deployment.id);
   const warning = warningHeader(
-    warningsOf(exchange, request.change, await misfitWarning(visit, specs)),
+    warningsOf(exchange, request.change, deployment, await misfitWarning(visit, specs)),
   );
   if (warning !== undefined) response.headers.set("Warning", warning);
   return response;
@@ -73,10 +73,11 @@ export async function deploy(
 function* warningsOf(
   { dropped, state, caller }: Exchange,
   change: TreeChange,
+  deployment: Deployment,
   misfit: string | undefined,
 ): Iterable<string> {
   if (misfit !== undefined) yield misfit;
-  const ofDependencies = dependencyWarnings(state, caller, change);
+  const ofDependencies = dependencyWarnings(state, caller, change, deployment);
   for (const spec of change.specs) {
     for (const warning of [
       ...(dropped.get(spec.id) ?? []),
