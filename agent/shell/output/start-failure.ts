@@ -15,7 +15,8 @@ export function mayBeStartFailure(code: number, isDocker: () => boolean): boolea
 const READ_BYTES = 1_024;
 /** The program and the error, as dash, bash, BusyBox, env(1) and runc print them. */
 const COMPLAINT =
-  /([^\s'‘’":]+)['’"]?: (?:\S+: bad interpreter: |cannot execute[\w ]*: )?(no such file or directory|(?:command |required file )?not found|permission denied|exec format error)$/i;
+  /([^\s'‘’":]+)['’"]?: (?:\S+: bad interpreter: |cannot execute[\w ]*: )?([\w ]+)$/;
+const EXEC_ERROR = /no such file|not found|permission denied|exec format/i;
 const CRLF = "has Windows line endings (CRLF). Convert it to LF, for example with dos2unix";
 
 /** Undefined if the task's own error output says all that is known. */
@@ -29,6 +30,7 @@ export async function whyNotStarted(root: FilesRoot, sandbox: string): Promise<s
     .slice(-2);
   if (lines.some((line) => /(?:\r|\\r|\^M)['’]?: /.test(line))) return `the script ${CRLF}`;
   const [, name = "", error = ""] = COMPLAINT.exec(lines.at(-1) ?? "") ?? [];
+  if (!EXEC_ERROR.test(error)) return undefined;
   const path = name.replace(`${sandbox}/`, "").replace(/^(?:\.|\/mnt\/mesos\/sandbox)\//, "");
   // Docker's runtime prints this only after it has found the file, here in the image.
   if (path.startsWith("/") && lines.at(-1) === `exec ${name}: no such file or directory`)

@@ -144,6 +144,8 @@ test.each([
   [[8080], true],
 ])("a service with the ports %j shows a local URL: %s", async (ports, isShown) => {
   const { deploy } = await openShell({ agents: [{ attributes: LOCAL }] });
+  // The framework learns of the router from an offer.
+  await deploy(app("worker"));
   const { out } = await deploy({ name: "s", command: "serve $PORT", ports }, "--plan");
   expect([out.includes("Create /s"), out.includes("URL")]).toEqual([true, isShown]);
 });

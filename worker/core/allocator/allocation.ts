@@ -163,8 +163,9 @@ export class Allocation implements Allocator {
     } else if (table === "hold") {
       const [old, now] = [before as HoldRow | undefined, after as HoldRow | undefined];
       if (old?.resources === now?.resources) return;
-      if (now?.resources.length) this.#count(table, now, 1);
+      // Ports do not add up, so the old ones go first.
       if (old?.resources.length) this.#count(table, old, -1);
+      if (now?.resources.length) this.#count(table, now, 1);
     } else {
       const [old, now] = [holderOf(table, before), holderOf(table, after)];
       if (old?.resources === now?.resources) return;

@@ -116,7 +116,7 @@ export function claimSize({ count, resources }: Pick<ListedClaim, "count" | "res
   return count === 1 ? formatAmounts(resources) : `${count} x (${formatAmounts(resources)})`;
 }
 
-/** Starts a sentence. The built-in frameworks name claims like "run solver"; others use any text. */
+/** Starts a sentence. Built-in frameworks name claims like "run solver"; others use any text. */
 export function claimSubject({ name, framework }: ClaimRecord): string {
   if (/^(?:service|job|run) /.test(name)) return name.replace(/^./, (it) => it.toUpperCase());
   return `Queued work "${name}" of framework ${framework.name}`;

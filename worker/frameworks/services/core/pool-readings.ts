@@ -73,7 +73,7 @@ export function unansweredText({ launch, site }: InstanceRow): string | undefine
   return `agent ${site?.hostname} does not respond, or is too old for autoscaling (see: rimrock agent upgrade)`;
 }
 
-/** The CPUs that an instance uses. Undefined until it has been ready, and all its tasks are measured. */
+/** The CPUs that an instance uses. Undefined until it has been ready and fully measured. */
 export function usedCpus(gauge: Gauge, instance: InstanceRow): number | undefined {
   if (!hasWarmedUp(instance)) return undefined;
   let sum = 0;

@@ -139,7 +139,7 @@ export function poolTimesOf(fleet: Fleet): readonly number[] {
   ];
 }
 
-/** The sum of the instances' CPU use, each in percent of its own `cpus`, and how many have a reading. */
+/** The measured instances, and the sum of their CPU use, each in percent of its own `cpus`. */
 export function cpuUseOf(
   state: State,
   { definition, active }: Fleet,

@@ -12,8 +12,8 @@ export function shownPortsOf(spec: RunSpec): ServicePort[] {
   }));
 }
 
-const OTHER_NAMES =
-  /^(?:db|database|sql|pg|postgres(?:ql)?|mysql|mariadb|mssql|redis|valkey|memcached?|mongo(?:db)?|cql|amqps?|mqtt|nats|kafka|zk|zookeeper|ssh|smtp|dns|ldaps?)$/;
+const OTHER_NAMES: readonly string[] = `db database sql pg postgres postgresql mysql mariadb redis
+  valkey memcached mongo mongodb cql amqp mqtt nats kafka zookeeper ssh smtp dns ldap`.split(/\s+/);
 const OTHER_NUMBERS: readonly number[] = [
   22, 25, 53, 389, 1433, 1521, 1883, 2181, 3306, 4222, 5432, 5672, 6379, 9042, 9092, 11211, 27017,
 ];
@@ -21,7 +21,7 @@ const OTHER_NUMBERS: readonly number[] = [
 /** Whether the port's name or well-known number stands for a protocol that is not HTTP. */
 export function speaksOtherProtocol(spec: RunSpec, index: number): boolean {
   const { name = "", containerPort, hostPort = 0 } = portsOf(spec)[index] ?? {};
-  return OTHER_NAMES.test(name) || OTHER_NUMBERS.includes(containerPort || hostPort);
+  return OTHER_NAMES.includes(name) || OTHER_NUMBERS.includes(containerPort || hostPort);
 }
 
 function speaksHttp(spec: RunSpec, name: string | undefined, index: number): boolean {
