@@ -352,6 +352,12 @@ test("rimrock login reports why a sign-in or a session has failed", async () => 
     expect(await scene.site.status(begin + port)).toBe(400);
 });
 
+const HEALTHY = {
+  last: true,
+  content_type: "application/json",
+  data: Buffer.from(JSON.stringify({ type: "GET_HEALTH" })),
+};
+
 test.each(["disabled", "demoted"])(
   "a stream outlasts its ID token, until its user is %s",
   async (how) => {
@@ -374,7 +380,7 @@ test.each(["disabled", "demoted"])(
       if (!request.url.includes("/agent/")) return await response;
       const polled = await machine.poll();
       calls.push(polled.value.commands.at(-1).call.call_id);
-      await reply(calls.at(-1), { sequence: 0, last: calls.length > 1 });
+      await reply(calls.at(-1), { sequence: 0, ...(calls.length > 1 && HEALTHY) });
       return await response;
     });
     const timers = vi.spyOn(globalThis, "setTimeout");
