@@ -22,6 +22,7 @@ export const HOST = "shop.example.com";
 
 export interface TestService {
   readonly id?: string;
+  readonly role?: string;
   /** Like `shop.example.com/api`. */
   readonly hosts?: readonly string[];
   readonly ports: readonly number[];
@@ -100,14 +101,14 @@ export function says(body: string): RequestListener {
 
 export const echoes: RequestListener = (request, response) => request.pipe(response);
 
-function entriesOf({ id = "/web", hosts = [HOST], ports }: TestService, number: number) {
+function entriesOf({ id = "/web", role, hosts = [HOST], ports }: TestService, number: number) {
   const routes = hosts.map((entry) => {
     const [host = "", ...path] = entry.split("/");
     return { host, path: `/${path.join("/")}`, port: 0 };
   });
   const ip = "127.0.0.1";
   const changes: EntryChange[] = [
-    [id, "", { number, routes, ports: [{ protocols: ["tcp"], isHttp: true }] }],
+    [id, "", { number, role, routes, ports: [{ protocols: ["tcp"], isHttp: true }] }],
   ];
   for (const port of ports)
     changes.push([id, `i${port}`, { hostname: "a", agentIp: ip, ip, addresses: [{ ip, port }] }]);
