@@ -150,6 +150,7 @@ export interface RootFileSystem {
   readonly toolbox: string;
   /** Top layer first. Empty for a nested container, which uses its parent's. */
   readonly layers: readonly ImageLayer[];
+  readonly imageVolumePaths?: readonly string[];
   /** Absolute, as the container sees it. */
   readonly workingDirectory: string;
   /** Default: the agent's. */
@@ -406,6 +407,8 @@ export interface ContainerizerOptions {
   readonly runtimeDirectory: string;
   /** The parent cgroup of all containers, like "rimrock". Agents on one host may share it. */
   readonly cgroupRoot: string;
+  /** Where an earlier agent may have put containers. They stay there until they end. */
+  readonly formerCgroupRoots?: readonly string[];
   /** Thousandths of the CPUs that the agent offers, which become the weight of `cgroupRoot`. */
   readonly offeredCpus?: number;
   /** The work directory, absolute. A container sees only its own part of it. */

@@ -19,13 +19,13 @@ import {
   exitOf,
   runProgram,
 } from "../containerizer/host/programs.ts";
-import { LayerError, nextMember } from "../containerizer/images/layer-members.ts";
 import {
   BLOCK_BYTES,
   BlockReader,
   type Header,
   padded,
 } from "../containerizer/images/tar-blocks.ts";
+import { LayerError, nextMember } from "../containerizer/images/tar-members.ts";
 
 /** GNU tar opens each entry by its directory's descriptor, so a task cannot redirect it. */
 const PACK = ["--create", "--file=-", "--format=pax", "--numeric-owner"];

@@ -59,7 +59,8 @@ function header(member: TarMember, size: number): Buffer {
 
 function paxRecord(key: string, value: string): string {
   const rest = ` ${key}=${value}\n`;
-  let length = rest.length + 2;
-  while (String(length).length + rest.length > length) length++;
+  const bytes = Buffer.byteLength(rest);
+  let length = bytes + 1;
+  while (String(length).length + bytes > length) length++;
   return `${String(length)}${rest}`;
 }

@@ -53,13 +53,13 @@ export function accountIn({ user, imageUser, tree }: AccountSource): Result<Imag
 /** Resolves the image's `USER`, given as names or numbers. The error is a clause. */
 export function imageAccount(tree: AccountFiles, text: string): Result<ImageAccount, string> {
   const [user = "", group] = text.split(":");
-  const number = idOf(user);
+  const number = idOf(user || "0");
   const entry = passwdEntry(tree, ({ name, userId }) => name === user || userId === number);
   if (entry === undefined && number === undefined) {
     return err(`the image's default user '${user}' was not found in its /etc/passwd`);
   }
   const account = entry ?? { name: "", userId: number ?? 0, groupId: 0 };
-  if (group === undefined) return ok(withGroups(tree, account, account.name));
+  if (!group) return ok(withGroups(tree, account, account.name));
   const named = groupEntries(tree).find(({ name }) => name === group)?.groupId ?? idOf(group);
   if (named === undefined) return err(`group '${group}' was not found in the image's /etc/group`);
   return ok({ userId: account.userId, groupId: named, supplementaryGroupIds: [] });

@@ -87,14 +87,23 @@ export class ContainerFolders {
     const place = { tree, upper: join(folder, "upper") };
     const implied = makeImplied(place, layers);
     if (!implied.ok) return unusable(implied.error);
-    if (config.workingDirectory !== "") {
-      const found = makeMountPoint(place, workingDirectory, { kind: "FOLDER" });
-      const isRoot = /^\/+$/.test(workingDirectory);
-      if (!found.ok && !isRoot)
-        return unusable(`cannot create the working directory: ${found.error}`);
+    const resolved = tree.resolve(config.workingDirectory);
+    // A copy in the writable layer would hide the directory's extended attributes.
+    const exists = !("why" in resolved) && resolved.found?.kind === "FOLDER";
+    if (config.workingDirectory !== "" && !exists) {
+      const made = makeMountPoint(place, workingDirectory, { kind: "FOLDER" });
+      if (!made.ok) return unusable(`cannot create the working directory: ${made.error}`);
     }
+    const { volumes: imageVolumePaths = [] } = config;
     const toolbox = this.#toolbox;
-    const root = { folder, toolbox, layers, workingDirectory, account: account.value };
+    const root = {
+      folder,
+      toolbox,
+      layers,
+      workingDirectory,
+      imageVolumePaths,
+      account: account.value,
+    };
     const environment = environmentOf(spec.environment, config, homeIn(tree, account.value));
     return ok({ ...spec, command: command.value, environment, root });
   }

@@ -1,26 +1,19 @@
 /**
- * Rewrites an OCI or Docker layer into an archive that tar(1) unpacks as an overlayfs layer:
+ * Rewrites an OCI or Docker layer into two archives that tar(1) unpacks as an overlayfs layer:
  * `.wh.<name>` becomes a character device 0:0, and `.wh..wh..opq` the opaque attribute.
  *
- * 1. The layer is refused if a member would escape it, or if tar might parse one differently.
- * 2. Devices are dropped; the agent provides the container's.
+ * 1. Every header is written anew, so tar cannot read a member differently.
+ * 2. No name leads through a symlink. Symlinks are resolved here, inside the layer, and are only
+ *    created by the second archive, when nothing replaces them any more.
+ * 3. Devices are dropped; the agent provides the container's.
  *
- * Sources: OCI image-spec layer.md; POSIX pax(1); the kernel's overlayfs.rst, "whiteouts and opaque
- * directories".
+ * Sources: OCI image-spec layer.md; the kernel's overlayfs.rst, "whiteouts and opaque directories".
  */
-import { assert } from "../../../worker/std/assert.ts";
-import {
-  BLOCK_BYTES,
-  BlockReader,
-  type Header,
-  isZero,
-  padded,
-  parseHeader,
-  parsePax,
-  writeMember,
-} from "./tar-blocks.ts";
+import { posix } from "node:path";
+import { BLOCK_BYTES, BlockReader, type Header, padded, writeMember } from "./tar-blocks.ts";
+import { contentOf, expanded, LayerError, type Member, nextMember, sparse } from "./tar-members.ts";
 
-/** Complete once the last member has been read. */
+/** Complete once both archives have been read. */
 export interface LayerFacts {
   /** Total size of its files. */
   bytes: number;
@@ -30,241 +23,272 @@ export interface LayerFacts {
   readonly implied: string[];
 }
 
-/** `message`: a clause. */
-export class LayerError extends Error {}
-
 const WHITEOUT = ".wh.";
 const OPAQUE = ".wh..wh..opq";
 const AUFS_OWN = ".wh..wh.";
 const OVERLAY_OPAQUE = "SCHILY.xattr.trusted.overlay.opaque";
-/** Limit for an extended header or a long name. */
-const EXTENSION_BYTES_MAX = 1_048_576;
-const EXTENSIONS_MAX = 16;
+/** All extended attributes, except those that would instruct the host's overlayfs or SELinux. */
+const ATTRIBUTE = /^SCHILY\.xattr\.(?!trusted\.overlay\.|security\.selinux$)[^\0]+$/;
 const MEMBERS_MAX = 2_000_000;
+/** What stays in memory until the second archive, and the overhead of each string in it. */
+const KEPT_BYTES_MAX = 256 * 1_048_576;
+const STRING_BYTES = 32;
+const LINKS_MAX = 40;
+const PATH_BYTES_MAX = 4_096;
+const PLAIN = { mode: 0o755, userId: 0, groupId: 0, modifiedS: 0, size: 0 } as const;
 
-class Seen {
-  /** All member names and their parent directories. */
-  readonly names = new Set<string>();
-  readonly folders = new Map<string, Header>();
-  /** Parent directories of members, whether or not they are members themselves. */
-  readonly parents = new Set<string>();
-  /** Symlinks whose target is absolute or contains `..`. */
-  readonly links = new Set<string>();
-  readonly whiteouts = new Set<string>();
-  readonly opaque = new Set<string>();
+interface Folder {
+  readonly kind: "FOLDER";
+  /** Relative to the layer's root; empty for the root itself. */
+  readonly name: string;
+  readonly parent?: Folder;
+  readonly children: Map<string, Entry>;
+  /** They concern only the lower layers, wherever they are in the archive. */
+  whiteouts?: string[];
+  /** Absent if the directory is only implied by its content. */
+  source?: Member;
+  /** What it hides of the same directory in lower layers: its content, or also its attributes. */
+  hides: "NOTHING" | "CONTENT" | "ALL";
 }
 
-/** The extensions that precede a member's header. */
-interface Prefix {
-  blocks: Buffer[];
-  pax: ReadonlyMap<string, string>;
-  longName: string | undefined;
-  longLink: string | undefined;
+type Entry =
+  | Folder
+  | { readonly kind: "SYMLINK"; readonly source: Member }
+  | { readonly kind: "FILE" | "DEVICE" | "WHITEOUT" };
+
+/** Both archives throw LayerError. */
+export class LayerMembers {
+  readonly facts: LayerFacts = { bytes: 0, opaque: [], implied: [] };
+  /** Valid layers may lack the marker, so only the digest shows whether one is complete. */
+  hasEndMarker = false;
+  readonly #root: Folder = { kind: "FOLDER", name: "", children: new Map(), hides: "NOTHING" };
+  #keptBytes = 0;
+  #entries = 0;
+
+  /** The first archive. Each member replaces whatever has its name, even a whole directory. */
+  async *files(layer: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
+    const reader = new BlockReader(layer);
+    try {
+      let last: Header | undefined;
+      while (!(await reader.isAtEnd())) {
+        const next = await memberAfter(reader, last);
+        this.hasEndMarker = next === undefined;
+        if (next === undefined) break;
+        last = expanded(next);
+        // Old programs mark a directory only by its name.
+        if (last.type === "0" && !last.size && last.name.endsWith("/"))
+          last = { ...last, type: "5" };
+        const size = last.type === "0" ? last.size : 0;
+        this.facts.bytes += size;
+        if (this.facts.bytes > bytesMax)
+          throw new LayerError(`the archive is larger than the limit of ${bytesMax} bytes`);
+        const headers = this.#add({ member: { ...last, size }, pax: next.pax });
+        if (headers) yield headers;
+        if (last.type !== "0") continue;
+        for await (const part of contentOf(reader, next)) if (headers) yield part;
+        if (headers && padded(size) > size) yield Buffer.alloc(padded(size) - size);
+      }
+      // tar exits at the marker, so the rest must be read before.
+      await reader.drain();
+      yield Buffer.alloc(2 * BLOCK_BYTES);
+    } finally {
+      await reader.close();
+    }
+  }
+
+  /** The second archive: the directories' attributes, symlinks and whiteouts. */
+  *structure(): Generator<Buffer> {
+    yield* this.#describe(this.#root, { isMerged: true });
+    yield Buffer.alloc(2 * BLOCK_BYTES);
+  }
+
+  /** Records a member, and returns its headers for the first archive. */
+  #add(source: Member): Buffer | undefined {
+    const { member } = source;
+    if (member.type === "S") throw sparse();
+    if (!"0123456".includes(member.type))
+      throw invalid(member, `has the unknown type '${member.type}'`);
+    const kept = "25".includes(member.type) ? [member.link, ...[...source.pax].flat()] : [];
+    this.#count(kept.reduce((sum, text) => sum + STRING_BYTES + text.length, member.name.length));
+    const parts = partsOf(member.name, member);
+    const base = parts.pop();
+    // The container's writable layer determines the attributes of its root.
+    if (base === undefined) return undefined;
+    if (base.startsWith(WHITEOUT)) {
+      if (/^\.{0,2}$/.test(base.slice(WHITEOUT.length)))
+        throw invalid(member, "has an invalid file name");
+      if (base === OPAQUE || !base.startsWith(AUFS_OWN)) this.#hide(parts, base);
+      return undefined;
+    }
+    const parent = this.#folderAt(parts, member);
+    const name = posix.join(parent.name, base);
+    const old = parent.children.get(base);
+    if (member.type === "5") {
+      const folder = old?.kind === "FOLDER" ? old : this.#newFolder(parent, base);
+      folder.source = source;
+      return old && old !== folder ? writeMember({ ...PLAIN, name, type: "5" }, {}) : undefined;
+    }
+    const { entry, link } = this.#entryOf(source);
+    if (link === name || (entry.kind === "DEVICE" && old !== undefined)) return undefined;
+    parent.children.set(base, entry);
+    if (entry.kind === "FILE") return headersOf(name, source, link ? { linkpath: link } : {});
+    // An empty file clears the place for the symlink.
+    return old && writeMember({ ...PLAIN, name, type: "0" }, {});
+  }
+
+  /** `link`: the real name of a hard link's target. */
+  #entryOf(source: Member): { readonly entry: Entry; readonly link?: string } {
+    const { member } = source;
+    if (member.type === "2") return { entry: { kind: "SYMLINK", source } };
+    if (member.type !== "1")
+      return { entry: { kind: "34".includes(member.type) ? "DEVICE" : "FILE" } };
+    const parts = partsOf(member.link, member);
+    const base = parts.pop() ?? "";
+    const folder = this.#folderAt(parts, member);
+    const entry = folder.children.get(base);
+    if (entry === undefined || entry.kind === "FOLDER")
+      throw invalid(member, `is a hard link to '${member.link}', which is not a file in its layer`);
+    return { entry, link: posix.join(folder.name, base) };
+  }
+
+  #folderAt(parts: readonly string[], member: Header): Folder {
+    const found = this.#walk(parts);
+    if (typeof found !== "string") return found;
+    throw invalid(member, `is under the ${found}, which is not a directory in its layer`);
+  }
+
+  /** Adds the directories that are missing. A string describes what is in the way. */
+  #walk(parts: readonly string[]): Folder | string {
+    let folder = this.#root;
+    for (const part of parts) {
+      const entry = folder.children.get(part) ?? this.#newFolder(folder, part);
+      const next = entry.kind === "FOLDER" ? entry : this.#follow(folder, part);
+      if (!next) return `${entry.kind.toLowerCase()} '${posix.join(folder.name, part)}'`;
+      folder = next;
+    }
+    return folder;
+  }
+
+  #follow(from: Folder, base: string): Folder | undefined {
+    let folder = from;
+    let rest = [base];
+    for (let links = 0; rest.length > 0; ) {
+      const part = rest.shift() || ".";
+      // As in a chroot, "../usr" at the root is "usr".
+      if (part === "." || (part === ".." && !folder.parent && rest.length > 0)) continue;
+      const entry = part === ".." ? folder.parent : folder.children.get(part);
+      if (entry?.kind === "FOLDER") {
+        folder = entry;
+        continue;
+      }
+      if (entry?.kind !== "SYMLINK" || ++links > LINKS_MAX) return undefined;
+      const { link } = entry.source.member;
+      if (link.length > PATH_BYTES_MAX) return undefined;
+      if (link.startsWith("/")) folder = this.#root;
+      rest = [...link.split("/"), ...rest];
+    }
+    return folder;
+  }
+
+  #newFolder(parent: Folder, base: string): Folder {
+    const name = posix.join(parent.name, base);
+    this.#count(name.length);
+    if (name.length > PATH_BYTES_MAX) throw new LayerError("an archive entry's name is too long");
+    const hides = parent.children.has(base) ? "ALL" : "NOTHING";
+    const folder: Folder = { kind: "FOLDER", name, parent, children: new Map(), hides };
+    parent.children.set(base, folder);
+    return folder;
+  }
+
+  #count(bytes: number): void {
+    this.#keptBytes += bytes;
+    if (++this.#entries > MEMBERS_MAX)
+      throw new LayerError(`the archive has more than ${MEMBERS_MAX} entries`);
+    if (this.#keptBytes > KEPT_BYTES_MAX)
+      throw new LayerError(
+        `the archive has more than ${KEPT_BYTES_MAX} bytes of names and attributes`,
+      );
+  }
+
+  #hide(parts: readonly string[], base: string): void {
+    const folder = this.#walk(parts);
+    // What is in the way hides the whole lower directory by itself.
+    if (typeof folder === "string") return;
+    if (base !== OPAQUE) {
+      folder.whiteouts ??= [];
+      folder.whiteouts.push(base.slice(WHITEOUT.length));
+    } else if (folder.hides === "NOTHING") folder.hides = "CONTENT";
+  }
+
+  *#describe(folder: Folder, above: { readonly isMerged: boolean }): Generator<Buffer> {
+    const { name, source, hides } = folder;
+    const mark: Record<string, string> = hides === "NOTHING" ? {} : { [OVERLAY_OPAQUE]: "y" };
+    if (hides !== "NOTHING") this.facts.opaque.push(utf8(name));
+    if (name !== "" && source === undefined && hides !== "ALL") this.facts.implied.push(utf8(name));
+    // Without a member, the agent's umask would determine the mode.
+    yield source
+      ? headersOf(name, source, mark)
+      : writeMember({ ...PLAIN, name: name || ".", type: "5" }, mark);
+    const isMerged = above.isMerged && hides === "NOTHING";
+    for (const base of folder.whiteouts ?? []) {
+      const entry = folder.children.get(base);
+      if (!entry || !hasMembers(entry)) folder.children.set(base, { kind: "WHITEOUT" });
+      else if (entry.kind === "FOLDER") entry.hides = "ALL";
+    }
+    for (const [base, entry] of folder.children) {
+      const path = posix.join(name, base);
+      if (entry.kind === "FOLDER") yield* this.#describe(entry, { isMerged });
+      if (entry.kind === "SYMLINK")
+        yield headersOf(path, entry.source, { linkpath: entry.source.member.link });
+      // overlayfs would list a whiteout in a directory that it does not merge.
+      if (entry.kind === "WHITEOUT" && isMerged)
+        yield writeMember({ ...PLAIN, name: path, type: "3", mode: 0 }, {});
+    }
+  }
 }
 
-/** Yields an archive. Throws LayerError. `bytesMax` limits the total size of the files. */
-export async function* overlayMembers(
-  layer: AsyncIterable<Buffer>,
-  facts: LayerFacts,
-  { bytesMax }: { readonly bytesMax: number },
-): AsyncGenerator<Buffer> {
-  const reader = new BlockReader(layer);
-  const seen = new Seen();
+/** False for a directory that only whiteouts imply. */
+function hasMembers(entry: Entry): boolean {
+  return entry.kind !== "FOLDER" || !!entry.source || [...entry.children.values()].some(hasMembers);
+}
+
+/** As in Docker, only a regular file's size counts: the next header follows any other member. */
+async function memberAfter(
+  reader: BlockReader,
+  last: Header | undefined,
+): Promise<Member | undefined> {
   try {
-    yield* passedMembers(reader, seen, { facts, bytesMax });
-    yield* lastMembers(seen, facts);
-    await reader.drain();
-  } finally {
-    await reader.close();
+    return await nextMember(reader, { allowsSparse: true });
+  } catch (cause) {
+    if (!(cause instanceof LayerError) || !last?.size || last.type === "0") throw cause;
+    throw invalid(last, "has content but is not a regular file");
   }
 }
 
-async function* passedMembers(
-  reader: BlockReader,
-  seen: Seen,
-  { facts, bytesMax }: { readonly facts: LayerFacts; readonly bytesMax: number },
-): AsyncGenerator<Buffer> {
-  for (let next = await nextMember(reader); next; next = await nextMember(reader)) {
-    const { member, blocks } = next;
-    const name = checkedName(member, seen);
-    const content = member.type === "0" ? padded(member.size) : 0;
-    facts.bytes += member.size;
-    if (facts.bytes > bytesMax)
-      throw new LayerError(`the archive is larger than the limit of ${bytesMax} bytes`);
-    if (isPassed(name, member, seen)) {
-      yield* blocks;
-      yield* reader.pass(content);
-    } else {
-      await reader.skip(content);
-    }
-  }
-}
-
-/** Reads a member's headers, which are `blocks`. Undefined at the archive's end marker. */
-export async function nextMember(
-  reader: BlockReader,
-): Promise<({ readonly member: Header } & Pick<Prefix, "blocks" | "pax">) | undefined> {
-  const prefix: Prefix = { blocks: [], pax: new Map(), longName: undefined, longLink: undefined };
-  for (;;) {
-    const block = await reader.take(BLOCK_BYTES);
-    if (block === undefined) throw new LayerError("the archive is truncated");
-    if (isZero(block)) return undefined;
-    const header = parseHeader(block);
-    if (header === undefined) throw new LayerError("the data is not a tar archive");
-    if (!"xgLK".includes(header.type)) {
-      const { blocks, pax } = prefix;
-      return { member: combined(header, prefix), blocks: [...blocks, block], pax };
-    }
-    if (prefix.blocks.length > 2 * EXTENSIONS_MAX)
-      throw new LayerError("an archive entry has too many extended headers");
-    await readExtension(reader, { block, header, prefix });
-  }
-}
-
-async function readExtension(
-  reader: BlockReader,
-  { block, header, prefix }: { block: Buffer; header: Header; prefix: Prefix },
-): Promise<void> {
-  if (header.size > EXTENSION_BYTES_MAX)
-    throw new LayerError("an archive entry's name is too long");
-  const content = await reader.take(padded(header.size));
-  if (content === undefined) throw new LayerError("the archive is truncated");
-  // Drop global headers, which could rename every later member.
-  if (header.type === "g") return;
-  prefix.blocks.push(block, content);
-  const bytes = content.subarray(0, header.size);
-  if (header.type === "x") {
-    const pax = parsePax(bytes);
-    if (pax === undefined)
-      throw new LayerError("an archive entry's extended header cannot be read");
-    if ([...pax.keys()].some((key) => key.startsWith("GNU.sparse."))) throw sparse();
-    prefix.pax = pax;
-    return;
-  }
-  const text = bytes.toString("latin1").replace(/\0.*$/s, "");
-  if (header.type === "L") prefix.longName = text;
-  else prefix.longLink = text;
-}
-
-function sparse(): LayerError {
-  return new LayerError("the archive contains sparse files, which this agent does not support");
-}
-
-/** Applies tar's precedence: the pax header, then GNU's extensions, then the plain header. */
-function combined(header: Header, { pax, longName, longLink }: Prefix): Header {
-  const number = (key: string, otherwise: number): number => {
-    const text = pax.get(key);
-    if (text === undefined) return otherwise;
-    if (!/^\d{1,15}$/.test(text)) throw new LayerError(`a member's ${key} is '${text}'`);
-    return Number(text);
+function headersOf(
+  name: string,
+  { member, pax }: Member,
+  more: Readonly<Record<string, string>> = {},
+): Buffer {
+  const exact = pax.get("mtime") ?? "";
+  const records: Record<string, string> = {
+    mtime: /^-?\d{1,15}(?:\.\d+)?$/.test(exact) ? exact : String(member.modifiedS),
   };
-  const size = number("size", header.size);
-  return {
-    ...header,
-    name: pax.get("path") ?? longName ?? header.name,
-    link: pax.get("linkpath") ?? longLink ?? header.link,
-    // A hard link has no content, whatever its size field says.
-    size: header.type === "1" ? 0 : size,
-    userId: number("uid", header.userId),
-    groupId: number("gid", header.groupId),
-  };
+  // GNU tar decodes percent signs in an attribute's name.
+  for (const [key, value] of pax)
+    if (ATTRIBUTE.test(key)) records[key.replaceAll("%", "%25")] = value;
+  return writeMember({ ...member, name }, { ...records, ...more });
 }
 
-/** The normalized name, relative to the layer's root; empty for the root itself. */
-function checkedName(member: Header, seen: Seen): string {
-  const name = insideName(member.name, "archive entry", member.name);
-  if (member.type === "1") insideName(member.link, "hard link", member.name);
-  if (member.type === "S") throw sparse();
-  if (!"0123456".includes(member.type)) {
-    throw new LayerError(
-      `the archive entry '${member.name}' has the unknown type '${member.type}'`,
-    );
-  }
-  if (member.type !== "0" && member.size > 0) {
-    throw new LayerError(
-      `the archive entry '${member.name}' has content but is not a regular file`,
-    );
-  }
-  if (seen.names.size > MEMBERS_MAX) {
-    throw new LayerError(`the archive has more than ${MEMBERS_MAX} entries`);
-  }
-  const parts = name.split("/");
-  for (let length = parts.length - 1; length > 0; length--) {
-    const above = parts.slice(0, length).join("/");
-    if (seen.links.has(above)) {
-      throw new LayerError(`the archive entry '${member.name}' is under the symlink '${above}'`);
-    }
-  }
-  return name;
+function partsOf(path: string, member: Header): string[] {
+  const parts = posix.normalize(path).split("/");
+  if (parts.includes("..") || path.includes("\0"))
+    throw invalid(member, "points outside the layer");
+  return parts.filter((part) => part !== "" && part !== ".");
 }
 
-function insideName(path: string, kind: string, member: string): string {
-  const parts = path.split("/").filter((part) => part !== "" && part !== ".");
-  if (parts.includes("..") || path.includes("\0")) {
-    throw new LayerError(`the ${kind} '${member}' points outside the layer`);
-  }
-  return parts.join("/");
-}
-
-/** Records the member in `seen`, and returns whether to pass it to tar unchanged. */
-function isPassed(name: string, member: Header, seen: Seen): boolean {
-  const slash = name.lastIndexOf("/");
-  const [folder, base] = [name.slice(0, Math.max(slash, 0)), name.slice(slash + 1)];
-  if (base === OPAQUE) {
-    seen.opaque.add(folder);
-    return false;
-  }
-  // aufs metadata.
-  if (base.startsWith(AUFS_OWN)) return false;
-  if (base.startsWith(WHITEOUT)) {
-    const gone = base.slice(WHITEOUT.length);
-    if (gone === "" || gone === "." || gone === "..") {
-      throw new LayerError(`the whiteout entry '${name}' has an invalid file name`);
-    }
-    seen.whiteouts.add(folder === "" ? gone : `${folder}/${gone}`);
-    return false;
-  }
-  for (let at = name; at !== ""; at = at.slice(0, Math.max(at.lastIndexOf("/"), 0))) {
-    if (seen.names.has(at)) break;
-    seen.names.add(at);
-    if (at !== name) seen.parents.add(at);
-  }
-  if (member.type === "5") seen.folders.set(name, member);
-  const leaves = member.link.startsWith("/") || member.link.split("/").includes("..");
-  if (member.type === "2" && leaves) seen.links.add(name);
-  else seen.links.delete(name);
-  return member.type !== "3" && member.type !== "4";
-}
-
-/** Emits the whiteouts and the opaque and implied directories in overlayfs format. */
-function* lastMembers(seen: Seen, facts: LayerFacts): Generator<Buffer> {
-  const implied = new Set([...seen.parents, ...seen.opaque]);
-  for (const name of [...seen.folders.keys(), ""]) implied.delete(name);
-  for (const name of seen.whiteouts) {
-    // A deleted and recreated file hides the old one by itself. A directory, even an implied one,
-    // has to become opaque.
-    if (seen.folders.has(name) || seen.parents.has(name)) seen.opaque.add(name);
-    implied.delete(name);
-    if (seen.names.has(name)) continue;
-    yield* writeMember({ name, type: "3", mode: 0, userId: 0, groupId: 0, modifiedS: 0 }, {});
-  }
-  for (const name of implied) {
-    // Otherwise the agent's umask would determine its mode.
-    if (!seen.opaque.has(name)) yield* writeMember(folderMember(name, undefined), {});
-    facts.implied.push(utf8(name));
-  }
-  for (const name of seen.opaque) {
-    assert(!name.startsWith("/"), "names are from the layer's top");
-    const folder = folderMember(name, seen.folders.get(name));
-    yield* writeMember(folder, { [OVERLAY_OPAQUE]: "y" });
-    facts.opaque.push(utf8(name));
-  }
-  yield Buffer.alloc(2 * BLOCK_BYTES);
-}
-
-function folderMember(name: string, known: Header | undefined): Omit<Header, "link" | "size"> {
-  const { mode = 0o755, userId = 0, groupId = 0, modifiedS = 0 } = known ?? {};
-  return { name: `${name === "" ? "." : name}/`, type: "5", mode, userId, groupId, modifiedS };
+function invalid({ name }: Header, problem: string): LayerError {
+  return new LayerError(`the archive entry '${utf8(name)}' ${problem}`);
 }
 
 function utf8(name: string): string {

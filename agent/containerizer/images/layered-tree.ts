@@ -127,8 +127,10 @@ function entryIn(folder: readonly Part[], name: string): Entry | undefined {
     const ownName = inLayer.join("/");
     if (!isHidden) parts.push({ layer, names: inLayer });
     // Owner and mode come from the topmost layer in which the directory is not implied.
-    if (uppermost === undefined || isImplied) uppermost = { kind: "FOLDER", path, stat };
-    isImplied = layer.implied.includes(ownName);
+    if (uppermost === undefined || isImplied) {
+      uppermost = { kind: "FOLDER", path, stat };
+      isImplied = layer.implied.includes(ownName);
+    }
     isHidden ||= layer.opaque.includes(ownName);
     if (isHidden && !isImplied) break;
   }
@@ -209,10 +211,11 @@ export function makeImplied(
     // A higher layer may have deleted it or replaced it with a symlink.
     if ("why" in resolved || resolved.names.join("/") !== name) continue;
     const { found } = resolved;
-    const shown = layers
-      .map(({ path }) => lstatSync(join(path, name), { throwIfNoEntry: false }))
-      .find((stat) => stat !== undefined);
-    if (found?.kind !== "FOLDER" || shown === undefined || isAlike(found.stat, shown)) continue;
+    if (found?.kind !== "FOLDER") continue;
+    // Below the topmost layer that has it, the path may lead through a file or a symlink.
+    const top = layers.find(({ path }) => lstatIfThere(join(path, name)));
+    const shown = top && lstatIfThere(join(top.path, name));
+    if (shown === undefined || isAlike(found.stat, shown)) continue;
     const made = makeMountPoint(place, name, { kind: "FOLDER" });
     if (!made.ok) return made;
   }

@@ -38,6 +38,8 @@ export interface ImageConfig {
   readonly user: string;
   /** As the image writes it: `SIGQUIT`, `QUIT` or `3`. */
   readonly stopSignal?: string | undefined;
+  /** The paths of its `VOLUME`s. Earlier releases did not store them. */
+  readonly volumes?: readonly string[];
   /** Digests of the uncompressed layers, bottom layer first. */
   readonly diffIds: readonly string[];
 }
@@ -142,7 +144,7 @@ export function parseConfig(content: string, layers: number): Result<ImageConfig
   if (diffIds.length !== layers || !diffIds.every((digest) => DIGEST.test(digest))) {
     return err("the image's configuration and manifest list different layers");
   }
-  const { Env, Entrypoint, Cmd, WorkingDir, User, StopSignal } = objectOf(config);
+  const { Env, Entrypoint, Cmd, WorkingDir, User, StopSignal, Volumes } = objectOf(config);
   return ok({
     env: strings(Env),
     entrypoint: strings(Entrypoint),
@@ -150,6 +152,7 @@ export function parseConfig(content: string, layers: number): Result<ImageConfig
     workingDirectory: text(WorkingDir) ?? "",
     user: text(User) ?? "",
     stopSignal: text(StopSignal),
+    volumes: Object.keys(objectOf(Volumes)),
     diffIds,
   });
 }

@@ -3,7 +3,8 @@
  *
  * 1. A password goes only to the registry and its token service, and never over plain HTTP if the
  *    registry uses HTTPS.
- * 2. An interrupted download resumes where it stopped, a limited number of times.
+ * 2. A temporary failure of any request, also for a token, is retried a limited number of times.
+ *    An interrupted download resumes where it stopped.
  *
  * Sources: https://github.com/opencontainers/distribution-spec/blob/main/spec.md,
  * https://distribution.github.io/distribution/spec/auth/token/
@@ -42,10 +43,32 @@ interface Answer {
 }
 
 const TEXT_BYTES_MAX = 4 * 1_048_576;
-const REDIRECTS_MAX = 5;
-const TRIES = 4;
-const PAUSE_MS = 500;
+const REDIRECTS_MAX = 10;
+/** About 4 s, so that a wrong registry name fails soon. */
+const MANIFEST_TRIES = 5;
+/** About 50 s, as in Docker. */
+const BLOB_TRIES = 9;
+const PAUSE_MS = 250;
+const PAUSE_MS_MAX = 16_000;
+/** A server that asks for a longer pause gets the usual ones, and so fails the pull soon. */
+const RETRY_AFTER_MS_MAX = 100_000;
 const CLIENT_ID = "rimrock-agent";
+
+interface Sent {
+  readonly method: string;
+  readonly headers: OutgoingHttpHeaders;
+  readonly body?: string;
+}
+
+/** Thrown by any step of an attempt, and caught by `#retry`. */
+class TemporaryError extends Error {
+  readonly retryAfter: string;
+
+  constructor(message: string, retryAfter = "") {
+    super(message);
+    this.retryAfter = retryAfter;
+  }
+}
 
 /** The errors are clauses. */
 export class Registry {
@@ -61,7 +84,9 @@ export class Registry {
 
   /** `version`: a tag or a digest. */
   async manifest(version: string): Promise<Result<{ content: string; digest: string }, string>> {
-    const read = await this.#text(`manifests/${version}`, MANIFEST_TYPES.join(", "));
+    const read = await this.#retry(MANIFEST_TRIES, () =>
+      this.#text(`manifests/${version}`, MANIFEST_TYPES.join(", ")),
+    );
     if (!read.ok) return read;
     const digest = digestOf(read.value);
     if (version.includes(":") && version !== digest) return err(wrongDigest(version, digest));
@@ -70,7 +95,7 @@ export class Registry {
 
   /** Reads a small blob into memory. */
   async config({ digest }: Descriptor): Promise<Result<string, string>> {
-    const read = await this.#text(`blobs/${digest}`, "*/*");
+    const read = await this.#retry(BLOB_TRIES, () => this.#text(`blobs/${digest}`, "*/*"));
     if (!read.ok) return read;
     const found = digestOf(read.value);
     return found === digest ? ok(read.value.toString("utf8")) : err(wrongDigest(digest, found));
@@ -84,14 +109,20 @@ export class Registry {
   ): Promise<Result<void, string>> {
     const hash = createHash("sha256");
     let bytes = 0;
-    for (let failures = 0; ; failures++) {
+    let resumes = true;
+    const downloaded = await this.#retry(BLOB_TRIES, async (): Promise<Result<void, string>> => {
       const answer = await this.#request(`blobs/${digest}`, {
         accept: "*/*",
-        ...(bytes > 0 && { range: `bytes=${bytes}-` }),
+        ...(bytes > 0 && resumes && { range: `bytes=${bytes}-` }),
       });
       if (!answer.ok) return answer;
       const { body, status } = answer.value;
-      if (status !== 200 && status !== 206) return await this.#refused(answer.value);
+      if (status === 416 && resumes) {
+        resumes = false;
+        body.destroy();
+        throw new TemporaryError(`${this.#where()} cannot resume a download`);
+      }
+      if (status !== 200 && status !== 206) return err(await this.#whyRefused(answer.value));
       // A server that ignores the range starts over, so skip the bytes that we have.
       let skipped = status === 206 ? bytes : 0;
       try {
@@ -109,14 +140,15 @@ export class Registry {
         }
       } catch (cause) {
         const why = whyFailed(cause);
-        if (why.startsWith("ENOSPC") || failures >= TRIES || this.#options.signal.aborted) {
-          return err(why);
-        }
-        await this.#pause(failures);
-        continue;
+        if (why.startsWith("ENOSPC")) return err(why);
+        if (bytes < size) throw new TemporaryError(why);
       }
-      if (bytes >= size || failures >= TRIES) break;
-    }
+      // The digest decides: a manifest may state too large a size.
+      if (bytes < size && `sha256:${hash.copy().digest("hex")}` !== digest)
+        throw new TemporaryError(`the download ended after ${bytes} of ${size} bytes`);
+      return ok(undefined);
+    });
+    if (!downloaded.ok) return downloaded;
     const found = `sha256:${hash.digest("hex")}`;
     return found === digest ? ok(undefined) : err(wrongDigest(digest, found));
   }
@@ -124,48 +156,52 @@ export class Registry {
   async #text(path: string, accept: string): Promise<Result<Buffer, string>> {
     const answer = await this.#request(path, { accept });
     if (!answer.ok) return answer;
-    if (answer.value.status !== 200) return await this.#refused(answer.value);
+    if (answer.value.status !== 200) return err(await this.#whyRefused(answer.value));
     return await readAll(answer.value.body);
   }
 
-  /** Authenticates after a 401, and retries after network errors, 429 and 5xx. */
-  async #request(path: string, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
-    const { url, repository } = this.#options;
-    const target = new URL(`/v2/${repository}/${path}`, url);
-    let hasAuthenticated = false;
+  async #retry<T>(
+    triesMax: number,
+    attempt: () => Promise<Result<T, string>>,
+  ): Promise<Result<T, string>> {
+    const { signal } = this.#options;
     for (let tries = 1; ; tries++) {
-      const answer = await this.#follow(target, headers);
-      const isLast = tries >= TRIES || this.#options.signal.aborted;
-      if (!answer.ok) {
-        if (isLast) return answer;
-        await this.#pause(tries);
-        continue;
+      try {
+        return await attempt();
+      } catch (cause) {
+        if (!(cause instanceof TemporaryError)) throw cause;
+        if (tries === triesMax || signal.aborted) return err(cause.message);
+        await sleep(pauseMs(tries, cause.retryAfter), undefined, { signal }).catch(() => {});
       }
-      const { status } = answer.value;
-      if (status === 401 && !hasAuthenticated) {
-        hasAuthenticated = true;
-        const retry = await this.#authenticate(answer.value);
-        if (!retry.ok) return retry;
-        if (retry.value) continue;
-        return answer;
-      }
-      if (isLast || (status < 500 && status !== 429)) return answer;
-      answer.value.body.destroy();
-      await this.#pause(tries, answer.value.headers["retry-after"]);
     }
   }
 
-  async #follow(from: URL, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
+  /** Authenticates after a 401. */
+  async #request(path: string, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
+    const { url, repository } = this.#options;
+    const target = new URL(`/v2/${repository}/${path}`, url);
+    const sent = { method: "GET", headers };
+    const answer = await this.#follow(target, sent, this.#authorization);
+    if (!answer.ok || answer.value.status !== 401) return answer;
+    const retry = await this.#authenticate(answer.value);
+    if (!retry.ok) return retry;
+    return retry.value ? await this.#follow(target, sent, this.#authorization) : answer;
+  }
+
+  async #follow(from: URL, sent: Sent, authorization?: string): Promise<Result<Answer, string>> {
     let url = from;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
       // Send no credentials to another origin; blob stores use signed URLs.
-      const isOwn = url.host === from.host && url.protocol === from.protocol;
-      const authorization = isOwn ? this.#authorization : undefined;
-      const sent = { ...headers, ...(authorization !== undefined && { authorization }) };
-      const answer = await this.#send(url, { method: "GET", headers: sent });
-      if (!answer.ok) return answer;
+      const isOwn = url.origin === from.origin;
+      if (!isOwn && sent.body !== undefined)
+        return err(`${from.host} redirected the login to another server, ${url.host}`);
+      const headers = { ...sent.headers, ...(isOwn && authorization && { authorization }) };
+      const answer = await this.#send(url, { ...sent, headers });
+      if (!answer.ok) throw new TemporaryError(answer.error);
       const { status, body } = answer.value;
-      const { location } = answer.value.headers;
+      const { location, "retry-after": retryAfter } = answer.value.headers;
+      if (status >= 500 || status === 429 || status === 408)
+        throw new TemporaryError(await this.#whyRefused(answer.value), retryAfter);
       if (status < 300 || status >= 400 || location === undefined) return answer;
       body.destroy();
       if (!URL.canParse(location, url.href))
@@ -179,10 +215,7 @@ export class Registry {
     return err(`the registry redirected more than ${REDIRECTS_MAX} times`);
   }
 
-  #send(
-    url: URL,
-    sent: { method: string; headers: OutgoingHttpHeaders; body?: string },
-  ): Promise<Result<Answer, string>> {
+  #send(url: URL, sent: Sent): Promise<Result<Answer, string>> {
     const { outward, signal, stallMs } = this.#options;
     const { method } = sent;
     const ask = url.protocol === "https:" ? httpsRequest : httpRequest;
@@ -243,15 +276,13 @@ export class Registry {
     let answer: Result<Answer, string>;
     if (identity === undefined) {
       for (const [name, value] of fields) from.searchParams.append(name, value);
-      const authorization = basicOf(login);
-      const headers = { ...(authorization !== undefined && { authorization }) };
-      answer = await this.#send(from, { method: "GET", headers });
+      answer = await this.#follow(from, { method: "GET", headers: {} }, basicOf(login));
     } else {
       fields.set("grant_type", "refresh_token");
       fields.set("refresh_token", identity);
       fields.set("client_id", CLIENT_ID);
       const headers = { "content-type": "application/x-www-form-urlencoded" };
-      answer = await this.#send(from, { method: "POST", headers, body: fields.toString() });
+      answer = await this.#follow(from, { method: "POST", headers, body: fields.toString() });
     }
     if (!answer.ok) return answer;
     if (answer.value.status === 401 || answer.value.status === 403) {
@@ -268,27 +299,22 @@ export class Registry {
     return ok(token);
   }
 
-  async #refused(answer: Answer): Promise<Result<never, string>> {
+  async #whyRefused(answer: Answer): Promise<string> {
     const { status, url, body } = answer;
-    const read = await readAll(body);
-    const json = read.ok ? parseJson(read.value.toString("utf8")) : undefined;
+    const read = await readAll(body).catch(() => undefined);
+    const json = read?.ok ? parseJson(read.value.toString("utf8")) : undefined;
     const first = objectOf(listOf(json?.errors)[0]);
     const message = text(first.message) ?? "";
     const words = message === "" ? "" : ` (${message.slice(0, 200)})`;
-    if (status === 401 || status === 403) return err(`${this.#accessDenied()}${words}`);
+    if (status === 401 || status === 403) return `${this.#accessDenied()}${words}`;
     if (status === 404 && text(first.code) === "NAME_UNKNOWN") {
-      return err(
-        `${this.#where()} has no repository '${this.#options.repository}'; check the image name`,
-      );
+      return `${this.#where()} has no repository '${this.#options.repository}'; check the image name`;
     }
-    if (status === 404)
-      return err(`${this.#where()} has no such image; check the image name and tag`);
+    if (status === 404) return `${this.#where()} has no such image; check the image name and tag`;
     if (status === 429) {
-      return err(
-        `${url.host} is rate limiting pulls${words}; give the agent registry credentials with --docker-config`,
-      );
+      return `${url.host} is rate limiting pulls${words}; give the agent registry credentials with --docker-config`;
     }
-    return err(`${url.host} responded with HTTP ${status}${words}`);
+    return `${url.host} responded with HTTP ${status}${words}`;
   }
 
   #accessDenied(): string {
@@ -304,12 +330,15 @@ export class Registry {
   #where(): string {
     return this.#options.url.host;
   }
+}
 
-  async #pause(tries: number, retryAfter?: string): Promise<void> {
-    const asked = /^\d{1,2}$/.test(retryAfter ?? "") ? Number(retryAfter) * 1_000 : undefined;
-    const ms = asked ?? PAUSE_MS * 2 ** (tries - 1);
-    await sleep(ms, undefined, { signal: this.#options.signal }).catch(() => {});
-  }
+/** `retryAfter`: seconds, a date, or empty. */
+function pauseMs(tries: number, retryAfter: string): number {
+  const askedMs = /^\d+$/.test(retryAfter)
+    ? Number(retryAfter) * 1_000
+    : Date.parse(retryAfter) - Date.now();
+  if (askedMs >= 0 && askedMs < RETRY_AFTER_MS_MAX) return askedMs;
+  return Math.min(PAUSE_MS * 2 ** (tries - 1), PAUSE_MS_MAX);
 }
 
 function basicOf(login: RegistryLogin | undefined): string | undefined {
@@ -334,7 +363,7 @@ async function readAll(body: IncomingMessage): Promise<Result<Buffer, string>> {
     }
     return ok(Buffer.concat(chunks));
   } catch (cause) {
-    return err(whyFailed(cause));
+    throw new TemporaryError(whyFailed(cause));
   }
 }
 

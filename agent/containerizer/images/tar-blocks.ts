@@ -31,14 +31,19 @@ export function parseHeader(block: Buffer): Header | undefined {
   let sum = 0;
   // The checksum field itself counts as spaces.
   for (const [at, byte] of block.entries()) sum += at >= 148 && at < 156 ? 32 : byte;
-  if (numberAt(block, 148, 8) !== sum) return undefined;
+  const stated = numberAt(block, 148, 8);
+  // Some old programs add the bytes as signed numbers.
+  if (stated !== sum && stated !== sum - 256 * block.filter((byte) => byte > 127).length)
+    return undefined;
   const isPosix = block.toString("latin1", 257, 263) === "ustar\0";
   const prefix = isPosix ? textAt(block, 345, 155) : "";
   const name = textAt(block, 0, 100);
   const type = String.fromCharCode(block[156] ?? 0);
   const [mode, userId, groupId] = [100, 108, 116].map((at) => numberAt(block, at, 8));
   const size = numberAt(block, 124, 12);
-  const modifiedS = numberAt(block, 136, 12);
+  // A time before 1970 is a negative binary number.
+  const modifiedS =
+    block[136] === 0xff ? Number(block.readBigInt64BE(140)) : numberAt(block, 136, 12);
   if (mode === undefined || userId === undefined || groupId === undefined) return undefined;
   if (size === undefined || modifiedS === undefined) return undefined;
   return {
@@ -93,18 +98,21 @@ export function parsePax(bytes: Buffer): ReadonlyMap<string, string> | undefined
   return records;
 }
 
-/** Emits a member without content. `pax`: its extended attributes. */
-export function* writeMember(
-  member: Omit<Header, "link" | "size">,
+/** A member's headers, which its padded content must follow. `pax`: further records. */
+export function writeMember(
+  member: Omit<Header, "link">,
   pax: Readonly<Record<string, string>>,
-): Generator<Buffer> {
+): Buffer {
   const records = Object.entries({ path: member.name, ...pax }).map(([key, value]) =>
     paxRecord(key, value),
   );
   const content = Buffer.from(records.join(""), "latin1");
-  yield header({ ...member, name: "pax", type: "x" }, content.length);
-  yield Buffer.concat([content, Buffer.alloc(padded(content.length) - content.length)]);
-  yield header({ ...member, name: member.name.slice(-99) }, 0);
+  return Buffer.concat([
+    header({ ...member, name: "pax", type: "x" }, content.length),
+    content,
+    Buffer.alloc(padded(content.length) - content.length),
+    header({ ...member, name: member.name.slice(-99) }, member.size),
+  ]);
 }
 
 /** The length includes its own digits. */
@@ -169,6 +177,11 @@ export class BlockReader {
       left -= part.length;
       yield part;
     }
+  }
+
+  async isAtEnd(): Promise<boolean> {
+    while (this.#rest.length === 0) if (!(await this.#more())) return true;
+    return false;
   }
 
   async skip(bytes: number): Promise<void> {

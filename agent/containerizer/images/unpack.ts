@@ -9,17 +9,25 @@ import { createGunzip } from "node:zlib";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../host/files.ts";
 import { BARE_ENVIRONMENT, describeExit, exitOf, runProgram } from "../host/programs.ts";
-import { LayerError, type LayerFacts, overlayMembers } from "./layer-members.ts";
+import { LayerMembers } from "./layer-members.ts";
 import type { ImageStore } from "./store.ts";
+import { BLOCK_BYTES, parseHeader } from "./tar-blocks.ts";
+import { LayerError, TRUNCATED } from "./tar-members.ts";
 
 /** Far above any real layer; stops decompression bombs. */
 const LAYER_BYTES_MAX = 64 * 1024 ** 3;
 
-/** Keeps numeric owners, file capabilities and the opaque mark from `layer-members.ts`. */
+/** Keeps numeric owners, and the extended attributes that `layer-members.ts` passes on. */
 const TAR = [
   ...["tar", "--extract", "--file=-", "--numeric-owner", "--same-owner", "--same-permissions"],
-  ...["--xattrs", "--xattrs-include=security.capability"],
-  "--xattrs-include=trusted.overlay.opaque",
+  ...["--xattrs", "--xattrs-include=*"],
+] as const;
+
+/** The formats that Docker accepts besides gzip. A zstd stream may begin with a skippable frame. */
+const DECOMPRESSORS = [
+  { program: "zstd", magic: /^(?:28b52ffd|5.2a4d18)/ },
+  { program: "xz", magic: /^fd377a585a00/ },
+  { program: "bzip2", magic: /^425a68/ },
 ] as const;
 
 export async function unpackLayer(
@@ -28,16 +36,21 @@ export async function unpackLayer(
   { store, signal }: { readonly store: ImageStore; readonly signal: AbortSignal },
 ): Promise<Result<void, string>> {
   const folder = await store.temporaryFolder();
-  const facts: LayerFacts = { bytes: 0, opaque: [], implied: [] };
+  const layer = new LayerMembers();
   try {
-    const found = await extract(path, folder, { facts, signal });
+    const found = await extract(path, folder, { layer, signal });
     if (!found.ok) return found;
     if (found.value !== diffId) {
+      if (!layer.hasEndMarker) throw new LayerError(TRUNCATED);
       return err(`layer digest mismatch: expected ${diffId}, got ${found.value}`);
     }
+    const stdin = Readable.from(layer.structure());
+    const finished = await runImageTool(TAR, { directory: folder, signal, stdin });
+    if (stdin.errored instanceof LayerError) throw stdin.errored;
+    if (!finished.ok) return finished;
     const synced = await runImageTool(["sync", "-f", folder], { directory: folder, signal });
     if (!synced.ok) return synced;
-    await store.addLayer(folder, { diffId, ...facts });
+    await store.addLayer(folder, { diffId, ...layer.facts });
     return ok(undefined);
   } catch (cause) {
     return err(cause instanceof LayerError ? `a layer: ${cause.message}` : errnoOf(cause));
@@ -50,7 +63,7 @@ export async function unpackLayer(
 async function extract(
   path: string,
   folder: string,
-  { facts, signal }: { readonly facts: LayerFacts; readonly signal: AbortSignal },
+  { layer, signal }: { readonly layer: LayerMembers; readonly signal: AbortSignal },
 ): Promise<Result<string, string>> {
   const hash = createHash("sha256");
   const ended = new AbortController();
@@ -62,8 +75,12 @@ async function extract(
       yield chunk;
     }
   };
-  const members = Readable.from(overlayMembers(hashed(), facts, { bytesMax: LAYER_BYTES_MAX }));
-  const tar = await runImageTool(TAR, { directory: folder, signal: either, stdin: members });
+  const members = Readable.from(layer.files(hashed(), LAYER_BYTES_MAX));
+  const tar = await runImageTool([...TAR, "--recursive-unlink"], {
+    directory: folder,
+    signal: either,
+    stdin: members,
+  });
   // Stop the decompressor, which has lost its reader.
   if (!tar.ok) ended.abort();
   const uncompressed = await opened.done;
@@ -86,9 +103,10 @@ interface Uncompressed {
 /** Detects the compression from the magic bytes, because the media type is often wrong. */
 async function openUncompressed(path: string, signal: AbortSignal): Promise<Uncompressed> {
   const file = await open(path, "r");
-  const { buffer } = await file.read({ buffer: Buffer.alloc(4), position: 0 });
+  const { buffer } = await file.read({ buffer: Buffer.alloc(BLOCK_BYTES), position: 0 });
   await file.close();
-  const magic = buffer.toString("hex");
+  // A plain archive begins with a file name, which may look like anything.
+  const magic = parseHeader(buffer) ? "" : buffer.toString("hex");
   const stream = createReadStream(path);
   if (magic.startsWith("1f8b")) {
     const gunzip = createGunzip();
@@ -96,16 +114,19 @@ async function openUncompressed(path: string, signal: AbortSignal): Promise<Unco
     pipeline(stream, gunzip).catch(() => {});
     return { bytes: gunzip, done: Promise.resolve(ok(undefined)) };
   }
-  if (magic !== "28b52ffd") return { bytes: stream, done: Promise.resolve(ok(undefined)) };
+  const program = DECOMPRESSORS.find((it) => it.magic.test(magic))?.program;
+  if (program === undefined) return { bytes: stream, done: Promise.resolve(ok(undefined)) };
   stream.destroy();
-  const child = spawn("zstd", ["-d", "-q", "-c", path], {
+  const child = spawn(program, ["-d", "-q", "-c", path], {
     env: BARE_ENVIRONMENT,
     signal,
     stdio: ["ignore", "pipe", "ignore"],
   });
   const done = exitOf(child).then((exit) => {
     if (exit.code === 0) return ok(undefined);
-    return err(exit.error === undefined ? "zstd cannot read a layer" : describeExit("zstd", exit));
+    if (exit.error === undefined) return err(`${program} cannot read a layer`);
+    const advice = errnoOf(exit.error) === "ENOENT" ? "; run `rimrock-agent check` there" : "";
+    return err(`${describeExit(program, exit)}${advice}`);
   });
   return { bytes: child.stdout, done };
 }

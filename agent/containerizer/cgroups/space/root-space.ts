@@ -169,6 +169,11 @@ function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
     },
   });
   if (!volumes.ok) return volumes;
+  for (const path of root.imageVolumePaths ?? []) {
+    const resolved = place.tree.resolve(path);
+    // Last, and without checking the result: a file that the task mounts there takes precedence.
+    if (!("why" in resolved) && resolved.found === undefined) make(path, "FOLDER");
+  }
   const expected = volumes.value.map(({ bind, identity }) => ({ path: bind.target, identity }));
   return ok({ binds: [...binds, ...volumes.value.map((volume) => volume.bind)], expected });
 }

@@ -56,6 +56,16 @@ const shell = (over: Partial<ContainerSpec> = {}): Partial<ContainerSpec> => ({
 });
 
 describe.skipIf(docker.missing)(docker.title("a container with an image"), () => {
+  test("has the directories of its VOLUMEs, unless something else belongs there", async () => {
+    const config = { Volumes: { "/var/data": {}, "/tmp": {}, "/etc/hosts": {} }, User: "app:" };
+    registry.push("public/volumes:1", { layers: [busyboxLayer()], config });
+    await inImageLab(async (lab) => {
+      const command = "test -f /etc/hosts && stat -c %a /var/data /tmp; id -g";
+      const ran = await run(lab, command, shell({ image: image("public/volumes:1") }));
+      expect(ran.stdout).toBe("755\n1777\n1235\n");
+    });
+  });
+
   test("sees the image, its sandbox, and nothing of the machine", async () => {
     await inImageLab(async (lab) => {
       const ran = await run(

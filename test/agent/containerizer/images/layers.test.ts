@@ -13,8 +13,10 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { LayerMembers } from "../../../../agent/containerizer/images/layer-members.ts";
 import {
   LayeredTree,
   makeMountPoint,
@@ -146,6 +148,40 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     expect(existsSync(target)).toBe(false);
   });
 
+  test("cannot reach a host file through a chain of links, or a hard link", async () => {
+    writeFileSync(join(directory, "target"), "host");
+    const out = link("a", directory);
+    for (const members of [
+      [link("b", "a"), file("b/target")],
+      [{ name: "b", type: "1", link: "a" }, file("b/target")],
+      [{ name: "b", type: "1", link: "a/target" }],
+      [link("b", "b"), file("b/target")],
+    ])
+      expect(await refusal(out, ...members)).toContain("is under the symlink");
+    const hard = { name: "b", type: "1", link: join(directory, "target") };
+    expect(await refusal(hard)).toContain("is not a file in its layer");
+    await treeOf([out, file("a/.wh.target"), file("a/.wh..wh..opq")]);
+    expect(readFileSync(join(directory, "target"), "utf8")).toBe("host");
+  });
+
+  test("that ends inside a header or a file is refused, even with the right digest", async () => {
+    for (const bytes of [100, 514]) {
+      const unpacked = await unpack(tarOf([file("content")]).subarray(0, bytes));
+      expect(unpacked).toMatchObject({ error: "a layer: the archive is truncated" });
+    }
+  });
+
+  test("cannot fill the agent's memory with attributes", async () => {
+    const member = tarOf([{ ...folder("a"), pax: { comment: "x".repeat(1_000_000) } }]);
+    const layer = Readable.from(Array(300).fill(member.subarray(0, -1_024)));
+    await expect(new LayerMembers().files(layer, 1).next()).rejects.toThrow("names and attributes");
+  });
+
+  test("may mark a directory by a slash, and delete both a directory and its content", async () => {
+    const tree = await treeOf([file("d/", ""), file("d/x")], [file("d/.wh.x"), file(".wh.d")]);
+    expect(tree.resolve("d")).toEqual({ names: ["d"], found: undefined });
+  });
+
   test("with an absolute path keeps it inside the layer", async () => {
     const archive = tarOf([file("/etc/rimrock-test-absolute")]);
     expect(await unpack(archive)).toMatchObject({ ok: true });
@@ -257,6 +293,11 @@ describe.skipIf(root.missing)(root.title("a tree of layers"), () => {
     const stat = "why" in found ? undefined : found.found?.stat;
     expect([stat?.uid, (stat?.mode ?? 0) & 0o7777]).toEqual([7, 0o700]);
     expect(kindAt(tree, "srv/app/a")).toBe("srv/app/a NOTHING");
+  });
+
+  test("takes a folder's owner from the top layer, even if a layer below only implies it", async () => {
+    const tree = await treeOf([folder("a")], [file("a/x")], [{ ...folder("a"), userId: 7 }]);
+    expect(tree.resolve("a")).toMatchObject({ found: { stat: { uid: 7 } } });
   });
 
   test("follows links inside of the image only", async () => {

@@ -1,5 +1,6 @@
 /** Pulling images into the store from a registry or a folder of archives. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import type { ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -318,6 +319,33 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
       error: expect.stringContaining("no data received"),
     });
   });
+
+  const faults: Readonly<Record<string, (response: ServerResponse) => unknown>> = {
+    "a 503": (response) => response.writeHead(503, { "retry-after": "0" }).end(),
+    "a 429": (response) => response.writeHead(429, { "retry-after": "0" }).end(),
+    "a 408": (response) => response.writeHead(408, { "retry-after": "0" }).end(),
+    "a redirect": (response) => response.writeHead(307, { location: response.req.url }).end(),
+    "a lost connection": (response) => response.destroy(),
+    "half a response": (response) => {
+      response.writeHead(200, { "content-length": 99 }).flushHeaders();
+      response.socket?.end();
+    },
+  };
+  const steps = ["challenge", "token", "manifest", "configuration", "layer"];
+  test.each(steps.flatMap((step) => Object.keys(faults).map((fault) => [fault, step] as const)))(
+    "arrives after %s in place of its %s",
+    async (fault, step) => {
+      registry.push("private/flaky:1", { layers: [low] });
+      registry.intercept = (_, response) => {
+        if (steps[registry.asked.length - 1] !== step) return false;
+        faults[fault]?.(response);
+        return true;
+      };
+      const pulls = pullsOf({ dockerConfig: known() });
+      expect(await pull(at("private/flaky:1"), { pulls })).toMatchObject({ ok: true });
+      expect(registry.asked.length).toBeGreaterThan(steps.length);
+    },
+  );
 
   test("does not leak the password to a redirect target", async () => {
     registry.push("basic/moved:1", { layers: [low] });
