@@ -13,9 +13,10 @@ import { hostsOf, readToken } from "./api/access.ts";
 import type { Counters } from "./api/counters.ts";
 import { takePort } from "./api/port.ts";
 import { reportIsolation } from "./containerizer/cgroups/space/host-facts.ts";
+import { CGROUP_ROOT_FILE, delegatedRoot } from "./containerizer/cgroups/systemd-scope.ts";
 import { type ComposingContainerizer, composeContainerizers } from "./containerizer/composing.ts";
 import type { ContainerizerOptions, GpuDevice } from "./containerizer/containerizer.ts";
-import { ignoreErrors } from "./containerizer/host/files.ts";
+import { ignoreErrors, readIfReadable, tryFile } from "./containerizer/host/files.ts";
 import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
 import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
@@ -42,6 +43,7 @@ import { keyFile } from "./shell/link/machine-key.ts";
 import { createPoster } from "./shell/link/poster.ts";
 import { TokenPoster } from "./shell/link/token-poster.ts";
 import type { Log } from "./shell/log.ts";
+import { isOnTrial } from "./shell/on-trial.ts";
 import { putSigned } from "./shell/output/put.ts";
 import { OutputUploader, type UploaderOptions } from "./shell/output/uploader.ts";
 import { SecretFiles } from "./shell/secrets/secret-files.ts";
@@ -49,6 +51,7 @@ import type { SteadyClock } from "./shell/steady-clock.ts";
 import { withNodeInPath } from "./shell/task-path.ts";
 import { ImageCollector, SandboxCollector } from "./shell/upkeep/sandbox-collector.ts";
 import { Upkeep } from "./shell/upkeep/upkeep.ts";
+import { writeWholeFile } from "./shell/whole-file.ts";
 import type { WorkDirectory } from "./shell/work-directory.ts";
 
 /** The Mesos version whose agent this one behaves like. */
@@ -112,7 +115,31 @@ function containerizerOptions({ config, work, gpus, log, counters }: Setup): Con
   };
 }
 
-export function makeContainerizer(setup: Setup): Promise<Result<ComposingContainerizer, string>> {
+/** Moves new containers into a subtree that systemd delegates, where there is one. */
+async function withDelegation(
+  { config, work, log }: Setup,
+  options: ContainerizerOptions,
+): Promise<ContainerizerOptions> {
+  if (config.containerizer !== "cgroups" || !config.containerizers.includes("mesos"))
+    return options;
+  const file = join(work.path, CGROUP_ROOT_FILE);
+  const last = readIfReadable(file);
+  // A failed trial would return to a release that does not look for containers in the scope.
+  if (last === undefined && isOnTrial()) return options;
+  const root = await delegatedRoot({ unit: "rimrock-tasks.scope", cpus: options.offeredCpus, log });
+  if (!root.ok) log(`new tasks will belong to no unit, because ${root.error}`);
+  const cgroupRoot = (root.ok && root.value) || options.cgroupRoot;
+  const known = [options.cgroupRoot, ...(last ? [last] : [])];
+  if (!known.includes(cgroupRoot)) {
+    const written = tryFile("write", file, () => writeWholeFile(file, cgroupRoot));
+    if (!written.ok) log(`cannot write ${file}: ${written.error.errno}`);
+  }
+  return { ...options, cgroupRoot, formerCgroupRoots: known.filter((it) => it !== cgroupRoot) };
+}
+
+export async function makeContainerizer(
+  setup: Setup,
+): Promise<Result<ComposingContainerizer, string>> {
   const { config, work, outward } = setup;
   // Tasks cannot write to the unit's drop-in directory, but could create it if it were missing.
   if (existsSync(UNIT)) ignoreErrors(() => mkdirSync(`${UNIT}.d`));
@@ -126,7 +153,10 @@ export function makeContainerizer(setup: Setup): Promise<Result<ComposingContain
   };
   return composeContainerizers(
     { ...config, capsCpus: config.isolation.capsCpus },
-    { ...containerizerOptions(setup), resolvers: setup.dns.resolvers },
+    {
+      ...(await withDelegation(setup, containerizerOptions(setup))),
+      resolvers: setup.dns.resolvers,
+    },
     config.images.isEnabled ? images : undefined,
   );
 }

@@ -5,7 +5,9 @@
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { formatExactBytes } from "../../worker/std/bytes.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
+import { CGROUP_ROOT_FILE } from "../containerizer/cgroups/systemd-scope.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
+import { readIfReadable } from "../containerizer/host/files.ts";
 import { DEFAULT_REGISTRY, type ImageSource } from "../containerizer/images/options.ts";
 import { COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX } from "../core/limits.ts";
 import { FETCH_LIMITS } from "../shell/fetcher/fetcher.ts";
@@ -73,7 +75,10 @@ const flags: Readonly<Record<string, string | ((view: AgentView) => string | und
   cgroups_enable_cfs: ({ config }) => String(config.isolation.capsCpus),
   cgroups_hierarchy: (view) => (usesCgroups(view) ? "/sys/fs/cgroup" : NONE),
   cgroups_limit_swap: (view) => String(usesCgroups(view)),
-  cgroups_root: (view) => (usesCgroups(view) ? "rimrock" : NONE),
+  cgroups_root: (view) =>
+    usesCgroups(view)
+      ? (readIfReadable(`${view.config.workDirectory}/${CGROUP_ROOT_FILE}`) ?? "rimrock")
+      : NONE,
   container_disk_watch_interval: ({ config }) => formatDuration(config.isolation.disk.everyMs),
   containerizers: ({ config }) => config.containerizers.join(","),
   default_role: ({ config }) => config.defaultRole,

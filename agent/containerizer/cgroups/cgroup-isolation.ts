@@ -56,6 +56,7 @@ import {
 } from "./space/new-space.ts";
 import { strictRefusalOf } from "./space/strict.ts";
 import { realPath } from "./space/volumes.ts";
+import { checkHeld } from "./systemd-scope.ts";
 import { cgroupTotals } from "./totals.ts";
 import {
   applyLimits,
@@ -76,6 +77,9 @@ export class CgroupIsolation implements Isolation {
   readonly #hierarchy: Hierarchy;
   /** Like "rimrock"; may have several components. */
   readonly #root: string;
+  readonly #formerRoots: readonly string[];
+  /** The recovered containers that are under one of those. */
+  readonly #formerRootOf = new Map<ContainerId, string>();
   readonly #offeredCpus: number | undefined;
   readonly #space: SpaceContext;
   readonly #disk: DiskWatch;
@@ -94,6 +98,7 @@ export class CgroupIsolation implements Isolation {
     this.#hierarchy = hierarchy;
     this.#limits = new LimitWatch(hierarchy, options.log);
     this.#root = options.cgroupRoot;
+    this.#formerRoots = options.formerCgroupRoots ?? [];
     this.#offeredCpus = options.offeredCpus;
     this.#space = {
       facts: readHostFacts(options, hierarchy.version),
@@ -122,6 +127,10 @@ export class CgroupIsolation implements Isolation {
     this.#present.add(containerId);
     if (groupId !== undefined) this.#groups.add(groupId, containerId);
     if (inside !== undefined) return;
+    const former = this.#formerRoots.find((root) =>
+      existsSync(directoryOf(this.#hierarchy, "freezer", `${root}/${containerId}`)),
+    );
+    if (former !== undefined) this.#formerRootOf.set(containerId, former);
     this.#memory?.add(containerId);
     this.#limits.keep(this.#name({ containerId }));
     this.#groupProcesses.recover(containerId);
@@ -264,12 +273,17 @@ export class CgroupIsolation implements Isolation {
     this.#groupProcesses.delete(containerId);
     this.#gpus.release(containerId);
     await removeCgroup(this.#hierarchy, this.#name(place));
+    const former = this.#formerRootOf.get(containerId);
+    if (former !== undefined) removeEmptyParents(this.#hierarchy, former);
+    this.#formerRootOf.delete(containerId);
     this.#present.delete(containerId);
     if (this.#present.size === 0) removeEmptyParents(this.#hierarchy, this.#root);
   }
 
   /** Creates a top-level container's cgroup and limits. Returns its extra device files. */
   #confine(spec: ContainerSpec): Result<readonly DeviceFile[], LaunchError> {
+    const held = checkHeld(directoryOf(this.#hierarchy, "freezer", this.#root));
+    if (!held.ok) return held;
     const created = createCgroup(this.#hierarchy, this.#name(spec));
     if (!created.ok) return created;
     const weighted = this.#weightRoot();
@@ -327,7 +341,8 @@ export class CgroupIsolation implements Isolation {
   }
 
   #name({ containerId, inside }: Place): string {
-    return [this.#root, ...(inside === undefined ? [] : [inside]), containerId].join("/");
+    const root = this.#formerRootOf.get(inside ?? containerId) ?? this.#root;
+    return [root, ...(inside === undefined ? [] : [inside]), containerId].join("/");
   }
 
   #processDirectory(place: Place): string {

@@ -28,7 +28,8 @@ import { applyLimits, createCgroup, removeCgroup, removeEmptyParents } from "./t
 const MEGABYTE = 1_048_576;
 const EVERYTHING: ReadonlySet<Isolator> = new Set(isolatorNames);
 
-const ROOT_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]*(?:\/[A-Za-z0-9_][A-Za-z0-9_.@-]*)*$/;
+/** The names of systemd's slices may contain colons and backslashes. */
+const ROOT_NAME = /^\w[\w.@:\\-]*(?:\/\w[\w.@:\\-]*)*$/;
 
 /** Agents in different containers share the cgroup tree, and may have the same pid. */
 function trialName(): string {
