@@ -6,6 +6,7 @@ import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
 import { parseMounts } from "../containerizer/cgroups/hierarchy.ts";
 import { readFilter, whyNoFilters } from "../containerizer/cgroups/seccomp/filters.ts";
 import { reportIsolation, whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
+import { delegatedRoot } from "../containerizer/cgroups/systemd-scope.ts";
 import type { SeccompOptions } from "../containerizer/containerizer.ts";
 import { errnoOf, readIfReadable } from "../containerizer/host/files.ts";
 import { captureProgram } from "../containerizer/host/programs.ts";
@@ -107,6 +108,20 @@ export const namespacesCheck: Check = {
   },
 };
 
+export const selinuxCheck: Check = {
+  title: "SELinux",
+  run: (): Finding => {
+    if (readIfReadable("/sys/fs/selinux/enforce")?.trim() !== "1")
+      return { state: "OK", detail: "not enforcing" };
+    return {
+      state: "LACKING",
+      detail: "enforcing mode is not supported: the agent does not label sandboxes or volumes",
+      advice:
+        "if tasks are denied access (see `ausearch -m avc`), run `setenforce 0`, and set SELINUX=permissive in /etc/selinux/config",
+    };
+  },
+};
+
 export const gpusCheck: Check = {
   title: "GPUs",
   run: async (): Promise<Finding> => {
@@ -172,11 +187,15 @@ export const containerizerChecks: readonly Check[] = Object.entries(containerize
     run: async ({ config }): Promise<Finding> => {
       const runtimeDirectory = mkdtempSync(join(tmpdir(), "rimrock-check-"));
       try {
+        const unit = `rimrock-check-${process.pid}.scope`;
+        const root = name === "cgroups" ? await delegatedRoot({ unit }) : undefined;
         const works = await module.check({
           runtimeDirectory,
-          cgroupRoot: "rimrock-check",
+          cgroupRoot: (root?.ok && root.value) || "rimrock-check",
           docker: config.docker,
         });
+        if (works.ok && root?.ok === false)
+          return { state: "LACKING", detail: `tasks belong to no unit, because ${root.error}` };
         if (works.ok) return { state: "OK", detail: module.summary };
         const isChosen =
           name === "docker"

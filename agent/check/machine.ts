@@ -102,7 +102,12 @@ const helperPrograms = [
     package: "coreutils",
     isNeeded: false,
   },
-  { name: "tar", use: "extracting downloaded archives", package: "tar", isNeeded: false },
+  { name: "tar", use: "images and downloaded archives", package: "tar", isNeeded: false },
+  { name: "zstd", use: "images with zstd layers", package: "zstd", isNeeded: false },
+  { name: "gzip", use: ".tar.gz downloads", package: "gzip", isNeeded: false },
+  { name: "xz", use: ".tar.xz downloads", package: "xz-utils", isNeeded: false },
+  { name: "bzip2", use: ".tar.bz2 downloads", package: "bzip2", isNeeded: false },
+  { name: "unzip", use: ".zip downloads", package: "unzip", isNeeded: false },
 ];
 
 const TIMEOUT_MS = 10_000;

@@ -1,6 +1,9 @@
 /** `rimrock-agent check`: runs every check and prints one line for each. */
+
+import { readIfReadable } from "../containerizer/host/files.ts";
 import { credentialsCheck } from "./credentials.ts";
 import { dnsCheck } from "./dns.ts";
+import { firewallCheck } from "./firewall.ts";
 import {
   cgroupsCheck,
   containerizerChecks,
@@ -9,6 +12,7 @@ import {
   isolationCheck,
   namespacesCheck,
   seccompCheck,
+  selinuxCheck,
 } from "./isolation.ts";
 import {
   accountCheck,
@@ -22,6 +26,7 @@ import {
   workDirectoryCheck,
 } from "./machine.ts";
 import { networksCheck } from "./networks.ts";
+import { installCommand } from "./packages.ts";
 
 /** To add a check, add a line here. */
 export const checks: readonly Check[] = [
@@ -33,12 +38,14 @@ export const checks: readonly Check[] = [
   cgroupsCheck,
   namespacesCheck,
   seccompCheck,
+  selinuxCheck,
   gpusCheck,
   ...containerizerChecks,
   isolationCheck,
   imagesCheck,
   networksCheck,
   dnsCheck,
+  firewallCheck,
   credentialsCheck,
   linkCheck,
 ];
@@ -54,7 +61,7 @@ export async function runChecks(context: CheckContext): Promise<number> {
   const width = Math.max(...checks.map(({ title }) => title.length));
   const findings: Finding[] = [];
   for (const { title, run } of checks) {
-    const finding = await guarded(run, context);
+    const finding = withInstallCommand(await guarded(run, context));
     findings.push(finding);
     const line = context.config.jsonLog
       ? JSON.stringify({ check: title, ...finding })
@@ -62,6 +69,13 @@ export async function runChecks(context: CheckContext): Promise<number> {
     process.stdout.write(`${line}\n`);
   }
   return findings.some(({ state }) => state === "FAILED") ? 1 : 0;
+}
+
+function withInstallCommand(finding: Finding): Finding {
+  if (finding.state === "OK") return finding;
+  const command = installCommand(sentence(finding), readIfReadable("/etc/os-release") ?? "");
+  if (command === undefined) return finding;
+  return { ...finding, advice: [finding.advice, `run: ${command}`].filter(Boolean).join("; ") };
 }
 
 function sentence(finding: Finding): string {

@@ -1,0 +1,25 @@
+/** Turns advice such as "install zstd and unzip" into the command of this distribution. */
+
+/** Messages use Debian's package names. These are Red Hat's, where they differ. */
+const RED_HAT: Readonly<Record<string, string>> = {
+  bsdutils: "util-linux",
+  conntrack: "conntrack-tools",
+  iproute2: "iproute",
+  iptables: "iptables-nft",
+  "xz-utils": "xz",
+};
+const SAME = "bash bzip2 containernetworking-plugins coreutils gzip tar unzip util-linux zstd";
+const PACKAGE = `(?:${[...Object.keys(RED_HAT), ...SAME.split(" ")].join("|")})`;
+/** Advice that names a version asks for more than the distribution has. */
+const ADVICE = new RegExp(`\\binstall (${PACKAGE}(?: and ${PACKAGE})*)\\b(?! \\d)`, "g");
+
+/** `osRelease`: from /etc/os-release. Undefined without a package or a known distribution. */
+export function installCommand(message: string, osRelease: string): string | undefined {
+  const names = [...message.matchAll(ADVICE)].flatMap(([, list = ""]) => list.split(" and "));
+  if (names.length === 0) return undefined;
+  const family = osRelease.match(/^ID(?:_LIKE)?=.*$/gm)?.join(" ") ?? "";
+  if (/debian|ubuntu/.test(family))
+    return `apt-get update && apt-get install ${[...new Set(names)].join(" ")}`;
+  if (!/rhel|fedora/.test(family)) return undefined;
+  return `dnf install ${[...new Set(names.map((name) => RED_HAT[name] ?? name))].join(" ")}`;
+}
