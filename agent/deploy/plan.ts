@@ -126,7 +126,7 @@ function advice(survey: Survey, ports: Ports): readonly string[] {
     survey.deployed
       ? "\nUpgraded. Busy clusters switch to the new version within five minutes; tasks keep running."
       : "\nDeployed. A new address may need a few minutes before it responds.",
-    "To add a Linux machine with Node 20.19 or newer, and run a task on it:\n",
+    "To add a Linux machine, and run a task on it:\n",
     ...(overriding.length > 0 ? [`  unset ${overriding.join(" ")}`] : []),
     ...(context?.isCurrent ? [] : [`  npx rimrock ${login}`]),
     ...nextCommands(context?.url ?? url).map(({ command, note }) => `  # ${note}\n  ${command}`),

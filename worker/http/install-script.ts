@@ -12,6 +12,7 @@
  * 5. The values of headers appear in no command line, and follow no redirect.
  */
 import { USER_AGENT } from "../protocol/user-agent.ts";
+import { NODE_FUNCTIONS } from "./install-node.ts";
 
 export interface InstallFacts {
   /** The origin that the caller used, without a trailing slash. */
@@ -58,6 +59,9 @@ Installs the Rimrock agent for the control plane $control_plane.
   --router-trusted-proxy LIST, --router-trusted-header LIST
                          load balancers in front of the router, and further headers that they write
   --ca FILE              PEM certificates to trust in addition to the public CAs
+  --node PATH            Node.js 20.19 or newer for the agent (default: the system's, or else
+                         a private copy of $node_version, which is downloaded)
+  --node-mirror URL      where to download that copy (default: $node_mirror)
   --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
   --keep-secrets         store services' secrets unencrypted on this disk, so that they start after
                          a reboot while the control plane is unreachable
@@ -98,12 +102,7 @@ put() {
   mv -f "$1.new" "$1"
 }
 
-find_node() {
-  node=$(command -v node || true)
-  [ -n "$node" ] || fail "Node.js is not installed; install 20.19 or newer: https://nodejs.org/en/download"
-  "$node" -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' ||
-    fail "$node is $("$node" --version); the agent needs 20.19 or newer: https://nodejs.org/en/download"
-}
+${NODE_FUNCTIONS}
 
 # Prints standard input as UTF-8 with plain line ends, also if Windows has saved it.
 plain_text() {
@@ -135,7 +134,7 @@ collect_headers() {
 with_curl() {
   [ -z "$ca" ] || set -- --cacert "$ca" "$@"
   [ ! -s "$headers" ] || set -- --max-redirs 0 -H "@$headers" "$@"
-  curl -fsSL -A "$user_agent" "$@"
+  curl -fsSL --retry 3 -A "$user_agent" "$@"
 }
 
 with_wget() {
@@ -145,16 +144,21 @@ with_wget() {
   wget -q -U "$user_agent" "$@"
 }
 
+# fetch URL FILE
+fetch() {
+  if command -v curl >/dev/null; then
+    with_curl -o "$2" "$1"
+  elif command -v wget >/dev/null; then
+    with_wget -O "$2" "$1"
+  else
+    fail "neither curl nor wget is installed; install one of them"
+  fi
+}
+
 download() {
   url=$control_plane/agent/rimrock-agent.mjs
   policy="if an access proxy redirects to its login page, pass a valid service token with --header @FILE"
-  if command -v curl >/dev/null; then
-    with_curl -o "$1" "$url"
-  elif command -v wget >/dev/null; then
-    with_wget -O "$1" "$url"
-  else
-    fail "neither curl nor wget is installed; install one of them"
-  fi || fail "could not download $url; $policy; if Cloudflare responds with 403, turn off the zone's Bot Fight Mode and Browser Integrity Check"
+  fetch "$url" "$1" || fail "could not download $url; $policy; if Cloudflare responds with 403, turn off the zone's Bot Fight Mode and Browser Integrity Check"
   if head -c 64 "$1" | grep -q '^[[:space:]]*<'; then fail "$url returned a web page; $policy"; fi
   "$node" -e '
     const { createHash } = require("node:crypto");
@@ -221,6 +225,7 @@ SuccessExitStatus=75
 RestartForceExitStatus=75
 # Tasks outlive the agent: a restart or an upgrade leaves them running.
 KillMode=process
+# Keeps the cgroup controllers enabled for tasks that are not in rimrock-tasks.scope.
 Delegate=yes
 OOMPolicy=continue
 TasksMax=infinity
@@ -234,7 +239,12 @@ END
 command_file() {
   cat <<END
 #!/bin/sh
-exec '$node' /opt/rimrock/rimrock-agent.mjs "\$@"
+if [ "\$*" = check ] && [ -r /etc/rimrock/agent.json ]; then
+  set -- check --config /etc/rimrock/agent.json
+  # The file is for systemd, which expands nothing in it.
+  eval "\$(sed -n 's/[\$\x60]/\\\\&/g; s/^[A-Za-z_]*=".*"\$/export &/p' /etc/rimrock/agent.env 2>/dev/null)"
+fi
+exec '$installed_node' /opt/rimrock/rimrock-agent.mjs "\$@"
 END
 }
 
@@ -250,6 +260,7 @@ start_service() {
 
 apply() {
   config=$root/etc/rimrock/agent.json
+  [ "$node" != "$work/node" ] || do_it "install Node.js as $root$private_node" put "$root$private_node" 755 <"$node"
   do_it "install the agent as $root/opt/rimrock/rimrock-agent.mjs" put "$root/opt/rimrock/rimrock-agent.mjs" 644 <"$agent"
   command_file | do_it "install the command as $root/usr/local/bin/rimrock-agent" put "$root/usr/local/bin/rimrock-agent" 755
   [ -z "$ca" ] || do_it "copy $ca to $root/etc/rimrock/ca.pem" put "$root/etc/rimrock/ca.pem" 644 <"$ca"
@@ -286,7 +297,7 @@ uninstall() {
     fi
     do_it "stop $service" systemctl disable --now --quiet "$service" || true
   fi
-  for file in etc/systemd/system/$service usr/local/bin/rimrock-agent opt/rimrock/rimrock-agent.mjs \
+  for file in etc/systemd/system/$service usr/local/bin/rimrock-agent opt/rimrock/rimrock-agent.mjs opt/rimrock/node \
     etc/rimrock/agent.json etc/rimrock/agent.env etc/rimrock/ca.pem etc/rimrock/headers; do
     [ ! -e "$root/$file" ] || do_it "remove $root/$file" rm -f "$root/$file"
   done
@@ -302,7 +313,7 @@ uninstall() {
 need_value() { [ "$2" -ge 2 ] || fail "$1 needs a value; see --help"; }
 
 main() {
-  dry_run=no start=yes force=no root= ca= remove=no options_given=no adds=no join= pinned= keeps= containerizer=cgroups
+  dry_run=no start=yes force=no root= ca= node= remove=no options_given=no adds=no join= pinned= keeps= containerizer=cgroups
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   agent=$work/rimrock-agent.mjs
@@ -342,6 +353,18 @@ main() {
       --join=* | --header=*) fail "put a space, not '=', after --join and --header" ;;
       --ca) need_value "$1" $#; ca=$2; options_given=yes; shift ;;
       --root) need_value "$1" $#; root=$(printf '%s' "$2" | sed 's:/*$::'); shift ;;
+      --node)
+        need_value "$1" $#
+        case $2 in *"'"* | [!/]* | "") fail "--node needs an absolute path without quotes" ;; esac
+        node=$2
+        shift
+        ;;
+      --node-mirror)
+        need_value "$1" $#
+        case $2 in http://?* | https://?* | file://?*) ;; *) fail "--node-mirror needs a URL like $node_mirror" ;; esac
+        node_mirror=$(printf '%s' "$2" | sed 's:/*$::')
+        shift
+        ;;
       --no-upgrades) pinned=yes adds=yes ;;
       --keep-secrets) keeps=yes adds=yes ;;
       --no-start) start=no ;;

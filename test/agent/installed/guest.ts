@@ -8,6 +8,8 @@ import { createServer, type IncomingMessage, request, type ServerResponse } from
 import { setTimeout as sleep } from "node:timers/promises";
 import { digestOf } from "../../../agent/upgrade/installation.ts";
 import { installScript } from "../../../worker/http/install-script.ts";
+import { SERVICE_KEY, type ServiceEntry } from "../../../worker/protocol/link/endpoint-log.ts";
+import { MIRRORED_PATH, pinned } from "../../support/node-mirror.ts";
 import { FakeMaster } from "../shell/fake-master.ts";
 import { rules } from "./rules.ts";
 
@@ -16,7 +18,7 @@ const BOOTS = "/guest/boots";
 const AGENT = "/guest/rimrock-agent.mjs";
 const PORT = 8_080;
 /** An emulated machine is slow. */
-const PATIENCE_MS = 90_000;
+const PATIENCE_MS = 180_000;
 /** Within a second, agents sync the data that only a machine crash could lose. */
 const SETTLED_MS = 2_000;
 
@@ -33,14 +35,21 @@ export interface Machine {
 
 const boot = existsSync(BOOTS) ? Number(readFileSync(BOOTS, "utf8")) + 1 : 1;
 writeFileSync(BOOTS, String(boot));
-const release = readFileSync(AGENT, "utf8");
+const release = readFileSync("/guest/release.mjs", "utf8");
+writeFileSync(AGENT, release);
 const master = await new FakeMaster().start();
+// The gateway gets a process of its own only once there is a service.
+const service: ServiceEntry = { number: 1, role: "*", ports: [] };
+master.endpoints = JSON.stringify([["/web", SERVICE_KEY, service]]);
 await serve(PORT, master);
 
 const machine: Machine = {
   master,
   sh,
-  install: (options) => sh(`curl -fsSL ${urlOf(PORT)}/agent/install | sh -s -- ${options}`),
+  install: (options) =>
+    sh(
+      `curl -fsSL ${urlOf(PORT)}/agent/install | sh -s -- --node-mirror ${urlOf(PORT)}/node ${options}`,
+    ),
   deploy: (code = "") => {
     writeFileSync(AGENT, `${release}${code}// ${Date.now()}\n`);
     return digestOf(readFileSync(AGENT));
@@ -61,7 +70,7 @@ for (const { rule, inBoot, check } of rules) {
   console.log(`CHECK ${JSON.stringify({ rule, failure, ms })}`);
 }
 console.log(`BOOT ${boot} DONE`);
-if (boot === 1) {
+if (boot === 1 || boot === 3) {
   await sh("systemctl reboot");
 } else {
   // The agent reported it as on disk, and nothing else syncs it for us.
@@ -89,7 +98,10 @@ function serve(port: number, { url }: FakeMaster): Promise<void> {
   const server = createServer((incoming, response) => {
     if (incoming.url?.endsWith("/agent/install")) {
       const digest = digestOf(readFileSync(AGENT));
-      response.end(installScript({ controlPlane: urlOf(port), digest }));
+      const script = installScript({ controlPlane: urlOf(port), digest });
+      response.end(pinned(script, readFileSync("/guest/node.sha256", "utf8")));
+    } else if (incoming.url?.endsWith(`/node${MIRRORED_PATH}`)) {
+      response.end(readFileSync("/guest/node.tar.gz"));
     } else if (incoming.url?.endsWith("/agent/rimrock-agent.mjs")) {
       response.end(readFileSync(AGENT));
     } else if (incoming.url?.endsWith("/health")) {

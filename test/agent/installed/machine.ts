@@ -4,7 +4,15 @@
  */
 
 import { execFileSync, spawn } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
@@ -36,7 +44,7 @@ exec /bin/busybox switch_root /disk /lib/systemd/systemd
 const GUEST_UNIT = `[Unit]
 After=basic.target
 [Service]
-ExecStart=/bin/sh -c 'exec node /guest/guest.mjs >/dev/ttyS0 2>&1'
+ExecStart=/bin/sh -c 'exec /guest/node /guest/guest.mjs >/dev/ttyS0 2>&1'
 [Install]
 WantedBy=multi-user.target
 `;
@@ -44,6 +52,8 @@ WantedBy=multi-user.target
 export interface Guest {
   /** The source of the program that runs after each boot. */
   readonly program: string;
+  /** Whether Node.js is installed system-wide. */
+  readonly hasNode: boolean;
   /** Adds files to the machine, whose root directory is at this path. */
   prepare(root: string): void | Promise<void>;
 }
@@ -78,7 +88,8 @@ async function makeDisk(work: string, guest: Guest): Promise<string> {
   const unwanted = ["./dev/*", "./usr/share/doc", "./usr/share/man", "./usr/share/locale"];
   const excludes = [...unwanted, "./var/cache/apt/*"].map((path) => `--exclude=${path}`);
   execFileSync("tar", ["-C", root, "-xf", debian(), ...excludes]);
-  cpSync(process.execPath, join(root, "usr/local/bin/node"), { dereference: true });
+  cpSync(process.execPath, join(root, "guest/node"), { dereference: true });
+  if (guest.hasNode) linkSync(join(root, "guest/node"), join(root, "usr/local/bin/node"));
   await bundle(guest.program, join(root, "guest/guest.mjs"));
   await guest.prepare(root);
   const units = join(root, "etc/systemd/system");

@@ -4,22 +4,29 @@
  * the tests do, and Debian's mmdebstrap. `npm run installed -- server` follows the self-hosting
  * guide instead.
  */
-import { copyFile } from "node:fs/promises";
+import { copyFile, readFile, writeFile } from "node:fs/promises";
+import { brotliDecompressSync } from "node:zlib";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
+import { packNode } from "../../support/node-mirror.ts";
 import { type Guest, runMachine } from "./machine.ts";
 import { rules as agentRules } from "./rules.ts";
 import { installPackage, SERVER_RULES } from "./server.ts";
 
-const TIMEOUT_MS = 1_500_000;
+const TIMEOUT_MS = 2_400_000;
 
 const isServer = process.argv[2] === "server";
 const rules = isServer ? Object.values(SERVER_RULES) : agentRules.map(({ rule }) => rule);
 const guest: Guest = isServer
-  ? { program: "test/agent/installed/server-guest.ts", prepare: installPackage }
+  ? { program: "test/agent/installed/server-guest.ts", hasNode: true, prepare: installPackage }
   : {
       program: "test/agent/installed/guest.ts",
-      prepare: async (root) =>
-        copyFile(`${await bundleIntoCache()}/rimrock-agent.mjs`, `${root}/guest/rimrock-agent.mjs`),
+      hasNode: false,
+      prepare: async (root) => {
+        await copyFile(`${await bundleIntoCache()}/rimrock-agent.mjs`, `${root}/guest/release.mjs`);
+        const earlier = await readFile("test/compat/releases/ab29c742-agent.mjs.br");
+        await writeFile(`${root}/guest/ab29c742.mjs`, brotliDecompressSync(earlier));
+        await writeFile(`${root}/guest/node.sha256`, packNode(`${root}/guest`, process.execPath));
+      },
     };
 
 const timer = setTimeout(() => {

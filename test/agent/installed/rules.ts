@@ -8,17 +8,20 @@ import type { Machine } from "./guest.ts";
 
 export interface Rule {
   readonly rule: string;
-  /** Starts at 1. The first boot ends in an orderly shutdown, the second in a power cut. */
-  readonly inBoot: 1 | 2 | 3;
+  /** Starts at 1. The second boot ends in a power cut, the first and third in a shutdown. */
+  readonly inBoot: 1 | 2 | 3 | 4;
   readonly check: (machine: Machine) => Promise<void>;
 }
 
 const UNIT = "rimrock-agent.service";
+const SCOPE = "rimrock-tasks.scope";
+const IN_SCOPE = /^0::\/rimrock\.slice\/rimrock-tasks\.scope\/tasks\/[0-9a-f]{8}-/;
+const runNumbers = new Map<string, bigint>();
 const CONFIG = "/etc/rimrock/agent.json";
 
 /** Its process id on the machine: its own shell would see another. */
 async function runWaiting({ master, until, sh }: Machine, taskId: string): Promise<number> {
-  master.run(taskId, `exec sleep ${SECONDS_OF[taskId]}`);
+  runNumbers.set(taskId, master.run(taskId, `exec sleep ${SECONDS_OF[taskId]}`));
   await until(`${taskId} runs`, () => statusOf(master, taskId, "TASK_RUNNING"));
   const find = `pgrep -x -f 'sleep ${SECONDS_OF[taskId]}'`;
   // The task is running, and its shell is about to exec the command.
@@ -83,15 +86,30 @@ function countOn(master: Machine["master"], from: number): void {
 
 export const rules: readonly Rule[] = [
   {
-    rule: "the install script puts the agent under systemd, and it joins under its name",
+    rule: "the install script downloads Node, puts the agent under systemd, and it joins",
     inBoot: 1,
     check: async ({ sh, install, until, master }) => {
-      const said = await install("--name rack1-07 --attributes 'rack:r1'");
+      const said = await install("--name rack1-07 --attributes 'rack:r1' --router 127.0.0.1:8081");
+      assert.match(said, /install Node.js as \/opt\/rimrock\/node/);
+      assert.equal(await sh("command -v node || true"), "");
       assert.match(said, /follow the agent's log with: journalctl -fu rimrock-agent.service/);
       const registered = await until("it registers", () => master.registrations[0]);
       assert.equal(registered.agent_info.hostname, "rack1-07");
       const state = await sh(`systemctl is-active ${UNIT}; systemctl is-enabled ${UNIT}`);
       assert.equal(state, "active\nenabled\n");
+    },
+  },
+  {
+    rule: "rimrock-agent check reads the configuration, and names the missing packages",
+    inBoot: 1,
+    check: async ({ sh }) => {
+      const said = await sh("rimrock-agent check");
+      assert.match(said, /^ok +containerizer cgroups/m);
+      assert.match(said, /run: apt-get update && apt-get install zstd /);
+      assert.match(
+        said,
+        /run: apt-get update && apt-get install containernetworking-plugins iptables/,
+      );
     },
   },
   {
@@ -107,9 +125,12 @@ export const rules: readonly Rule[] = [
     check: async (machine) => {
       const pid = await runWaiting(machine, "long");
       const cgroup = read(`/proc/${pid}/cgroup`) ?? "";
-      assert.match(cgroup, /rimrock\/.*[0-9a-f]{8}-/);
+      assert.match(cgroup, IN_SCOPE);
       await machine.sh("systemctl daemon-reload");
       assert.equal(read(`/proc/${pid}/cgroup`), cgroup);
+      assert.match(read(`/sys/fs/cgroup${cgroup.slice(3).trim()}/../pids.max`) ?? "", /^\d+/);
+      assert.equal(await machine.sh("cd /sys/fs/cgroup; echo rimrock*"), "rimrock.slice\n");
+      assert.equal(read("/sys/fs/cgroup/rimrock.slice/cpu.weight"), "200\n");
     },
   },
   {
@@ -120,10 +141,19 @@ export const rules: readonly Rule[] = [
     },
   },
   {
-    rule: "systemctl restart leaves the tasks running",
+    rule: "systemctl restart leaves the tasks and the gateway process running",
     inBoot: 1,
     check: async (machine) => {
+      // A process that is still starting does not count.
+      const serves = `journalctl -u ${UNIT} | grep -q "now serves URLs"`;
+      await machine.sh(`timeout 300 sh -c 'until ${serves}; do sleep 2; done'`);
+      const gateway = "pgrep -f '[r]imrock-gateway' && curl -sS -o /dev/null 127.0.0.1:8081";
+      const pid = await machine.sh(gateway);
       await survives(machine, () => machine.sh(`systemctl restart ${UNIT}`));
+      await survives(machine, () =>
+        machine.sh(`systemctl stop ${UNIT} && ${gateway} && systemctl start ${UNIT}`),
+      );
+      assert.equal(await machine.sh(gateway), pid);
     },
   },
   {
@@ -184,7 +214,11 @@ export const rules: readonly Rule[] = [
       const { master, until } = machine;
       await until("it registers", () => master.registrations[0]);
       const ended = await until("its end", () => statusOf(master, "long", "TASK_FAILED"));
-      // As the machine went down, its init ended all that was left.
+      const log = await machine.sh("journalctl -b -1 -o cat _PID=1");
+      assert.match(
+        log,
+        /Stopped rimrock-agent.*Stopping rimrock-tasks.*Stopped rimrock-tasks.*Stopped target network-online.*Stopped target local-fs/s,
+      );
       assert.match(ended.message ?? "", /^Command terminated with signal (Terminated|Killed)/);
       countOn(master, 1_000);
       await runWaiting(machine, "cut");
@@ -217,6 +251,57 @@ export const rules: readonly Rule[] = [
         assert.equal(existsSync(path), false, path);
       }
       assert.equal(existsSync("/var/lib/rimrock-agent/meta"), true);
+      assert.equal(await sh(`systemctl is-active ${SCOPE} || true`), "inactive\n");
+    },
+  },
+  {
+    rule: "an agent of ab29c742 upgrades itself, and its task runs on in the former cgroup",
+    inBoot: 4,
+    check: async (machine) => {
+      const { sh, install, until, master } = machine;
+      await sh("rm -r /var/lib/rimrock-agent; cp /guest/ab29c742.mjs /guest/rimrock-agent.mjs");
+      await install("--node /guest/node");
+      await until("it registers", () => master.registrations[0]);
+      const pid = await runWaiting(machine, "long");
+      await survives(machine, async () => {
+        const sha256 = machine.deploy();
+        assert.deepEqual(await upgrade(machine, { sha256, trial_ms: 0 }), { sha256 });
+      });
+      assert.match(read(`/proc/${pid}/cgroup`) ?? "", /^0::\/rimrock\//);
+      assert.match(read(`/proc/${await runWaiting(machine, "cut")}/cgroup`) ?? "", IN_SCOPE);
+    },
+  },
+  {
+    rule: "that task survives the installer too, is measured, and a kill removes the former cgroup",
+    inBoot: 4,
+    check: async (machine) => {
+      const { sh, until, master } = machine;
+      await survives(machine, () => machine.install(""));
+      const { body } = await master.call({ type: "GET_CONTAINERS" });
+      assert.equal(body.match(/"processes":1\b/g)?.length, 2, body);
+      const ids = { framework_id: { value: "f1" }, task_id: { value: "long" } };
+      master.send({
+        type: "KILL_TASK",
+        kill_task: { ...ids, run_number: runNumbers.get("long") ?? 0n },
+      });
+      await until("its end", () => statusOf(master, "long", "TASK_KILLED"));
+      await sh("timeout 30 sh -c 'while [ -e /sys/fs/cgroup/rimrock ]; do sleep 0.2; done'");
+    },
+  },
+  {
+    rule: "stopping the scope stops the tasks, and the agent gets a new one",
+    inBoot: 4,
+    check: async (machine) => {
+      const { sh, until, master } = machine;
+      await sh(`systemctl stop ${SCOPE}`);
+      // Whether it starts or fails, it must not get in the way of the new scope.
+      master.run("early", "exec sleep 100004");
+      await until("its end", () => statusOf(master, "cut", "TASK_FAILED"));
+      await sh(
+        `timeout 30 sh -c 'until grep -q . /sys/fs/cgroup/*/${SCOPE}/holder/cgroup.procs; do sleep 0.2; done'`,
+      );
+      await runWaiting(machine, "last");
+      assert.match(await sh(`systemctl status ${SCOPE}`), /sleep 100003/);
     },
   },
 ];

@@ -35,6 +35,9 @@ export class FakeMaster {
   readonly secrets = new Map<string, Uint8Array | undefined>();
   /** Requests for secrets are never answered. */
   holdsSecrets = false;
+  /** The entries that it pushes, as JSON. Undefined: it pushes none, like an older release. */
+  endpoints: string | undefined;
+  #endpointsVersion: string | undefined;
   readonly #server: Server;
   #port = 0;
   #number = 0n;
@@ -194,6 +197,7 @@ export class FakeMaster {
           agent_id: this.registrations.at(-1)?.agent_info.id ?? { value: "test-S0" },
           relay_id: "r 1",
           poll_hold_seconds: 25,
+          ...(this.endpoints && { pushes_endpoints: true }),
         });
       case "poll":
         return this.#poll(decoded("rimrock.link.PollRequest", text), response);
@@ -224,8 +228,12 @@ export class FakeMaster {
     }
   }
 
-  #poll({ acknowledged_command }: link.PollRequest, response: ServerResponse): void {
+  #poll(
+    { acknowledged_command, endpoints_version }: link.PollRequest,
+    response: ServerResponse,
+  ): void {
     this.polls++;
+    this.#endpointsVersion = endpoints_version;
     this.acknowledged = acknowledged_command;
     this.#numbered = this.#numbered.filter(({ number }) => (number ?? 0n) > acknowledged_command);
     this.#held?.destroy();
@@ -243,7 +251,10 @@ export class FakeMaster {
     const response = this.#held;
     this.#held = undefined;
     this.#volatile = [];
-    answer(response, "rimrock.link.PollResponse", { commands });
+    const base = this.#endpointsVersion;
+    const endpoints = this.endpoints &&
+      base !== undefined && { base, version: "1", changes: [this.endpoints] };
+    answer(response, "rimrock.link.PollResponse", { commands, ...(endpoints && { endpoints }) });
   }
 
   #report(report: link.ReportRequest): void {

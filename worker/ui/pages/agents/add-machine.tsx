@@ -82,7 +82,7 @@ function Instructions({ token, after }: Invitation) {
       <p>
         {isLocal(master)
           ? "Only this computer can reach the cluster. Run this command in the Rimrock directory. Each additional agent needs its own --work-dir."
-          : "Run this command on the new machine. It requires Linux and Node 20.19 or newer. No inbound port is needed."}
+          : "Run this command on the new machine. It requires Linux, and downloads Node.js if needed."}
       </p>
       <p class="agents-join">
         <Copyable text={command} />
