@@ -207,7 +207,8 @@ async function nftables(query: Query): Promise<Firewall | undefined> {
       name: "nftables",
       openings: openingsIn(chains.join(""), ...rule),
       command: (need) =>
-        `nft insert rule ${table} ${input.split(" ")[0]} ${need.bridge ? `iifname ${need.bridge}` : "ip saddr SUBNET"} ${need.protocol} dport ${portsOf(need, "-")} accept`,
+        `nft insert rule ${table} ${input.split(" ")[0]} ` +
+        `${need.bridge ? `iifname ${need.bridge}` : "ip saddr SUBNET"} ${need.protocol} dport ${portsOf(need, "-")} accept`,
     };
   }
   return undefined;

@@ -65,7 +65,8 @@ async function survives(machine: Machine, restart: () => Promise<unknown>): Prom
 
 /** Does what `rimrock agent upgrade` does, and returns the agent's last answer. */
 async function upgrade({ master }: Machine, start: link.Upgrade): Promise<link.UpgradeStatus> {
-  await master.call({ type: "UNKNOWN" }, { upgrade: { start } });
+  // An emulated machine may need longer than the default to start an agent.
+  await master.call({ type: "UNKNOWN" }, { upgrade: { start: { ...start, timeout_ms: 180_000 } } });
   for (let tries = 0; tries < 200; tries++) {
     await sleep(1_000);
     // A call is lost if the agent restarts.
