@@ -375,7 +375,11 @@ export class AgentRunner {
       run !== undefined && taskInfo(state, run).container?.type === "DOCKER";
     if (run && termination.kind === "EXITED" && mayBeStartFailure(termination.code, isDocker)) {
       const root = { workDirectory, agentId: run.agentId };
-      const why = await whyNotStarted(root, outputFolder(workDirectory, run)).catch((cause) =>
+      const why = await whyNotStarted(
+        root,
+        outputFolder(workDirectory, run),
+        termination.code,
+      ).catch((cause) =>
         this.#options.log(`cannot examine the failure of task ${run.taskId}: ${cause}`),
       );
       if (why) termination = { ...termination, why };

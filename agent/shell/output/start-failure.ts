@@ -20,7 +20,11 @@ const EXEC_ERROR = /no such file|not found|permission denied|exec format/i;
 const CRLF = "has Windows line endings (CRLF). Convert it to LF, for example with dos2unix";
 
 /** Undefined if the task's own error output says all that is known. */
-export async function whyNotStarted(root: FilesRoot, sandbox: string): Promise<string | undefined> {
+export async function whyNotStarted(
+  root: FilesRoot,
+  sandbox: string,
+  code: number,
+): Promise<string | undefined> {
   const tail = await readTail(root, join(sandbox, "stderr"), READ_BYTES);
   // env(1) may add a line of advice.
   const lines = Buffer.from(tail?.data ?? [])
@@ -28,6 +32,8 @@ export async function whyNotStarted(root: FilesRoot, sandbox: string): Promise<s
     .trimEnd()
     .split("\n")
     .slice(-2);
+  // Programs exit with Docker's codes too.
+  if (code !== 126 && code !== 127 && !lines.at(-1)?.startsWith("exec ")) return undefined;
   if (lines.some((line) => /(?:\r|\\r|\^M)['’]?: /.test(line))) return `the script ${CRLF}`;
   const [, name = "", error = ""] = COMPLAINT.exec(lines.at(-1) ?? "") ?? [];
   if (!EXEC_ERROR.test(error)) return undefined;

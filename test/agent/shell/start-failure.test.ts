@@ -35,6 +35,10 @@ describe.each(["env", "sh -c", "bash -c"])("%s", (starter) => {
     });
     writeFileSync(join(cwd, "stderr"), stderr);
     expect(mayBeStartFailure(status, () => false)).toBe(true);
-    expect(await whyNotStarted(filesRoot(view), cwd)).toEqual(why && expect.stringContaining(why));
+    expect(await whyNotStarted(filesRoot(view), cwd, status)).toEqual(
+      why && expect.stringContaining(why),
+    );
+    // The same words from a program in Docker that has started.
+    expect(await whyNotStarted(filesRoot(view), cwd, 1)).toBeUndefined();
   });
 });

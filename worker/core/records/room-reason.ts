@@ -16,6 +16,8 @@ import { amountsOf } from "./values.ts";
 
 /** A list explains many claims, and each agent costs as much as its tasks. */
 const AGENTS_READ = 100;
+/** Only a few agents may be large enough, or have GPUs. */
+const AGENTS_SIZED = 2_000;
 
 export interface Crowding {
   /** Sentences that say what has the resources, and how much. */
@@ -29,10 +31,15 @@ export interface Crowding {
 export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): Crowding {
   const fitter = new Fitter(state, claim);
   const all: AgentRow[] = [];
-  for (const agent of state.tables.agent.values())
-    if (fitter.accepts(agent) && all.push(agent) > AGENTS_READ) break;
-  const isPartial = all.length > AGENTS_READ;
-  const suitable = all.filter((agent) => fitter.capacityOf(agent) > 0);
+  const suitable: AgentRow[] = [];
+  let isPartial = false;
+  for (const agent of state.tables.agent.values()) {
+    if (!fitter.accepts(agent)) continue;
+    all.push(agent);
+    if (fitter.capacityOf(agent) > 0) suitable.push(agent);
+    isPartial = suitable.length > AGENTS_READ || all.length > AGENTS_SIZED;
+    if (isPartial) break;
+  }
   const [used, held, unavailable] = [
     new Map<string, number>(),
     new Map<string, number>(),
