@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { networksCheck } from "../../../agent/check/networks.ts";
+import * as mtu from "../../../agent/containerizer/network/mtu.ts";
 import * as networks from "../../../agent/containerizer/network/networks.ts";
 import * as tools from "../../../agent/containerizer/supervisor/host-tools.ts";
 
@@ -15,6 +16,7 @@ test.each([
     .spyOn(networks, "reportedNetworks")
     .mockReturnValue([{ name: "bridge", maps_ports }]);
   using _found = vi.spyOn(tools, "findProgram").mockReturnValue(path);
+  using _mtu = vi.spyOn(mtu, "machineMtu").mockResolvedValue(undefined);
   const finding = await networksCheck.run({ config: { containerizer: "cgroups" } });
   expect(finding.state).toBe(state);
   expect(/install conntrack/.test(finding.advice ?? "")).toBe(state === "LACKING");
