@@ -1,11 +1,15 @@
 /** Decides whether the router passes a request on, or responds itself. */
 
 import type { IncomingMessage } from "node:http";
-import { HOST_HEADER, LOOP_HOPS } from "../../worker/protocol/services/http-rules.ts";
+import {
+  HEALTH_HOST,
+  HEALTH_PATH,
+  HOST_HEADER,
+  LOOP_HOPS,
+} from "../../worker/protocol/services/http-rules.ts";
 import { forwardsLeft } from "./headers.ts";
 import type { Page } from "./pages.ts";
 
-const HEALTH_PATH = "/healthz";
 const ABSOLUTE = /^https?:\/\/([^/?#]*)\/?(.*)$/i;
 
 /** Undefined: pass it on. An absolute target becomes its host and path (RFC 9112, 3.2.2). */
@@ -24,8 +28,7 @@ export function admitRequest(request: IncomingMessage): Page | undefined {
   return undefined;
 }
 
-/** Not for hostnames: a monitor of a deleted service must not get the router's 200. */
 export function asksForHealth({ url, headers }: IncomingMessage): boolean {
   if (!url?.startsWith(HEALTH_PATH) || url.split("?")[0] !== HEALTH_PATH) return false;
-  return /^(?:[\d.]*|\[.*\]|localhost)(?::\d*)?$/.test(headers.host ?? "");
+  return HEALTH_HOST.test(headers.host ?? "");
 }

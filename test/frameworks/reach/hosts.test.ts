@@ -118,7 +118,8 @@ test("the older service wins, roles share no host, and the most specific route m
   ]);
   const owners = {
     "www.example.com/": "site",
-    "www.example.com/api/1": "api",
+    "www.example.com/api": "api",
+    "www.example.com/api/1": "slash",
     "www.example.com/login": "site",
     "late.example.com/": "any",
     "early.example.com/only": "early",

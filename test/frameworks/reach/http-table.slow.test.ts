@@ -88,7 +88,14 @@ function receive(port: number, path: string): Promise<string> {
 
 async function followsTable(proxy: ProxyName): Promise<void> {
   let seen = "";
-  const paths = { site: "/", api: "/api", docs: "/docs/", label: "/label" };
+  const paths = {
+    site: "/",
+    api: "/api",
+    docs: "/docs/",
+    label: "/label",
+    bare: "/two",
+    slash: "/two/",
+  };
   const services = Object.entries(paths).map(async ([name, path]) => {
     const port = await instance((head) => {
       seen = `${name} ${head}`;

@@ -66,6 +66,8 @@ export const RESPONSES: readonly [
 export const HOST = "shop.example.com";
 export const request = (start: string, ...headers: string[]): string =>
   [`${start} HTTP/1.1`, `Host: ${HOST}`, ...headers, "Connection: close", "", ""].join("\r\n");
+const forwardedFor = (...lines: string[]): string =>
+  request("GET /", ...lines.map((line) => `X-Forwarded-For: ${line}`));
 const hops = (count: number): string => `Via: ${Array(count).fill("1.1 rimrock").join(", ")}`;
 
 /** What a visitor sends; then its status, the service that got the request, and the head there. */
@@ -81,6 +83,11 @@ export const REQUESTS: readonly [name: string, bytes: string, gets: RegExp, exce
       "/docs/": "docs",
       "/docs.pdf": "site",
       "/labeled": "label",
+      "/two": "bare",
+      "/two?a": "bare",
+      "/two/": "slash",
+      "/two/a": "slash",
+      "/healthz": "site",
     }).map(([path, to]): [string, string, RegExp] => [
       path,
       request(`GET ${path}`),
@@ -126,6 +133,33 @@ export const REQUESTS: readonly [name: string, bytes: string, gets: RegExp, exce
       request("GET /%61pi"),
       /^200 site/,
       { nginx: /^200 api/, Caddy: /^200 api/ },
+    ],
+    ...["192.0.2.1", "[::1]:80", "localhost:80"].map((host): [string, string, RegExp] => [
+      `/healthz at ${host}`,
+      request("GET /healthz?a").replace(HOST, host),
+      /^200 $/,
+    ]),
+    ["/healthz without a host", "OPTIONS /healthz HTTP/1.0\r\n\r\n", /^200 $/],
+    [
+      "/healthz at an unknown host",
+      request("GET /healthz").replace(HOST, "gone.example"),
+      /^404 $/,
+      generated(/^503 $/),
+    ],
+    [
+      "loopback hops in several lines",
+      forwardedFor("10.0.0.1, 192.0.2.7, 127.0.0.3", "127.0.0.4", "127.0.0.5, 127.0.0.6"),
+      /for: 192.0.2.7, 127.0.0.1\r/i,
+    ],
+    [
+      "an invalid hop",
+      forwardedFor("10.0.0.1, 127.0.0.1, unknown, 127.0.0.1"),
+      /^200(?!.*10.0.0.1)/s,
+    ],
+    [
+      "thousands of forged hops",
+      forwardedFor(`${"127.1,".repeat(5_000)}192.0.2.7`),
+      /for: 192.0.2.7, 127.0.0.1\r/i,
     ],
     ["15 proxies", request("GET /", hops(15)), /^200/],
     ["a loop", request("GET /", hops(16)), /^508 $/],

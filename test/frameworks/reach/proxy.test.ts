@@ -62,6 +62,17 @@ test.each(Object.entries({ haproxy, nginx, caddy }))(
   },
 );
 
+test.each(Object.entries({ haproxy, nginx, caddy }))(
+  "a label's path stays a text prefix for %s if an older control plane repeats it as a route",
+  (_, program) => {
+    const labeled = { ...web, labels: { ...labels, HAPROXY_0_PATH: "/api" } };
+    const routes = [{ host: "web.example", path: "/api", port: 0 }];
+    expect(proxyConfiguration(program, [{ ...labeled, routes }], options)).toEqual(
+      proxyConfiguration(program, [labeled], options),
+    );
+  },
+);
+
 test("a proxy of a group serves only that group", () => {
   const textFor = (group: string) => proxyConfiguration(haproxy, [web], { ...options, group }).text;
   expect(textFor("b")).toContain("web_0");

@@ -112,13 +112,7 @@ export class HostTable<Service extends Claimant> {
     const user = (claims[0] ?? this.#claims.get(wildcardOf(route.host))?.[0])?.service;
     // Otherwise another team could take over /login of an existing site.
     if (user !== undefined && user.role !== service.role) return { code: "ROLE", owner: user };
-    const same = claims.find(
-      ({ service: owner, route: other }) =>
-        other.path === route.path ||
-        (owner !== service &&
-          other.isTextPrefix === route.isTextPrefix &&
-          prefixOf(other) === prefixOf(route)),
-    );
+    const same = claims.find((claim) => claim.route.path === route.path);
     if (same !== undefined) return { code: "PATH", owner: same.service };
     claims.push({ service, route });
     claims.sort((a, b) => b.route.path.length - a.route.path.length);
@@ -129,6 +123,9 @@ export class HostTable<Service extends Claimant> {
   /** `host`: in lowercase, without a port. A host that has routes never falls to a wildcard. */
   find(host: string, path: string): Claim<Service> | undefined {
     const claims = this.#claims.get(host) ?? this.#claims.get(wildcardOf(host));
-    return claims?.find(({ route }) => matches(route, path));
+    const found = claims?.find(({ route }) => matches(route, path));
+    if (found === undefined || path.startsWith(found.route.path)) return found;
+    // `/api/` also gets `/api`, unless that is a route of its own.
+    return claims?.find(({ route }) => route.path === prefixOf(found.route)) ?? found;
   }
 }

@@ -5,6 +5,10 @@ export const VIA_NAME = "rimrock";
 /** A service may pass a request on to another through the same proxy, so one return is no loop. */
 export const LOOP_HOPS = 16;
 
+export const HEALTH_PATH = "/healthz";
+/** Not hostnames: a monitor of a deleted service must not get the proxy's 200. */
+export const HEALTH_HOST = /^([0-9.]*|\[.*\]|localhost)(:[0-9]*)?$/;
+
 /** In every spelling that some server resolves, so that `/public/../admin` stays private. */
 export const DOT_SEGMENT = /^[^?]*(\/|\\|%2f|%5c)([.]|%2e)([.]|%2e)([/;?#]|\\|%2f|%5c|%3b|$)/i;
 

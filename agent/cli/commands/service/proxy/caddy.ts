@@ -2,11 +2,14 @@
 
 import {
   DOT_SEGMENT,
+  HEALTH_HOST,
+  HEALTH_PATH,
   LOOP_HOPS,
   VIA_NAME,
 } from "../../../../../worker/protocol/services/http-rules.ts";
 import { forwardingOf } from "./forwarding.ts";
 import {
+  LOOPBACK_HOPS,
   type ProxyOptions,
   type ProxyProgram,
   prefixPattern,
@@ -17,6 +20,14 @@ import {
 
 /** Also keeps the file valid while it has no site. */
 const GLOBAL = ["{", "\tauto_https off", "}"];
+
+const HEALTH = [
+  "@health {",
+  `\tpath ${HEALTH_PATH}`,
+  `\tvars_regexp {http.request.hostport} ${HEALTH_HOST.source}`,
+  "}",
+  "respond @health 200",
+];
 
 export const caddy: ProxyProgram = {
   passesTcp: false,
@@ -41,6 +52,7 @@ function site(address: string, rules: VirtualHost["rules"], options: ProxyOption
   const { proxies, named, kept, removed } = forwardingOf(options);
   const paths = rules.filter(({ path }) => path !== "/");
   const handlers = [
+    ...(rules.length === 0 ? HEALTH : []),
     "respond @loop 508",
     // HTTP/2 would get past the routes and these rules.
     "request_header @h2 -upgrade",
@@ -77,7 +89,7 @@ function pass(route: Route | undefined, proxies: readonly string[]): string[] {
     "\tlb_try_duration 5s",
     `\ttrusted_proxies ${proxies.join(" ")}`,
     // Caddy has appended its peer, which vouches for the last entry that is not loopback.
-    '\theader_up X-Forwarded-For "^.*?([^, ]+)(?:, *127[.][0-9.]+)*(,[^,]+)$" "$1$2"',
+    `\theader_up X-Forwarded-For "^.*?([^, ]+)(?:, *127[.][0-9.]+){0,${LOOPBACK_HOPS}}(,[^,]+)$" "$1$2"`,
     `\theader_up +Via "1.1 ${VIA_NAME}"`,
     "}",
   ];

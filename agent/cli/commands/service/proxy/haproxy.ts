@@ -3,6 +3,8 @@
 import { isWildcard } from "../../../../../worker/protocol/services/hosts.ts";
 import {
   DOT_SEGMENT,
+  HEALTH_HOST,
+  HEALTH_PATH,
   LOOP_HOPS,
   VIA_NAME,
 } from "../../../../../worker/protocol/services/http-rules.ts";
@@ -10,6 +12,7 @@ import { forwardingOf } from "./forwarding.ts";
 import {
   HEADER_KILOBYTES,
   IDLE_TIMEOUT,
+  LOOPBACK_HOPS,
   type ProxyOptions,
   type ProxyProgram,
   prefixPattern,
@@ -79,7 +82,11 @@ function virtualHosts(routes: readonly Route[], options: ProxyOptions): string[]
     "  mode http",
     ...httpFrontend(options),
     `  acl climbs path_reg -i '${DOT_SEGMENT.source}'`,
+    `  acl by_address req.fhdr(host) -m reg '${HEALTH_HOST.source}'`,
+    "  acl by_address req.fhdr_cnt(host) eq 0",
     ...rules,
+    `  use_backend healthy if { path ${HEALTH_PATH} } by_address`,
+    ...["", "backend healthy", "  mode http", "  http-request return status 200"],
     ...["", "backend malformed", "  mode http", "  http-request deny deny_status 400"],
     ...(hasWildcards ? ["", "backend unrouted", "  mode http"] : []),
   ];
@@ -99,13 +106,17 @@ function frontend({ name, mode, port }: Route, options: ProxyOptions): string[] 
 
 function httpFrontend(options: ProxyOptions): string[] {
   const { proxies, named, kept, removed } = forwardingOf(options);
+  const hops = Array.from({ length: LOOPBACK_HOPS }, (_, index) => `loopback${index + 1}`);
   const rules = [
     `return status 508 if { req.hdr_cnt(via) ge ${LOOP_HOPS} }`,
     "deny deny_status 400 if { req.fhdr(host) -m reg '[^][A-Za-z0-9_.~:-]' }",
     // HTTP/2 would get past the routes and these rules.
     "del-header upgrade if { req.fhdr(upgrade) -i -m sub h2 }",
-    "replace-header x-forwarded-for '^(.+), *127[.][0-9.]+$' '\\1'",
     "set-var(txn.client) req.hdr_ip(x-forwarded-for,-1) if proxied",
+    ...hops.map(
+      (_, index) =>
+        `set-var(txn.client) req.hdr_ip(x-forwarded-for,-${index + 2}) if proxied ${hops.slice(0, index + 1).join(" ")}`,
+    ),
     "set-header x-forwarded-for %[src]",
     "set-header x-forwarded-for '%[var(txn.client)], %[src]' if { var(txn.client) -m found }",
     "set-header x-forwarded-proto http unless proxied secure",
@@ -120,6 +131,9 @@ function httpFrontend(options: ProxyOptions): string[] {
     "  option idle-close-on-response",
     ...proxies.map((network) => `  acl proxied src ${network}`),
     ...named.map((network) => `  acl named src ${network}`),
+    ...hops.map(
+      (name, index) => `  acl ${name} req.hdr_ip(x-forwarded-for,-${index + 1}) 127.0.0.0/8`,
+    ),
     "  acl secure req.hdr(x-forwarded-proto,-1) -i https",
     ...rules.map((rule) => `  http-request ${rule}`),
   ];

@@ -4,6 +4,8 @@ import { addressText } from "../../../../../worker/protocol/services/endpoints.t
 import { isWildcard } from "../../../../../worker/protocol/services/hosts.ts";
 import {
   DOT_SEGMENT,
+  HEALTH_HOST,
+  HEALTH_PATH,
   LOOP_HOPS,
   VIA_NAME,
 } from "../../../../../worker/protocol/services/http-rules.ts";
@@ -11,6 +13,7 @@ import { forwardingOf } from "./forwarding.ts";
 import {
   HEADER_KILOBYTES,
   IDLE_TIMEOUT,
+  LOOPBACK_HOPS,
   type ProxyOptions,
   type ProxyProgram,
   prefixPattern,
@@ -48,6 +51,11 @@ const SERVER = [
   "proxy_set_header Connection $rimrock_connection;",
 ];
 
+const HEALTH = block(`location = ${HEALTH_PATH}`, [
+  `if ($rimrock_host ~ ${JSON.stringify(HEALTH_HOST.source)}) { return 200; }`,
+  "return 503;",
+]);
+
 export const nginx: ProxyProgram = {
   passesTcp: false,
   lines(routes, options) {
@@ -74,7 +82,8 @@ export const nginx: ProxyProgram = {
     ];
     if (options.isFragment) return http;
     // Otherwise the first service would get the requests for unknown hosts.
-    const unknown = hosts.length > 0 ? server([`${shared} default_server;`, ...headers], []) : [];
+    const unknown =
+      hosts.length > 0 ? server([`${shared} default_server;`, ...headers, ...HEALTH], []) : [];
     return [
       "worker_processes auto;",
       ...block("events", ["worker_connections 1024;"]),
@@ -103,7 +112,7 @@ function forwarding(options: ProxyOptions): { maps: string[]; headers: string[] 
       ...map(
         "for",
         "$rimrock_proxied,$http_x_forwarded_for",
-        '"~*^1.*?, *([0-9a-f.:]+)(, *127[.][0-9.]+)*$" "$1, $remote_addr"',
+        `"~*^1.*?, *([0-9a-f.:]+)(, *127[.][0-9.]+){0,${LOOPBACK_HOPS}}$" "$1, $remote_addr"`,
         "default $remote_addr",
       ),
       ...map(

@@ -32,6 +32,9 @@ const PLAIN_ID = /^\/[a-z\d][a-z\d./-]{0,200}$/;
 export const HEADER_KILOBYTES = 64;
 export const IDLE_TIMEOUT = "1h";
 
+/** How many a proxy skips in X-Forwarded-For. Without a bound, nginx would take quadratic time. */
+export const LOOPBACK_HOPS = 4;
+
 export interface ProxyOptions {
   /** An IP address. */
   readonly bind: string;
@@ -111,10 +114,14 @@ export function virtualHostsOf(routes: readonly Route[]): readonly VirtualHost[]
       hosts.set(host, [...(hosts.get(host) ?? []), { path, isTextPrefix, route }]);
   }
   const sorted = [...hosts].sort(([a], [b]) => Number(isWildcard(a)) - Number(isWildcard(b)));
-  return sorted.map(([host, rules]) => ({
-    host,
-    rules: rules.toSorted((a, b) => b.path.length - a.path.length),
-  }));
+  return sorted.map(([host, given]) => {
+    // `/api/` leaves `/api` to a rule for exactly that.
+    const twins = new Set(given.map(({ path }) => `${path}/`));
+    const rules = given.map(
+      (it): Rule => (twins.has(it.path) ? { ...it, isTextPrefix: true } : it),
+    );
+    return { host, rules: rules.sort((a, b) => b.path.length - a.path.length) };
+  });
 }
 
 /** A regular expression for the paths that a checked rule matches. */
@@ -197,7 +204,10 @@ function claimHosts(
   { hosts }: Routing,
   omit: Omitter,
 ): readonly HostRoute[] {
-  const distinct = new Map(wanted.map((route) => [routeText(route), route]));
+  const distinct = new Map<string, HostRoute>();
+  // An older control plane repeats a label's route without saying that it is a text prefix.
+  for (const route of wanted)
+    if (!distinct.has(routeText(route))) distinct.set(routeText(route), route);
   return [...distinct.values()].filter((route) => {
     const conflict = hosts.claim(service, route);
     if (conflict === undefined) return true;
