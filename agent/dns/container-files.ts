@@ -14,6 +14,7 @@ import type {
   RecoveredContainer,
 } from "../containerizer/containerizer.ts";
 import { ignoreErrors, readIfReadable, tryFile } from "../containerizer/host/files.ts";
+import { deleteFlatDirectory } from "../containerizer/host/quick-delete.ts";
 import type { ResolverFiles } from "../containerizer/resolver-files.ts";
 import type { DnsSettings, Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
 import type { Log } from "../shell/log.ts";
@@ -173,7 +174,7 @@ export class ContainerFiles implements Resolvers {
 
   /** The next agent process deletes what this cannot. */
   #delete(name: string): void {
-    ignoreErrors(() => fs.rmSync(join(this.#directory, name), { recursive: true, force: true }));
+    ignoreErrors(() => deleteFlatDirectory(join(this.#directory, name)));
   }
 
   #attach(spec: ContainerSpec, network: Notes["network"]): Result<ContainerSpec, FileError> {

@@ -10,7 +10,7 @@
  *    while a completed or ending run refers to them.
  * 3. A power failure may lose a new file. The API then omits that row; nothing else depends on it.
  */
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
@@ -18,6 +18,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
+import { deleteFile } from "../containerizer/host/quick-delete.ts";
 import type { CompletedRunRow, ExecutorRow, FrameworkRow, RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
 
@@ -92,7 +93,7 @@ export class History {
 
   #remove(name: string): void {
     try {
-      rmSync(join(this.#directory, name), { force: true });
+      deleteFile(join(this.#directory, name));
     } catch {
       // The next `open` tries again.
     }

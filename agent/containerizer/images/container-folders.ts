@@ -145,7 +145,9 @@ export class ContainerFolders {
   }
 
   async remove(id: string): Promise<void> {
-    await this.#store.discard(this.#store.containerFolder(id));
+    const folder = this.#store.containerFolder(id);
+    // Most containers have no image.
+    if (existsSync(folder)) await this.#store.discard(folder);
   }
 
   /** The images and layers that containers use. */

@@ -37,6 +37,8 @@ export class Container implements Confined {
   limitation: Limitation | undefined;
   totals: ContainerTotals | undefined;
   supervisorPid: number | undefined;
+  /** From its logger, if this agent process started it. */
+  drained: Promise<unknown> | undefined;
   readonly #records: Records;
   #started: StartedRecord | undefined;
 

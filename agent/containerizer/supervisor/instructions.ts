@@ -47,6 +47,8 @@ export function instructions(launch: Instructions): string {
       : [`echo ${oomScoreAdjust} 2>/dev/null >/proc/self/oom_score_adj`]),
     ...(openFiles === undefined ? [] : [`ulimit -S -n ${openFiles} 2>/dev/null`]),
     ...(resourceLimits === undefined ? [] : [`limit ${quoted(resourceLimits)}`]),
+    // The command starts even if the agent has just died.
+    "trap '' PIPE; echo taken 2>/dev/null >&0; trap - PIPE",
     // Variables that this shell or its parent added.
     "unset LC_ALL PWD OLDPWD SHLVL _",
     ...(command.exported.length === 0 ? [] : [`export ${quotedAll(command.exported)}`]),

@@ -1,157 +1,268 @@
 /**
- * The logger: a small shell beside the supervisor that copies a command's output from two pipes to
- * its log files. Like the supervisor, it outlives the agent. It exits when the last writer has.
+ * The logger: a small shell that starts a container's supervisor, and whose two children, the
+ * *copiers*, copy the output from two pipes to the log files. It outlives the agent.
  *
- * A command must not hold the files itself: `> /dev/stdout` opens its output again, which truncates
- * a file. Node's pipes are sockets, which cannot be opened that way, so the shell makes them.
+ * 1. A command must not hold the files itself: `> /dev/stdout` opens its output again, which
+ *    truncates a file. Node's pipes are sockets, which cannot be opened that way.
+ * 2. A logger serves one container after another, because forking Node costs more than the rest of
+ *    a launch. Each gets new pipes, so none can read or write the output of the next.
+ * 3. It is used again only if the last container read all of its script, and has left no writer.
+ * 4. Once the agent's sockets are closed, it exits after its container's last output.
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, constants, fchmodSync, openSync, type Stats, statSync } from "node:fs";
-import { Socket } from "node:net";
+import { type ChildProcess, spawn } from "node:child_process";
+import { closeSync, constants, fchmodSync, openSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { assert } from "../../../worker/std/assert.ts";
+import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LaunchError } from "../containerizer.ts";
 import { errnoOf, ignoreErrors, readIfReadable } from "../host/files.ts";
-import { isAlive } from "./ends.ts";
-import { type HostTools, SYSTEM_PATH } from "./host-tools.ts";
+import { identityOf, isAlive, signalName } from "./ends.ts";
+import { quotedAll, SYSTEM_PATH } from "./host-tools.ts";
+import { MACHINE_DESCRIPTOR } from "./instructions.ts";
 import type { SandboxOutput } from "./output.ts";
-import { bootId, ProcessTable } from "./process-table.ts";
+import { bootId } from "./process-table.ts";
 import type { ProcessIdentity } from "./records.ts";
+import { ShellSocket } from "./shell-socket.ts";
+import {
+  CONTROL_DESCRIPTOR,
+  FIRST_DESCRIPTOR,
+  Supervisor,
+  type SupervisorStart,
+  supervisorArgv,
+} from "./supervisor.ts";
 
-const NAME = "rimrock-logger";
+export const LOGGER_NAME = "rimrock-logger";
 
 /**
- * Each reader reports its PID, and waits until the agent has opened its pipe (descriptor 4) and
- * closed the socket (3). cat(1) fails on a full disk; it starts again, so that the command gets no
+ * A copier reads a log's path from its socket, makes a pipe, reports its PID, and waits until the
+ * agent has opened the pipe (descriptor 4). A here-document is a pipe that costs no process, except
+ * in bash before 5.1. cat(1) fails on a full disk; it starts again, so that the command gets no
  * SIGPIPE.
  */
-const SCRIPT = `copy() {
-  exec 4<&0
-  read -r self rest </proc/self/stat
-  echo "$1 $self" >&3
-  read -r rest <&3
-  exec 3<&- 4<&-
-  until cat; do sleep 0.1; done
+const SCRIPT = `report_pid() {
+  cd -P /proc/self && echo "\${PWD#/proc/}"
+  cd /
 }
-: | copy stdout 2>/dev/null &
-: | copy stderr >&2 2>/dev/null &
-exec 3<&-
-wait`;
-
-/** Argument: a process group. It continues when stdin closes, so also if the agent dies. */
-const PAUSE_SCRIPT = `kill -s STOP -- "-$1" || exit
-read -r rest
-kill -s CONT -- "-$1"`;
+serve() {
+  read -r rest <&4
+  report_pid >&3
+  read -r rest <&3
+  until cat <&4 3<&- 4<&-; do sleep 0.1; done
+}
+copy() {
+  exec </dev/null 4<&- 9<&-
+  PATH=${SYSTEM_PATH}
+  while read -r log <&3; do
+    exec >>"$log" 4<<END || exit
+pipe
+END
+    if [ -p /proc/self/fd/4 ]; then serve; else : | serve 4<&0; fi
+    exec >/dev/null 4<&-
+    echo drained >&3
+  done
+}
+copy &
+{ exec 3<&4; copy; } &
+exec 3<&- 4<&-
+trap wait EXIT
+trap : PIPE
+supervise() {
+  report_pid >&0
+  exec "$@" </dev/null
+}
+`;
 
 /** A process that has escaped its container may hold a pipe for ever. */
 const DRAIN_TIMEOUT_MS = 2_000;
-const PAUSE_TIMEOUT_MS = 2_000;
+/** A container that runs longer keeps its logger for good, which saves the agent three sockets. */
+const REUSE_MS = 10_000;
+/** Beyond those that are always kept, an idle logger exits after this long. */
+const IDLE_MS = 5_000;
+const ORPHAN_POLL_MS = 250;
 
-export interface Logger {
+type Start = Omit<SupervisorStart, "streams">;
+
+export interface Logged {
+  readonly supervisor: Supervisor;
   /** The text of `<id>.logger`: the boot id and the logger's /proc/<pid>/stat. */
-  readonly record: string;
-  /** The write ends. The caller closes them. */
-  readonly pipes: SandboxOutput;
+  readonly logger: string;
+  /** Resolves when all output is in the files. */
+  readonly drained: Promise<unknown>;
 }
 
-/** `files`: open for appending. The caller closes them. */
-export async function startLogger(
-  files: SandboxOutput,
-  tools: HostTools,
-): Promise<Result<Logger, LaunchError>> {
-  const opened: number[] = [];
-  let control: unknown;
-  try {
-    const child = spawn(tools.sh, ["-c", SCRIPT, NAME], {
-      cwd: "/",
-      detached: true,
-      env: { PATH: SYSTEM_PATH, LC_ALL: "C" },
-      stdio: ["ignore", files.stdout, files.stderr, "pipe"],
-    });
-    child.unref();
-    await once(child, "spawn");
-    control = child.stdio[3];
-    assert(control instanceof Socket, "node:child_process makes its pipes of sockets");
-    const readers = await readersOf(control);
-    // The shell exits only if it cannot fork.
-    if (readers === undefined)
-      return err({ code: "SPAWN_FAILED", path: tools.sh, errno: "EAGAIN" });
-    for (const pid of readers) {
-      const pipe = openSync(`/proc/${pid}/fd/4`, constants.O_WRONLY);
-      opened.push(pipe);
-      // The command may become any user. Only who can inspect a holder can reach a pipe.
-      fchmodSync(pipe, 0o666);
+export class Loggers {
+  #kept: number;
+  /** The most recently used one is last. */
+  readonly #idle = new Map<Logger, NodeJS.Timeout>();
+
+  /** `kept`: how many stay while the agent is idle. With 0, none is used twice. */
+  constructor(kept: number) {
+    this.#kept = kept;
+  }
+
+  /** `files`: open for appending. The caller closes them. */
+  async start(start: Start, files: SandboxOutput): Promise<Result<Logged, LaunchError>> {
+    const idle = [...this.#idle.keys()].pop();
+    let logger = idle && this.#take(idle);
+    try {
+      logger ??= await Logger.spawn(start.tools.sh);
+      return ok(await logger.start(start, files, (done) => this.#keep(done)));
+    } catch (cause) {
+      logger?.close();
+      // It may have been killed while it was idle.
+      if (idle !== undefined) return await this.start(start, files);
+      return err({ code: "SPAWN_FAILED", path: start.tools.sh, errno: errnoOf(cause) });
     }
-    const [stdout = -1, stderr = -1] = opened;
-    const record = `${bootId()} ${readIfReadable(`/proc/${child.pid}/stat`)}`;
-    return ok({ record, pipes: { stdout, stderr } });
-  } catch (cause) {
-    for (const pipe of opened) closeSync(pipe);
-    return err({ code: "SPAWN_FAILED", path: tools.sh, errno: errnoOf(cause) });
-  } finally {
-    if (control instanceof Socket) control.destroy();
+  }
+
+  close(): void {
+    this.#kept = 0;
+    for (const logger of this.#idle.keys()) this.#take(logger).close();
+  }
+
+  #keep(logger: Logger): void {
+    const expire = (): void => {
+      if (this.#idle.size > this.#kept) this.#take(logger).close();
+    };
+    if (this.#kept === 0) logger.close();
+    else this.#idle.set(logger, setTimeout(expire, IDLE_MS).unref());
+  }
+
+  #take(logger: Logger): Logger {
+    clearTimeout(this.#idle.get(logger));
+    this.#idle.delete(logger);
+    return logger;
   }
 }
 
-/** The PIDs of the readers of stdout and stderr; undefined if the logger exits first. */
-function readersOf(control: Socket): Promise<readonly string[] | undefined> {
-  return new Promise((resolve) => {
-    let text = "";
-    control.on("data", (data) => {
-      text += String(data);
-      const stdout = /^stdout (\d+)\n/m.exec(text)?.[1];
-      const stderr = /^stderr (\d+)\n/m.exec(text)?.[1];
-      if (stdout !== undefined && stderr !== undefined) resolve([stdout, stderr]);
-    });
-    control.on("error", () => resolve(undefined));
-    control.on("close", () => resolve(undefined));
-  });
+class Logger {
+  readonly #record: string;
+  readonly #shell: ShellSocket;
+  readonly #copiers: readonly [ShellSocket, ShellSocket];
+  readonly #control: ShellSocket;
+  readonly #child: ChildProcess;
+  readonly #exited: Promise<unknown>;
+
+  static async spawn(sh: string): Promise<Logger> {
+    const stdio = Array.from({ length: CONTROL_DESCRIPTOR + 1 }, (_, descriptor) =>
+      [3, 4, 5, CONTROL_DESCRIPTOR].includes(descriptor) ? "pipe" : "ignore",
+    );
+    const options = { cwd: "/", detached: true, env: { LC_ALL: "C" }, stdio };
+    // Node cannot read from the socket that it gives a child as stdin.
+    const child = spawn(sh, ["-c", `exec "$0" -s ${LOGGER_NAME} <&5 5<&-`, sh], options);
+    if (child.pid === undefined) throw await new Promise((failed) => child.once("error", failed));
+    return new Logger(child);
+  }
+
+  private constructor(child: ChildProcess) {
+    this.#child = child;
+    this.#exited = new Promise((resolve) => child.once("exit", resolve));
+    this.#record = `${bootId()} ${readIfReadable(`/proc/${child.pid}/stat`)}`;
+    this.#shell = new ShellSocket(child, 5);
+    this.#copiers = [new ShellSocket(child, 3), new ShellSocket(child, 4)];
+    this.#control = new ShellSocket(child, CONTROL_DESCRIPTOR);
+    this.#shell.write(SCRIPT);
+  }
+
+  /** Throws if the shells cannot fork, or the agent has no descriptor left. */
+  async start(
+    start: Start,
+    files: SandboxOutput,
+    onIdle: (logger: Logger) => void,
+  ): Promise<Logged> {
+    // Only a launch keeps the agent process alive, and not a container.
+    this.#child.ref();
+    const pid = await this.#fork(start, files).finally(() => this.#child.unref());
+    const identity = ignoreErrors(() => identityOf(pid));
+    const ended = this.#shell
+      .line()
+      .then((status) => (status === undefined ? orphanEnded(identity) : exitText(status)));
+    const supervisor = new Supervisor(pid, ended, this.#control);
+    const copied = Promise.all(this.#copiers.map((copier) => copier.line()));
+    const retire = (): void => {
+      for (const socket of [...this.#copiers, this.#control]) socket.close();
+    };
+    const timer = supervisor.taken.then(() => setTimeout(retire, REUSE_MS).unref());
+    const drained = Promise.all([copied, supervisor.taken, timer, ended]).then(
+      async ([lines, hasReadAll, retirement]) => {
+        clearTimeout(retirement);
+        if (hasReadAll && lines.every(Boolean) && this.#control.isOpen) return onIdle(this);
+        this.close();
+        await this.#exited;
+      },
+    );
+    return { supervisor, logger: this.#record, drained };
+  }
+
+  close(): void {
+    for (const socket of [this.#shell, ...this.#copiers, this.#control]) socket.close();
+  }
+
+  /** Returns the supervisor's PID. By then, it has opened all that the agent holds for it. */
+  async #fork(start: Start, files: SandboxOutput): Promise<number> {
+    const pipes: number[] = [];
+    try {
+      this.#copiers[0].write(`${pathOf(files.stdout)}\n`);
+      this.#copiers[1].write(`${pathOf(files.stderr)}\n`);
+      for (const copier of this.#copiers) {
+        pipes.push(openSync(`/proc/${await pidFrom(copier)}/fd/4`, constants.O_WRONLY));
+        // The command may become any user. Only who can inspect a holder can reach a pipe.
+        fchmodSync(defined(pipes.at(-1), "it was just opened"), 0o666);
+        copier.write("opened\n");
+      }
+      const redirections = [
+        ...pipes.map((pipe, at) => `${at + 1}>${pathOf(pipe)}`),
+        ...(start.descriptors ?? []).map((it, at) => `${FIRST_DESCRIPTOR + at}<${pathOf(it)}`),
+        ...(start.kind.seesMachine ? [`${MACHINE_DESCRIPTOR}</`] : []),
+      ];
+      const run = `exec ${redirections.join(" ")} && supervise ${quotedAll(supervisorArgv(start))}`;
+      this.#shell.write(`(${run}); echo "status $?" >&0\n`);
+      return await pidFrom(this.#shell);
+    } finally {
+      for (const pipe of pipes) closeSync(pipe);
+    }
+  }
 }
 
-/** For a container whose processes are gone: resolves when their output is in the files. */
-export async function loggerDrained(logger: ProcessIdentity | undefined): Promise<void> {
+/** Where a shell can open one of the agent's descriptors. */
+function pathOf(descriptor: number): string {
+  return `/proc/${process.pid}/fd/${descriptor}`;
+}
+
+async function pidFrom(socket: ShellSocket): Promise<number> {
+  const pid = Number(await socket.line());
+  // A shell exits if it cannot fork.
+  if (!pid) throw Object.assign(new Error("the logger has exited"), { code: "EAGAIN" });
+  return pid;
+}
+
+/** `line`: "status 137". */
+function exitText(line: string): string {
+  return signalName(Number(line.split(" ")[1]) - 128) ?? line;
+}
+
+/** For a supervisor whose logger was killed. */
+async function orphanEnded(supervisor: ProcessIdentity | undefined): Promise<string> {
+  while (supervisor && ignoreErrors(() => isAlive(supervisor)) !== false)
+    await sleep(ORPHAN_POLL_MS, undefined, { ref: false });
+  return "killed";
+}
+
+/**
+ * For a container whose processes are gone: resolves when their output is in the files. It takes
+ * `Logged.drained`, or the logger that an earlier agent process started.
+ */
+export async function loggerDrained(
+  logger: Promise<unknown> | ProcessIdentity | undefined,
+): Promise<void> {
+  if (logger instanceof Promise)
+    return await new Promise((resolve) => {
+      const timer = setTimeout(resolve, DRAIN_TIMEOUT_MS);
+      void logger.then(() => resolve(clearTimeout(timer)));
+    });
   const deadlineMs = performance.now() + DRAIN_TIMEOUT_MS;
   for (let pauseMs = 1; performance.now() < deadlineMs; pauseMs = Math.min(2 * pauseMs, 50)) {
     if (logger === undefined || !isAlive(logger)) return;
     await sleep(pauseMs);
   }
-}
-
-/**
- * Runs `work` while no logger writes to the file; the command blocks once its pipe is full. A log
- * has no logger if Docker runs its task, or if an agent of an earlier release started it.
- */
-export async function withLoggerPaused(log: Stats, work: () => Promise<void>): Promise<void> {
-  const table = new ProcessTable();
-  const leaders = (await table.snapshot()).filter(({ pid, groupId }) => pid === groupId);
-  const logger = leaders.find(({ pid }) => isLoggerOf(pid, log));
-  if (logger === undefined) return await work();
-  const pause = spawn("/bin/sh", ["-c", PAUSE_SCRIPT, "rimrock-pause", String(logger.pid)], {
-    detached: true,
-    stdio: ["pipe", "ignore", "ignore"],
-  });
-  await once(pause, "spawn");
-  const resumed = once(pause, "exit");
-  try {
-    const deadlineMs = performance.now() + PAUSE_TIMEOUT_MS;
-    while (performance.now() < deadlineMs) {
-      const members = (await table.snapshot()).filter(({ groupId }) => groupId === logger.pid);
-      if (members.every(({ state }) => state === "T" || state === "Z")) break;
-      await sleep(1);
-    }
-    await work();
-  } finally {
-    pause.stdin.destroy();
-    await resumed;
-  }
-}
-
-function isLoggerOf(pid: number, { dev, ino }: Stats): boolean {
-  if (!readIfReadable(`/proc/${pid}/cmdline`)?.endsWith(`\0${NAME}\0`)) return false;
-  return [1, 2].some((descriptor) => {
-    const file = ignoreErrors(() => statSync(`/proc/${pid}/fd/${descriptor}`));
-    return file?.dev === dev && file.ino === ino;
-  });
 }

@@ -38,6 +38,7 @@ import {
   tryFile,
   writePrivate,
 } from "../host/files.ts";
+import { deleteFile } from "../host/quick-delete.ts";
 import { parseStat } from "./process-table.ts";
 import { type CommandEnd, parseCpuSeconds, parseEnded } from "./script.ts";
 
@@ -215,7 +216,7 @@ export class Records {
   }
 
   removeMounts(record: string): void {
-    rmSync(`${record}.mounts`, { force: true });
+    deleteFile(`${record}.mounts`);
   }
 
   #read(id: ContainerId, suffix: Suffix): string | undefined {
@@ -244,8 +245,8 @@ export class Records {
   remove(id: ContainerId): void {
     const record = this.pathOf(id);
     const paths = SUFFIXES.toReversed().map((suffix) => record + suffix);
-    // Most do not exist, and `rmSync` builds an error for each of those.
-    for (const path of paths.filter(existsSync)) rmSync(path, { force: true });
+    // Most do not exist, and deleting builds an error for each of those.
+    for (const path of paths.filter(existsSync)) deleteFile(path);
   }
 }
 

@@ -161,7 +161,7 @@ ${LEAD}
 read -r boot </proc/sys/kernel/random/boot_id
 read -r line </proc/$$/stat
 exec 3>>"$record.ended" 4<&0
-echo >&3 && echo "$boot $line" >"$record.started" || exit 1
+echo >&3 && echo "$boot $line" >>"$record.started" || exit 1
 if [ "$init" != init ]; then
   lead "$@"
   exit

@@ -56,8 +56,7 @@ import { type Entry, type Isolation, signalProcess } from "./isolation.ts";
 import { loggerDrained } from "./logger.ts";
 import { NOT_ABSOLUTE } from "./output.ts";
 import { Records } from "./records.ts";
-import type { Supervisor } from "./supervisor.ts";
-import { Supervisors } from "./supervisors.ts";
+import { type Provided, Supervisors } from "./supervisors.ts";
 import { setTerminalSize, terminalOf } from "./terminal.ts";
 import { accountOf, findUser, homeOf } from "./users.ts";
 import { startWatchdog } from "./watchdog.ts";
@@ -295,13 +294,13 @@ export class SupervisedContainerizer implements Containerizer {
     if (!command.ok) return this.#undo(spec, command.error);
     if (!provided.ok) return this.#undo(spec, provided.error);
     const { supervisor, mountsFile } = provided.value;
-    this.#follow(spec, supervisor);
+    this.#follow(spec, provided.value);
     const launch = { entry: entry.value, sandboxDirectory, mountsFile, command: command.value };
     supervisor.run(instructions({ ...launch, openFiles: facts.tools.openFiles }));
     return ok({ pid: supervisor.pid });
   }
 
-  #follow(spec: ContainerSpec, { pid, ended }: Supervisor): void {
+  #follow(spec: ContainerSpec, { supervisor: { pid, ended }, drained }: Provided): void {
     const container = new Container(this.#records, {
       containerId: spec.containerId,
       hasGrace: false,
@@ -310,6 +309,7 @@ export class SupervisedContainerizer implements Containerizer {
       inside: spec.inside,
       groupId: sharedGroup(spec),
     });
+    container.drained = drained;
     container.awaitsTerminal = spec.terminal !== undefined;
     this.#containers.set(spec.containerId, container);
     void ended.then((how) => {
@@ -436,7 +436,7 @@ export class SupervisedContainerizer implements Containerizer {
     let termination = await retryIfExhausted(() => this.#endOf(container, unseen));
     await Promise.all(this.#inside(id).map(({ containerId }) => this.destroy(containerId)));
     await this.#sweep(container);
-    await retryIfExhausted(() => loggerDrained(this.#records.logger(id)));
+    await retryIfExhausted(() => loggerDrained(container.drained ?? this.#records.logger(id)));
     const limitation = await retryIfExhausted(() => this.#limitOf(container, termination));
     if (limitation !== undefined) {
       // Record it before removing the cgroup, the only other evidence.

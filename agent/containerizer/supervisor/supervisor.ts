@@ -1,14 +1,15 @@
 /** Starts a detached supervisor, which does the common setup and then waits for instructions. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
-import { Socket } from "node:net";
 import { assert } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LaunchError, StandardStreams } from "../containerizer.ts";
 import { errnoOf } from "../host/files.ts";
+import { deferred } from "../host/waiting.ts";
 import type { HostTools } from "./host-tools.ts";
 import { MACHINE_DESCRIPTOR } from "./instructions.ts";
 import { COMMAND_FUNCTIONS, SUPERVISOR_SCRIPT } from "./script.ts";
+import { ShellSocket } from "./shell-socket.ts";
 
 /** Everything that must be known at its start. Supervisors of one kind are interchangeable. */
 export interface SupervisorKind {
@@ -32,7 +33,7 @@ export interface SupervisorStart {
   readonly descriptors?: readonly number[];
 }
 
-const CONTROL_DESCRIPTOR = 9;
+export const CONTROL_DESCRIPTOR = 9;
 /** The supervisor has descriptors 5 to 8 free for namespaces; later shells close them. */
 export const FIRST_DESCRIPTOR = 5;
 
@@ -40,54 +41,44 @@ export class Supervisor {
   readonly pid: number;
   /** Resolves with its signal or exit status, as text. */
   readonly ended: Promise<string>;
-  /** Resolves when the socket closes: the command has started, or never will. */
-  readonly taken: Promise<void>;
   isGone = false;
-  readonly #control: Socket;
+  readonly #control: ShellSocket;
+  readonly #taken = deferred<boolean>();
+  /** Resolves to true when the command starts, or to false if it may never. */
+  readonly taken = this.#taken.promise;
 
-  constructor(child: ChildProcess, pid: number, control: Socket) {
+  constructor(pid: number, ended: Promise<string>, control: ShellSocket) {
     this.pid = pid;
     this.#control = control;
-    this.ended = new Promise((resolve) => {
-      child.once("exit", (code, signal) => {
-        this.isGone = true;
-        resolve(signal ?? `status ${code}`);
-      });
+    this.ended = ended;
+    void ended.then(() => {
+      this.isGone = true;
+      // After the response, which may be waiting in its socket.
+      setImmediate(() => this.#taken.resolve(false));
     });
-    this.taken = new Promise((resolve) => control.once("close", () => resolve()));
-    // An error means that it has exited, which `ended` reports.
-    control.on("error", () => {});
     control.write(COMMAND_FUNCTIONS);
-    // A paused socket would never emit "close".
-    control.resume();
-    // A container must not keep the agent process alive.
-    child.unref();
-    control.unref();
   }
 
   /** Sends setup steps. Resolves to true when they are done, or false if the shell exits. */
   prepare(text: string): Promise<boolean> {
     // The shell answers on the same socket.
     this.#control.write(`${text}echo prepared >&0\n`);
-    const control = this.#control;
-    return Promise.race([
-      new Promise<boolean>((resolve) => control.once("data", () => resolve(true))),
-      this.taken.then(() => false),
-    ]);
+    return Promise.race([this.#control.line().then(Boolean), this.taken]);
   }
 
   /** Sends the final script, which starts the command. */
   run(text: string): void {
-    this.#control.end(text);
+    this.#control.write(text);
+    void this.#control.line().then((line) => this.#taken.resolve(line === "taken"));
   }
 
   /** Closes the socket, so that the supervisor exits as it would if the agent died. */
   dismiss(): void {
-    this.#control.destroy();
+    this.#control.close();
   }
 }
 
-/** Starts it in a new session. It inherits only the descriptors named here. */
+/** Starts it without a logger, in a new session. It inherits only the descriptors named here. */
 export async function startSupervisor(
   start: SupervisorStart,
 ): Promise<Result<Supervisor, LaunchError>> {
@@ -122,12 +113,19 @@ export async function startSupervisor(
     const cause = await new Promise((resolve) => spawned.once("error", resolve));
     return err({ code: "SPAWN_FAILED", path: file, errno: errnoOf(cause) });
   }
-  const control = Array.from<unknown>(spawned.stdio)[CONTROL_DESCRIPTOR];
-  assert(control instanceof Socket, "node:child_process makes its pipes of sockets");
-  return ok(new Supervisor(spawned, spawned.pid, control));
+  // A container must not keep the agent process alive.
+  spawned.unref();
+  const ended = new Promise<string>((resolve) =>
+    spawned.once("exit", (code, signal) => resolve(signal ?? `status ${code}`)),
+  );
+  return ok(new Supervisor(spawned.pid, ended, new ShellSocket(spawned, CONTROL_DESCRIPTOR)));
 }
 
-function supervisorArgv({ kind, tools, record }: SupervisorStart): readonly string[] {
+export function supervisorArgv({
+  kind,
+  tools,
+  record,
+}: Omit<SupervisorStart, "streams">): readonly string[] {
   const { sh, leader, env, setsid, envSignalOptions: signals } = tools;
   const shell = [setsid, sh, "-s", "rimrock-command"];
   const become = signals.length === 0 ? shell : [env, ...signals, ...shell];

@@ -11,29 +11,24 @@ import { isAlive } from "./ends.ts";
 import type { HostTools } from "./host-tools.ts";
 import { preparation } from "./instructions.ts";
 import type { Entry, Setup } from "./isolation.ts";
-import { startLogger } from "./logger.ts";
-import { openOutput, placeOutput, type SandboxOutput } from "./output.ts";
+import { type Logged, Loggers } from "./logger.ts";
+import { openOutput, placeOutput } from "./output.ts";
 import { readProcess } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
 import { SpareDemand } from "./spare-demand.ts";
-import {
-  type Supervisor,
-  type SupervisorKind,
-  type SupervisorStart,
-  startSupervisor,
-} from "./supervisor.ts";
+import { type SupervisorKind, type SupervisorStart, startSupervisor } from "./supervisor.ts";
 
 /** Delay between a command's start and the next spare. */
 const REFILL_AFTER_MS = 10;
 
-export interface Provided {
-  readonly supervisor: Supervisor;
+export interface Provided extends Started {
   /** An fstab file with the remaining mounts, if any. */
   readonly mountsFile: string | undefined;
 }
 
 export class Supervisors {
   readonly #records: Records;
+  readonly #loggers: Loggers;
   readonly #spares: Spares;
   readonly #demand: SpareDemand;
   /** The number of launches whose command has not started yet. */
@@ -43,7 +38,8 @@ export class Supervisors {
   constructor(records: Records, spares: number) {
     this.#records = records;
     this.#demand = new SpareDemand(spares);
-    this.#spares = new Spares(records, this.#demand);
+    this.#loggers = new Loggers(spares);
+    this.#spares = new Spares(records, this.#demand, this.#loggers);
   }
 
   /** The container's id must be reserved. An error leaves no supervisor behind. */
@@ -75,6 +71,7 @@ export class Supervisors {
     clearTimeout(this.#refill);
     this.#demand.close();
     this.#spares.close();
+    this.#loggers.close();
   }
 
   #takeSpare({ spec, account, entry }: CommandPlan): Spare | undefined {
@@ -99,10 +96,10 @@ export class Supervisors {
     if (!mounts.ok) return mounts;
     const started = spare === undefined ? await this.#start(plan, record) : ok(spare);
     if (!started.ok) return started;
-    const { supervisor, logger } = started.value;
+    const { supervisor, logger, drained } = started.value;
     // Without the record (a full disk), the task's end may be reported before its last output.
     if (logger !== undefined) this.#records.write(plan.spec.containerId, ".logger", logger);
-    return ok({ supervisor, mountsFile: mounts.value });
+    return ok({ supervisor, drained, mountsFile: mounts.value });
   }
 
   async #start(plan: CommandPlan, record: string): Promise<Result<Started, LaunchError>> {
@@ -114,29 +111,14 @@ export class Supervisors {
     }
     const output = openOutput(spec.sandboxDirectory, entry.owner ?? account);
     if (!output.ok) return output;
-    const started = await startWithLogger(start, output.value);
+    const started = await this.#loggers.start(start, output.value);
     for (const file of Object.values(output.value)) closeSync(file);
     return started;
   }
 }
 
-interface Started {
-  readonly supervisor: Supervisor;
-  /** Its logger's record, unless the command has streams of its own. */
-  readonly logger?: string;
-}
-
-async function startWithLogger(
-  start: Omit<SupervisorStart, "streams">,
-  files: SandboxOutput,
-): Promise<Result<Started, LaunchError>> {
-  const logger = await startLogger(files, start.tools);
-  if (!logger.ok) return logger;
-  const { pipes, record } = logger.value;
-  const started = await startSupervisor({ ...start, streams: pipes });
-  for (const pipe of Object.values(pipes)) closeSync(pipe);
-  return started.ok ? ok({ supervisor: started.value, logger: record }) : started;
-}
+/** A command with streams of its own has no logger. */
+type Started = Partial<Logged> & Pick<Logged, "supervisor">;
 
 function setupOf({ space }: Entry): Setup | undefined {
   return space?.kind === "NEW" ? space.setup : undefined;
@@ -193,13 +175,15 @@ interface Waiting extends Spare {
 export class Spares {
   readonly #records: Records;
   readonly #demand: SpareDemand;
+  readonly #loggers: Loggers;
   #waiting: Waiting[] = [];
   #wanted: SupervisorKind | undefined;
   #others = 0;
   #isMaking = false;
   #isClosed = false;
 
-  constructor(records: Records, demand: SpareDemand) {
+  constructor(records: Records, demand: SpareDemand, loggers: Loggers) {
+    this.#loggers = loggers;
     this.#records = records;
     this.#demand = demand;
   }
@@ -249,7 +233,7 @@ export class Spares {
     if (host === undefined) return false;
     const steps = this.#stepsOf(kind, record);
     const output = { stdout: `${record}.stdout`, stderr: `${record}.stderr` };
-    const made = steps.ok ? await start({ kind, tools, record, output }) : steps;
+    const made = steps.ok ? await start(this.#loggers, { kind, tools, record, output }) : steps;
     if (!steps.ok || !made.ok) {
       this.#records.removeSpare(record);
       return false;
@@ -308,6 +292,7 @@ export class Spares {
 }
 
 async function start(
+  loggers: Loggers,
   spare: Omit<SupervisorStart, "streams"> & Pick<Spare, "output">,
 ): Promise<Result<Started, unknown>> {
   const opened: number[] = [];
@@ -316,7 +301,7 @@ async function start(
       opened.push(openSync(path, "ax", 0o644));
     }
     const [stdout = -1, stderr = -1] = opened;
-    return await startWithLogger(spare, { stdout, stderr });
+    return await loggers.start(spare, { stdout, stderr });
   } catch (cause) {
     return err(cause);
   } finally {

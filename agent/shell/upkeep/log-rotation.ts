@@ -17,7 +17,7 @@ import { rotatedFileId } from "../../../worker/protocol/log-stream.ts";
 import { timesPathOf } from "../../../worker/protocol/output-times.ts";
 import { Recent } from "../../../worker/std/recent.ts";
 import { errnoOf, ignoreErrors, withFile } from "../../containerizer/host/files.ts";
-import { withLoggerPaused } from "../../containerizer/supervisor/logger.ts";
+import { withLoggerPaused } from "../../containerizer/supervisor/logger-pause.ts";
 import type { Log } from "../log.ts";
 import { releaseBeginning } from "../reserve-space.ts";
 import { forgetTimes } from "./log-times.ts";

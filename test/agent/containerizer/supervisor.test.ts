@@ -161,6 +161,7 @@ for (const program of shells) {
         });
         assert.ok(started.ok);
         started.value.run(text.slice(0, length));
+        started.value.dismiss();
         await within(10_000, started.value.ended);
         return readFileSync(`${record}.ended`, "utf8");
       });
@@ -175,6 +176,7 @@ for (const program of shells) {
       const started = await startSupervisor({ kind: PLAIN, tools: tools.value, record, streams });
       assert.ok(started.ok);
       started.value.run(text.slice(0, whole));
+      started.value.dismiss();
       await within(10_000, started.value.ended);
       assert.ok(existsSync(mark), "a text that is whole runs");
       closeSync(said);

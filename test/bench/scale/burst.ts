@@ -1,5 +1,6 @@
 /** One real agent with cgroups behind a real control plane: bursts, and a stream of tasks. */
 
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readIfReadable } from "../../../agent/containerizer/host/files.ts";
@@ -30,6 +31,21 @@ const rate: Figure = {
   unit: "tasks/s",
   budget: { atLeast: 80 },
   mesos: "21",
+};
+const inBatches: Figure = {
+  name: `tasks in cgroups on one agent, launch to end, in batches of ${BURST}`,
+  unit: "tasks/s",
+  budget: undefined,
+};
+const ofBareNode: Figure = {
+  name: "the same, relative to a Node program that only spawns the command",
+  unit: "%",
+  budget: undefined,
+};
+const started: Figure = {
+  name: "processes and threads that the machine starts for such a task",
+  unit: "processes",
+  budget: { atMost: 9 },
 };
 const cost: Figure = {
   name: "CPU of such a task, the agent and all its processes",
@@ -68,12 +84,14 @@ async function measureOn(framework: BenchFramework, pid: number): Promise<Measur
       await sleep(pauseMs);
       const ids = Array.from({ length: size }, () => `task-${number++}`);
       const [startCpuMs, startMs] = [treeCpuMs(pid), performance.now()];
+      const forks = forkCount();
       const allMs = async (state: "TASK_RUNNING" | "TASK_FINISHED") =>
         Math.max(...(await Promise.all(ids.map((id) => framework.reached(id, state))))) - startMs;
       await framework.launchOnAll(ids.map((id) => ({ id, command: "true" })));
       results.push({
         runningMs: await allMs("TASK_RUNNING"),
         perSecond: (1_000 * size) / (await allMs("TASK_FINISHED")),
+        processes: (forkCount() - forks) / size,
         cpuMs: (treeCpuMs(pid) - startCpuMs) / size,
       });
     }
@@ -84,7 +102,15 @@ async function measureOn(framework: BenchFramework, pid: number): Promise<Measur
   // The agent makes extra spare supervisors only in pauses.
   const busy = await rounds(ROUNDS, BURST);
   const rested = await rounds(ROUNDS, BURST, PAUSE_MS);
+  const bare = bareRate();
   return [
+    { figure: inBatches, samples: busy.map((each) => each.perSecond) },
+    {
+      figure: ofBareNode,
+      samples: busy.map((each) => (100 * each.perSecond) / bare),
+      facts: { bare },
+    },
+    { figure: started, samples: busy.map((each) => each.processes) },
     { figure: toRunning("without a pause"), samples: busy.map((each) => each.runningMs) },
     {
       figure: toRunning("1.5 s after the last burst"),
@@ -93,6 +119,20 @@ async function measureOn(framework: BenchFramework, pid: number): Promise<Measur
     { figure: rate, samples: streams.map((each) => each.perSecond) },
     { figure: cost, samples: streams.map((each) => each.cpuMs) },
   ];
+}
+
+function forkCount(): number {
+  return Number(/^processes (\d+)/m.exec(readIfReadable("/proc/stat") ?? "")?.[1]);
+}
+
+/** Commands a second, in the same batches. */
+function bareRate(): number {
+  const program = `import { spawn } from "node:child_process";
+    const run = () => new Promise((done) => spawn("/bin/sh", ["-c", "true"], { stdio: "ignore" }).on("exit", done));
+    const startMs = performance.now();
+    for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: ${BURST} }, run));
+    process.stdout.write(String(${10_000 * BURST} / (performance.now() - startMs)));`;
+  return Number(execFileSync(process.execPath, ["--input-type=module", "-e", program]));
 }
 
 /** Of a process and all its descendants, those that have ended included. */
