@@ -15,7 +15,6 @@ import type { Figure, Measured } from "./figure.ts";
 const added: Figure = {
   name: "RUN_TASK received → process started (docker, image present), beyond Docker's own time",
   unit: "ms",
-  budget: { atMost: 10 },
 };
 const engine: Figure = {
   name: "Docker's own time: two calls → process started",

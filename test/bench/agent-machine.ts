@@ -16,17 +16,14 @@ const figures = {
   process: {
     name: "RUN_TASK received → process started (process)",
     unit: "ms",
-    budget: { atMost: 5 },
   },
   cgroups: {
     name: "RUN_TASK received → process started (cgroups)",
     unit: "ms",
-    budget: { atMost: 12 },
   },
   thousand: {
     name: "1,000 short tasks, cgroups, at most 100 at a time, all statuses acknowledged",
     unit: "ms",
-    budget: { atMost: 15_000 },
     mesos: "about 30,000 to launch them",
   },
   resident: {
@@ -42,7 +39,6 @@ const figures = {
   recovery: {
     name: "agent killed with 200 running tasks: start → all re-attached and registered",
     unit: "ms",
-    budget: { atMost: 2_000 },
   },
 } as const satisfies { readonly [name: string]: Figure };
 

@@ -7,7 +7,6 @@
 import { BenchCluster, type Cycle, type Shape } from "./allocator-cluster.ts";
 import type { Figure, Measured } from "./figure.ts";
 
-const TURN_BUDGET_MS = 10;
 const RUNS = 3;
 
 const shapes: readonly (readonly [name: string, shape: Shape])[] = [
@@ -63,7 +62,6 @@ function report(
   const figure: Figure = {
     name: `longest of 100 turns, ${name}, ${agents} agents × ${frameworks} frameworks`,
     unit: "ms",
-    budget: { atMost: TURN_BUDGET_MS },
   };
   return {
     figure,

@@ -75,13 +75,12 @@ async function ask(workerd: Miniflare, path: string): Promise<number> {
 }
 
 function measuredOf(workload: Workload, samples: readonly number[]): Measured {
-  const { name, shape, budgetMs, mesos } = workload;
+  const { name, shape, mesos } = workload;
   const { agents, frameworks } = shape;
   return {
     figure: {
       name: `in workerd: ${name}, ${agents} agents × ${frameworks} frameworks`,
       unit: "ms",
-      budget: { atMost: budgetMs },
       mesos,
     },
     samples,

@@ -8,7 +8,6 @@ import { EngineCycle } from "./engine-cycle.ts";
 export interface Workload {
   readonly name: string;
   readonly shape: Shape;
-  readonly budgetMs: number;
   readonly mesos: string;
   readonly runs: number;
   /** Makes the cluster ready; frameworks do not want offers yet. */
@@ -58,16 +57,15 @@ const QUOTA_SHAPE = { agents: 3_000, frameworks: 3_000, roleEach: true } as cons
 export const workloads: readonly Workload[] = [
   ...(
     [
-      [1_000, 200, 1, "11 ms"],
-      [10_000, 200, 8, "157 ms"],
-      [20_000, 200, 16, "348 ms"],
-      [50_000, 1, 40, "847 ms"],
-      [50_000, 200, 40, "974 ms, 661 MB"],
+      [1_000, 200, "11 ms"],
+      [10_000, 200, "157 ms"],
+      [20_000, 200, "348 ms"],
+      [50_000, 1, "847 ms"],
+      [50_000, 200, "974 ms, 661 MB"],
     ] as const
-  ).map(([agents, frameworks, budgetMs, mesos]) => ({
+  ).map(([agents, frameworks, mesos]) => ({
     name: "all-offered",
     shape: { agents, frameworks },
-    budgetMs,
     mesos,
     runs: 15,
     run: offerAll,
@@ -75,7 +73,6 @@ export const workloads: readonly Workload[] = [
   {
     name: "all-offered-role-each",
     shape: { agents: 50_000, frameworks: 200, roleEach: true },
-    budgetMs: 50,
     mesos: "1,795 ms, 6,277 MB",
     runs: 15,
     run: offerAll,
@@ -83,7 +80,6 @@ export const workloads: readonly Workload[] = [
   {
     name: "all-offered-half-used",
     shape: { agents: 50_000, frameworks: 200, halfUsed: true },
-    budgetMs: 60,
     mesos: "2,760 ms, 1,325 MB",
     runs: 15,
     run: offerAll,
@@ -91,7 +87,6 @@ export const workloads: readonly Workload[] = [
   {
     name: "all-filtered",
     shape: { agents: 50_000, frameworks: 200 },
-    budgetMs: 5,
     mesos: "18,698 ms, 3,788 MB",
     runs: 15,
     begin: (cycle) => cycle.refuseAll(),
@@ -100,7 +95,6 @@ export const workloads: readonly Workload[] = [
   {
     name: "one-freed",
     shape: { agents: 50_000, frameworks: 200 },
-    budgetMs: 0.2,
     mesos: "up to 1 s",
     runs: 200,
     begin: (cycle) => cycle.askAll(),
@@ -109,7 +103,6 @@ export const workloads: readonly Workload[] = [
   {
     name: "quota-first",
     shape: QUOTA_SHAPE,
-    budgetMs: 300,
     mesos: "15.4 s",
     runs: 5,
     prepare: setQuotas,
@@ -118,7 +111,6 @@ export const workloads: readonly Workload[] = [
   {
     name: "quota-idle",
     shape: QUOTA_SHAPE,
-    budgetMs: 0,
     mesos: "13.7 s",
     runs: 5,
     prepare: (cluster) => {
@@ -131,7 +123,6 @@ export const workloads: readonly Workload[] = [
   {
     name: "decline-everything",
     shape: { agents: 10_000, frameworks: 200 },
-    budgetMs: 2_000,
     mesos: "about 100 s, over 4,800 MB",
     runs: 3,
     run: declineAll,

@@ -30,7 +30,7 @@ export const allocator: Benchmark = {
 };
 
 export function measureEngine(workload: Workload, gc: () => void): Measured {
-  const { name, shape, run, budgetMs, mesos } = workload;
+  const { name, shape, run, mesos } = workload;
   const before = megabytes(gc);
   const { cluster, cycle } = prepare(workload);
   const warmMs = performance.now() + WARM_UP_MS;
@@ -42,7 +42,6 @@ export function measureEngine(workload: Workload, gc: () => void): Measured {
   const figure: Figure = {
     name: `${name}, ${agents} agents × ${frameworks} frameworks`,
     unit: "ms",
-    budget: { atMost: budgetMs },
     mesos,
   };
   const facts = { heap_mb: Math.round(heapMb) };

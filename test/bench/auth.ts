@@ -75,9 +75,10 @@ async function extraTime(): Promise<readonly Measured[]> {
           extra.push((await timed(url, authorization)) - (await timed(open.url)));
         if (round >= WARM_UP) samples.push(1_000 * median(extra));
       }
-      measured.push(
-        atMost(300, "us", `a call with a ${form}, beyond one on an open cluster`, samples),
-      );
+      measured.push({
+        figure: { name: `a call with a ${form}, beyond one on an open cluster`, unit: "us" },
+        samples,
+      });
     }
     return measured;
   } finally {

@@ -28,7 +28,6 @@ const binaryFirst = times("the same when nothing is kept of the agents yet", und
 const json: Figure = {
   name: `OFFERS with ${OFFERS} offers → bytes of JSON`,
   unit: "ms",
-  budget: { atMost: 3 },
 };
 const protobuf: Figure = {
   ...json,

@@ -12,9 +12,9 @@ const ROUNDS = 5;
 /** Of each framework that suppresses one role after the other. */
 const ROLES = Array.from({ length: 20 }, (_, n) => `role-${n}`);
 
-function decline(connections: number, atLeast: number): Figure {
+function decline(connections: number): Figure {
   const name = `DECLINE of live offers, ${connections} connection${connections > 1 ? "s" : ""}`;
-  return { name, unit: "calls/s", budget: { atLeast } };
+  return { name, unit: "calls/s" };
 }
 function beside(connections: number): Figure {
   const name = `the same ÷ calls that only write one row, ${connections} connection(s)`;
@@ -30,8 +30,8 @@ export const declines: Benchmark = {
     const fleet = new PaperFleet(cluster.url);
     try {
       await fleet.add({ agents: AGENTS, resources: "cpus(bench):1;mem(bench):1000", polls: false });
-      const one = await atConnections(cluster.url, 1, 600);
-      const many = await atConnections(cluster.url, 32, 1_800);
+      const one = await atConnections(cluster.url, 1);
+      const many = await atConnections(cluster.url, 32);
       return [...one, ...many];
     } finally {
       fleet.stop();
@@ -40,7 +40,7 @@ export const declines: Benchmark = {
   },
 };
 
-async function atConnections(url: string, connections: number, atLeast: number) {
+async function atConnections(url: string, connections: number) {
   const framework = new RawFramework(url, connections);
   await framework.subscribe(["bench"]);
   const rates: number[] = [];
@@ -58,7 +58,7 @@ async function atConnections(url: string, connections: number, atLeast: number) 
   }
   framework.close();
   return [
-    { figure: decline(connections, atLeast), samples: rates },
+    { figure: decline(connections), samples: rates },
     { figure: beside(connections), samples: ratios },
   ];
 }

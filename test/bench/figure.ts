@@ -27,7 +27,8 @@ export interface Figure {
     | "times"
     | "%"
     | "$";
-  readonly budget: { readonly atMost: number } | { readonly atLeast: number } | undefined;
+  /** Only for what does not depend on the machine's speed. See `keepsBudget`. */
+  readonly budget?: { readonly atMost: number } | { readonly atLeast: number } | undefined;
   /** For scale: a real Mesos 1.12 on such a machine. */
   readonly mesos?: string;
 }
@@ -81,10 +82,19 @@ export function median(samples: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? Number.NaN) + upper) / 2;
 }
 
-export function keepsBudget({ figure, samples }: Measured): boolean {
-  const { budget } = figure;
-  if (budget === undefined) return true;
+/** Single runs on a shared machine vary by a quarter. */
+const SLOWER_MAX = 1.3;
+
+/** A time or rate without a budget is judged against the commit that `--beside` names. */
+export function keepsBudget({ figure, samples, beside }: Measured): boolean {
+  const { budget, unit } = figure;
   const value = median(samples);
+  if (budget === undefined) {
+    const baseline = beside && "samples" in beside ? median(beside.samples) : 0;
+    if (!(baseline > 0)) return true;
+    if (unit.endsWith("/s")) return value * SLOWER_MAX >= baseline;
+    return (unit !== "ms" && unit !== "us") || value <= baseline * SLOWER_MAX;
+  }
   return "atMost" in budget ? value <= budget.atMost : value >= budget.atLeast;
 }
 

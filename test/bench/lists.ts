@@ -6,17 +6,16 @@ import { bigClusterEnv, launchTasks, readOnce, registerAgents } from "./reads.ts
 
 const ROUNDS = 7;
 
-/** With their budgets in milliseconds. */
-const SEARCHES = {
-  "/tasks/search": 50,
-  "/tasks/search?id=task-77-1": 50,
-  "/tasks/search?label=app=service-7": 50,
-  "/tasks/search?text=task-49": 50,
-  "/tasks/search?sort=name&offset=19000": 100,
-  "/agents/search?sort=-free.cpus": 50,
-  "/agents/search?limit=5000&fields=hostname,state,free": 150,
-  "/frameworks/search": 50,
-};
+const SEARCHES = [
+  "/tasks/search",
+  "/tasks/search?id=task-77-1",
+  "/tasks/search?label=app=service-7",
+  "/tasks/search?text=task-49",
+  "/tasks/search?sort=name&offset=19000",
+  "/agents/search?sort=-free.cpus",
+  "/agents/search?limit=5000&fields=hostname,state,free",
+  "/frameworks/search",
+];
 
 export const lists: Benchmark = {
   name: "lists",
@@ -29,12 +28,12 @@ export const lists: Benchmark = {
       await past.call({ type: "TEARDOWN" });
       await launchTasks(present);
       const measured: Measured[] = [];
-      for (const [path, atMost] of Object.entries(SEARCHES)) {
+      for (const path of SEARCHES) {
         const samples: number[] = [];
         for (let round = 0; round <= ROUNDS; round++)
           samples.push((await readOnce(url, { path })).wholeMs);
         measured.push(
-          { figure: { name: path, unit: "ms", budget: { atMost } }, samples: samples.slice(1) },
+          { figure: { name: path, unit: "ms" }, samples: samples.slice(1) },
           {
             figure: { name: `${path}, the first time`, unit: "ms", budget: undefined },
             samples: samples.slice(0, 1),

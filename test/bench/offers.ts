@@ -21,12 +21,10 @@ const AGENTS = 1_000;
 const json: Figure = {
   name: `OFFERS of ${AGENTS.toLocaleString("en")}: rows → bytes of JSON`,
   unit: "ms",
-  budget: { atMost: 3 },
 };
 const protobuf: Figure = {
   name: `OFFERS of ${AGENTS.toLocaleString("en")}: rows → bytes of protobuf`,
   unit: "ms",
-  budget: { atMost: 4 },
 };
 const decided: Figure = {
   name: `a turn that offers ${AGENTS.toLocaleString("en")} agents again`,

@@ -18,7 +18,6 @@ const size = `${AGENTS} agents, ${AGENTS * TASKS_PER_AGENT} tasks`;
 const firstByte = (name: string): Figure => ({
   name: `first byte of ${name}, ${size}`,
   unit: "ms",
-  budget: { atMost: 100 },
 });
 /** Everything is made twice, because lengths come first; so the first byte comes halfway. */
 const firstBinary = (name: string): Figure => ({
@@ -30,12 +29,10 @@ const wholeState: Figure = { name: `the whole of /state, ${size}`, unit: "ms", b
 const slice: Figure = {
   name: `longest of 100 slices of /state, ${size}`,
   unit: "ms",
-  budget: { atMost: 3 },
 };
 const health: Figure = {
   name: `p99 of GET_HEALTH through the object while ${READERS} clients read /state in a loop`,
   unit: "ms",
-  budget: { atMost: 25 },
 };
 
 const busy: Figure = {

@@ -12,7 +12,6 @@ const RUNNING_TASKS = 1_000;
 const toFirstAnswer: Figure = {
   name: `control plane killed with ${RUNNING_TASKS} running tasks → first call answered`,
   unit: "ms",
-  budget: { atMost: 1_000 },
   mesos: "4,000–8,000 in the paper",
 };
 const rows: Figure = {

@@ -22,12 +22,11 @@ export const supervisor: Benchmark = {
   name: "supervisor",
   async measure(): Promise<readonly Measured[]> {
     const measured: Measured[] = [];
-    const add = (name: string, atMost: number, samples: number[]) =>
-      measured.push({ figure: { name, unit: "ms", budget: { atMost } }, samples });
+    const add = (name: string, samples: number[]) =>
+      measured.push({ figure: { name, unit: "ms" }, samples });
     for (const name of ["control-plane", "agent-1"]) {
       add(
         `${name} killed → started again`,
-        1_000,
         await sample((cluster) => killAndAwaitRestart(cluster, name)),
       );
     }
@@ -41,7 +40,7 @@ export const supervisor: Benchmark = {
         });
         return performance.now() - startMs;
       });
-      add(`${what}, with 20 tasks → nothing left running`, 2_000, samples);
+      add(`${what}, with 20 tasks → nothing left running`, samples);
     }
     return measured;
   },

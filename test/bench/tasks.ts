@@ -11,30 +11,25 @@ import { RawFramework } from "./raw-framework.ts";
 const toRunning: Figure = {
   name: "ACCEPT sent → TASK_RUNNING received (true, process, through the front door)",
   unit: "ms",
-  budget: { atMost: 20 },
   mesos: "54",
 };
 const toRunningPlainly: Figure = {
   name: "ACCEPT sent → TASK_RUNNING received, by a client that sends one call after the other",
   unit: "ms",
-  budget: { atMost: 20 },
 };
 const toOffer: Figure = {
   name: "task finished → its resources offered again",
   unit: "ms",
-  budget: { atMost: 10 },
   mesos: "853",
 };
 const inSequence: Figure = {
   name: "tasks one after the other, one framework, one agent",
   unit: "tasks/s",
-  budget: { atLeast: 25 },
   mesos: "1.1",
 };
 const burst: Figure = {
   name: "ACCEPT of 20 tasks → all TASK_RUNNING, one agent",
   unit: "ms",
-  budget: { atMost: 150 },
   mesos: "779",
 };
 

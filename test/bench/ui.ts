@@ -25,6 +25,11 @@ const PAGES = [
   "audit",
 ];
 
+const timed = (name: string, samples: number[]): Measured => ({
+  figure: { name, unit: "ms" },
+  samples,
+});
+
 const measured = (
   name: string,
   unit: Figure["unit"],
@@ -79,7 +84,7 @@ async function firstView(browser: Browser, url: string): Promise<Measured[]> {
   }
   return [
     measured("transferred for the first view, with its data", "kB", 130, sizes),
-    measured("first view usable, with an empty cache", "ms", 1_500, times),
+    timed("first view usable, with an empty cache", times),
   ];
 }
 
@@ -99,7 +104,7 @@ async function change(page: Page, master: string): Promise<Measured> {
     await operator.change({ type: "DEACTIVATE_AGENT", deactivate_agent: { agent_id: { value } } });
     samples.push(Number(await (await seen).jsonValue()) - startMs);
   }
-  return measured("a call is sent → its change is visible", "ms", 300, samples);
+  return timed("a call is sent → its change is visible", samples);
 }
 
 /** Each round scrolls 120 frames at 3,000 px a second, from another place in the list. */
@@ -135,7 +140,7 @@ async function agentList(url: string): Promise<Measured> {
     await succeed(rimrock(["agent", "list", "--master", url], PLAIN_NODE));
     samples.push(performance.now() - startMs);
   }
-  return measured("rimrock agent list, from a checkout", "ms", 800, samples);
+  return timed("rimrock agent list, from a checkout", samples);
 }
 
 async function idle(browser: Browser, cluster: TestCluster): Promise<Measured> {

@@ -6,8 +6,6 @@ import { BenchCluster } from "./allocator-cluster.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 
 const RUNS = 15;
-/** A trial blocks all other calls. */
-const TURN_MS = 10;
 
 const trials: readonly { readonly what: string; readonly trial: rimrock.WhatIf }[] = [
   { what: "a limit", trial: { quotas: [{ role: "web", limits: { cpus: 1_000 } }] } },
@@ -29,14 +27,10 @@ export const why: Benchmark = {
     return [
       ...trials.map(({ what, trial }) => {
         const call = { type: "WHAT_IF", what_if: trial } as const;
-        return measured(`what-if, ${what}: 300 agents × 20 frameworks`, TURN_MS, () =>
-          ask(small, call),
-        );
+        return measured(`what-if, ${what}: 300 agents × 20 frameworks`, () => ask(small, call));
       }),
-      measured("why framework, all slices: 300 agents × 20 frameworks", undefined, () =>
-        ask(small, question),
-      ),
-      measured("why framework, all slices: 5,000 agents × 200 frameworks", undefined, () =>
+      measured("why framework, all slices: 300 agents × 20 frameworks", () => ask(small, question)),
+      measured("why framework, all slices: 5,000 agents × 200 frameworks", () =>
         ask(large, question),
       ),
     ];
@@ -51,7 +45,7 @@ function offered(agents: number, frameworks: number): MasterState {
   return cluster.state;
 }
 
-function measured(name: string, atMost: number | undefined, run: () => void): Measured {
+function measured(name: string, run: () => void): Measured {
   const samples: number[] = [];
   // The first ones run code that is not compiled yet.
   for (let nth = -3; nth < RUNS; nth++) {
@@ -59,8 +53,7 @@ function measured(name: string, atMost: number | undefined, run: () => void): Me
     run();
     if (nth >= 0) samples.push(performance.now() - startMs);
   }
-  const budget = atMost === undefined ? undefined : { atMost };
-  return { figure: { name, unit: "ms", budget }, samples };
+  return { figure: { name, unit: "ms" }, samples };
 }
 
 function ask(state: MasterState, call: rimrock.Call): void {

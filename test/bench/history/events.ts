@@ -34,7 +34,6 @@ async function latency(): Promise<Measured> {
     figure: {
       name: "a call is sent → its event reaches an open /events reader",
       unit: "ms",
-      budget: { atMost: 20 },
     },
     samples: samples.slice(WARM_UP),
   };

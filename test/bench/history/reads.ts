@@ -11,7 +11,6 @@ const [WARM_UP, RUNS] = [10, 30];
 
 interface Read {
   readonly name: string;
-  readonly atMost: number | undefined;
   /** How many entries the answer must have. */
   readonly entries: number;
   path(run: number): string;
@@ -20,7 +19,6 @@ interface Read {
 /** Each run reads other rows, from another day. */
 const page = (name: string, filter: (run: number) => string): Read => ({
   name: `a page of 100 from 10 million tasks, ${name}`,
-  atMost: 50,
   entries: 100,
   path: (run) => `tasks?${filter(run)}&until=${timeOf(MONTH.untilMs - (run % 25) * 86_400_000)}`,
 });
@@ -32,10 +30,9 @@ const reads: readonly Read[] = [
   page("by framework", (run) => `framework=framework-${run}`),
   page("by agent", (run) => `agent=host-${run}`),
   page("by name", (run) => `task=job-${run}`),
-  { ...page("by a label of 0.1 % (no index)", (run) => `label=job=job-${run}`), atMost: undefined },
+  page("by a label of 0.1 % (no index)", (run) => `label=job=job-${run}`),
   {
     name: "usage of a month by role (50 roles, 200 frameworks, 3 resources)",
-    atMost: 500,
     entries: 50,
     path: () => `usage?by=role&since=${timeOf(MONTH.sinceMs)}&until=${timeOf(MONTH.untilMs)}`,
   },
@@ -69,7 +66,7 @@ export const historyReads: Benchmark = {
   },
 };
 
-async function timed(url: string, { name, atMost, entries, path }: Read): Promise<Measured> {
+async function timed(url: string, { name, entries, path }: Read): Promise<Measured> {
   const samples: number[] = [];
   for (let run = 0; run < WARM_UP + RUNS; run++) {
     const startMs = performance.now();
@@ -81,7 +78,7 @@ async function timed(url: string, { name, atMost, entries, path }: Read): Promis
       throw new Error(`${path(run)}: ${text.slice(0, 500)}`);
   }
   return {
-    figure: { name, unit: "ms", budget: atMost ? { atMost } : undefined },
+    figure: { name, unit: "ms" },
     samples: samples.slice(WARM_UP),
   };
 }

@@ -14,12 +14,10 @@ const LEAD_MS = 5_000;
 const one: Figure = {
   name: "due time → the job's process runs, once a second",
   unit: "ms",
-  budget: { atMost: 100 },
 };
 const thousand: Figure = {
   name: "1,000 jobs due in the same second on 50 emulated agents → all started",
   unit: "ms",
-  budget: { atMost: 5_000 },
 };
 
 export const jobsSpeed: Benchmark = {

@@ -78,7 +78,6 @@ export async function readiness(bed: TestBed): Promise<readonly Measured[]> {
     figure: {
       name: `from an instance's first passed readiness check until ${until}`,
       unit: "ms",
-      budget: { atMost: 200 },
     },
     samples,
   });

@@ -23,13 +23,11 @@ const STREAM = 100;
 const toRunning = (when: string): Figure => ({
   name: `${BURST} tasks in cgroups on one agent → all RUNNING, ${when}`,
   unit: "ms",
-  budget: { atMost: 300 },
   mesos: "800",
 });
 const rate: Figure = {
   name: `tasks in cgroups on one agent, launch to end, ${STREAM} at once`,
   unit: "tasks/s",
-  budget: { atLeast: 80 },
   mesos: "21",
 };
 const inBatches: Figure = {
@@ -50,7 +48,6 @@ const started: Figure = {
 const cost: Figure = {
   name: "CPU of such a task, the agent and all its processes",
   unit: "ms",
-  budget: { atMost: 15 },
 };
 
 export const burst: Benchmark = {

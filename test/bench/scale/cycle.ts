@@ -22,8 +22,8 @@ export const cycle: Benchmark = {
       collector(),
     );
     const cycles = repeatedCycles(new BenchCluster(shape));
-    const measured = (name: string, atMost: number, samples: number[]): Measured => ({
-      figure: { name, unit: "ms", budget: { atMost } },
+    const measured = (name: string, samples: number[]): Measured => ({
+      figure: { name, unit: "ms" },
       samples,
     });
     const totalsMs = cycles.map(({ totalMs }) => totalMs);
@@ -31,8 +31,8 @@ export const cycle: Benchmark = {
     const facts = { medianTurnMs: median(cycles.flatMap(({ turnsMs }) => turnsMs)) };
     return [
       engine,
-      measured("all offered, the whole cycle", 400, totalsMs),
-      { ...measured("all offered, the cycle's longest turn", 10, longestMs), facts },
+      measured("all offered, the whole cycle", totalsMs),
+      { ...measured("all offered, the cycle's longest turn", longestMs), facts },
     ];
   },
 };

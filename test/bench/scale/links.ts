@@ -30,7 +30,12 @@ export const idling: Benchmark = {
       const idle = `workerd and front door with ${agents} idle agents`;
       return [
         {
-          figure: figure(`${agents} agents register and open their links`, "ms", 3_000, "1,000"),
+          figure: figure(
+            `${agents} agents register and open their links`,
+            "ms",
+            undefined,
+            "1,000",
+          ),
           samples: [registrationMs],
           facts: { cpu_ms: allMs - startMs },
         },
@@ -40,7 +45,7 @@ export const idling: Benchmark = {
           facts: { front_door: cluster.residentMb("front-door") },
         },
         {
-          figure: figure(`CPU of ${idle}`, "%", 1),
+          figure: figure(`CPU of ${idle}`, "%"),
           samples: [percent(cluster.cpuMs() - allMs)],
           facts: { front_door: percent(cluster.cpuMs("front-door") - doorMs) },
         },
@@ -78,12 +83,15 @@ export const killed: Benchmark = {
       };
       const kill = `kill -9 with ${agents} agents and as many tasks`;
       return [
-        { figure: figure(`${kill} → first answer`, "ms", 1_000, "4,000–8,000"), samples: answered },
-        { figure: figure(`${kill} → all agents poll again`, "ms", 5_000), samples: back, facts },
+        {
+          figure: figure(`${kill} → first answer`, "ms", undefined, "4,000–8,000"),
+          samples: answered,
+        },
+        { figure: figure(`${kill} → all agents poll again`, "ms"), samples: back, facts },
       ];
     }),
 };
 
-function figure(name: string, unit: Figure["unit"], atMost: number, mesos?: string): Figure {
-  return { name, unit, budget: { atMost }, mesos };
+function figure(name: string, unit: Figure["unit"], atMost?: number, mesos?: string): Figure {
+  return { name, unit, budget: atMost ? { atMost } : undefined, mesos };
 }
