@@ -300,17 +300,18 @@ export class ContainerFiles implements Resolvers {
     this.#probing.add(name);
     const isReached = await isReachedFrom(pid, routedIp);
     this.#probing.delete(name);
-    const wasReached = this.#reach.get(name) ?? true;
+    const wasReached = this.#reach.get(name);
     if (isReached === undefined) return;
     this.#reach.set(name, isReached);
     if (isReached === wasReached) return;
+    this.#refresh();
+    if (isReached && wasReached === undefined) return;
     log(
       isReached
         ? `service names resolve again in the network ${name}`
         : `service names do not resolve in the network ${name}, which cannot reach ${routedIp}; ` +
             "give it a default route, and allow UDP and TCP port 53 in this machine's firewall",
     );
-    this.#refresh();
   }
 
   #sendNetworks(): Promise<void> {

@@ -33,9 +33,9 @@ export class HostsFile {
 
   #ipsOf(name: string): readonly string[] {
     const changedMs = ignoreErrors(() => statSync(PATH).ctimeMs);
-    if (this.#read === undefined || this.#read.changedMs !== changedMs)
-      this.#read = { changedMs, ips: parseHosts(readIfReadable(PATH) ?? "") };
-    return this.#read.ips.get(name) ?? [];
+    const text = this.#read?.changedMs === changedMs ? undefined : readIfReadable(PATH);
+    if (text !== undefined) this.#read = { changedMs, ips: parseHosts(text) };
+    return this.#read?.ips.get(name) ?? [];
   }
 }
 

@@ -30,7 +30,7 @@ export interface Upstream {
   /** Whether `forward` answers from /etc/hosts, which precedes every search domain. */
   readonly isListed?: (name: string) => boolean;
   /** The short names that have proved to be hosts' and not services'. */
-  readonly hosts?: Recent<string, true>;
+  readonly hosts?: Recent<string, "HOST" | "WILDCARD">;
 }
 
 export async function answerTask(
@@ -98,18 +98,26 @@ async function hostReply(search: Search): Promise<Searched | undefined> {
     if (short?.isOwn(service.value)) return undefined;
     // Otherwise any team could take the clients of the host `ldap` with a service of that name.
     const host = await briefly(searchMachine(search));
-    return host?.isWildcard && !(await host.isWildcard()) ? host : undefined;
+    if (host?.isWildcard && (await briefly(host.isWildcard())) === false) {
+      upstream.hosts?.set(name, "HOST");
+      return host;
+    }
+    const isUnanswered = host === undefined || host.flags === CODES.SERVFAIL;
+    return isUnanswered && upstream.hosts?.get(name) === "HOST"
+      ? { flags: CODES.SERVFAIL }
+      : undefined;
   }
   const host = await searchMachine(search);
   if (short === undefined || (service.ok && upstream.hosts?.get(name))) return host;
-  if (await host.isWildcard?.()) {
+  const isWildcard = await host.isWildcard?.();
+  if (isWildcard) {
     if (!service.ok) return { flags: CODES.SERVFAIL };
     // The service may have been deployed together with the task that asks.
     await new Promise((resolve) => setTimeout(resolve, PUSH_MS));
     const later = await serviceOf(name, find);
     if (!later.ok || later.value) return undefined;
   }
-  if (service.ok && host.answers) upstream.hosts?.set(name, true);
+  if (service.ok && host.answers) upstream.hosts?.set(name, isWildcard ? "WILDCARD" : "HOST");
   return host;
 }
 

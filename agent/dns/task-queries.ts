@@ -22,7 +22,7 @@ export class TaskQueries {
   readonly #address: () => Address | undefined;
   readonly #host = new HostResolver(() => resolverIps(this.#address()));
   readonly #file = new HostsFile();
-  readonly #hosts = new Recent<string, true>(HOSTS_KEPT);
+  readonly #hosts = new Recent<string, "HOST" | "WILDCARD">(HOSTS_KEPT);
   /** By their servers. */
   readonly #forwarders = new Map<string, Forward>();
   #sources: (readonly [BlockList, RoutedNetwork])[] = [];

@@ -2,6 +2,7 @@
 
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { type Json, listOf, objectOf } from "../docker/json.ts";
+import { ignoreErrors } from "../host/files.ts";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs.ts";
 
 const READ_TIMEOUT_MS = 10_000;
@@ -42,7 +43,9 @@ async function read<T>(
     env: BARE_ENVIRONMENT,
     timeout: READ_TIMEOUT_MS,
   });
-  return exit.code === 0 ? ok(parse(exit.stdout)) : err(describeExit(file, exit));
+  if (exit.code !== 0) return err(describeExit(file, exit));
+  const parsed = ignoreErrors(() => parse(exit.stdout));
+  return parsed === undefined ? err(`cannot parse the output of ${file}`) : ok(parsed);
 }
 
 export function rulesIn(saved: string): readonly Rule[] {
