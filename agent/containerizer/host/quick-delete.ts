@@ -1,6 +1,6 @@
 /**
  * Deletes small files without blocking the agent. Freeing a file's blocks can take milliseconds, as
- * on a disk that is mounted with `discard`. The kernel does that when the last descriptor is closed,
+ * on a disk mounted with `discard`. The kernel does that when the last descriptor is closed,
  * so the name goes at once, and another thread closes a descriptor later.
  */
 import { close, constants, openSync, readdirSync, rmdirSync, rmSync } from "node:fs";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { ignoreErrors } from "./files.ts";
 
 /** Beyond this, the caller waits, so that a slow disk cannot use up the descriptors. */
-const HELD_MAX = 256;
+const HELD_MAX = 128;
 const held: number[] = [];
 
 /** Does nothing if it is missing, and throws other errors. */

@@ -7,10 +7,9 @@ import { ignoreErrors, readIfReadable } from "../host/files.ts";
 import { LOGGER_NAME } from "./logger.ts";
 import { ProcessTable } from "./process-table.ts";
 
-/** Argument: a process group. It continues when stdin closes, so also if the agent dies. */
-const PAUSE_SCRIPT = `kill -s STOP -- "-$1" || exit
-read -r rest
-kill -s CONT -- "-$1"`;
+/** Stops each PID that it reads. They continue when stdin closes, so also if the agent dies. */
+const PAUSE_SCRIPT = `while read -r pid; do kill -s STOP "$pid" && stopped="$stopped $pid"; done
+kill -s CONT $stopped`;
 
 const PAUSE_TIMEOUT_MS = 2_000;
 
@@ -20,20 +19,26 @@ const PAUSE_TIMEOUT_MS = 2_000;
  */
 export async function withLoggerPaused(log: Stats, work: () => Promise<void>): Promise<void> {
   const table = new ProcessTable();
-  const copiers = (await table.snapshot()).filter((it) => it.parentPid === it.groupId);
-  const logger = copiers.find(({ pid }) => isLoggerOf(pid, log));
-  if (logger === undefined) return await work();
-  const pause = spawn("/bin/sh", ["-c", PAUSE_SCRIPT, "rimrock-pause", String(logger.groupId)], {
+  const copier = (await table.snapshot()).find(({ pid }) => isLogger(pid) && writesTo(pid, log));
+  if (copier === undefined) return await work();
+  const pause = spawn("/bin/sh", ["-c", PAUSE_SCRIPT, "rimrock-pause"], {
     detached: true,
     stdio: ["pipe", "ignore", "ignore"],
   });
   await once(pause, "spawn");
+  // If the shell is killed, the wait below times out.
+  pause.stdin.on("error", () => {});
   const resumed = once(pause, "exit");
   try {
     const deadlineMs = performance.now() + PAUSE_TIMEOUT_MS;
     while (performance.now() < deadlineMs) {
-      const members = (await table.snapshot()).filter(({ groupId }) => groupId === logger.groupId);
-      if (members.every(({ state }) => state === "T" || state === "Z")) break;
+      // The supervisor is in the same process group, and must keep running.
+      const running = (await table.snapshot()).filter(
+        ({ pid, groupId, state }) =>
+          groupId === copier.groupId && state !== "T" && writesTo(pid, log),
+      );
+      if (running.length === 0) break;
+      for (const { pid } of running) pause.stdin.write(`${pid}\n`);
       await sleep(1);
     }
     await work();
@@ -43,8 +48,11 @@ export async function withLoggerPaused(log: Stats, work: () => Promise<void>): P
   }
 }
 
-function isLoggerOf(pid: number, { dev, ino }: Stats): boolean {
-  if (!readIfReadable(`/proc/${pid}/cmdline`)?.endsWith(`\0${LOGGER_NAME}\0`)) return false;
+function isLogger(pid: number): boolean {
+  return readIfReadable(`/proc/${pid}/cmdline`)?.endsWith(`\0${LOGGER_NAME}\0`) === true;
+}
+
+function writesTo(pid: number, { dev, ino }: Stats): boolean {
   const file = ignoreErrors(() => statSync(`/proc/${pid}/fd/1`));
   return file?.dev === dev && file.ino === ino;
 }

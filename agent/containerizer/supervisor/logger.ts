@@ -10,9 +10,8 @@
  * 4. Once the agent's sockets are closed, it exits after its container's last output.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, constants, fchmodSync, openSync } from "node:fs";
+import { closeSync, constants, fchmodSync, openSync, readlinkSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LaunchError } from "../containerizer.ts";
 import { errnoOf, ignoreErrors, readIfReadable } from "../host/files.ts";
@@ -47,15 +46,17 @@ serve() {
   read -r rest <&4
   report_pid >&3
   read -r rest <&3
-  until cat <&4 3<&- 4<&-; do sleep 0.1; done
+  until cat <&4 3<&-; do sleep 0.1; done
 }
 copy() {
   exec </dev/null 4<&- 9<&-
   PATH=${SYSTEM_PATH}
   while read -r log <&3; do
-    exec >>"$log" 4<<END || exit
+    exec >>"$log" || exit
+    case $BASH_VERSION in [1-4].* | 5.0.*) ;; *) exec 4<<END
 pipe
 END
+    esac
     if [ -p /proc/self/fd/4 ]; then serve; else : | serve 4<&0; fi
     exec >/dev/null 4<&-
     echo drained >&3
@@ -64,7 +65,7 @@ END
 copy &
 { exec 3<&4; copy; } &
 exec 3<&- 4<&-
-trap wait EXIT
+trap 'exec <&-; wait' EXIT
 trap : PIPE
 supervise() {
   report_pid >&0
@@ -201,17 +202,21 @@ class Logger {
   /** Returns the supervisor's PID. By then, it has opened all that the agent holds for it. */
   async #fork(start: Start, files: SandboxOutput): Promise<number> {
     const pipes: number[] = [];
+    const paths: string[] = [];
     try {
-      this.#copiers[0].write(`${pathOf(files.stdout)}\n`);
-      this.#copiers[1].write(`${pathOf(files.stderr)}\n`);
+      this.#copiers[0].write(`${logPathOf(files.stdout)}\n`);
+      this.#copiers[1].write(`${logPathOf(files.stderr)}\n`);
       for (const copier of this.#copiers) {
-        pipes.push(openSync(`/proc/${await pidFrom(copier)}/fd/4`, constants.O_WRONLY));
+        const path = `/proc/${await pidFrom(copier)}/fd/4`;
+        const pipe = openSync(path, constants.O_WRONLY);
+        paths.push(path);
+        pipes.push(pipe);
         // The command may become any user. Only who can inspect a holder can reach a pipe.
-        fchmodSync(defined(pipes.at(-1), "it was just opened"), 0o666);
+        fchmodSync(pipe, 0o666);
         copier.write("opened\n");
       }
       const redirections = [
-        ...pipes.map((pipe, at) => `${at + 1}>${pathOf(pipe)}`),
+        ...paths.map((path, at) => `${at + 1}>${path}`),
         ...(start.descriptors ?? []).map((it, at) => `${FIRST_DESCRIPTOR + at}<${pathOf(it)}`),
         ...(start.kind.seesMachine ? [`${MACHINE_DESCRIPTOR}</`] : []),
       ];
@@ -227,6 +232,16 @@ class Logger {
 /** Where a shell can open one of the agent's descriptors. */
 function pathOf(descriptor: number): string {
   return `/proc/${process.pid}/fd/${descriptor}`;
+}
+
+/**
+ * The kernel hides the descriptors of a Node with file capabilities from its own user. That user
+ * also runs the tasks, so a symlink in the log's path would gain them nothing.
+ */
+function logPathOf(descriptor: number): string {
+  const user = process.geteuid?.();
+  const isHidden = user !== 0 && statSync("/proc/self/fd").uid !== user;
+  return isHidden ? readlinkSync(pathOf(descriptor)) : pathOf(descriptor);
 }
 
 async function pidFrom(socket: ShellSocket): Promise<number> {

@@ -1,12 +1,13 @@
 /** Loggers serve one container after another. */
 
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { findHostTools } from "../../../agent/containerizer/supervisor/host-tools.ts";
 import { instructions } from "../../../agent/containerizer/supervisor/instructions.ts";
 import { Loggers } from "../../../agent/containerizer/supervisor/logger.ts";
+import { withLoggerPaused } from "../../../agent/containerizer/supervisor/logger-pause.ts";
 import { openOutput } from "../../../agent/containerizer/supervisor/output.ts";
 import { isAlive } from "../shell/agent-lab.ts";
 import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
@@ -71,6 +72,18 @@ test("a logger is not used again while a process holds its pipe", async () => {
   writeFileSync(join(first.folder, "go"), "");
   await first.drained;
   expect([first.read("stdout"), second.read("stdout")]).toEqual(["late\n", "own\n"]);
+});
+
+test("a rotation pauses the output, but not the supervisor", async () => {
+  const { start } = await setUp();
+  const task = await start("until [ -e go ]; do sleep 0.02; done; echo late");
+  await withLoggerPaused(statSync(join(task.folder, "stdout")), async () => {
+    writeFileSync(join(task.folder, "go"), "");
+    await task.supervisor.ended;
+    expect(task.read("stdout")).toBe("");
+  });
+  await task.drained;
+  expect(task.read("stdout")).toBe("late\n");
 });
 
 test("a logger exits after a launch that did not reach its command", async () => {
