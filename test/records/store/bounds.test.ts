@@ -16,6 +16,16 @@ test("entries that come and go between checkpoints cost their commits and nothin
   expect(cells.rowsWritten).toBeLessThanOrEqual(2_005);
 });
 
+test("a burst of large commits does not pay for deleting the small ones before it", () => {
+  const cells = new MemoryCells();
+  const store = new LogStore(cells, STORE_BOUNDS);
+  for (let at = 0; at < 1_000; at++) store.save([], [body(1, "x")]);
+  const before = cells.rowsWritten;
+  for (let at = 0; at < 30; at++) store.save([], [body(1, `${at}`.padEnd(500_000))]);
+  expect(cells.rowsWritten - before).toBeLessThan(40);
+  expect(new LogStore(cells, STORE_BOUNDS).cold.get("taskBody", 1).trim()).toBe("29");
+});
+
 test("changes that are spread over many pages wait until they share a row", () => {
   const cells = new MemoryCells();
   const store = new LogStore(cells, STORE_BOUNDS);

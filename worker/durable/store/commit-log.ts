@@ -8,6 +8,7 @@
  */
 
 import { assert } from "../../std/assert.ts";
+import type { StoreBounds } from "./bounds.ts";
 import type { Cells, StoreTable } from "./cells.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import type { Overlay, Write } from "./overlay.ts";
@@ -27,6 +28,7 @@ interface Head {
   readonly keys: readonly (readonly [table: StoreTable, number: number])[];
 }
 
+const LANES = 2;
 const LANE_CELLS = 1_000_000_000;
 
 export class CommitLog {
@@ -52,14 +54,14 @@ export class CommitLog {
     return this.#nextCell === 0;
   }
 
-  /** Call it in a transaction: a commit above `cellWeight` takes several cells. */
-  append(progress: Progress, commit: Overlay, cellWeight: number): void {
-    if (progress.epoch !== this.progress.epoch) this.#changeLane();
+  /** Call it in a transaction: a commit above `logCell` takes several cells. */
+  append(progress: Progress, commit: Overlay, bounds: StoreBounds): void {
+    if (progress.epoch !== this.progress.epoch) this.#changeLane(bounds);
     this.progress = progress;
     const writes: Write[] = [];
     let weight = 0;
     for (const write of commit.tables().flatMap((table) => [...commit.of(table)])) {
-      if (weight > 0 && weight + weightOf(write.after) > cellWeight) {
+      if (weight > 0 && weight + weightOf(write.after) > bounds.logCell) {
         this.#putWrites(writes.splice(0));
         weight = 0;
       }
@@ -82,11 +84,16 @@ export class CommitLog {
     this.#cells.put("log", this.#nextCell++, pack(cell));
   }
 
-  /** Deletes what a longer epoch has left in this lane: it might never be overwritten. */
-  #changeLane(): void {
+  /**
+   * What a longer epoch has left in this lane might never be overwritten, so it is deleted, but only
+   * as often as a page falls due. A burst has short epochs, and the cells are needed again after it.
+   */
+  #changeLane({ dueEvery }: StoreBounds): void {
     const { epoch } = this.progress;
-    for (let cell = this.#lastCellOf(epoch); cell >= this.#nextCell; cell--)
-      this.#cells.delete("log", cell);
+    if (epoch % dueEvery < LANES) {
+      for (let cell = this.#lastCellOf(epoch); cell >= this.#nextCell; cell--)
+        this.#cells.delete("log", cell);
+    }
     this.#nextCell = firstCellOf(epoch + 1);
   }
 
@@ -117,5 +124,5 @@ export class CommitLog {
 }
 
 function firstCellOf(epoch: number): number {
-  return (epoch % 2) * LANE_CELLS;
+  return (epoch % LANES) * LANE_CELLS;
 }

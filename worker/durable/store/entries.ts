@@ -79,7 +79,7 @@ export class Entries {
     const budget = bounds.portion + added * 2 ** (1 + (4 * weight) / bounds.epoch);
     const parts = { pages: this.#pages, overlay: this.#overlay, bounds, epoch, commit };
     const left = checkpoint && advance(parts, checkpoint, budget);
-    this.#log.append({ epoch, weight, checkpoint: left }, commit, bounds.logCell);
+    this.#log.append({ epoch, weight, checkpoint: left }, commit, bounds);
   }
 
   clear(table: StoreTable): void {
