@@ -104,6 +104,20 @@ test("a call goes straight to the master after a pause, and soon after the load 
   expect(await burst(1)).toEqual(["apply"]);
 });
 
+test.each([
+  [16, "merge"],
+  [4, "apply"],
+])(
+  "after a long time with %i calls at once, but few a second, a call uses %s",
+  async (calls, rpc) => {
+    const { burst, pass } = await start();
+    for (let round = 0; round < 40; round++) await pass(500).then(() => burst(calls));
+    expect((await burst(1))[0]).toBe(rpc);
+    for (let round = 0; round < 2; round++) await pass(500).then(() => burst(1));
+    expect(await burst(1)).toEqual(["apply"]);
+  },
+);
+
 test("every isolate learns of the load from its first response", async () => {
   const { burst, edge } = await start();
   await burst(101);

@@ -1,6 +1,6 @@
 /**
  * The calls that the edge hands to the master: alone, in a client's batch, or merged. Only the
- * master sees all of them, so it measures their rate, and reports when to merge (decision 29).
+ * master sees all of them, so it measures their load, and reports when to merge (decision 29).
  */
 
 import type { Principal } from "../core/state/input.ts";
@@ -9,6 +9,7 @@ import type { Applied, EdgeInput, SizedCall } from "../ports/ports.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import { ifRoom } from "../runtime/reservation.ts";
 import type { Runtime } from "../runtime/runtime.ts";
+import { BUSY_SENDERS } from "../std/batcher.ts";
 import { NO_ROOM_REFUSAL } from "./answers.ts";
 import type { Arrivals } from "./arrivals.ts";
 
@@ -27,6 +28,9 @@ export class EdgeCalls {
   readonly #arrivals: Arrivals;
   readonly #apply: Apply;
   #window = { number: 0, calls: 0, previousCalls: 0 };
+  #inProgress = 0;
+  /** By how many the crowded calls outnumber the others. A second without one resets it. */
+  #crowd = { lead: 0, untilMs: 0 };
 
   constructor(runtime: Runtime, arrivals: Arrivals, apply: Apply) {
     this.#runtime = runtime;
@@ -35,8 +39,9 @@ export class EdgeCalls {
   }
 
   one(claimed: Principal, input: EdgeInput): Promise<WithMergers> {
-    const mergers = isMergeable(claimed, input) ? this.#count(1) : 0;
-    const apply = () => this.#arrivals.one(() => withMergers(this.#apply(claimed, input), mergers));
+    const apply = (mergers = 0) =>
+      this.#arrivals.one(() => withMergers(this.#apply(claimed, input), mergers));
+    if (isMergeable(claimed, input)) return this.#counted(1, apply);
     return ifRoom(this.#runtime, claimed.reserved, apply) ?? Promise.resolve(NO_ROOM_REFUSAL);
   }
 
@@ -52,8 +57,34 @@ export class EdgeCalls {
   }
 
   merged(calls: readonly MergedCall[]): Promise<readonly WithMergers[]> {
-    const mergers = this.#count(calls.length);
-    return this.#arrivals.all(calls, (call) => withMergers(this.#apply(...call), mergers));
+    return this.#counted(calls.length, (mergers) =>
+      this.#arrivals.all(calls, (call) => withMergers(this.#apply(...call), mergers)),
+    );
+  }
+
+  #counted<T>(calls: number, apply: (mergers: number) => Promise<T>): Promise<T> {
+    this.#inProgress += calls;
+    const applied = apply(Math.max(this.#count(calls), this.#countCrowd(calls)));
+    const end = (): void => {
+      this.#inProgress -= calls;
+    };
+    applied.then(end, end);
+    return applied;
+  }
+
+  /**
+   * A saturated control plane may never reach a high rate, but most of its calls are *crowded*:
+   * they find others in progress. Returns how many mergers that needs. A short burst needs none.
+   */
+  #countCrowd(calls: number): number {
+    const nowMs = this.#runtime.nowMs();
+    const { untilMs } = this.#crowd;
+    const lead = nowMs < untilMs ? this.#crowd.lead : 0;
+    this.#crowd =
+      this.#inProgress >= BUSY_SENDERS
+        ? { lead: Math.min(lead + calls, 2 * QUIET_CALLS), untilMs: nowMs + WINDOW_MS }
+        : { lead: Math.max(lead - calls, 0), untilMs };
+    return this.#crowd.lead > QUIET_CALLS ? 1 : 0;
   }
 
   /** Returns how many mergers the present rate needs. */
