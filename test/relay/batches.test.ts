@@ -48,6 +48,45 @@ test("a clock that stands still holds no batch back", () => {
   expect(relay.sent).toHaveLength(1);
 });
 
+/** So many agents were sent a command, and have not polled again. Another agent reports. */
+function expecting(count: number, before = (_: TestRelay): void => {}): TestRelay {
+  const names = Array.from({ length: count }, (_, at) => `a${at}`);
+  const relay = TestRelay.started(...names.map((name) => entry(name)));
+  for (const name of names) relay.poll(name);
+  for (const name of names) relay.commands(name, [1]);
+  before(relay);
+  relay.report("other");
+  return relay;
+}
+
+test.each([
+  [7, 0],
+  [8, 100],
+])("while %i agents are about to report, a batch waits %i ms", (agents, waitMs) => {
+  const relay = expecting(agents);
+  let waitedMs = 0;
+  for (; relay.sent.length === 0; waitedMs++) relay.pass(1);
+  expect(waitedMs).toBe(waitMs);
+});
+
+test.each<[string, (relay: TestRelay) => void]>([
+  ["an agent confirms its command", (relay) => relay.poll("a0", { acknowledged: 1 })],
+  ["an agent is removed", (relay) => relay.remove("a0")],
+  ["the clock stands still", (relay) => relay.step({ type: "TIMER" })],
+])("that wait ends when %s", (_, happen) => {
+  const relay = expecting(8);
+  happen(relay);
+  expect(relay.sent).toHaveLength(1);
+});
+
+test("no batch waits for disconnected agents", () => {
+  const { sent } = expecting(8, (relay) => {
+    relay.pass(5_000);
+    relay.answer();
+  });
+  expect(sent.map(({ messages }) => messages[0].type)).toEqual(["REPORT"]);
+});
+
 test("a report is answered only when the master has said that it is durable", () => {
   const relay = TestRelay.started(entry("a1"));
   relay.report("a1");

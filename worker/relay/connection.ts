@@ -14,6 +14,7 @@ export function awaitPoll({ state, nowMs }: RelayTurn, agent: RelayedAgent): voi
 }
 
 export function pollOverdue(turn: RelayTurn, agent: RelayedAgent): void {
+  turn.state.queue.expected.delete(agent.agentId);
   // An agent that still reports is only busy.
   if (turn.nowMs < agent.heardMs + NEXT_POLL_MS) awaitPoll(turn, agent);
   else noteDisconnected(turn, agent);
@@ -41,6 +42,7 @@ export function isHeldBack(turn: RelayTurn, { agentId, wasUndelivered }: Relayed
 
 export function noteConnected(turn: RelayTurn, agent: RelayedAgent): void {
   turn.state.timers.delete(`poll|${agent.agentId}`);
+  turn.state.queue.expected.delete(agent.agentId);
   if (agent.isDisconnected) report(turn, agent, { isConnected: true });
 }
 

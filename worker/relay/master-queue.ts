@@ -5,6 +5,7 @@
  * 1. A batch is repeated, unchanged, until the master answers it.
  * 2. A waiting message is replaced by a newer one with the same key.
  * 3. A batch with the reports of several agents keeps the next one at a distance.
+ * 4. While many agents are about to report, a batch waits for them: each batch costs a billed row.
  */
 import type { RelayMessage } from "../core/state/input.ts";
 import { distanceMs } from "../std/batcher.ts";
@@ -15,6 +16,9 @@ import type { Batch, MasterQueue, QueuedMessage, RelayTurn } from "./state.ts";
 export const ALIVE_INTERVAL_MS = 50_000;
 /** An acknowledgement waits for the report that follows it, which saves the master a turn. */
 const ACKNOWLEDGE_DELAY_MS = 100;
+/** With fewer agents about to report, nothing waits for them. */
+const GATHER_AGENTS = 8;
+const GATHER_MAX_MS = 100;
 /** The back-off of a failed batch doubles up to the last value. */
 const RETRY_FIRST_MS = 100;
 const RETRY_OVERLOADED_MS = 1_000;
@@ -43,11 +47,11 @@ export function enqueue(
   else if (queue.waiting.size === 1) timers.set("lazy", turn.nowMs + ACKNOWLEDGE_DELAY_MS);
 }
 
-/** Sends the waiting messages, unless a batch is in flight or has only just left. */
+/** Sends the waiting messages, unless a batch is in flight or they wait for more. */
 export function sendBatch(turn: RelayTurn): void {
   const { queue, timers } = turn.state;
   if (queue.inFlight !== undefined || !queue.urgent || queue.waiting.size === 0) return;
-  if (timers.has("distance") && queue.waiting.size < BATCH_MESSAGES) return;
+  if (queue.waiting.size < BATCH_MESSAGES && (gathers(turn) || timers.has("distance"))) return;
   const messages: QueuedMessage[] = [];
   let bytes = 0;
   for (const [key, queued] of queue.waiting) {
@@ -58,10 +62,20 @@ export function sendBatch(turn: RelayTurn): void {
   }
   queue.urgent = queue.waiting.size > 0;
   queue.inFlight = { number: queue.nextBatch++, messages, failures: 0 };
+  queue.isGathering = false;
+  timers.delete("gather");
   timers.delete("lazy");
   timers.set("alive", turn.nowMs + ALIVE_INTERVAL_MS);
   keepDistance(turn, messages);
   pushBatch(turn, queue.inFlight);
+}
+
+/** Whether the batch waits for expected reports. Starts that wait if it has not begun. */
+function gathers({ state: { queue, timers }, nowMs }: RelayTurn): boolean {
+  if (queue.expected.size < GATHER_AGENTS) return false;
+  if (!queue.isGathering) timers.set("gather", nowMs + GATHER_MAX_MS);
+  queue.isGathering = true;
+  return timers.has("gather");
 }
 
 function keepDistance({ state, nowMs }: RelayTurn, sent: readonly QueuedMessage[]): void {

@@ -68,6 +68,7 @@ export class Poll implements Channel {
       return;
     }
     agent.channel = undefined;
+    if (agent.numbered.length > 0) turn.state.queue.expected.add(agent.agentId);
     this.#detach(turn);
     turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands, endpoints });
   }

@@ -126,10 +126,11 @@ function handle(turn: RelayTurn, input: RelayInput): void {
       endpointsRead(turn, input);
       return;
     case "TIMER":
-      // `runDue` follows every input, so just note that the host's timer is spent.
-      turn.state.timerSetMs = undefined;
       // After the clock was set back, `nowMs` stands still, and reports must not wait for it.
       turn.state.timers.delete("distance");
+      if (turn.nowMs < (turn.state.timerSetMs ?? 0)) turn.state.timers.delete("gather");
+      // `runDue` follows every input, so just note that the host's timer is spent.
+      turn.state.timerSetMs = undefined;
       return;
     default:
       unreachable(input);

@@ -235,6 +235,7 @@ function removeAgent(turn: RelayTurn, agentId: AgentId): void {
   closeChannel(turn, agent, "REGISTER_AGAIN");
   state.timers.delete(`life|${agentId}`);
   state.timers.delete(`poll|${agentId}`);
+  state.queue.expected.delete(agentId);
   failCallsOf(turn, agentId);
 }
 

@@ -91,6 +91,10 @@ export interface MasterQueue {
   /** A waiting message must not be delayed. */
   urgent: boolean;
   nextBatch: number;
+  /** Agents that were sent numbered commands, and have not polled since. Their reports are near. */
+  readonly expected: Set<AgentId>;
+  /** The waiting messages have begun their one wait for those reports. */
+  isGathering: boolean;
 }
 
 export interface Endpoints {
@@ -165,7 +169,14 @@ export function createRelay(settings: MasterSettings = defaultSettings): RelaySt
     strangers: new Map(),
     calls: new Map(),
     reports: new Set(),
-    queue: { waiting: new Map(), inFlight: undefined, urgent: false, nextBatch: 1 },
+    queue: {
+      waiting: new Map(),
+      inFlight: undefined,
+      urgent: false,
+      nextBatch: 1,
+      expected: new Set(),
+      isGathering: false,
+    },
     timers: new TimerQueue(),
     life: undefined,
     rosterAsked: false,
