@@ -50,7 +50,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     );
   }
   const address = { hasAddress: hasAddress(env), isGuessed: env.RIMROCK_ADDRESS_GUESSED === "yes" };
-  const meter = new EdgeMeter();
+  const meter = new EdgeMeter({ isLocal: frontDoorKey !== undefined });
   const stubs = new Recent<string, Stubs>(CACHED_CLUSTERS);
   const routers = new Recent<string, CallRouter>(CACHED_CLUSTERS);
   const deployment: Deployment = {

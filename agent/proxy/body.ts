@@ -27,6 +27,11 @@ export class RequestBody {
     return this.#kept !== undefined;
   }
 
+  /** What has arrived, as long as it is repeatable. */
+  get kept(): Buffer {
+    return Buffer.concat(this.#kept ?? []);
+  }
+
   /** Reads until `bytes` or the end have arrived, without sending them. */
   readAhead(bytes: number, done: () => void): void {
     const request = this.#request;

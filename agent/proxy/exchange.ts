@@ -7,12 +7,13 @@
  *                                 bare GET or HEAD, or else 502
  *
  * The body stays unread until workerd connects, so a waiting request needs no buffer. Only a short
- * scheduler call is read first, and is then sent even if its client has gone.
+ * scheduler call is read first, and is then sent, perhaps in a batch, even if its client has gone.
  */
 import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { createGzip, gzip } from "node:zlib";
 import { RequestBody } from "./body.ts";
+import { type CallMerger, type HeldCall, mergeableType } from "./call-merger.ts";
 import { type Refusal, refuse } from "./errors.ts";
 import { endToEnd, headOf, type RequestHead, shouldGzip, withoutHeader } from "./head.ts";
 import {
@@ -36,6 +37,7 @@ interface ExchangeOptions extends FrontDoorOptions {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly openCalls: OpenCalls;
+  readonly merger: CallMerger;
 }
 
 /** A streamed body is forwarded as it arrives, so it needs no limit. */
@@ -61,7 +63,7 @@ export class Exchange {
   /** Set while a short scheduler call waits for its response. */
   #closeCall: (() => void) | undefined;
   #isAbandoned = false;
-  #answeredListener: (() => void) | undefined;
+  readonly #answeredListeners: (() => void)[] = [];
   #endedListener: (() => void) | undefined;
 
   constructor(options: ExchangeOptions) {
@@ -93,7 +95,7 @@ export class Exchange {
   /** Fires once the response has a head, when the next pipelined request may start. */
   onAnswered(listener: () => void): void {
     if (this.#answered) listener();
-    else this.#answeredListener = listener;
+    else this.#answeredListeners.push(listener);
   }
 
   onEnded(listener: () => void): void {
@@ -107,9 +109,28 @@ export class Exchange {
   }
 
   #openCall(): void {
-    const { openCalls, request } = this.#options;
+    const { openCalls, merger, request, strict } = this.#options;
     if (request.readableEnded) this.#closeCall = openCalls.add(streamIdOf(request));
-    this.#connect();
+    const type = !strict && request.readableEnded ? mergeableType(request) : undefined;
+    if (type === undefined || this.#head.kind === "REFUSED") this.#connect();
+    else merger.add({ ...this.#head, type }, this.#heldCall());
+  }
+
+  #heldCall(): HeldCall {
+    const { request, response } = this.#options;
+    return {
+      streamId: streamIdOf(request),
+      body: this.#requestBody().kept,
+      sendAlone: () => {
+        this.#connect();
+        return new Promise((resolve) => this.onAnswered(resolve));
+      },
+      respond: (status, headers, body) => {
+        response.writeHead(status, headers).end(body);
+        this.#markAnswered();
+      },
+      lose: () => this.refuse("CONTROL_PLANE_LOST"),
+    };
   }
 
   #connect(): void {
@@ -327,8 +348,7 @@ export class Exchange {
 
   #markAnswered(): void {
     this.#answered = true;
-    this.#answeredListener?.();
-    this.#answeredListener = undefined;
+    for (const listener of this.#answeredListeners.splice(0)) listener();
     this.#closeCall?.();
     this.#closeCall = undefined;
     if (this.#isAbandoned) this.#end();

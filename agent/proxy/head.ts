@@ -6,7 +6,12 @@
 import type { IncomingMessage } from "node:http";
 import { type BlockList, isIP } from "node:net";
 import { hostname } from "node:os";
-import { PROXIED_HEADER, SCHEME_HEADER, TICKET_HEADER } from "../../worker/protocol/front-door.ts";
+import {
+  MERGED_HEADER,
+  PROXIED_HEADER,
+  SCHEME_HEADER,
+  TICKET_HEADER,
+} from "../../worker/protocol/front-door.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../shell/accepts-gzip.ts";
 import { pageHost } from "../shell/page-host.ts";
 import { clientOf } from "../shell/trusted-proxies.ts";
@@ -34,6 +39,7 @@ const HOP_BY_HOP = [
   "upgrade",
   TICKET_HEADER.toLowerCase(),
   PROXIED_HEADER.toLowerCase(),
+  MERGED_HEADER.toLowerCase(),
   SCHEME_HEADER.toLowerCase(),
 ];
 

@@ -51,5 +51,7 @@ export class OpenCalls {
  * whole before it acts. Node reports an orderly close as ECONNRESET too, but without a system call.
  */
 export function wasNotRead({ syscall, code }: NodeJS.ErrnoException): boolean {
-  return syscall === "write" || (syscall === "read" && code === "ECONNRESET");
+  return (
+    syscall === "connect" || syscall === "write" || (syscall === "read" && code === "ECONNRESET")
+  );
 }

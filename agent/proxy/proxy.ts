@@ -23,15 +23,17 @@
  *    oversized one gets its 4xx after the answers to those before it. Only a RecordIO body, which
  *    carries interactive input, has no time limit.
  * 9. Only a few pipelined requests are read ahead; the rest wait in the socket.
+ * 10. Concurrent scheduler calls of one machine reach workerd in batches.
  *
- * In the strict mode (`strict.ts`) it reports no hang-ups, holds back the start of each body and
- * cuts streams.
+ * In the strict mode (`strict.ts`) it merges no calls, reports no hang-ups, holds back the start
+ * of each body and cuts streams.
  *
  * It reads no message of Mesos.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { CallMerger } from "./call-merger.ts";
 import { endConnection, refuse, refuseTunnel, TOO_SLOW } from "./errors.ts";
 import { Exchange, type FrontDoorOptions, isEndless } from "./exchange.ts";
 import { OpenCalls } from "./open-calls.ts";
@@ -64,6 +66,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   // The size limit already bounds the headers; Node would silently drop those over a count.
   server.maxHeadersCount = 0;
   const openCalls = new OpenCalls();
+  const merger = new CallMerger(options.upstream);
   const tunnels = new Tunnels(options);
   const lanes = new WeakMap<Duplex, Lane>();
   server.on("connection", (socket) => lanes.set(socket, openLane(socket, options)));
@@ -72,7 +75,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
     if (lane === undefined) throw new Error("a request arrived on a connection that never opened");
     if (options.strict?.serve(request, response)) return;
     if (!isEndless(request)) watchBody(request, lane, requestTimeoutMs);
-    lane.enter(() => new Exchange({ request, response, openCalls, ...options }).start());
+    lane.enter(() => new Exchange({ request, response, openCalls, merger, ...options }).start());
   };
   server.on("request", accept);
   server.on("checkContinue", (request, response) => {

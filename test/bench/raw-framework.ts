@@ -55,9 +55,9 @@ export class RawFramework {
   }
 
   /** Resolves when the call was answered with 202 and its connection is free again. */
-  async call(call: scheduler.Call): Promise<void> {
+  async call(call: scheduler.Call, headers: Record<string, string> = {}): Promise<void> {
     const framework_id = { value: this.#frameworkId };
-    const answer = await this.#send({ framework_id, ...call }, this.#agent);
+    const answer = await this.#send({ framework_id, ...call }, this.#agent, headers);
     answer.resume();
     await new Promise((resolve) => answer.on("end", resolve));
     if (answer.statusCode !== 202) throw new Error(`${call.type}: ${answer.statusCode}`);
@@ -114,9 +114,9 @@ export class RawFramework {
     });
   }
 
-  #send(call: scheduler.Call, agent: Agent): Promise<IncomingMessage> {
+  #send(call: scheduler.Call, agent: Agent, own = {}): Promise<IncomingMessage> {
     const body = JSON.stringify(call);
-    const headers = { ...HEADERS, "Content-Length": Buffer.byteLength(body) };
+    const headers = { ...HEADERS, ...own, "Content-Length": Buffer.byteLength(body) };
     const stream = this.#streamId === "" ? {} : { "Mesos-Stream-Id": this.#streamId };
     return new Promise((resolve, reject) => {
       const options = { method: "POST", agent, headers: { ...headers, ...stream } };

@@ -5,6 +5,7 @@ import type { Charge } from "../../worker/objects/meter.ts";
 import type { Stubs } from "../../worker/objects/stubs.ts";
 import type { Cause } from "../../worker/ports/meter.ts";
 import { type BilledUsage, billedUsage, monthlyBill } from "../../worker/protocol/billing.ts";
+import { MERGED_HEADER } from "../../worker/protocol/front-door.ts";
 
 const HOUR_MS = 3_600_000;
 const usage = (given: Partial<BilledUsage>) => billedUsage((item) => given[item] ?? 0);
@@ -75,7 +76,7 @@ function visit(meter: EdgeMeter, request: Request, ...calls: [string, ...unknown
 }
 
 test("a request counts once, and one without a call travels with the next call", () => {
-  const meter = new EdgeMeter();
+  const meter = new EdgeMeter({ isLocal: false });
   const headers = { "User-Agent": "curl/8.5" };
   visit(meter, new Request("https://h/agent-link/v1/relay/relay-7/poll"));
   visit(meter, new Request("https://h/é|x"));
@@ -97,7 +98,9 @@ test.each<[string, ...unknown[]]>([
   ["merge", {}, { type: "SCHEDULER_CALL", ...decline }],
 ])("a request with scheduler calls counts once for its framework: %s", (...call) => {
   const request = new Request("https://h/api/v1/scheduler");
-  expect(visit(new EdgeMeter(), request, call)).toEqual([[["framework|f1|DECLINE", 1, 1]]]);
+  expect(visit(new EdgeMeter({ isLocal: false }), request, call)).toEqual([
+    [["framework|f1|DECLINE", 1, 1]],
+  ]);
 });
 
 test("a merger forwards each charge once, and adds one for each batch", () => {
@@ -115,4 +118,17 @@ test("a merger forwards each charge once, and adds one for each batch", () => {
     ],
     [["framework|f|KILL", 0, 1]],
   ]);
+});
+
+test.each([
+  { isLocal: true, isMerged: true, requests: 3 },
+  { isLocal: true, isMerged: false, requests: 1 },
+  { isLocal: false, isMerged: true, requests: 1 },
+])("a batch of three calls, %o", ({ isLocal, isMerged, requests }) => {
+  const headers = new Headers(isMerged ? { [MERGED_HEADER]: "yes" } : {});
+  const request = new Request("https://h/api/v1/scheduler", { headers });
+  const call = { call: { type: "DECLINE", framework_id: { value: "f|1" } } };
+  expect(
+    visit(new EdgeMeter({ isLocal }), request, ["applyCalls", {}, "s", [call, call, call]]),
+  ).toEqual([[["framework|f1|DECLINE", requests, requests]]]);
 });

@@ -1,8 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { listPrice } from "../../worker/protocol/billing.ts";
 import type { CostReport } from "../../worker/protocol/records/cost.ts";
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { plainClient } from "../bench/scale/clients.ts";
+import { RawFramework } from "../bench/raw-framework.ts";
 import { meteredCopy } from "../bench/scale/metered-copy.ts";
 import {
   endEverything,
@@ -69,18 +68,24 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   for (const name of ["master", "relay-1", "jobs"])
     expect(objects.find((it) => it.name === name)?.counted.object_requests).toBeGreaterThan(1);
 
-  // Most of these calls go through a merger, whose batches are billed too.
-  const offers: mesos.Offer[] = [];
-  const client = plainClient(cluster.url, { offered: (it) => offers.push(it), acknowledged() {} });
-  const { id } = await until(() => offers[0], { what: () => "an offer comes" });
-  const decline = () => client.send({ type: "DECLINE", decline: { offer_ids: [id] } });
-  await whileAsking(Promise.all(Array.from({ length: 2_000 }, decline)));
+  // The local proxy passes on calls whose headers differ. Most then go through a merger, whose
+  // batches are billed too.
+  const client = new RawFramework(cluster.url, 64);
+  await client.subscribe(["*"]);
+  const offer_ids = (await client.takeOffers(1)).map((value) => ({ value }));
+  const decline = (agent: string) =>
+    client.call({ type: "DECLINE", decline: { offer_ids } }, { "User-Agent": agent });
+  await whileAsking(Promise.all(Array.from({ length: 2_000 }, (_, at) => decline(`raw/${at}`))));
   const declines = async () =>
     (await report()).causes.find((it) => it.description === "DECLINE calls of framework 'raw'");
   const { worker_requests, object_requests } = (await declines()).counted;
   expect(worker_requests).toBe(2_000);
   expect(object_requests).toBeGreaterThan(2_000);
   await expect.poll(uncounted, patience).toEqual(before);
+  // The local proxy merges these, but Cloudflare would bill each.
+  await whileAsking(Promise.all(Array.from({ length: 500 }, () => decline("raw"))));
+  expect((await declines()).counted.worker_requests).toBe(2_500);
+  expect((await uncounted()).workerRequests).toBeLessThan(before.workerRequests - 250);
   const { out, err } = await command("cost");
   expect(out.join("\n")).toMatch(/largest cause +DECLINE calls of framework 'raw'\n.*SUPPRESS/);
   expect(err.join()).toContain("the counts cover only");
@@ -93,7 +98,7 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   await expect.poll(async () => (await report()).since, patience).toBe(since);
   // What is stored is off by at most a step: about an eighth of all usage.
   const stored = (await report()).causes.find((it) => it.description.startsWith("DECLINE"));
-  const off = Math.abs((stored?.counted.worker_requests ?? 0) - 2_000);
+  const off = Math.abs((stored?.counted.worker_requests ?? 0) - 2_500);
   expect(listPrice({ worker_requests: off, object_requests: off })).toBeLessThan(
     listPrice(counted) / 7,
   );

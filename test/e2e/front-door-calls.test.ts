@@ -1,4 +1,4 @@
-/** The local proxy loses none of a framework's last calls. */
+/** The local proxy merges concurrent scheduler calls, and loses none of a framework's last ones. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -9,8 +9,8 @@ import { bodyOf, closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } f
 
 afterEach(closeDoors);
 
-async function call(port: number, body: string | ReadableStream): Promise<string> {
-  const headers = { "Content-Type": "application/json", "Mesos-Stream-Id": "s" };
+async function call(port: number, body: string | ReadableStream, own = {}): Promise<string> {
+  const headers = { "Content-Type": "application/json", "Mesos-Stream-Id": "s", ...own };
   const url = `http://127.0.0.1:${port}/api/v1/scheduler`;
   const answer = await fetch(url, { method: "POST", headers, body, duplex: "half" });
   return `${answer.status} ${answer.headers.get("Retry-After") ?? "-"} ${await answer.text()}`;
@@ -28,15 +28,68 @@ function nextRead(port: number): Promise<void> {
   });
 }
 
-test("concurrent calls reach workerd one by one, as on the platform", async () => {
-  const bodies: string[] = [];
+/** Calls "b" and "é" arrive while "a" is unanswered, and so does another caller's "x". */
+async function behindOneCall(answerBatch: (response: ServerResponse) => void, lastStream = "s") {
+  const seen: string[] = [];
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
   const port = await doorBefore(async (request, response) => {
-    bodies.push(await bodyOf(request));
-    await vi.waitUntil(() => bodies.length === 3, { timeout: 30_000, interval: 5 });
+    const body = await bodyOf(request);
+    seen.push(`${request.headers["mesos-stream-id"]} ${body}`);
+    if (request.headers["message-content-type"] === "application/json")
+      return answerBatch(response);
+    if (body === "a") await released;
     response.writeHead(202).end();
   });
-  await Promise.all(["a", "b", "é"].map((body) => call(port, body)));
-  expect(bodies.toSorted()).toEqual(["a", "b", "é"]);
+  const calls: Promise<string>[] = [];
+  for (const body of ["a", "b", "é"]) {
+    const read = nextRead(port);
+    calls.push(call(port, body, body === "é" ? { "Mesos-Stream-Id": lastStream } : {}));
+    await read;
+  }
+  expect(await call(port, "x", { Authorization: "2" })).toBe("202 - ");
+  release();
+  const answers = (await Promise.all(calls)).slice(1);
+  return { answers, seen: seen.toSorted() };
+}
+
+test("calls with the same head share a request, and each gets its own answer", async () => {
+  const listed = [
+    { status: 202 },
+    { status: 429, headers: { "Retry-After": "3" }, body: "später" },
+  ];
+  expect(await behindOneCall((response) => response.end(JSON.stringify(listed)))).toEqual({
+    seen: ["s a", "s x", "s,s 1\nb2\né"],
+    answers: ["202 - ", "429 3 später"],
+  });
+});
+
+test.each([
+  ["t", ["s a", "s x", "s,t 1\nb2\né"]],
+  ["t,u", ["s a", "s b", "s x", "t,u é"]],
+])("a batch lists its calls' streams if they are plain ids: %s", async (stream, seen) => {
+  const answerBatch = (response) => response.end('[{"status":202},{"status":202}]');
+  expect(await behindOneCall(answerBatch, stream)).toEqual({ seen, answers: ["202 - ", "202 - "] });
+});
+
+test.each<[string, number, (response: ServerResponse) => void]>([
+  ["is refused", 401, (response) => response.writeHead(401).end()],
+  ["is lost", 502, (response) => response.destroy()],
+  ["gets half an answer", 502, (response) => response.write("[", () => response.destroy())],
+  ["gets too few answers", 502, (response) => response.end('[{"status":202}]')],
+])("if a batch %s, each call gets %i and none is repeated", async (_, status, answerBatch) => {
+  const { answers, seen } = await behindOneCall(answerBatch);
+  expect(answers.map((answer) => Number.parseInt(answer, 10))).toEqual([status, status]);
+  expect(seen).toHaveLength(3);
+});
+
+test("the calls of a batch that workerd has not read are sent again", async () => {
+  expect(await behindOneCall((response) => response.socket.resetAndDestroy())).toEqual({
+    seen: ["s a", "s b", "s x", "s é", "s,s 1\nb2\né"],
+    answers: ["202 - ", "202 - "],
+  });
 });
 
 test("a call arrives although its client has gone before workerd accepts it", async () => {

@@ -1,10 +1,15 @@
 /** A client without batches, under so much load that its calls are merged. */
 import { afterEach, expect, test } from "vitest";
+import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
 import { endEverything, killAndAwaitRestart, startCluster, until } from "./harness.ts";
 
 afterEach(endEverything);
 
-test("no merged call that was answered is lost by kill -9", async () => {
+// The local proxy merges only calls with equal headers, and leaves the others to the mergers.
+test.each([
+  { by: "a merger", isAlike: false },
+  { by: "the local proxy", isAlike: true },
+])("kill -9 loses no answered call that $by has merged", async ({ isAlike }) => {
   const cluster = await startCluster({ agents: 0 });
   const post = (path, body, headers = {}) =>
     fetch(cluster.url + path, {
@@ -24,8 +29,9 @@ test("no merged call that was answered is lost by kill -9", async () => {
       return { id: { value: id }, streamId: stream.headers.get("Mesos-Stream-Id"), answered: 0 };
     }),
   );
+  const requestIds = [];
   // Each framework counts upwards in its name, until the crash ends its stream.
-  const counting = clients.map(async (client) => {
+  const counting = clients.map(async (client, at) => {
     for (;;) {
       const info = { ...framework_info, id: client.id, name: `${client.answered + 1}` };
       const response = await post(
@@ -35,11 +41,12 @@ test("no merged call that was answered is lost by kill -9", async () => {
           type: "UPDATE_FRAMEWORK",
           update_framework: { framework_info: info },
         },
-        { "Mesos-Stream-Id": client.streamId },
+        { "Mesos-Stream-Id": client.streamId, "User-Agent": isAlike ? "client" : `client/${at}` },
       );
       await response.text();
       if (!response.ok) return;
       client.answered++;
+      requestIds.push(response.headers.get(REQUEST_ID_HEADER));
     }
   });
   // Only a merger's batches cost object requests without a Worker request.
@@ -49,7 +56,10 @@ test("no merged call that was answered is lost by kill -9", async () => {
       .filter(({ kind }) => kind === "framework")
       .reduce((sum, { counted }) => sum + counted.object_requests - counted.worker_requests, 0);
   };
-  await until(async () => (await batches()) > 20, { what: () => "calls are merged" });
+  const sharedIds = () => requestIds.length - new Set(requestIds).size;
+  await until(async () => (isAlike ? sharedIds() / clients.length : await batches()) > 20, {
+    what: () => "calls are merged",
+  });
   await killAndAwaitRestart(cluster, "control-plane");
   await Promise.all(counting);
   const { get_frameworks } = await (await post("/api/v1", { type: "GET_FRAMEWORKS" })).json();

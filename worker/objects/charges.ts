@@ -7,6 +7,7 @@ import { masterEndpoints } from "../api/master-endpoints.ts";
 import { targetOf } from "../http/target.ts";
 import type { Cause } from "../ports/meter.ts";
 import type { EdgeInput, SizedCall } from "../ports/ports.ts";
+import { MERGED_HEADER } from "../protocol/front-door.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import { Recent } from "../std/recent.ts";
 import type { Charge } from "./meter.ts";
@@ -21,7 +22,7 @@ const CACHED_PATHS = 1_000;
 
 type AnyStub = Record<string, (...args: unknown[]) => Promise<unknown>>;
 
-type ChargesOf = (call: scheduler.Call | undefined) => readonly Charge[];
+type ChargesOf = (calls: readonly scheduler.Call[]) => readonly Charge[];
 
 /** Of an RPC with these arguments, or of a `fetch`. If they name no cause, `cause` is charged. */
 export function chargesIn(event: readonly unknown[] | Request, cause: Cause): readonly Charge[] {
@@ -32,7 +33,7 @@ export function chargesIn(event: readonly unknown[] | Request, cause: Cause): re
   return (given as readonly Charge[] | undefined) ?? [[cause, 0, 1]];
 }
 
-/** The same stubs. Their calls carry charges, which may depend on their first scheduler call. */
+/** The same stubs. Their calls carry charges, which may depend on the scheduler calls in them. */
 export function stubsWithCharges(stubs: Stubs, chargesOf: ChargesOf): Stubs {
   return {
     master: () => withCharges(stubs.master(), chargesOf),
@@ -43,19 +44,27 @@ export function stubsWithCharges(stubs: Stubs, chargesOf: ChargesOf): Stubs {
 
 interface Visit {
   readonly cause: Cause;
+  /** The local proxy has made this request from several, which Cloudflare would bill singly. */
+  readonly isMerged: boolean;
   isReported: boolean;
 }
 
 export class EdgeMeter {
+  readonly #isLocal: boolean;
   readonly #routes = new Recent<string, string>(CACHED_PATHS);
   /** Requests that called no object. They travel with this isolate's next call. */
   readonly #waiting = new Map<Cause, number>();
 
+  constructor({ isLocal }: { readonly isLocal: boolean }) {
+    this.#isLocal = isLocal;
+  }
+
   /** Counts a request. Its calls must go through `charged`, and `end` must follow its response. */
   begin(request: Request): { charged(stubs: Stubs): Stubs; end(): void } {
-    const visit: Visit = { cause: this.#causeOf(request), isReported: false };
+    const isMerged = this.#isLocal && request.headers.has(MERGED_HEADER);
+    const visit: Visit = { cause: this.#causeOf(request), isMerged, isReported: false };
     return {
-      charged: (stubs) => stubsWithCharges(stubs, (call) => this.#take(visit, call)),
+      charged: (stubs) => stubsWithCharges(stubs, (calls) => this.#take(visit, calls)),
       end: () => {
         if (visit.isReported) return;
         visit.isReported = true;
@@ -66,10 +75,16 @@ export class EdgeMeter {
     };
   }
 
-  #take(visit: Visit, call: scheduler.Call | undefined): readonly Charge[] {
-    const id = call?.framework_id?.value.slice(0, 100).replaceAll("|", "") ?? "";
-    const own: Cause = call === undefined ? visit.cause : `framework|${id}|${call.type}`;
-    const charges: Charge[] = [[own, visit.isReported ? 0 : 1, 1]];
+  #take(visit: Visit, calls: readonly scheduler.Call[]): readonly Charge[] {
+    const counts = new Map<Cause, number>();
+    for (const { framework_id, type } of visit.isMerged ? calls : calls.slice(0, 1)) {
+      const id = framework_id?.value.slice(0, 100).replaceAll("|", "") ?? "";
+      const cause: Cause = `framework|${id}|${type}`;
+      counts.set(cause, (counts.get(cause) ?? 0) + 1);
+    }
+    if (counts.size === 0) counts.set(visit.cause, 1);
+    const charges: Charge[] = [];
+    for (const [cause, count] of counts) charges.push([cause, visit.isReported ? 0 : count, count]);
     visit.isReported = true;
     for (const [cause, count] of this.#waiting) charges.push([cause, count, 0]);
     this.#waiting.clear();
@@ -111,7 +126,7 @@ function withCharges<Stub extends object>(stub: Stub, chargesOf: ChargesOf): Stu
   const get =
     (_: Stub, method: string) =>
     (...args: unknown[]) => {
-      const charges = chargesOf(schedulerCallIn(method, args));
+      const charges = chargesOf(schedulerCallsIn(method, args));
       return (stub as AnyStub)[method]?.(...argumentsWith(method, args, charges));
     };
   return new Proxy({} as Stub, { get });
@@ -126,10 +141,10 @@ function argumentsWith(method: string, args: unknown[], charges: readonly Charge
 }
 
 /** The casts follow the parameters of `MasterPort`. */
-function schedulerCallIn(method: string, args: readonly unknown[]): scheduler.Call | undefined {
-  if (method === "applyCalls") return (args[2] as readonly SizedCall[])[0]?.call;
+function schedulerCallsIn(method: string, args: readonly unknown[]): readonly scheduler.Call[] {
+  if (method === "applyCalls") return (args[2] as readonly SizedCall[]).map(({ call }) => call);
   const input = method === "apply" || method === "merge" ? (args[1] as EdgeInput) : undefined;
-  return input?.type === "SCHEDULER_CALL" ? input.call : undefined;
+  return input?.type === "SCHEDULER_CALL" ? [input.call] : [];
 }
 
 const routes = Object.keys(masterEndpoints).map((key) => {

@@ -6,6 +6,9 @@ export const DOOR_KEY_HEADER = "Rimrock-Front-Door";
 /** Carries the same key on a client's request, to show that the local proxy has checked it. */
 export const PROXIED_HEADER = "Rimrock-Proxied";
 
+/** Marks a batch that the local proxy has made from separate requests. */
+export const MERGED_HEADER = "Rimrock-Merged";
+
 /** `https` if the client reached a trusted proxy over TLS. It counts only with `PROXIED_HEADER`. */
 export const SCHEME_HEADER = "Rimrock-Scheme";
 

@@ -8,7 +8,8 @@
 import type { MergedCall, MergerRpc, WithMergers } from "../ports/merging.ts";
 import type { MasterRpc } from "../ports/rpc.ts";
 import { defined } from "../std/assert.ts";
-import { Batcher, distanceMs } from "../std/batcher.ts";
+import { BUSY_SENDERS, DISTANCE_MAX_MS } from "../std/batcher.ts";
+import { CallBatcher } from "../std/call-batcher.ts";
 
 /** One commit of the master, and at most 1 MB. */
 const CALLS_PER_BATCH = 250;
@@ -26,14 +27,12 @@ interface Waiting {
 
 export class Merger implements MergerRpc {
   readonly #ports: MergerPorts;
-  readonly #batcher = new Batcher<Waiting>({
-    // The master has one thread, so a second batch would only wait there.
-    inFlightMax: 1,
+  readonly #batcher = new CallBatcher<Waiting>({
     itemsMax: CALLS_PER_BATCH,
-    send: (batch, done) => {
-      const waitMs = distanceMs(batch.length);
-      void Promise.allSettled([this.#send(batch), waitMs && this.#ports.pause(waitMs)]).then(done);
-    },
+    send: (batch) => this.#send(batch),
+    // A merger serves only a busy cluster, whose calls may still come too slowly for a short wait.
+    waitMs: ({ answered, waiting }) => (answered + waiting >= BUSY_SENDERS ? DISTANCE_MAX_MS : 0),
+    pause: (durationMs) => this.#ports.pause(durationMs),
   });
 
   constructor(ports: MergerPorts) {
@@ -42,7 +41,7 @@ export class Merger implements MergerRpc {
 
   merge(...[principal, input]: MergedCall): Promise<WithMergers> {
     return new Promise((resolve, reject) => {
-      this.#batcher.add([{ call: [principal, input], resolve, reject }]);
+      this.#batcher.add({ call: [principal, input], resolve, reject });
     });
   }
 

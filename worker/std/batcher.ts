@@ -51,9 +51,9 @@ export class Batcher<Item> {
 }
 
 /** Fewer senders never wait, so one task, client or agent meets no delay. */
-const BUSY_SENDERS = 3;
+export const BUSY_SENDERS = 3;
 const DISTANCE_PER_SENDER_MS = 2;
-const DISTANCE_MAX_MS = 20;
+export const DISTANCE_MAX_MS = 20;
 
 /**
  * How long the next batch should stay behind one with the items of so many senders. Where batches
