@@ -11,6 +11,7 @@ import { idling, killed } from "./links.ts";
 import { masterThread } from "./master-thread.ts";
 import { nodeMonth } from "./node-month.ts";
 import { paperExperiment } from "./paper-experiment.ts";
+import { polling } from "./polling.ts";
 
 export const scaleParts: readonly Benchmark[] = [
   // Each part starts a cluster of its own.
@@ -19,6 +20,7 @@ export const scaleParts: readonly Benchmark[] = [
   killed,
   nodeMonth,
   ...launches,
+  polling,
   ...masterThread,
   ...floors,
   ...paperExperiment,
