@@ -15,8 +15,8 @@ import {
 } from "../../worker/protocol/call-batch.ts";
 import { MERGED_HEADER } from "../../worker/protocol/front-door.ts";
 import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
+import { CallBatcher } from "../../worker/runtime/call-batcher.ts";
 import { distanceMs } from "../../worker/std/batcher.ts";
-import { CallBatcher } from "../../worker/std/call-batcher.ts";
 import { endToEnd, withoutHeader } from "./head.ts";
 import { streamIdOf, wasNotRead } from "./open-calls.ts";
 import type { Upstream } from "./upstream.ts";

@@ -220,7 +220,7 @@ export const mayImport = {
     "agent/upgrade",
   ],
   "agent/database": ["worker/std", "worker/history"],
-  "agent/proxy": ["worker/std", "worker/protocol", "agent/shell"],
+  "agent/proxy": ["worker/std", "worker/protocol", "worker/runtime", "agent/shell"],
   "agent/dev": [
     "worker/std",
     "worker/protocol",

@@ -7,9 +7,9 @@
 
 import type { MergedCall, MergerRpc, WithMergers } from "../ports/merging.ts";
 import type { MasterRpc } from "../ports/rpc.ts";
+import { CallBatcher } from "../runtime/call-batcher.ts";
 import { defined } from "../std/assert.ts";
 import { BUSY_SENDERS, DISTANCE_MAX_MS } from "../std/batcher.ts";
-import { CallBatcher } from "../std/call-batcher.ts";
 
 /** One commit of the master, and at most 1 MB. */
 const CALLS_PER_BATCH = 250;

@@ -85,8 +85,8 @@ export class CommitLog {
   }
 
   /**
-   * What a longer epoch has left in this lane might never be overwritten, so it is deleted, but only
-   * as often as a page falls due. A burst has short epochs, and the cells are needed again after it.
+   * What a longer epoch has left in this lane might never be overwritten, so it is deleted, but
+   * only as often as a page falls due: after the short epochs of a burst, the cells are reused.
    */
   #changeLane({ dueEvery }: StoreBounds): void {
     const { epoch } = this.progress;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Clock } from "../../agent/testing/hosts/clock.ts";
+import { CallBatcher } from "../../worker/runtime/call-batcher.ts";
 import { distanceMs } from "../../worker/std/batcher.ts";
-import { CallBatcher } from "../../worker/std/call-batcher.ts";
 
 /** Each sender makes four calls in turn. A batch takes 3 ms, and a sender 1 ms between calls. */
 async function run(senders: number) {

@@ -5,7 +5,7 @@
  * moment, the senders would form two groups that take turns, and need twice the batches. So after
  * a large batch, the next waits until as many calls have come again, but at most `waitMs`.
  */
-import { Batcher, type BatcherOptions } from "./batcher.ts";
+import { Batcher, type BatcherOptions } from "../std/batcher.ts";
 
 interface Options<Call> extends Pick<BatcherOptions<Call>, "itemsMax" | "size"> {
   /** Resolves when every call has its response. Must not reject. */
