@@ -15,7 +15,8 @@ const ABSOLUTE = /^https?:\/\/([^/?#]*)\/?(.*)$/i;
 /** Undefined: pass it on. An absolute target becomes its host and path (RFC 9112, 3.2.2). */
 export function admitRequest(request: IncomingMessage): Page | undefined {
   const { headers, method, url = "" } = request;
-  if (request.headersDistinct.host?.length !== 1) return "MALFORMED";
+  const hosts = request.rawHeaders.filter((name, index) => index % 2 === 0 && /^host$/i.test(name));
+  if (hosts.length !== 1) return "MALFORMED";
   if (!url.startsWith("/") && !(url === "*" && method === "OPTIONS")) {
     const [, host, rest] = ABSOLUTE.exec(url) ?? [];
     if (host === undefined) return "MALFORMED";

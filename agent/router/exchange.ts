@@ -7,30 +7,33 @@
  *    of its body so far was kept, and no response has begun.
  */
 
-import { type ClientRequest, type IncomingMessage, request, type ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { afterReads } from "./batch.ts";
 import type { Counts } from "./counts.ts";
 import {
-  type Head,
   hasBody,
   interimHead,
   type NamedProxies,
+  requestHead,
   requestHeaders,
   responseHeaders,
   risksCaching,
   upgradeHeaders,
 } from "./headers.ts";
+import type { InstanceSocket, SocketUser } from "./instance-socket.ts";
 import type { Limits } from "./limits.ts";
 import { type Page, sendPage } from "./pages.ts";
+import type { Head } from "./response-head.ts";
+import { ResponseReader } from "./response-reader.ts";
 import type { RouteTable } from "./table.ts";
 import type { Upstreams } from "./upstreams.ts";
 
 /** RFC 9110, section 9.2.2. */
 const IDEMPOTENT = new Set(["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"]);
-/** Writing it sends the headers. `flushHeaders` would encode their non-ASCII bytes twice. */
-const NOTHING = Buffer.alloc(0);
+/** A longer piece of a body waits for a slow visitor outside the JavaScript heap. */
+const TEXT_BYTES_MAX = 8 * 1_024;
 
 export interface Parts {
   readonly table: RouteTable;
@@ -41,23 +44,32 @@ export interface Parts {
 }
 
 /** For a request to switch protocols: takes over the connection to the instance that agrees. */
-export type Switch = (response: IncomingMessage, upstream: Socket) => void;
+export type Switch = (head: Head, upstream: Socket) => void;
 
-export class Exchange {
+interface Attempt {
+  readonly socket: InstanceSocket;
+  readonly reader: ResponseReader;
+  readonly isReused: boolean;
+  sent: "NOTHING" | "PART" | "ALL";
+  /** Stops reading the visitor's body. */
+  stopBody: (() => void) | undefined;
+}
+
+export class Exchange implements SocketUser {
   readonly #parts: Parts;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   readonly #onSwitch: Switch | undefined;
   readonly #startMs = performance.now();
   /** The instances that have failed since the last pause. */
-  readonly #tried = new Set<string>();
+  #tried: string[] = [];
   /** The body so far. Undefined if the request cannot be repeated. */
   #replay: Buffer[] | undefined;
   #replayBytes = 0;
   #repeats = 0;
   #hasFailed = false;
   #hasContinued = false;
-  #upstream: ClientRequest | undefined;
+  #upstream: Attempt | undefined;
   #pause: NodeJS.Timeout | undefined;
 
   constructor(parts: Parts, response: ServerResponse, onSwitch?: Switch) {
@@ -69,10 +81,10 @@ export class Exchange {
   }
 
   start(): void {
-    this.#response.once("close", () => {
+    this.#response.on("close", () => {
       clearTimeout(this.#pause);
       this.#replay = undefined;
-      this.#leaveUpstream();
+      this.#leaveUpstream()?.destroy();
       // The rest of the body stands between this request and the connection's next one.
       this.#request.resume();
     });
@@ -97,100 +109,146 @@ export class Exchange {
     const waitedMs = performance.now() - this.#startMs;
     if (waitedMs >= (this.#hasFailed ? refusedWaitMs : emptyWaitMs))
       return void sendPage(this.#response, page);
-    this.#tried.clear();
+    this.#tried = [];
     // Growing pauses, so that many waiting requests do not keep the router busy.
     this.#pause = setTimeout(() => this.#attempt(), Math.max(retryEveryMs, waitedMs / 4));
   }
 
   #send(address: Address): void {
-    const upstream = this.#open(address);
-    if (upstream === undefined) return void sendPage(this.#response, "MALFORMED");
-    this.#upstream = upstream;
-    let isSent = false;
-    const write = (): void => {
-      isSent = true;
-      if (this.#upstream === upstream) this.#writeBody(upstream);
+    const { upstreams, limits, proxies } = this.#parts;
+    const request = this.#request;
+    const headers = requestHeaders(request, request.socket.remoteAddress ?? "unknown", proxies);
+    if (this.#onSwitch) headers.push(...upgradeHeaders(request.headers.upgrade));
+    else headers.push("Connection", "keep-alive");
+    const head = requestHead(request, headers);
+    if (head === undefined) return void sendPage(this.#response, "MALFORMED");
+    const socket = upstreams.take(address);
+    const attempt: Attempt = {
+      socket,
+      reader: new ResponseReader(request.method ?? "", limits.headerBytes, (it) =>
+        this.#inform(it),
+      ),
+      isReused: socket.idleTimer !== undefined,
+      sent: "NOTHING",
+      stopBody: undefined,
     };
-    const fail = (errno: string): void => {
-      if (this.#upstream !== upstream || this.#response.headersSent) return;
-      this.#leaveUpstream();
-      if (isSent) this.#broke(address, errno, upstream);
-      else this.#refused(address, errno);
+    this.#upstream = attempt;
+    socket.user = this;
+    if (attempt.isReused) this.#write(attempt, head);
+    else socket.once("connect", () => this.#write(attempt, head));
+  }
+
+  #write(attempt: Attempt, head: string): void {
+    const { socket } = attempt;
+    const request = this.#request;
+    socket.cork();
+    afterReads(() => socket.uncork());
+    socket.write(head, "latin1");
+    attempt.sent = hasBody(request) ? "PART" : "ALL";
+    if (attempt.sent === "ALL") return;
+    const isChunked = request.headers["transfer-encoding"] !== undefined;
+    const write = (piece: Buffer): boolean => socket.write(isChunked ? chunkOf(piece) : piece);
+    const onData = (piece: Buffer): void => {
+      this.#keep(piece);
+      if (!write(piece)) request.pause();
     };
-    upstream.once("socket", (socket) => {
-      if (socket.connecting) socket.once("connect", write);
-      else write();
-    });
-    upstream.on("error", (error) => fail(errnoOf(error)));
-    // Node reports no error if an instance switches protocols unasked.
-    upstream.once("close", () => fail("HPE_UNEXPECTED_UPGRADE"));
-    upstream.once("response", (response) => this.#respond(response));
-    upstream.on("information", (head) => this.#inform(head));
-    if (this.#onSwitch === undefined) return;
-    upstream.once("upgrade", (response, socket, head) => {
-      this.#upstream = undefined;
-      socket.unshift(head);
-      this.#onSwitch?.(response, socket);
-    });
+    const onDrain = () => request.resume();
+    const onEnd = (): void => {
+      if (isChunked) socket.write("0\r\n\r\n");
+      attempt.sent = "ALL";
+    };
+    for (const piece of this.#replay ?? []) write(piece);
+    if (request.readableEnded) return void onEnd();
+    request.on("data", onData).on("end", onEnd).resume();
+    socket.on("drain", onDrain);
+    attempt.stopBody = () => {
+      request.off("data", onData).off("end", onEnd).pause();
+      socket.off("drain", onDrain);
+    };
   }
 
-  /** Undefined if Node's client rejects what its server has accepted. */
-  #open({ ip, port }: Address): ClientRequest | undefined {
-    const { method, url: path, socket } = this.#request;
-    const { upstreams: agent, limits, proxies } = this.#parts;
-    const headers = requestHeaders(this.#request, socket.remoteAddress ?? "unknown", proxies);
-    if (this.#onSwitch) headers.push(...upgradeHeaders(this.#request));
-    try {
-      const maxHeaderSize = limits.headerBytes;
-      return request({ host: ip, port, method, path, headers, agent, maxHeaderSize });
-    } catch {
-      return undefined;
-    }
-  }
-
-  #writeBody(upstream: ClientRequest): void {
-    if (!hasBody(this.#request)) return void upstream.end();
-    upstream.write(NOTHING);
-    for (const chunk of this.#replay ?? []) upstream.write(chunk);
-    this.#request.pipe(upstream);
-    if (this.#replay !== undefined) this.#request.on("data", this.#keep);
-  }
-
-  readonly #keep = (chunk: Buffer): void => {
+  #keep(chunk: Buffer): void {
     // A body of tiny chunks costs more in objects than in bytes.
     this.#replayBytes += Math.max(chunk.length, 256);
     if (this.#replayBytes > this.#parts.limits.replayBytes) this.#replay = undefined;
     this.#replay?.push(chunk);
-  };
-
-  #leaveUpstream(): void {
-    const upstream = this.#upstream;
-    this.#upstream = undefined;
-    this.#request.off("data", this.#keep).unpipe();
-    // This does nothing to a connection that is back in the pool.
-    upstream?.destroy();
   }
 
-  #refused(address: Address, errno: string): void {
+  #leaveUpstream(): InstanceSocket | undefined {
+    if (this.#upstream === undefined) return undefined;
+    const { socket, stopBody } = this.#upstream;
+    this.#upstream = undefined;
+    socket.user = undefined;
+    stopBody?.();
+    return socket;
+  }
+
+  onBytes(bytes: string): void {
+    const attempt = this.#upstream;
+    if (attempt === undefined) return;
+    const { socket, reader } = attempt;
+    const response = this.#response;
+    const body = reader.read(bytes);
+    if (reader.phase === "INVALID") return void this.#broke(attempt, "GARBLED");
+    if (reader.head === undefined) return;
+    if (reader.head.statusCode === 101) return void this.#switch(attempt, reader.head);
+    if (!response.headersSent) this.#respond(reader.head);
+    if (reader.phase === "DONE") {
+      this.#leaveUpstream();
+      if (reader.isReusable && reader.rest === "" && attempt.sent === "ALL")
+        this.#parts.upstreams.release(socket);
+      else socket.destroy();
+      const last = body.length > TEXT_BYTES_MAX ? bufferOf(body) : body;
+      afterReads(() => response.end(last, "latin1"));
+    } else if (!response.write(bufferOf(body))) {
+      socket.pause();
+      response.once("drain", () => this.#upstream?.socket.resume());
+    }
+  }
+
+  onClose(errno: string | undefined): void {
+    const attempt = this.#upstream;
+    if (attempt === undefined) return;
+    this.#leaveUpstream();
+    // A server that closes without reading the whole request resets the connection.
+    const hasEnded = errno === undefined || errno === "ECONNRESET";
+    if (attempt.sent === "NOTHING") this.#refused(attempt.socket.instance, errno);
+    else if (hasEnded && attempt.reader.head?.length === "UNTIL_CLOSE") this.#response.end();
+    else this.#broke(attempt, "CLOSED");
+  }
+
+  #switch(attempt: Attempt, head: Head): void {
+    const { socket, reader } = attempt;
+    if (this.#onSwitch === undefined || !head.upgrade) return void this.#broke(attempt, "GARBLED");
+    this.#leaveUpstream();
+    socket.user = "STREAM";
+    this.#onSwitch(head, socket);
+    socket.push(bufferOf(reader.rest));
+  }
+
+  #refused(address: Address, errno: string | undefined): void {
     const { upstreams, limits } = this.#parts;
     const isRefused = errno === "ECONNREFUSED";
     upstreams.avoid(address, isRefused ? limits.avoidRefusedMs : limits.avoidSilentMs);
-    this.#tried.add(addressText(address));
+    this.#tried.push(addressText(address));
     this.#hasFailed = true;
     if (performance.now() - this.#startMs < limits.refusedWaitMs) this.#attempt();
     else sendPage(this.#response, "UNREACHABLE");
   }
 
-  #broke(address: Address, errno: string, { reusedSocket }: ClientRequest): void {
+  #broke({ socket: { instance: address }, isReused }: Attempt, cause: "CLOSED" | "GARBLED"): void {
+    this.#leaveUpstream()?.destroy();
+    // The visitor must not take a truncated body for a whole one.
+    if (this.#response.headersSent) return void this.#response.destroy();
     const { upstreams, limits } = this.#parts;
     // A healthy instance closes idle connections too, and may have closed all of them.
-    if (reusedSocket) upstreams.closeIdle(address);
+    if (isReused) upstreams.closeIdle(address);
     else {
       upstreams.avoid(address, limits.avoidRefusedMs);
-      this.#tried.add(addressText(address));
+      this.#tried.push(addressText(address));
     }
     this.#hasFailed = true;
-    const isGarbled = errno.startsWith("HPE_");
+    const isGarbled = cause === "GARBLED";
     if (this.#replay === undefined || isGarbled || this.#repeats++ >= limits.repeats)
       return void sendPage(this.#response, "BROKEN");
     this.#attempt();
@@ -210,21 +268,21 @@ export class Exchange {
     } else if (!socket.writableNeedDrain) socket.write(interimHead(head), "latin1");
   }
 
-  #respond(response: IncomingMessage): void {
-    const { statusCode = 0, statusMessage = "", headers } = response;
+  #respond(head: Head): void {
     this.#replay = undefined;
-    // `writeHead` throws on these. Node's parser has checked the headers.
-    if (statusCode < 200 || /[^\t\x20-\x7e\x80-\xff]/.test(statusMessage)) {
-      this.#leaveUpstream();
-      return void sendPage(this.#response, "BROKEN");
-    }
-    const passed = responseHeaders(response);
-    if (risksCaching(this.#request, response))
-      passed.push("Cloudflare-CDN-Cache-Control", "no-store");
-    this.#response.writeHead(statusCode, statusMessage, passed);
-    if (headers["content-length"] === undefined) this.#response.write(NOTHING);
-    // The visitor must not take a truncated body for a whole one.
-    response.once("error", () => this.#response.destroy());
-    response.pipe(this.#response);
+    const passed = responseHeaders(head);
+    if (risksCaching(this.#request, head)) passed.push("Cloudflare-CDN-Cache-Control", "no-store");
+    this.#response.writeHead(head.statusCode, head.statusMessage, passed);
   }
+}
+
+function chunkOf(piece: Buffer): Buffer {
+  return bufferOf(`${piece.length.toString(16)}\r\n${piece.toString("latin1")}\r\n`);
+}
+
+/** Not from Node's pool, where one byte that waits would hold on to kilobytes. */
+function bufferOf(latin1: string): Buffer {
+  const buffer = Buffer.allocUnsafeSlow(latin1.length);
+  buffer.write(latin1, "latin1");
+  return buffer;
 }

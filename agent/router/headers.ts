@@ -5,6 +5,7 @@ import type { BlockList } from "node:net";
 import { UI_COOKIE_PREFIX } from "../../worker/protocol/router.ts";
 import { VIA_NAME } from "../../worker/protocol/services/http-rules.ts";
 import { clientBehind, FORWARDING, isAmong } from "../shell/trusted-proxies.ts";
+import { entriesOf, type Head } from "./response-head.ts";
 
 /** RFC 9110, section 7.6.1. Trailers are not passed on, and the length is added last. */
 const HOP_BY_HOP = new Set([
@@ -28,8 +29,10 @@ const REWRITTEN = new Set([
   "x-forwarded-proto",
   "via",
 ]);
-/** Node would announce a chunked body for these, unless they have a length. */
+/** Other methods get a length even without a body, because some servers require one. */
 const BODILESS_METHODS = new Set(["GET", "HEAD", "DELETE", "OPTIONS", "TRACE"]);
+
+const REQUEST_HEAD = /^\S+ [!-\xff]+ \S+\r\n(?:[\w!#$%&'*+.^`|~-]+:[\t -~\x80-\xff]*\r\n)*\r\n$/;
 
 const CACHING = ["cache-control", "expires", "cdn-cache-control", "cloudflare-cdn-cache-control"];
 
@@ -87,15 +90,18 @@ export function requestHeaders(
       : undefined;
   const kept = isNamed ? named?.headers : undefined;
   const forwards = forwardsLeft(request);
-  const passed = endToEnd(request, (name, value) => {
-    if (REWRITTEN.has(name)) return undefined;
-    if (FORWARDING.test(name)) {
-      const isConfirmed = value === client?.address && name.endsWith("-ip");
-      return isConfirmed || kept?.includes(name) ? value : undefined;
-    }
-    if (forwards !== undefined && name === "max-forwards") return String(forwards - 1);
-    return name === "cookie" ? withoutUiCookies(value) : value;
-  });
+  const passed = endToEnd(
+    { rawHeaders: request.rawHeaders, options: entriesOf(headers.connection) },
+    (name, value) => {
+      if (REWRITTEN.has(name)) return undefined;
+      if (FORWARDING.test(name)) {
+        const isConfirmed = value === client?.address && name.endsWith("-ip");
+        return isConfirmed || kept?.includes(name) ? value : undefined;
+      }
+      if (forwards !== undefined && name === "max-forwards") return String(forwards - 1);
+      return name === "cookie" ? withoutUiCookies(value) : value;
+    },
+  );
   const publicHost = kept?.includes("x-forwarded-host") && headers["x-forwarded-host"]?.toString();
   passed.unshift("Host", host);
   passed.push(
@@ -111,48 +117,63 @@ export function requestHeaders(
   return passed;
 }
 
-export type Head = Pick<IncomingMessage, "statusCode" | "headers" | "rawHeaders">;
+/** As Latin-1. Undefined if Node's server has accepted a character that HTTP forbids. */
+export function requestHead(
+  { method, url }: IncomingMessage,
+  headers: readonly string[],
+): string | undefined {
+  const head = `${method} ${url} HTTP/1.1\r\n${fieldLines(headers)}\r\n`;
+  return REQUEST_HEAD.test(head) ? head : undefined;
+}
 
 export function responseHeaders(response: Head): string[] {
   const passed = endToEnd(response, (name, value) =>
     name === "set-cookie" && isUiCookie(value) ? undefined : value,
   );
   // Node garbles a non-ASCII Content-Disposition that follows the length.
-  const length = response.headers["content-length"];
-  const { statusCode = 0 } = response;
-  if (length !== undefined && statusCode >= 200 && statusCode !== 204)
-    passed.push("Content-Length", length);
+  const { statusCode, length } = response;
+  if (typeof length === "number" && statusCode >= 200 && statusCode !== 204)
+    passed.push("Content-Length", String(length));
   return passed;
 }
 
 /** Cloudflare would cache such a response by its file extension, even one behind a login. */
-export function risksCaching(request: IncomingMessage, { headers }: Head): boolean {
-  return "cf-connecting-ip" in request.headers && !CACHING.some((name) => name in headers);
+export function risksCaching(request: IncomingMessage, { rawHeaders }: Head): boolean {
+  return (
+    "cf-connecting-ip" in request.headers &&
+    !rawHeaders.some((name, index) => index % 2 === 0 && CACHING.includes(name.toLowerCase()))
+  );
 }
 
 /** For a 1xx response, as Latin-1. Node's server can write only some of them. */
 export function interimHead(response: Head, more: readonly string[] = []): string {
-  const { statusCode = 0 } = response;
+  const { statusCode } = response;
   const headers = [...responseHeaders(response), ...more];
-  const lines = headers.map((text, index) => (index % 2 === 0 ? `${text}: ` : `${text}\r\n`));
-  return `HTTP/1.1 ${statusCode} ${STATUS_CODES[statusCode] ?? ""}\r\n${lines.join("")}\r\n`;
+  return `HTTP/1.1 ${statusCode} ${STATUS_CODES[statusCode] ?? ""}\r\n${fieldLines(headers)}\r\n`;
 }
 
-export function upgradeHeaders({ headers }: IncomingMessage): string[] {
-  return ["Connection", "Upgrade", "Upgrade", headers.upgrade ?? ""];
+export function upgradeHeaders(protocol = ""): string[] {
+  return ["Connection", "Upgrade", "Upgrade", protocol];
+}
+
+function fieldLines(headers: readonly string[]): string {
+  let text = "";
+  for (let index = 0; index < headers.length; index += 2)
+    text += `${headers[index]}: ${headers[index + 1]}\r\n`;
+  return text;
 }
 
 /** `edit` gets names in lower case, and returns the value to pass on, if any. */
 function endToEnd(
-  { rawHeaders, headers }: Head,
+  { rawHeaders, options }: Pick<Head, "rawHeaders" | "options">,
   edit: (name: string, value: string) => string | undefined,
 ): string[] {
-  const named = new Set(headers.connection?.split(",").map((name) => name.trim().toLowerCase()));
+  const named = options.every((name) => HOP_BY_HOP.has(name)) ? undefined : new Set(options);
   const passed: string[] = [];
   for (let index = 0; index < rawHeaders.length; index += 2) {
     const name = rawHeaders[index] ?? "";
     const lower = name.toLowerCase();
-    if (HOP_BY_HOP.has(lower) || named.has(lower)) continue;
+    if (HOP_BY_HOP.has(lower) || named?.has(lower)) continue;
     const value = edit(lower, rawHeaders[index + 1] ?? "");
     if (value !== undefined) passed.push(name, value);
   }

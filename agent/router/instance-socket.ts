@@ -1,58 +1,60 @@
-/** A connection to an instance, which Node's HTTP client reads through `repairHead`. */
+/** A connection to an instance. What it reads goes to its current user, past Node's streams. */
 
-import { Socket, type SocketConstructorOpts } from "node:net";
+import { Socket } from "node:net";
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
-import { hasUsualHead, repairHead } from "./response-head.ts";
 
 type Written = (error?: Error | null) => void;
 
+/** Few, because a body of tiny chunks queues several objects for each byte. */
+const QUEUED_BYTES = 1_024;
+/** All connections share it, because each read is copied at once. */
+const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1_024);
+
+export interface SocketUser {
+  /** As Latin-1. */
+  onBytes(bytes: string): void;
+  /** Undefined: the instance has closed the connection in order. */
+  onClose(errno: string | undefined): void;
+}
+
 export class InstanceSocket extends Socket {
-  expects: "HEAD" | "BODY" | "NOTHING" = "HEAD";
-  /** False once the instance may disagree with us about where its next response starts. */
+  readonly instance: Address;
+  /** STREAM: it has switched protocols, and is read like any socket. */
+  user: SocketUser | "STREAM" | undefined;
   isReusable = true;
-  readonly #headBytesMax: number;
-  /** The start of a head, as Latin-1. */
-  #held = "";
+  /** Set once it has been in the pool. */
+  idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(options: SocketConstructorOpts, headBytesMax: number) {
+  constructor(instance: Address) {
+    const options = {
+      writable: true,
+      writableHighWaterMark: QUEUED_BYTES,
+      onread: { buffer: READ_BUFFER, callback: (length: number) => this.#received(length) },
+    };
     super(options);
-    this.#headBytesMax = headBytesMax;
-  }
-
-  override push(bytes: Buffer | null): boolean {
-    if (bytes === null || this.expects === "BODY") return super.push(bytes);
-    if (this.expects === "NOTHING") return this.#reject();
-    if (this.#held !== "" || !hasUsualHead(bytes)) return this.#pushRepaired(bytes);
-    this.expects = "BODY";
-    return super.push(bytes);
-  }
-
-  #pushRepaired(bytes: Buffer): boolean {
-    let rest = this.#held + bytes.toString("latin1");
-    let heads = "";
-    while (this.expects === "HEAD") {
-      const start = rest.trimStart();
-      if (!"HTTP".startsWith(start.slice(0, 4).toUpperCase())) return this.#reject();
-      const gap = /\n\r?\n/.exec(start);
-      const length = rest.length - (gap ? start.length - gap.index - gap[0].length : 0);
-      if (length > this.#headBytesMax) return this.#reject();
-      if (gap === null) break;
-      const head = rest.slice(0, length);
-      const repaired = repairHead(head);
-      if (repaired === undefined) return this.#reject();
-      if (repaired.text !== head) this.isReusable = false;
-      if (!repaired.isInterim) this.expects = "BODY";
-      heads += repaired.text;
-      rest = rest.slice(length);
+    this.instance = instance;
+    this.on("end", () => this.#closed(undefined));
+    this.on("error", (error) => this.#closed(errnoOf(error)));
+    try {
+      this.connect(instance.port, instance.ip).setNoDelay().setKeepAlive(true, 15_000);
+    } catch (cause) {
+      // Node throws on an invalid port, and an agent reports its instances' addresses itself.
+      this.destroy(new Error("invalid address", { cause }));
     }
-    this.#held = this.expects === "HEAD" ? rest : "";
-    return super.push(Buffer.from(this.expects === "HEAD" ? heads : heads + rest, "latin1"));
   }
 
-  /** With a code like those of Node's parser. */
-  #reject(): false {
-    this.destroy(Object.assign(new Error(), { code: "HPE_INVALID_HEAD" }));
-    return false;
+  #received(length: number): boolean {
+    if (this.user === "STREAM") return this.push(Buffer.from(READ_BUFFER.subarray(0, length)));
+    if (this.user === undefined) this.destroy();
+    else this.user.onBytes(READ_BUFFER.toString("latin1", 0, length));
+    return true;
+  }
+
+  #closed(errno: string | undefined): void {
+    if (this.user === "STREAM") return;
+    this.destroy();
+    this.user?.onClose(errno);
   }
 
   override _write(chunk: unknown, encoding: BufferEncoding, done: Written): void {

@@ -1,71 +1,84 @@
-/**
- * Rewrites an old or careless response's head as RFC 9112 tells a proxy to. Node's strict parser
- * then reads the result, and rejects what is still wrong. Its lenient mode is no alternative: that
- * also guesses at the framing of bodies, and differs between releases.
- */
+/** Parses a response's head, and repairs an old or careless one as RFC 9112 tells a proxy to. */
 
-const FIELDS = String.raw`(?:(?!content-length:|transfer-encoding:)[\w-]+:[\t -~]*\r\n)*`;
-const FRAMING = String.raw`(?:content-length: \d+|transfer-encoding: chunked)\r\n`;
-const USUAL = new RegExp(
-  String.raw`^.{9}(?!204)[2-5]\d\d .*\r\n${FIELDS}(?:${FRAMING}${FIELDS})?\r\n$`,
-  "i",
-);
+const STATUS_LINE = /^HTTP(?:\/([\d.]+))?[ \t]+([1-9]\d\d)(?:[ \t]([\t -~\x80-\xff]*))?\r\n/i;
+const FIELD = /([\w!#$%&'*+.^`|~-]+):[ \t]*(?![ \t])([\t -~\x80-\xff]*)\r\n/y;
 /** RFC 9110, section 5.5. */
 const CONTROLS = /[^\t -~\x80-\xff]/g;
-const STATUS_LINE = /^HTTP(?:\/([\d.]+))?[ \t]+(\d{3})(?:[ \t](.*))?$/i;
 
-export interface RepairedHead {
-  readonly text: string;
-  /** Another head follows. */
-  readonly isInterim: boolean;
+export interface Head {
+  readonly statusCode: number;
+  readonly statusMessage: string;
+  readonly rawHeaders: readonly string[];
+  /** The entries of `Connection`. */
+  readonly options: readonly string[];
+  readonly upgrade: string | undefined;
+  /** As announced. A 304, or a response to HEAD, has no body all the same. */
+  readonly length: number | "CHUNKED" | "UNTIL_CLOSE";
+  /** False also if the instance may disagree with us about where its next response starts. */
+  readonly isReusable: boolean;
 }
 
-/** The fast path: whether `bytes` start with a whole, final head that needs no repair. */
-export function hasUsualHead(bytes: Buffer): boolean {
-  const head = bytes.toString("latin1", 0, bytes.indexOf("\r\n\r\n") + 4);
-  return head.startsWith("HTTP/1.1 ") && USUAL.test(head);
-}
-
-/** `head` ends with its empty line. A correct one stays as it is. Undefined: it is invalid. */
-export function repairHead(head: string): RepairedHead | undefined {
+/** `text` is Latin-1, and ends with its first empty line. Undefined: it is invalid. */
+export function parseHead(text: string): Head | undefined {
+  const head = parseFields(text);
+  if (head !== undefined) return head;
   // Sections 2.2 (bare line feeds), 5.2 (folded lines) and 5.1 (space before the colon).
-  const unfolded = head.trimStart().replace(/\r?\n[ \t]+/g, " ");
-  const [first = "", ...lines] = unfolded.split(/\r?\n/).slice(0, -2);
-  const [, version, status, reason = ""] = STATUS_LINE.exec(first) ?? [];
-  if (status === undefined) return undefined;
-  let fields = lines.map((line) => line.replace(CONTROLS, " ").replace(/^([^\s:]+)[ \t]+:/, "$1:"));
-  const lengths = valuesOf(fields, /^content-length:/i);
-  const codings = valuesOf(fields, /^transfer-encoding:/i);
-  const framing = status === "204" || status < "200" ? [] : framingOf({ lengths, codings });
-  if (framing === undefined) return undefined;
-  const isClear = codings.length === 0 && lengths.length === framing.length;
-  // Many servers send a length of 0 with 204, which leaves no doubt.
-  if (!isClear && [...lengths, ...codings].join() !== "0") {
-    const others = fields.filter((it) => !/^(?:content-length|transfer-encoding):/i.test(it));
-    fields = [...others, ...framing];
-  }
-  const isInterim = status.startsWith("1") && status !== "101";
-  // Node's parser would take the connection as finished before the final response.
-  if (isInterim) fields = fields.filter((it) => !/^connection:/i.test(it));
-  // HTTP/1.0 has no chunks (section 6.1), so that counts as a repair too.
-  const minor = version === "1.1" || isInterim || codings.length > 0 ? 1 : 0;
-  return {
-    text: [`HTTP/1.${minor} ${status} ${reason}`, ...fields, "", ""].join("\r\n"),
-    isInterim,
-  };
+  const [first, ...lines] = text
+    .trimStart()
+    .replace(/\r?\n[ \t]+/g, " ")
+    .split(/\r?\n/);
+  const fields = lines.map((it) => it.replace(CONTROLS, " ").replace(/^([^\s:]+)[ \t]+:/, "$1:"));
+  const repaired = parseFields([first, ...fields].join("\r\n"));
+  return repaired && { ...repaired, isReusable: false };
 }
 
-function valuesOf(fields: readonly string[], name: RegExp): string[] {
-  return fields
-    .flatMap((line) => (name.test(line) ? line.replace(name, "").split(",") : []))
-    .map((value) => value.trim().toLowerCase());
+/** The entries of a header that is a list, in lowercase. */
+export function entriesOf(value: string | undefined): string[] {
+  if (value === undefined) return [];
+  return (value.includes(",") ? value.split(",") : [value]).map((it) => it.trim().toLowerCase());
+}
+
+function parseFields(text: string): Head | undefined {
+  const start = STATUS_LINE.exec(text);
+  if (start === null) return undefined;
+  const rawHeaders: string[] = [];
+  const lengths: string[] = [];
+  const codings: string[] = [];
+  const options: string[] = [];
+  let upgrade: string | undefined;
+  for (FIELD.lastIndex = start[0].length; !text.startsWith("\r\n", FIELD.lastIndex); ) {
+    const field = FIELD.exec(text);
+    if (field === null) return undefined;
+    const { 1: name = "", 2: value = "" } = field;
+    rawHeaders.push(name, value);
+    const lower = name.toLowerCase();
+    if (lower === "content-length") lengths.push(...entriesOf(value));
+    else if (lower === "transfer-encoding") codings.push(...entriesOf(value));
+    else if (lower === "connection") options.push(...entriesOf(value));
+    else if (lower === "upgrade") upgrade = value;
+  }
+  const { 1: version, 2: status, 3: statusMessage = "" } = start;
+  const statusCode = Number(status);
+  const isEmpty = statusCode < 200 || statusCode === 204;
+  const length = isEmpty ? 0 : lengthOf({ lengths, codings });
+  if (length === undefined) return undefined;
+  // HTTP/1.0 has no chunks (section 6.1). A length of 0 with 204 is common, and leaves no doubt.
+  const isClear =
+    length === "CHUNKED"
+      ? version === "1.1" && lengths.length + codings.length === 1
+      : codings.length === 0 && lengths.length <= 1 && !(isEmpty && (lengths[0] ?? "0") !== "0");
+  const staysOpen = version === "1.1" || (version === "1.0" && options.includes("keep-alive"));
+  const isReusable = isClear && staysOpen && !options.includes("close");
+  return { statusCode, statusMessage, rawHeaders, options, upgrade, length, isReusable };
 }
 
 /** Section 6.3. Undefined if the lengths differ, or the router cannot decode the body. */
-function framingOf(given: { lengths: string[]; codings: string[] }): string[] | undefined {
+function lengthOf(given: { lengths: string[]; codings: string[] }): Head["length"] | undefined {
   const { lengths, codings } = given;
   if (codings.some((coding) => coding !== "chunked" && coding !== "identity")) return undefined;
-  if (codings.includes("chunked")) return ["Transfer-Encoding: chunked"];
-  const distinct = [...new Set(lengths)];
-  return distinct.length > 1 ? undefined : distinct.map((length) => `Content-Length: ${length}`);
+  if (codings.includes("chunked")) return "CHUNKED";
+  const first = lengths[0];
+  if (first === undefined) return "UNTIL_CLOSE";
+  const isValid = /^\d+$/.test(first) && Number.isSafeInteger(Number(first));
+  return isValid && lengths.every((length) => length === first) ? Number(first) : undefined;
 }

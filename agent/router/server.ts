@@ -170,7 +170,7 @@ export class RouterServer {
     this.#idle.delete(socket);
     this.#open.set(socket, response);
     if (!this.#server.listening) response.shouldKeepAlive = false;
-    response.once("close", () => {
+    response.on("close", () => {
       if (response.headersSent) this.#parts.counts.addResponse(response.statusCode);
       if (this.#open.get(socket) !== response) return;
       if (this.#connections.has(socket)) this.#idle.add(socket);
@@ -223,7 +223,7 @@ export class RouterServer {
       socket.off("end", giveUp);
       this.#parts.counts.addResponse(101);
       this.#finish(socket);
-      socket.write(interimHead(answer, upgradeHeaders(answer)), "latin1");
+      socket.write(interimHead(answer, upgradeHeaders(answer.upgrade)), "latin1");
       join(socket, upstream);
     });
   }
@@ -239,7 +239,7 @@ function closeInStages(socket: Socket, lingerMs: number): void {
 }
 
 function join(visitor: Socket, upstream: Socket): void {
-  upstream.setTimeout(0).on("error", () => visitor.destroy());
+  upstream.on("error", () => visitor.destroy());
   upstream.once("close", () => visitor.destroySoon());
   visitor.once("close", () => upstream.destroy());
   visitor.pipe(upstream).pipe(visitor);

@@ -1,36 +1,33 @@
 /** The connections to instances, and the choice among a route's instances. */
 
-import { Agent, type ClientRequest } from "node:http";
-import type { NetConnectOpts, Socket } from "node:net";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { InstanceSocket } from "./instance-socket.ts";
 import type { Limits } from "./limits.ts";
 import type { Target } from "./table.ts";
 
-/** Few, because a body of tiny chunks queues several objects for each byte. */
-const QUEUED_BYTES = 1_024;
-
-export class Upstreams extends Agent {
+export class Upstreams {
   readonly #limits: Limits;
   /** Until when an instance is the last choice, by address. */
   readonly #avoided = new Map<string, number>();
-  #open = 0;
+  readonly #open = new Set<InstanceSocket>();
+  /** By address, the most recently used last. */
+  readonly #idle = new Map<string, InstanceSocket[]>();
 
   constructor(limits: Limits) {
-    super({ keepAlive: true, keepAliveMsecs: 15_000, timeout: limits.upstreamIdleMs });
     this.#limits = limits;
   }
 
   /** Round robin. Undefined if the request has tried every instance. */
-  choose(target: Target, tried: ReadonlySet<string>): Address | undefined {
+  choose(target: Target, tried: readonly string[]): Address | undefined {
     const { addresses } = target;
     let lastChoice: Address | undefined;
     for (let step = 0; step < addresses.length; step++) {
       target.turn = (target.turn + 1) % addresses.length;
       const address = addresses[target.turn];
       if (address === undefined) continue;
+      if (tried.length + this.#avoided.size === 0) return address;
       const key = addressText(address);
-      if (tried.has(key)) continue;
+      if (tried.includes(key)) continue;
       if ((this.#avoided.get(key) ?? 0) <= performance.now()) return address;
       lastChoice ??= address;
     }
@@ -43,39 +40,53 @@ export class Upstreams extends Agent {
     this.#avoided.set(addressText(address), nowMs + forMs);
   }
 
-  closeIdle({ ip: host, port }: Address): void {
-    for (const socket of [...(this.freeSockets[this.getName({ host, port })] ?? [])])
-      socket.destroy();
+  closeIdle(address: Address): void {
+    for (const socket of this.#idle.get(addressText(address)) ?? []) socket.destroy();
   }
 
-  override createConnection(options: object): Socket {
-    // Node passes the request's host and port.
-    const all = { ...(options as NetConnectOpts), writableHighWaterMark: QUEUED_BYTES };
-    const socket = new InstanceSocket(all, this.#limits.headerBytes);
-    socket.setTimeout(this.#limits.upstreamIdleMs).connect(all);
+  destroy(): void {
+    for (const socket of this.#open) socket.destroy();
+  }
+
+  /** An idle connection, or one that is still connecting. */
+  take(address: Address): InstanceSocket {
+    const idle = this.#idle.get(addressText(address));
+    for (let socket = idle?.pop(); socket !== undefined; socket = idle?.pop())
+      if (!socket.destroyed) return socket;
+    return this.#connect(address);
+  }
+
+  /** For a connection whose request and response are both complete. */
+  release(socket: InstanceSocket): void {
+    const { connections, upstreamIdleMs } = this.#limits;
+    if (!socket.isReusable || socket.writableLength > 0 || this.#open.size > connections)
+      return void socket.destroy();
+    const key = addressText(socket.instance);
+    const idle = this.#idle.get(key);
+    if (idle === undefined) this.#idle.set(key, [socket]);
+    else idle.push(socket);
+    if (socket.isPaused()) socket.resume();
+    socket.idleTimer ??= setTimeout(() => socket.user ?? socket.destroy(), upstreamIdleMs);
+    socket.idleTimer.refresh();
+  }
+
+  #connect(address: Address): InstanceSocket {
+    const socket = new InstanceSocket(address);
     const timeOut = () => socket.destroy(Object.assign(new Error(), { code: "ETIMEDOUT" }));
     // If the router was busy, the connection may be there and only not reported yet.
     const check = () => setImmediate(() => socket.connecting && timeOut());
     const timer = setTimeout(check, this.#limits.connectMs);
-    this.#open++;
+    this.#open.add(socket);
     socket.once("connect", () => clearTimeout(timer));
     socket.once("close", () => {
       clearTimeout(timer);
-      this.#open--;
+      clearTimeout(socket.idleTimer);
+      this.#open.delete(socket);
+      const key = addressText(address);
+      const idle = this.#idle.get(key) ?? [];
+      if (idle.includes(socket)) idle.splice(idle.indexOf(socket), 1);
+      if (idle.length === 0) this.#idle.delete(key);
     });
     return socket;
-  }
-
-  /** Node's own limit on idle connections is per instance. */
-  override keepSocketAlive(socket: InstanceSocket) {
-    socket.expects = "NOTHING";
-    return (
-      socket.isReusable && this.#open <= this.#limits.connections && super.keepSocketAlive(socket)
-    );
-  }
-
-  override reuseSocket(socket: InstanceSocket, request: ClientRequest): void {
-    socket.expects = "HEAD";
-    super.reuseSocket(socket, request);
   }
 }

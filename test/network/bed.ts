@@ -36,6 +36,8 @@ export interface BedOptions {
   readonly prepare?: (machine: Machine) => void | Promise<void>;
   /** Keeps the agents' work directories on the host, for `powerOn`. */
   readonly reboots?: boolean;
+  /** The checkout whose agents run. */
+  readonly agentRoot?: string | undefined;
 }
 
 export class TestBed {
@@ -140,7 +142,10 @@ export class TestBed {
 
   /** Does not wait. `flags` are added to those of the options. */
   startAgent(node: Machine, ...flags: readonly string[]): TestProcess {
-    const argv = [process.execPath, join(ROOT, "agent/bin/rimrock-agent.mjs")];
+    const argv = [
+      process.execPath,
+      join(this.#options.agentRoot ?? ROOT, "agent/bin/rimrock-agent.mjs"),
+    ];
     // Each machine would otherwise offer what this host has.
     argv.push("--master", this.master, "--resources", "cpus:4;mem:4096;disk:4096");
     argv.push(...(this.#options.agentFlags?.(node) ?? []), ...flags);
@@ -192,7 +197,8 @@ export class TestBed {
     const disk = this.#disks.get(machine);
     // Tasks run as other users too.
     if (disk) chmodSync(disk, 0o755);
-    await machine.boot(newFolder(), { kept: disk ? [disk] : [] });
+    const kept = [disk, this.#options.agentRoot].flatMap((it) => (it && it !== ROOT ? [it] : []));
+    await machine.boot(newFolder(), { kept });
     machine.write("/etc/hosts", `127.0.0.1 localhost\n${machine.address} ${machine.name}\n`);
     machine.write("/etc/resolv.conf", `nameserver ${this.control.address}\n`);
   }

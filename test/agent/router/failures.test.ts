@@ -77,6 +77,12 @@ describe("retries", () => {
     expect(await answer).toBe("200 first");
   });
 
+  test("a request moves on from an instance with an invalid port", async () => {
+    const { ask, publish } = await startRouter();
+    publish({ ports: [70_000, await listen(createServer(says("hi")))] });
+    expect([await ask(), await ask()]).toEqual(["200 hi", "200 hi"]);
+  });
+
   test("a service that keeps refusing gets 502", async () => {
     const { ask, publish } = await startRouter({ refusedWaitMs: 0 });
     publish({ ports: [await unusedPort()] });

@@ -26,6 +26,9 @@ async function routeToRaw(onData: (socket: Socket) => unknown) {
 test.each([
   [OK + BODY, 1],
   [OK + CHUNKS, 1],
+  [`${OK}Connection: X, Close\r\n${BODY}`, 2],
+  [`HTTP/1.0 200 OK\r\n${BODY}`, 2],
+  [`HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\n${BODY}`, 1],
   [`HTTP/1.1 103 Early Hints\r\n\r\n${OK}${BODY}`, 1],
   ["HTTP/1.1 204 No Content\r\nContent-Length: 0\r\n\r\n", 1],
   ["HTTP/1.1 204 No Content\r\nContent-Length: 2\r\n\r\n", 2],
@@ -42,6 +45,23 @@ test.each([
   const { ask, sockets } = await routeToRaw((socket) => socket.write(bytes));
   for (let n = 0; n < 2; n++) expect(await ask({ method: "POST" })).toMatch(/^200 ok$|^204 $/);
   expect(sockets).toHaveLength(count);
+});
+
+test("a connection whose request was answered before its end is not reused", async () => {
+  const { ask, connect, sockets } = await routeToRaw((socket) => socket.write(OK + BODY));
+  const visitor = await connect();
+  visitor.send(`POST / HTTP/1.1\r\nHost: ${HOST}\r\nContent-Length: 9\r\n\r\n`);
+  await visitor.readHead();
+  expect([await ask(), sockets.length]).toEqual(["200 ok", 2]);
+});
+
+test("a connection that a long response has paused serves the next request", async () => {
+  const body = "é".repeat(500_000);
+  const { ask, sockets } = await routeToRaw((it) =>
+    it.write(`${OK}Content-Length: 1000000\r\n\r\n${body}`),
+  );
+  for (let n = 0; n < 3; n++) expect(await ask()).toBe(`200 ${body}`);
+  expect(sockets).toHaveLength(1);
 });
 
 test("bytes that no request asked for close an idle connection", async () => {

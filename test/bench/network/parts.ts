@@ -11,7 +11,7 @@ import { throughput } from "./throughput.ts";
 
 export const networkParts: readonly Benchmark[] = [
   part("lost", lostRequests, { agentFlags: routerFlags }),
-  part("throughput", throughput, { agentFlags: routerFlags }),
+  { ...part("throughput", throughput, { agentFlags: routerFlags }), comparable: true },
   part("ready", readiness, { agentFlags: routerFlags }),
   part("port-forward", portForwarding, { agentFlags: linkFlags }),
   part("leaks", leaks, {}),
@@ -24,13 +24,13 @@ function part(
 ): Benchmark {
   return {
     name: `network/${name}`,
-    async measure() {
+    async measure({ root }) {
       const needs = requirement("test-bed");
       if (needs.missing) {
         console.error(needs.title(`network/${name}`));
         return [];
       }
-      const bed = new TestBed(options);
+      const bed = new TestBed({ ...options, agentRoot: root });
       try {
         await bed.open();
         return await measure(bed);

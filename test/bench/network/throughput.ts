@@ -7,7 +7,7 @@ import { type Measured, median } from "../figure.ts";
 const HOST = "web.example.test";
 const HAPROXY_PORT = 8081;
 const ROUNDS = 4;
-const SECONDS = 5;
+const SECONDS = 2;
 
 /** The instances share the cores with the proxy, so they should need as little as possible. */
 const BACKEND = `cat >backend.cfg <<END
