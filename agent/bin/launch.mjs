@@ -4,8 +4,6 @@
  *
  * It has to run on any Node that knows modules, if only to say which one is needed.
  */
-import { existsSync } from "node:fs";
-import { fileURLToPath, pathToFileURL } from "node:url";
 
 /** What package.json's "engines" says. */
 const NEEDED = [20, 19];
@@ -15,6 +13,9 @@ const STARTERS = ["start", "demo"];
 /** `name`: of a file in dist/, without its ending. */
 export async function launch(name) {
   requireNode(name);
+  // `import` would also load these modules' lazy parts.
+  const { existsSync } = process.getBuiltinModule("node:fs");
+  const { fileURLToPath, pathToFileURL } = process.getBuiltinModule("node:url");
   const bundler = new URL("../dev/bundle.mjs", import.meta.url);
   let folder = new URL("../../dist/", import.meta.url);
   if (existsSync(fileURLToPath(bundler))) {

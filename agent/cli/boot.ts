@@ -1,36 +1,72 @@
 /**
- * The entry of the `rimrock` command. It runs `main.ts`, which is bundled as a script beside this
- * file, because Node 20 has no code cache for modules.
+ * The entry of the `rimrock` command. It runs `quick.ts` or `main.ts`, which are bundled as scripts
+ * beside this file, because Node 20 has no code cache for modules.
  */
+
+import { readFileSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 import { compileCached } from "./code-cache.ts";
 
-const path = fileURLToPath(new URL("rimrock-main.js", import.meta.url));
-const { script, isCached, save } = compileCached(path, join(cacheFolder(), cacheName()));
-if (!isCached) {
-  const { cachedDataVersionTag } = await import("node:v8");
-  const tag = cachedDataVersionTag();
-  process.once("exit", (code) => {
-    // Success shows that the first word is a command, and that most of its code has run. If the
-    // command changed V8's flags, the next start would reject the cache.
-    if (code === 0 && cachedDataVersionTag() === tag) save();
-  });
+const QUICK_WORDS = ["agent", "exec", "logs", "run", "runs", "task"];
+const words = process.argv.slice(2);
+
+if (words.join() !== "--help" || !printStoredHelp()) {
+  if (QUICK_WORDS.includes(words[0] ?? "")) await runScript("quick");
+  await runScript("main");
 }
 
-// `dev/bundle.mjs` wraps the script in this function.
-const load = script.runInThisContext();
-const { main } = load(
-  createRequire(import.meta.url),
-  import.meta.url,
-  (url: string) => import(url),
-);
-await main();
+/** The list of commands would load them all, so the build has stored it. It fits one write. */
+function printStoredHelp(): boolean {
+  try {
+    return writeSync(1, readFileSync(new URL("help.txt", import.meta.url))) > 0;
+  } catch {
+    // The script waits for a slow reader, and reports other errors.
+    return false;
+  }
+}
+
+async function runScript(name: "main" | "quick"): Promise<void> {
+  const path = fileURLToPath(new URL(`rimrock-${name}.js`, import.meta.url));
+  const { script, isCached, save } = compileCached(path, join(cacheFolder(path), cacheName(path)));
+  if (!isCached) {
+    const { cachedDataVersionTag } = await import("node:v8");
+    const tag = cachedDataVersionTag();
+    process.once("exit", (code) => {
+      // Success shows that the first word is a command, and that most of its code has run. If the
+      // command changed V8's flags, the next start would reject the cache.
+      if (code === 0 && cachedDataVersionTag() === tag) save();
+    });
+  }
+
+  // `dev/bundle.mjs` wraps the script in this function.
+  const load = script.runInThisContext();
+  const { main } = load(
+    lazily(createRequire(import.meta.url)),
+    import.meta.url,
+    (url: string) => import(url),
+  );
+  await main();
+}
+
+/** Most commands import these modules of Node without using them. Each loads at its first use. */
+function lazily(require: NodeJS.Require): (name: string) => unknown {
+  return (name) =>
+    /^node:(?:child_process|crypto|fs\/promises|os|readline)$/.test(name)
+      ? new Proxy(
+          {},
+          {
+            get: (_, key) => require(name)[key],
+            ownKeys: () => Object.keys(require(name)),
+          },
+        )
+      : require(name);
+}
 
 /** A checkout's caches are removed with its bundles. A package's folder may be read-only. */
-function cacheFolder(): string {
+function cacheFolder(path: string): string {
   const { XDG_CACHE_HOME = "", HOME = "" } = process.env;
   const bundles = dirname(path);
   const user = isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(HOME, ".cache");
@@ -39,8 +75,7 @@ function cacheFolder(): string {
 }
 
 /** Each command has its own file, because the time to load one grows with the code in it. */
-function cacheName(): string {
-  const words = process.argv.slice(2);
+function cacheName(path: string): string {
   const [first = ""] = words;
   const isHelp = words.includes("--help") || words.includes("-h");
   const command = isHelp ? "help" : /^[a-z][a-z-]*$/.test(first) ? first : "other";

@@ -40,7 +40,8 @@ export function compileCached(path: string, cacheFile: string): Compiled {
   const source = readFileSync(path);
   const seed = crc32(source, crc32(`${process.version} ${process.arch}`));
   const cachedData = readCache(cacheFile, seed);
-  const script = new Script(source.toString(), { filename: path, cachedData });
+  // The bundle is ASCII, and Node keeps a large Latin-1 string outside the heap.
+  const script = new Script(source.toString("latin1"), { filename: path, cachedData });
   const isCached = cachedData !== undefined && !script.cachedDataRejected;
   return { script, isCached, save: () => writeCache(cacheFile, seed, script) };
 }

@@ -7,8 +7,9 @@
  *
  * Plain JavaScript, because it has to run before anything is bundled.
  */
-import { createHash } from "node:crypto";
-import {
+
+// Every command runs this file, and `import` would also load these modules' lazy parts.
+const {
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -17,9 +18,9 @@ import {
   statSync,
   utimesSync,
   writeFileSync,
-} from "node:fs";
-import { basename, join, relative } from "node:path";
-import { fileURLToPath } from "node:url";
+} = process.getBuiltinModule("node:fs");
+const { basename, join, relative } = process.getBuiltinModule("node:path");
+const { fileURLToPath } = process.getBuiltinModule("node:url");
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CACHE = join(ROOT, "node_modules", ".cache", "rimrock");
@@ -31,7 +32,7 @@ const KEEP_MS = 7 * 24 * 3_600_000;
 const COMMAND_ENTRIES = { rimrock: "agent/cli/boot.ts" };
 /** A script whose value is a function, which `boot.ts` compiles with a code cache and calls. */
 const COMMAND_SCRIPT = {
-  entryPoints: { "rimrock-main": "agent/cli/main.ts" },
+  entryPoints: { "rimrock-main": "agent/cli/main.ts", "rimrock-quick": "agent/cli/quick.ts" },
   outExtension: {},
   format: "cjs",
   // Turns `import()` into `require`. Bundled modules still run only when they are imported.
@@ -85,6 +86,7 @@ const EXTRA_SOURCES = [
   "agent/dev/bundle.mjs",
   "agent/dev/bundle-ui.mjs",
   "agent/dev/licenses.mjs",
+  "agent/dev/quick-start.mjs",
   "package.json",
   "NOTICE",
   // Stands for the installed packages, which would take longer to check than our own sources.
@@ -109,7 +111,7 @@ export async function bundleIntoCache() {
 /** A folder in which the CLI's own bundle is current. Checks less than half of the sources. */
 export async function bundleCommandIntoCache() {
   const known = readList(COMMAND_LIST);
-  const isCurrent = known !== undefined && fingerprint(known.sources) === known.fingerprint;
+  const isCurrent = known !== undefined && stampsOf(known.sources) === known.stamps;
   const folder = isCurrent ? join(CACHE, known.folder) : undefined;
   return isCurrent && isFolder(folder) ? folder : await bundleIntoCache();
 }
@@ -123,6 +125,7 @@ export async function bundleInto(folder, { withLibraries }) {
   const { buildFacts } = await import("./build-facts.mjs");
   const { bundleUi } = await import("./bundle-ui.mjs");
   const { writeLicenses } = await import("./licenses.mjs");
+  const { DIRECT_BUILTINS, LAZY_STRING_WIDTH, storeHelp } = await import("./quick-start.mjs");
   const common = {
     absWorkingDir: ROOT,
     outdir: folder,
@@ -157,10 +160,11 @@ export async function bundleInto(folder, { withLibraries }) {
   };
   const [uiSources, boot, main, agent, ...others] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
-    build({ ...forNode, entryPoints: COMMAND_ENTRIES, banner: {} }),
+    build({ ...forNode, entryPoints: COMMAND_ENTRIES, banner: {}, plugins: [DIRECT_BUILTINS] }),
     build({
       ...forNode,
       ...COMMAND_SCRIPT,
+      plugins: [LAZY_STRING_WIDTH],
       define: { ...common.define, "import.meta.url": "RIMROCK_URL" },
     }),
     build({ ...forNode, entryPoints: NODE_ENTRIES, define }),
@@ -175,8 +179,9 @@ export async function bundleInto(folder, { withLibraries }) {
   const command = inputsOf([boot, main]);
   const all = [...uiSources, ...command, ...inputsOf([agent, ...others])];
   writeLicenses(ROOT, folder, { all, agent: inputsOf([agent, launcher, gateway]) });
-  for (const name of ["rimrock-main.js", "rimrock-agent.mjs", "worker.mjs"])
+  for (const name of ["rimrock-main.js", "rimrock-quick.js", "rimrock-agent.mjs", "worker.mjs"])
     escapeNonAscii(join(folder, name));
+  storeHelp(folder);
   return { all, command };
 }
 
@@ -204,7 +209,7 @@ async function buildIntoCache() {
     const command = ownSources(inputs.command);
     const commandList = {
       sources: command,
-      fingerprint: fingerprint(command),
+      stamps: stampsOf(command),
       folder: basename(folder),
     };
     try {
@@ -250,14 +255,22 @@ function readList(path) {
   }
 }
 
-/** Differs whenever a source was written, is missing or is new to the list. */
-function fingerprint(sources) {
+/** Differs whenever a source was written or is missing. */
+function stampsOf(sources) {
   const lines = sources.map((source) => {
     // Unlike the time of modification, no program can set the time of change.
     const stats = statSync(`${ROOT}${source}`, { throwIfNoEntry: false });
-    return `${source} ${stats?.size} ${stats?.ctimeMs}`;
+    return `${stats?.size} ${stats?.ctimeMs}`;
   });
-  return createHash("sha256").update(lines.join("\n")).digest("hex").slice(0, 20);
+  return lines.join();
+}
+
+function fingerprint(sources) {
+  const { createHash } = process.getBuiltinModule("node:crypto");
+  return createHash("sha256")
+    .update(`${sources} ${stampsOf(sources)}`)
+    .digest("hex")
+    .slice(0, 20);
 }
 
 function isFolder(path) {

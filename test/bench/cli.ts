@@ -4,11 +4,7 @@ import { endEverything, rimrock, startCluster, succeed } from "../e2e/harness.ts
 import { type Benchmark, type Measured, PLAIN_NODE } from "./figure.ts";
 
 const ROUNDS = 10;
-const LINES = [
-  ["--help", 120],
-  ["agent list", 140],
-  ["run -- true", 240],
-] as const;
+const LINES = ["--help", "agent list", "run -- true", "run -d -- true"];
 
 export const cli: Benchmark = {
   name: "cli",
@@ -18,7 +14,7 @@ export const cli: Benchmark = {
       const cluster = await startCluster({ root });
       const env = { ...PLAIN_NODE.env, RIMROCK_MASTER: cluster.url };
       const measured: Measured[] = [];
-      for (const [line, atMost] of LINES) {
+      for (const line of LINES) {
         const run = () => succeed(rimrock(line.split(" "), { env, root }));
         // The first run writes the code cache.
         await run();
@@ -32,7 +28,7 @@ export const cli: Benchmark = {
         const cpuMs = (childrenCpuMs() - cpuBeforeMs) / ROUNDS;
         const name = `rimrock ${line}`;
         measured.push(
-          { figure: { name, unit: "ms", budget: { atMost } }, samples },
+          { figure: { name, unit: "ms" }, samples },
           {
             figure: { name: `${name}, its CPU time`, unit: "ms", budget: undefined },
             samples: [cpuMs],

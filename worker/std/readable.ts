@@ -4,6 +4,8 @@ const numbers = new Map<number, Intl.NumberFormat>();
 
 /** "12,345", "12.3", "0.05" */
 export function formatNumber(value: number): string {
+  // The first `Intl.NumberFormat` takes 10 ms, which most commands can save.
+  if (Number.isSafeInteger(value)) return String(value).replace(/\B(?=(?:\d{3})+$)/g, ",");
   const digits = [100, 10, 1].filter((bound) => Math.abs(value) < bound).length;
   const format =
     numbers.get(digits) ?? new Intl.NumberFormat("en", { maximumFractionDigits: digits });

@@ -1,0 +1,28 @@
+/** Finds a line's commands without importing all others. */
+import { expandAliases } from "./toolkit/aliases.ts";
+import type { Command } from "./toolkit/command.ts";
+import { commandStart } from "./toolkit/parse.ts";
+
+export type Loader = () => Promise<readonly Command[]>;
+
+/** `boot.ts` lists these words too. */
+export const QUICK_LOADERS: ReadonlyMap<string, Loader> = new Map<string, Loader>([
+  ["agent", async () => (await import("./commands/agent/agent.ts")).agentCommands],
+  ["exec", async () => [(await import("./commands/exec.ts")).exec]],
+  ["logs", async () => [(await import("./commands/logs.ts")).logs]],
+  ["run", async () => [(await import("./commands/run/run.ts")).run]],
+  ["runs", async () => (await import("./commands/runs.ts")).runsCommands],
+  ["task", async () => (await import("./commands/task/task.ts")).taskCommands],
+]);
+
+/** Undefined for mistakes and aliases, which need every command's name. */
+export async function commandsFor(
+  line: readonly string[],
+  loaders: ReadonlyMap<string, Loader>,
+): Promise<readonly Command[] | undefined> {
+  const [noun = "", verb] = line.slice(commandStart(line));
+  const own = (await loaders.get(noun)?.()) ?? [];
+  const names = own.map(({ name }) => name);
+  const isNamed = names.includes(noun) || names.includes(`${noun} ${verb}`);
+  return isNamed && expandAliases(line, names) === line ? own : undefined;
+}
