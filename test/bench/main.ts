@@ -51,6 +51,7 @@ import { reads } from "./reads.ts";
 import { restart } from "./restart.ts";
 import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
+import { servicesGrowth } from "./services/growth.ts";
 import { servicesBehindProxy } from "./services/proxy.ts";
 import { servicesSpeed } from "./services/speed.ts";
 import { largeArray } from "./sharing/array.ts";
@@ -95,6 +96,7 @@ const benchmarks: readonly Benchmark[] = [
   servicesSpeed,
   servicesBehindProxy,
   servicesAtRest,
+  servicesGrowth,
   ...networkParts,
   jobsSpeed,
   jobsAtRest,

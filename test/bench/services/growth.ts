@@ -1,0 +1,88 @@
+/** How the CPU time of a change grows with a service or cluster, in memory and on virtual time. */
+import { assert } from "../../../worker/std/assert.ts";
+import { startCluster, type TestCluster } from "../../frameworks/support/cluster.ts";
+import { type Benchmark, type Measured, median } from "../figure.ts";
+
+const HOSTS_EACH = 10;
+
+export const servicesGrowth: Benchmark = {
+  name: "services/growth",
+  measure: async () => [
+    await ratio("updating 1,000 instances one at a time ÷ 100", 11, [100, 1_000], updater),
+    await ratio("changing a host among 30,000 ÷ among 3,000", 1.3, [3_000, 30_000], hostChanger),
+  ],
+};
+
+type Change = () => Promise<void>;
+
+async function ratio(
+  name: string,
+  atMost: number,
+  sizes: readonly [number, number],
+  prepare: (size: number) => Promise<Change>,
+): Promise<Measured> {
+  const [small, large] = [await prepare(sizes[0]), await prepare(sizes[1])];
+  // The first changes run code that is not compiled yet.
+  for (let round = 0; round < 3; round++) await small();
+  const pairs: (readonly [number, number])[] = [];
+  for (let round = 0; round < 3; round++) pairs.push([await cpuMs(small), await cpuMs(large)]);
+  return {
+    figure: { name: `CPU of ${name}`, unit: "times", budget: { atMost } },
+    samples: pairs.map(([less, more]) => more / less),
+    facts: {
+      small_ms: median(pairs.map(([ms]) => ms)),
+      large_ms: median(pairs.map(([, ms]) => ms)),
+    },
+  };
+}
+
+async function cpuMs(change: Change): Promise<number> {
+  const before = process.cpuUsage();
+  await change();
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / 1_000;
+}
+
+async function deploy(cluster: TestCluster, file: object): Promise<void> {
+  const { status, text } = await cluster.request("POST", "/services", file);
+  assert(status < 300, text);
+}
+
+async function updater(instances: number): Promise<Change> {
+  const resources = "cpus:32;mem:65536;ports:[31000-32000]";
+  const cluster = await startCluster({ agents: Array(50).fill({ resources }) });
+  let version = 0;
+  const update = async (): Promise<void> => {
+    const cmd = `v${version++}`;
+    const upgradeStrategy = { minimumHealthCapacity: 1, maximumOverCapacity: 0 };
+    const rimrock = { deadlineSeconds: 0, drainSeconds: 0, proofSeconds: 0 };
+    await deploy(cluster, { id: "/web", cmd, instances, cpus: 0.1, upgradeStrategy, rimrock });
+    do await cluster.advance(5_000);
+    while (cluster.tasks().some(({ info }) => info.command?.value !== cmd));
+    assert(cluster.tasks().length === instances, "all instances run");
+  };
+  await update();
+  return update;
+}
+
+async function hostChanger(hosts: number): Promise<Change> {
+  const cluster = await startCluster();
+  const app = (number: number, version = 0) => ({
+    ...{ id: `/team-${number % 100}/app-${number}`, cmd: "serve", instances: 0 },
+    rimrock: {
+      hosts: Array.from(
+        { length: HOSTS_EACH },
+        (_, n) => `h${n || `v${version}`}-${number}.example.com`,
+      ),
+    },
+  });
+  for (let from = 0; from < hosts / HOSTS_EACH; from += 100)
+    await deploy(
+      cluster,
+      Array.from({ length: 100 }, (_, n) => app(from + n)),
+    );
+  let version = 0;
+  return async () => {
+    for (let number = 0; number < 30; number++) await deploy(cluster, app(number, ++version));
+  };
+}
