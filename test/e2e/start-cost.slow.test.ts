@@ -44,7 +44,7 @@ test("common commands load few modules, and make few requests", async () => {
   for (const [line, modules, requests] of [
     ["--help", 0, 0],
     ["agent list", 260, 1],
-    ["run -d -- true", 260, 1],
+    ["run -d --json -- true", 260, 1],
   ]) {
     await succeed(rimrock(line.split(" "), { env }));
     const counts = JSON.parse(readFileSync(`${counter}.json`, "utf8"));

@@ -47,16 +47,20 @@ export function chooseVictims<Instance>(
     (host.at(-1)?.order ?? 0);
   const keyOf = (site: Site): string => fields.map((field) => fieldOf(site, field)).join("\0");
   const hosts = new Map<string, Entry<Instance>[]>();
+  const places = new Map<Site, { host: Entry<Instance>[]; key: string }>();
   for (const entry of entries.reverse()) {
-    const key = keyOf(entry.site);
-    const hostKey = `${key}\0${entry.site.hostname}`;
-    const host = hosts.get(hostKey) ?? [];
-    const group = groups.get(key) ?? { site: entry.site, queue: new TimerQueue() };
-    hosts.set(hostKey, host);
-    groups.set(key, group);
-    host.push(entry);
-    group.queue.set(host, priorityOf(host));
+    const { site } = entry;
+    if (!places.has(site)) {
+      const key = keyOf(site);
+      const hostKey = `${key}\0${site.hostname}`;
+      const host = hosts.get(hostKey) ?? [];
+      hosts.set(hostKey, host);
+      places.set(site, { host, key });
+      if (!groups.has(key)) groups.set(key, { site, queue: new TimerQueue() });
+    }
+    places.get(site)?.host.push(entry);
   }
+  for (const { host, key } of places.values()) groups.get(key)?.queue.set(host, priorityOf(host));
   while (victims.length < options.count) {
     let best: { queue: TimerQueue<Entry<Instance>[]>; rank: readonly number[] } | undefined;
     for (const { site, queue } of groups.values()) {

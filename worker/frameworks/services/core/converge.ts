@@ -163,10 +163,12 @@ function rest(turn: Turn, fleet: Fleet): void {
     notify(turn, scopes, { type: "SERVICE_TERMINATED", definition });
     return;
   }
-  const isQueued = active.some(isWaiting) || (active.length === 0 && target.count > 0);
+  const isQueued = fleet.pending.some(isWaiting) || (active.length === 0 && target.count > 0);
   const queuedMs = isQueued ? (target.queuedMs ?? nowMs) : undefined;
   const gatheredMs = gatheringEndMs(fleet, queuedMs);
-  const times = all.filter(needsTending).flatMap((instance) => timesOf(state, fleet, instance));
+  const times = fleet.unsettled
+    .filter(needsTending)
+    .flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);

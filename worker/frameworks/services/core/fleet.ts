@@ -4,6 +4,7 @@ import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.
 import { staysInPlace } from "./bounds.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
 import { keepsUnreachable } from "./instances.ts";
+import { offlineModeOf } from "./offline-mode.ts";
 import { delayedUntilMs } from "./queue.ts";
 import type { Definition, InstanceRow, TargetRow } from "./rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "./selectors.ts";
@@ -17,6 +18,10 @@ export interface Fleet {
   /** The target's. */
   readonly definition: Definition;
   readonly all: readonly InstanceRow[];
+  /** All but those that serve, and wait for no timer or message. Usually few. */
+  readonly unsettled: readonly InstanceRow[];
+  /** The active ones that a deployment would still wait for. */
+  readonly pending: readonly InstanceRow[];
   /** They should run, and count towards the target. */
   readonly active: readonly InstanceRow[];
   /** The active ones with the target's revision, and with another. */
@@ -39,28 +44,45 @@ export interface Fleet {
 export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
   const target = targetOf(state, serviceId);
   const definition = definitionAt(state, serviceId, target.version);
-  const all = instancesOfService(state, serviceId);
-  const active = all.filter(
-    (it) => it.goal === "RUNNING" && nowMs < inactiveMsOf(definition.spec, it),
-  );
+  const kinds = kindsOf(state, definition, nowMs);
+  const { all, active, unsettled } = kinds;
+  const mayMove = state.maintenance.size > 0 && !staysInPlace(definition.spec);
   const isClosedIn = ({ site }: InstanceRow) =>
     site && state.index.closuresOfAgent.has(site.agentId);
-  const outgoing = all.filter((it) => it.goal !== "RUNNING" && it.launch);
+  const unwanted = unsettled.filter((it) => it.goal !== "RUNNING");
+  const outgoing = unwanted.filter((it) => it.launch);
   return {
     nowMs,
     target,
     definition,
-    all,
-    active,
-    fresh: active.filter(({ revision }) => revision === definition.revision),
-    old: active.filter(({ revision }) => revision !== definition.revision),
+    ...kinds,
     leaving: outgoing.filter((it) => it.lostSinceMs === undefined),
     keepsUnreachable: keepsUnreachable(state, serviceId),
     stranded: outgoing.filter((it) => it.lostSinceMs !== undefined),
-    displaced: new Set(staysInPlace(definition.spec) ? [] : active.filter(isClosedIn)),
-    unreachable: all.filter((it) => it.goal === "RUNNING").length - active.length,
+    displaced: new Set(mayMove ? active.filter(isClosedIn) : []),
+    unreachable: all.length - unwanted.length - active.length,
     isUpdating: target.rollout?.action === "RESTART",
   };
+}
+
+type Kinds = Record<"all" | "unsettled" | "pending" | "active" | "fresh" | "old", InstanceRow[]>;
+
+/** Reads only the rows of unsettled instances. */
+function kindsOf(state: State, { id, spec, revision }: Definition, nowMs: number): Kinds {
+  const kinds: Kinds = { all: [], unsettled: [], pending: [], active: [], fresh: [], old: [] };
+  const mode = offlineModeOf(spec);
+  for (const listed of state.index.instanceLists.of(id, () => instancesOfService(state, id))) {
+    const { row } = listed;
+    kinds.all.push(row);
+    if (listed.settledAs !== mode) {
+      kinds.unsettled.push(row);
+      if (row.goal !== "RUNNING" || nowMs >= inactiveMsOf(spec, row)) continue;
+      if (!isDone(row)) kinds.pending.push(row);
+    }
+    kinds.active.push(row);
+    (listed.revision === revision ? kinds.fresh : kinds.old).push(row);
+  }
+  return kinds;
 }
 
 /** From when on an unreachable instance no longer counts. */
@@ -91,9 +113,13 @@ export function launchMsOf(fleet: Fleet, instance: InstanceRow): number {
 
 /** The instances that can use an offer now, those of the target's revision first. */
 export function placeableOf(fleet: Fleet, nowMs: number): readonly InstanceRow[] {
-  return [...fleet.fresh, ...fleet.old].filter(
-    (it) => isWaiting(it) && launchMsOf(fleet, it) <= nowMs && !(it.site && memberAhead(fleet, it)),
-  );
+  const isOld = (it: InstanceRow): number => Number(it.revision !== fleet.definition.revision);
+  return fleet.pending
+    .toSorted((a, b) => isOld(a) - isOld(b))
+    .filter(
+      (it) =>
+        isWaiting(it) && launchMsOf(fleet, it) <= nowMs && !(it.site && memberAhead(fleet, it)),
+    );
 }
 
 /**

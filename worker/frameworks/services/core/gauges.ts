@@ -11,6 +11,7 @@ import { textHash } from "../../../std/text-hash.ts";
 import { busyGauge, cpuGauge } from "../model/pool.ts";
 import { allowedGauges, askRights } from "./demand-rights.ts";
 import type { Fleet } from "./fleet.ts";
+import { hasGauges } from "./instance-facts.ts";
 import { putInstance } from "./instances.ts";
 import { measuredDemand, measuringInstance, poolsFedBy, sourceProblem } from "./pool-readings.ts";
 import type { DemandSource, InstanceRow, Task } from "./rows.ts";
@@ -25,7 +26,9 @@ export function setGauges(turn: Turn, fleet: Fleet): void {
   const { state } = turn;
   const { target, definition, all } = fleet;
   const isConcerned =
-    target.pool !== undefined || state.index.poolsOfSource.has(target.id) || all.some(hasGauges);
+    target.pool !== undefined ||
+    state.index.poolsOfSource.has(target.id) ||
+    fleet.unsettled.some(hasGauges);
   if (!isConcerned) return;
   const measuring = measuringInstance(all);
   const demands: DemandSource[] = [];
@@ -54,17 +57,11 @@ export function setGauges(turn: Turn, fleet: Fleet): void {
 }
 
 /** When the unconfirmed requests are repeated, and rights are checked again. */
-export function gaugeTimesOf({ all }: Fleet): readonly number[] {
-  return all
+export function gaugeTimesOf({ unsettled }: Fleet): readonly number[] {
+  return unsettled
     .filter(hasGauges)
     .flatMap(({ launch }) => launch?.tasks ?? [])
     .flatMap(({ gaugeRequest, rights }) => [gaugeRequest, rights].flatMap((it) => it?.dueMs ?? []));
-}
-
-function hasGauges({ launch }: InstanceRow): boolean {
-  return (
-    launch?.tasks.some((it) => it.gaugeRequest || it.rights || it.gauges?.readings.length) === true
-  );
 }
 
 /** Returns `task` itself if there is nothing to do. */

@@ -45,6 +45,12 @@ export function isDone(instance: InstanceRow): boolean {
   return instance.launch?.isProved === true && isServing(instance);
 }
 
+export function hasGauges({ launch }: InstanceRow): boolean {
+  return (
+    launch?.tasks.some((it) => it.gaugeRequest || it.rights || it.gauges?.readings.length) === true
+  );
+}
+
 /** When its last task began to run, or else when it was launched or began to wait. */
 export function startedMsOf({ launch, sinceMs }: InstanceRow): number {
   if (launch === undefined) return sinceMs;

@@ -71,7 +71,7 @@ export function placeService(
   }
   for (const { misfit, site } of verdicts)
     if (misfit?.isMomentary) state.index.line.used(role, site.agentId);
-  if (verdicts.length > 0 && fleet.active.some((it) => !state.instances.get(it.id)?.launch)) {
+  if (verdicts.length > 0 && fleet.pending.some((it) => !state.instances.get(it.id)?.launch)) {
     state.cold.offers.put(id, withVerdicts(state.cold.offers.get(id), verdicts));
     notify(turn, [ownedOf(fleet.definition)], { type: "WAIT_CHANGED", id });
   }

@@ -19,14 +19,14 @@ const REPEAT_MAX_MS = 3_600_000;
 /** An agent of an earlier release never answers. Once upgraded, it sends a status by itself. */
 const UNANSWERED_MAX = 10;
 
-export function setRestartPolicies(turn: Turn, { definition: { spec }, all }: Fleet): void {
+export function setRestartPolicies(turn: Turn, { definition: { spec }, unsettled }: Fleet): void {
   const { state, nowMs } = turn;
   if (!isInformed(state)) return;
   const offline = offlineModeOf(spec);
   const isDue = (task: Task): boolean =>
     task.state === "TASK_RUNNING" &&
     (task.offline !== offline || (task.policyRequest?.dueMs ?? Infinity) <= nowMs);
-  for (const instance of all) {
+  for (const instance of unsettled) {
     const { launch, site } = instance;
     if (!site || !launch?.tasks.some(isDue) || launch.stop) continue;
     if (hasCustomExecutor(definitionOf(state, instance).spec)) continue;
@@ -47,8 +47,8 @@ export function setRestartPolicies(turn: Turn, { definition: { spec }, all }: Fl
   }
 }
 
-export function* policyTimesOf({ all }: Fleet): Iterable<number> {
-  for (const { launch } of all)
+export function* policyTimesOf({ unsettled }: Fleet): Iterable<number> {
+  for (const { launch } of unsettled)
     for (const { policyRequest } of launch?.tasks ?? [])
       if (policyRequest?.dueMs !== undefined) yield policyRequest.dueMs;
 }

@@ -21,13 +21,14 @@ export function replace(turn: Turn, fleet: Fleet): void {
   // More of a version that does not work would only take the agents that the proven one needs.
   const hasScaled = (target.pool?.scaled?.atMs ?? 0) > startedMs;
   const tried = proven && hasScaled ? Math.min(wanted, canaries ?? 1) : wanted;
-  const needed = Math.max(0, minHealthy - fresh.filter(isDone).length);
+  const unready = fleet.pending.filter(({ revision }) => revision === definition.revision);
+  const needed = Math.max(0, minHealthy - (fresh.length - unready.length));
   // While a few instances try the new version, old ones go only to make room for them.
   const isTrial = canaries !== undefined || (tried < wanted && minHealthy > 0);
   const trying = canaries === undefined ? Math.max(tried, fresh.length) : wanted;
   const kept = isTrial ? Math.max(needed, maxCapacity - trying) : needed;
   const failed = new Set(failedAttempts(turn.state, fleet));
-  const usable = old.filter((it) => !failed.has(it));
+  const usable = failed.size === 0 ? old : old.filter((it) => !failed.has(it));
   const room = maxCapacity - usedCapacity(fleet);
   if (proven) {
     addInstances(turn, fleet, Math.min(Math.min(count, kept) - usable.length, room), proven);
@@ -90,9 +91,13 @@ function awaitedRestarts(
 }
 
 /** What an earlier update left behind, and never got to work. It only takes up room. */
-function failedAttempts(state: State, { target, old }: Fleet): readonly InstanceRow[] {
+function failedAttempts(
+  state: State,
+  { target, definition, pending }: Fleet,
+): readonly InstanceRow[] {
   if (!isInformed(state)) return [];
   const { id, provedVersion } = target;
   const proved = provedVersion && definitionAt(state, id, provedVersion).revision;
+  const old = pending.filter(({ revision }) => revision !== definition.revision);
   return old.filter((it) => it.revision !== proved && !it.launch?.isProved && !isServing(it));
 }

@@ -10,7 +10,6 @@ import { createInstance, putInstance, retire } from "./instances.ts";
 import { provenOf, releaseTimes } from "./pool.ts";
 import { wasLastSeenBusy } from "./pool-readings.ts";
 import type { Definition, InstanceRow } from "./rows.ts";
-import { agentOf, isOutdated } from "./selectors.ts";
 import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
@@ -32,7 +31,7 @@ export function scale(turn: Turn, fleet: Fleet): void {
 /** Instances that keep volumes come back first. With `proven`, they run that version. */
 export function addInstances(turn: Turn, fleet: Fleet, count: number, proven?: Definition): void {
   if (count <= 0) return;
-  const stopped = fleet.all
+  const stopped = fleet.unsettled
     .filter(({ goal }) => goal === "STOPPED")
     // The new version may have converted the data.
     .filter(({ revision }) => !proven || revision !== fleet.definition.revision)
@@ -44,7 +43,10 @@ export function addInstances(turn: Turn, fleet: Fleet, count: number, proven?: D
       putInstance(turn, { ...instance, goal: "RUNNING", version, revision, isUpdating: undefined });
     else resume(turn, instance);
   }
-  const room = WAITING_MAX - (proven ? fleet.old : fleet.fresh).filter(isWaiting).length;
+  const alike = fleet.pending.filter(
+    ({ revision }) => (revision === fleet.definition.revision) === !proven,
+  );
+  const room = WAITING_MAX - alike.filter(isWaiting).length;
   for (let left = Math.min(count - stopped.length, room); left > 0; left--) {
     createInstance(turn, proven ?? fleet.definition);
   }
@@ -77,16 +79,17 @@ export function retireSurplus(
 ): void {
   const { state } = turn;
   if (instances.length <= kept || !isInformed(state)) return;
-  const hasCurrent = instances.some((it) => !isOutdated(state, it));
-  const goesFirst = (it: InstanceRow): boolean =>
-    !isDone(it) || (hasCurrent && isOutdated(state, it));
-  const victims = chooseVictims(inKillOrder(state, fleet, instances), {
+  const ranks = ranked(state, fleet, instances);
+  const current = state.services.get(fleet.target.id)?.revision;
+  const hasCurrent = ranks.some(({ revision }) => revision === current);
+  const goesFirst = (it: Rank): boolean => !it.isDone || (hasCurrent && it.revision !== current);
+  const victims = chooseVictims(ranks, {
     count: instances.length - kept,
     constraints: needsOf(fleet.definition.spec).constraints ?? [],
     placement: fleet.definition.spec.rimrock.placement,
-    siteOf: (instance) => (goesFirst(instance) ? undefined : agentOf(state, instance)),
+    siteOf: (it) => (goesFirst(it) || !it.agentId ? undefined : state.agents.get(it.agentId)),
   });
-  for (const victim of victims) retire(turn, victim);
+  for (const { instance } of victims) retire(turn, instance);
 }
 
 /** Until a reconciliation is over, an instance that looks healthy may be dead. */
@@ -96,22 +99,51 @@ export function isInformed({ session }: State): boolean {
 
 export function inKillOrder(
   state: State,
-  { definition }: Fleet,
+  fleet: Fleet,
   instances: readonly InstanceRow[],
 ): readonly InstanceRow[] {
+  return ranked(state, fleet, instances).map(({ instance }) => instance);
+}
+
+interface Rank extends Pick<InstanceRow, "seq" | "revision" | "member"> {
+  readonly instance: InstanceRow;
+  readonly worth: number;
+  readonly startedMs: number;
+  readonly isDone: boolean;
+  readonly agentId: string | undefined;
+}
+
+function ranked(state: State, { definition }: Fleet, instances: readonly InstanceRow[]): Rank[] {
   const sign = schedulingOf(definition.spec).killSelection === "YOUNGEST_FIRST" ? -1 : 1;
-  const ranked = instances.map((instance) => ({
+  const current = state.services.get(definition.id)?.revision;
+  const worth = (it: Rank): number => it.worth + Number(it.revision === current);
+  const place = (it: Rank): number => (it.member === undefined ? sign * it.startedMs : -it.member);
+  return instances
+    .map(rankOf)
+    .sort((a, b) => worth(a) - worth(b) || place(a) - place(b) || sign * (a.seq - b.seq));
+}
+
+/** Rows are immutable, and an update ranks the remaining ones for each instance that it stops. */
+const knownRanks = new WeakMap<InstanceRow, Rank>();
+
+function rankOf(instance: InstanceRow): Rank {
+  const known = knownRanks.get(instance);
+  if (known !== undefined) return known;
+  const { seq, revision, member, site } = instance;
+  const worth = 4 * worthOf(instance) + 2 * Number(wasLastSeenBusy(instance));
+  const [startedMs, agentId] = [startedMsOf(instance), site?.agentId];
+  const rank = {
     instance,
-    worth:
-      4 * worthOf(instance) +
-      2 * Number(wasLastSeenBusy(instance)) +
-      Number(!isOutdated(state, instance)),
-    place: instance.member === undefined ? sign * startedMsOf(instance) : -instance.member,
-  }));
-  ranked.sort(
-    (a, b) => a.worth - b.worth || a.place - b.place || sign * (a.instance.seq - b.instance.seq),
-  );
-  return ranked.map(({ instance }) => instance);
+    seq,
+    revision,
+    member,
+    worth,
+    startedMs,
+    agentId,
+    isDone: isDone(instance),
+  };
+  knownRanks.set(instance, rank);
+  return rank;
 }
 
 /** The first of these stages that applies. */

@@ -16,6 +16,7 @@ import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
 import { keepOf } from "./bounds.ts";
 import type { Command, Reply } from "./commands.ts";
+import { InstanceLists } from "./instance-lists.ts";
 import type { Notice } from "./notices.ts";
 import { OfferLine } from "./offer-line.ts";
 import type { OfferRecord } from "./offer-record.ts";
@@ -74,6 +75,7 @@ function emptyIndex() {
     rolloutsOfDeployment: new SetIndex(),
     deploymentsOfService: new SetIndex(),
     instancesOfService: new SetIndex(),
+    instanceLists: new InstanceLists(),
     instancesOfAgent: new SetIndex(),
     instancesOfStop: new SetIndex<rows.Stop["state"]>(),
     releasesOfAgent: new SetIndex(),
@@ -138,6 +140,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.lostOfHost.follower(({ site, lostSinceMs }) =>
         site && lostSinceMs !== undefined ? [site.hostname] : [],
       ),
+      index.instanceLists.follow,
       liveTasks(ledger),
     ]),
     deployments: tables.open<rows.DeploymentRow>("deployment", idOf, [

@@ -11,7 +11,7 @@ import { announce, type Turn } from "./turn.ts";
 
 /** Once for each loss. */
 export function announceStuck(turn: Turn, fleet: Fleet): void {
-  for (const instance of fleet.all) {
+  for (const instance of fleet.unsettled) {
     if (instance.lostSinceMs === instance.announcedLossMs) continue;
     const text = whyStuck(fleet, instance);
     if (text === undefined) continue;

@@ -17,7 +17,7 @@ import { detach, mayHaveData } from "./volumes.ts";
 const EVERY_AGENT_KEPT_MS = 86_400_000;
 
 export function tendAll(turn: Turn, fleet: Fleet): void {
-  const tended = fleet.all.filter(needsTending);
+  const tended = fleet.unsettled.filter(needsTending);
   const kept = awaitingReplacement(fleet, tended);
   for (const instance of tended) {
     const isExpired = expungeMsOf(fleet, instance) <= turn.nowMs && !kept.has(instance);

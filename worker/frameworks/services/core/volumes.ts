@@ -57,8 +57,8 @@ export function takesVolumesOf(after: RunSpec, before: RunSpec): boolean {
 }
 
 /** A removed service may come back with other volumes, or in another role. */
-export function detachUnusable(turn: Turn, { definition, all }: Fleet): void {
-  for (const instance of all) {
+export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): void {
+  for (const instance of unsettled) {
     const { goal, serviceId, version } = instance;
     if (goal !== "STOPPED" || version >= definition.createdAt || !hasVolumes(instance)) continue;
     const { spec } = definitionAt(turn.state, serviceId, version);

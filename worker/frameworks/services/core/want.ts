@@ -18,7 +18,7 @@ export function wantOf(
   const { target, definition, all, active } = fleet;
   const placeable = placeableOf(fleet, nowMs);
   // An offer is the only sign that an agent has returned without our task.
-  const lost = all.filter(
+  const lost = fleet.unsettled.filter(
     ({ lostSinceMs, goal }) => lostSinceMs !== undefined && goal !== "STOPPED",
   );
   const roles = new Set([...placeable, ...lost].map((it) => definitionOf(state, it).spec.role));
