@@ -13,6 +13,9 @@ const STARTERS = ["start", "demo"];
 /** `name`: of a file in dist/, without its ending. */
 export async function launch(name) {
   requireNode(name);
+  // Node 21 to 22.2 lack it.
+  if (!process.getBuiltinModule)
+    process.getBuiltinModule = (await import("node:module")).createRequire(import.meta.url);
   // `import` would also load these modules' lazy parts.
   const { existsSync } = process.getBuiltinModule("node:fs");
   const { fileURLToPath, pathToFileURL } = process.getBuiltinModule("node:url");

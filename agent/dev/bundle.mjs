@@ -7,8 +7,10 @@
  *
  * Plain JavaScript, because it has to run before anything is bundled.
  */
+import { createRequire } from "node:module";
 
 // Every command runs this file, and `import` would also load these modules' lazy parts.
+const builtIn = createRequire(import.meta.url);
 const {
   mkdirSync,
   readdirSync,
@@ -18,9 +20,9 @@ const {
   statSync,
   utimesSync,
   writeFileSync,
-} = process.getBuiltinModule("node:fs");
-const { basename, join, relative } = process.getBuiltinModule("node:path");
-const { fileURLToPath } = process.getBuiltinModule("node:url");
+} = builtIn("node:fs");
+const { basename, join, relative } = builtIn("node:path");
+const { fileURLToPath } = builtIn("node:url");
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CACHE = join(ROOT, "node_modules", ".cache", "rimrock");
@@ -266,7 +268,7 @@ function stampsOf(sources) {
 }
 
 function fingerprint(sources) {
-  const { createHash } = process.getBuiltinModule("node:crypto");
+  const { createHash } = builtIn("node:crypto");
   return createHash("sha256")
     .update(`${sources} ${stampsOf(sources)}`)
     .digest("hex")

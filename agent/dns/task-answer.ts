@@ -98,6 +98,8 @@ async function hostReply(search: Search): Promise<Searched | undefined> {
     if (short?.isOwn(service.value)) return undefined;
     // Otherwise any team could take the clients of the host `ldap` with a service of that name.
     const host = await briefly(searchMachine(search));
+    if (host?.flags === CODES.NXDOMAIN) upstream.hosts?.delete(name);
+    if (host?.answers && upstream.hosts?.get(name) === "HOST") return host;
     if (host?.isWildcard && (await briefly(host.isWildcard())) === false) {
       upstream.hosts?.set(name, "HOST");
       return host;

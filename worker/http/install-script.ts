@@ -12,7 +12,7 @@
  * 5. The values of headers appear in no command line, and follow no redirect.
  */
 import { USER_AGENT } from "../protocol/user-agent.ts";
-import { NODE_FUNCTIONS } from "./install-node.ts";
+import { NODE_FUNCTIONS, PINNED_NODE } from "./install-node.ts";
 
 export interface InstallFacts {
   /** The origin that the caller used, without a trailing slash. */
@@ -60,8 +60,8 @@ Installs the Rimrock agent for the control plane $control_plane.
                          load balancers in front of the router, and further headers that they write
   --ca FILE              PEM certificates to trust in addition to the public CAs
   --node PATH            Node.js 20.19 or newer for the agent (default: the system's, or else
-                         a private copy of $node_version, which is downloaded)
-  --node-mirror URL      where to download that copy (default: $node_mirror)
+                         a private copy of ${PINNED_NODE.version}, which is downloaded)
+  --node-mirror URL      where to download that copy (default: https://nodejs.org/dist)
   --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
   --keep-secrets         store services' secrets unencrypted on this disk, so that they start after
                          a reboot while the control plane is unreachable

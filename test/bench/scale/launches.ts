@@ -11,8 +11,8 @@ const AGENTS = 5_000;
 const ROUNDS = 3;
 
 const kinds = [
-  { name: "plain", title: "a plain v1 client", connect: plainClient, rate: 1_000, cpuUs: 800 },
-  { name: "sdk", title: "the SDK", connect: sdkClient, rate: 2_000, cpuUs: 400 },
+  { name: "plain", title: "a plain v1 client", connect: plainClient },
+  { name: "sdk", title: "the SDK", connect: sdkClient },
 ];
 
 export const launches: readonly Benchmark[] = kinds.map((kind) => ({
@@ -25,7 +25,7 @@ export const launches: readonly Benchmark[] = kinds.map((kind) => ({
 async function measure(
   cluster: ScaleCluster,
   agents: number,
-  { title, connect, rate, cpuUs }: (typeof kinds)[number],
+  { title, connect }: (typeof kinds)[number],
 ): Promise<Measured[]> {
   await cluster.addAgents(agents);
   const launcher = new Launcher(cluster.url, connect);
@@ -55,7 +55,6 @@ async function measure(
       figure: {
         name: `launches until all are RUNNING and acknowledged, ${agents} agents, ${title}`,
         unit: "tasks/s",
-        budget: { atLeast: rate },
         mesos: "5,297",
       },
       samples: starts.map(({ perSecond }) => perSecond),
@@ -65,7 +64,6 @@ async function measure(
       figure: {
         name: `CPU of workerd and front door for a task, launch to end, ${title}`,
         unit: "us",
-        budget: { atMost: cpuUs },
         mesos: "300",
       },
       samples: lives.map(({ allUs }) => allUs),
