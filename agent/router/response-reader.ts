@@ -11,6 +11,7 @@ const LINES = {
   CHUNK_END: /^\r\n$/,
   TRAILER: /^(?:[^\s:]+:.*)?\r\n$/,
 };
+const PINNED_BYTES_MAX = 8 * 1_024;
 
 type Phase = "HEAD" | "BODY" | "CHUNK" | keyof typeof LINES | "DONE" | "INVALID";
 
@@ -63,7 +64,8 @@ export class ResponseReader {
   }
 
   #afterHead(text: string): Phase {
-    const head = parseHead(text);
+    // V8's substrings keep the whole read on the heap, for as long as a slow visitor takes.
+    const head = parseHead(this.rest.length > PINNED_BYTES_MAX ? structuredClone(text) : text);
     if (head === undefined) return "INVALID";
     const { statusCode, length } = head;
     this.isReusable &&= head.isReusable;

@@ -1,3 +1,5 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { ResponseReader } from "../../../agent/router/response-reader.ts";
 
@@ -56,4 +58,17 @@ test.each([
   "SSH-2.0",
 ])("%j is invalid", (bytes) => {
   expect(outcomes(bytes)).toEqual(["INVALID"]);
+});
+
+test("a head does not keep the body that arrived with it on the heap", () => {
+  setFlagsFromString("--expose-gc");
+  const heapBytes = (): number => {
+    runInNewContext("gc()");
+    return process.memoryUsage().heapUsed;
+  };
+  const bytes = Buffer.from(`${sized("1000000")}${"x".repeat(64_000)}`);
+  const readers = Array.from({ length: 500 }, () => new ResponseReader("GET", 100, () => {}));
+  const before = heapBytes();
+  for (const reader of readers) reader.read(bytes.toString("latin1"));
+  expect((heapBytes() - before) / readers.length).toBeLessThan(8_000);
 });
