@@ -134,18 +134,20 @@ export class Exchange implements SocketUser {
     };
     this.#upstream = attempt;
     socket.user = this;
-    if (attempt.isReused) this.#write(attempt, head);
-    else socket.once("connect", () => this.#write(attempt, head));
+    const write = () => this.#upstream === attempt && this.#write(attempt, head);
+    if (attempt.isReused) afterReads(write);
+    else socket.once("connect", write);
   }
 
   #write(attempt: Attempt, head: string): void {
     const { socket } = attempt;
     const request = this.#request;
-    socket.cork();
-    afterReads(() => socket.uncork());
-    socket.write(head, "latin1");
     attempt.sent = hasBody(request) ? "PART" : "ALL";
-    if (attempt.sent === "ALL") return;
+    if (attempt.sent === "ALL") return void socket.write(head, "latin1");
+    socket.cork();
+    // The body starts to flow in the next tick, and should share a packet with the head.
+    process.nextTick(() => process.nextTick(() => socket.uncork()));
+    socket.write(head, "latin1");
     const isChunked = request.headers["transfer-encoding"] !== undefined;
     const write = (piece: Buffer): boolean => socket.write(isChunked ? chunkOf(piece) : piece);
     const onData = (piece: Buffer): void => {
@@ -186,6 +188,7 @@ export class Exchange implements SocketUser {
   onBytes(bytes: string): void {
     const attempt = this.#upstream;
     if (attempt === undefined) return;
+    if (attempt.sent === "NOTHING") return void this.#skipStale();
     const { socket, reader } = attempt;
     const response = this.#response;
     const body = reader.read(bytes);
@@ -209,12 +212,19 @@ export class Exchange implements SocketUser {
   onClose(errno: string | undefined): void {
     const attempt = this.#upstream;
     if (attempt === undefined) return;
+    if (attempt.sent === "NOTHING" && attempt.isReused) return void this.#skipStale();
     this.#leaveUpstream();
     // A server that closes without reading the whole request resets the connection.
     const hasEnded = errno === undefined || errno === "ECONNRESET";
     if (attempt.sent === "NOTHING") this.#refused(attempt.socket.instance, errno);
     else if (hasEnded && attempt.reader.head?.length === "UNTIL_CLOSE") this.#response.end();
     else this.#broke(attempt, "CLOSED");
+  }
+
+  /** An idle connection has closed, or sent what is left of another visitor's response. */
+  #skipStale(): void {
+    this.#leaveUpstream()?.destroy();
+    this.#attempt();
   }
 
   #switch(attempt: Attempt, head: Head): void {
@@ -239,7 +249,12 @@ export class Exchange implements SocketUser {
   #broke({ socket: { instance: address }, isReused }: Attempt, cause: "CLOSED" | "GARBLED"): void {
     this.#leaveUpstream()?.destroy();
     // The visitor must not take a truncated body for a whole one.
-    if (this.#response.headersSent) return void this.#response.destroy();
+    if (this.#response.headersSent) {
+      // Without chunks, an orderly close can mean that the body is complete.
+      const { httpVersion, socket } = this.#request;
+      if (httpVersion !== "1.1" && socket.writable) socket.resetAndDestroy();
+      return void this.#response.destroy();
+    }
     const { upstreams, limits } = this.#parts;
     // A healthy instance closes idle connections too, and may have closed all of them.
     if (isReused) upstreams.closeIdle(address);

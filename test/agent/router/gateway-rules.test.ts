@@ -71,6 +71,29 @@ test("bytes that no request asked for close an idle connection", async () => {
   await expect.poll(() => sockets[0]?.closed).toBe(true);
 });
 
+test.each([
+  ["sends stray bytes", (it?: Socket) => it?.write(`HTTP/1.1 201 Stray\r\n${BODY}`)],
+  ["closes", (it?: Socket) => it?.destroy()],
+])("a POST skips an idle connection that %s just as the POST arrives", async (_, spoil) => {
+  const { ask, connect, sockets } = await routeToRaw((socket) => socket.write(OK + BODY));
+  const visitor = await connect();
+  await ask();
+  await setImmediate();
+  visitor.send(`POST / HTTP/1.1\r\nHost: ${HOST}\r\n${BODY}`);
+  spoil(sockets[0]);
+  expect([(await visitor.readHead()).status, sockets.length]).toEqual([200, 2]);
+});
+
+test("a response that breaks off resets an HTTP/1.0 client's connection", async () => {
+  const { connect, sockets } = await routeToRaw((it) => it.write(OK + CHUNKS.slice(0, -5)));
+  const visitor = await connect();
+  visitor.send(`GET / HTTP/1.0\r\nHost: ${HOST}\r\n\r\n`);
+  await visitor.readHead();
+  await visitor.readBytes(2);
+  sockets[0]?.end();
+  await expect(once(visitor.socket, "close")).rejects.toThrow("ECONNRESET");
+});
+
 test("a head that arrives byte by byte is repaired, and the body is not", async () => {
   const { send } = await routeToRaw(async (socket) => {
     for (const byte of `HTTP/1.1 102\n\n${OK}X : a\r\n\tb\n\nc :\n d`)
