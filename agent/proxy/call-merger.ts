@@ -16,6 +16,7 @@ import {
 import { MERGED_HEADER } from "../../worker/protocol/front-door.ts";
 import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
 import { CallBatcher } from "../../worker/runtime/call-batcher.ts";
+import { SMALL_BYTES } from "../../worker/runtime/reservation.ts";
 import { distanceMs } from "../../worker/std/batcher.ts";
 import { endToEnd, withoutHeader } from "./head.ts";
 import { streamIdOf, wasNotRead } from "./open-calls.ts";
@@ -65,7 +66,8 @@ export class CallMerger {
     const batcher =
       this.#batchers.get(key) ??
       new CallBatcher<HeldCall>({
-        ...batchBounds,
+        // A longer batch would wait for memory behind large requests, which its calls never do.
+        size: { ...batchBounds.size, max: SMALL_BYTES },
         itemsMax: CALLS_PER_BATCH,
         send: (calls) => this.#send({ ...head, headers }, calls),
         waitMs: ({ answered }) => distanceMs(answered),
@@ -78,9 +80,11 @@ export class CallMerger {
 
   async #send(head: CallHead, calls: readonly HeldCall[]): Promise<void> {
     const outcome = calls.length === 1 ? "UNSEEN" : await this.#post(head, calls);
-    // An ordinary request waits for a workerd that is restarting.
-    if (outcome === "UNSEEN") await Promise.all(calls.map((call) => call.sendAlone()));
-    else if (outcome === "LOST") for (const call of calls) call.lose();
+    if (outcome === "LOST") for (const call of calls) call.lose();
+    // Alone, a call waits for a workerd that is restarting, and may need no memory reserved.
+    // A batch gets 429 only before any of its calls is executed.
+    else if (outcome === "UNSEEN" || outcome.incoming.statusCode === 429)
+      await Promise.all(calls.map((call) => call.sendAlone()));
     else respondToEach(calls, outcome.incoming, outcome.body);
   }
 

@@ -5,6 +5,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { createConnection } from "node:net";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { createUpstream } from "../../agent/proxy/upstream.ts";
+import { SMALL_BYTES } from "../../worker/runtime/reservation.ts";
 import { bodyOf, closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } from "./door.ts";
 
 afterEach(closeDoors);
@@ -21,7 +22,9 @@ function nextRead(port: number): Promise<void> {
   return new Promise((resolve) => {
     const watch = (message: unknown): void => {
       const { request } = message as { request: IncomingMessage };
-      if (request.socket.localPort === port) request.on("end", resolve);
+      if (request.socket.localPort !== port) return;
+      request.on("end", resolve);
+      unsubscribe("http.server.request.start", watch);
     };
     subscribe("http.server.request.start", watch);
     onTestFinished(() => void unsubscribe("http.server.request.start", watch));
@@ -90,6 +93,35 @@ test("the calls of a batch that workerd has not read are sent again", async () =
     seen: ["s a", "s b", "s x", "s é", "s,s 1\nb2\né"],
     answers: ["202 - ", "202 - "],
   });
+});
+
+test("the calls of a batch that finds no memory are sent alone", async () => {
+  expect(await behindOneCall((response) => response.writeHead(429).end())).toEqual({
+    seen: ["s a", "s b", "s x", "s é", "s,s 1\nb2\né"],
+    answers: ["202 - ", "202 - "],
+  });
+});
+
+test("no batch is so long that it would queue with the large requests", async () => {
+  const lengths: number[] = [];
+  const calls: Promise<string>[] = [];
+  let areQueued = false;
+  const port = await doorBefore(async (request, response) => {
+    lengths.push((await bodyOf(request)).length);
+    await vi.waitUntil(() => areQueued, { timeout: 30_000, interval: 5 });
+    const streams = String(request.headers["mesos-stream-id"]).split(",");
+    if (streams.length === 1) response.writeHead(202).end();
+    else response.end(JSON.stringify(streams.map(() => ({ status: 202 }))));
+  });
+  while (calls.length < 10) {
+    const read = nextRead(port);
+    calls.push(call(port, "x".repeat(16_000)));
+    await read;
+  }
+  areQueued = true;
+  expect(await Promise.all(calls)).toEqual(calls.map(() => "202 - "));
+  expect(Math.max(...lengths)).toBeLessThanOrEqual(SMALL_BYTES);
+  expect(lengths).toHaveLength(3);
 });
 
 test("a call arrives although its client has gone before workerd accepts it", async () => {
