@@ -66,7 +66,9 @@ describe.each([...shells, ...(shells.includes("/bin/bash") ? [OLD_BASH] : [])])(
 
 test("a logger is not used again while a process holds its pipe", async () => {
   const { start, run } = await setUp();
-  const first = await start("(until [ -e go ]; do sleep 0.02; done; echo late) &");
+  const first = await start(
+    "(until [ -e go ] || [ ! -e stdout ]; do sleep 0.02; done; echo late) &",
+  );
   await first.supervisor.ended;
   const second = await run("echo own");
   writeFileSync(join(first.folder, "go"), "");
@@ -76,7 +78,7 @@ test("a logger is not used again while a process holds its pipe", async () => {
 
 test("a rotation pauses the output, but not the supervisor", async () => {
   const { start } = await setUp();
-  const task = await start("until [ -e go ]; do sleep 0.02; done; echo late");
+  const task = await start("until [ -e go ] || [ ! -e stdout ]; do sleep 0.02; done; echo late");
   await withLoggerPaused(statSync(join(task.folder, "stdout")), async () => {
     writeFileSync(join(task.folder, "go"), "");
     await task.supervisor.ended;
@@ -101,7 +103,9 @@ test.each([1, -1])("a launch replaces an idle logger that was killed (sign %i)",
 
 test("a container outlives its logger, with its output and exit status", async () => {
   const { start } = await setUp();
-  const task = await start("until [ -e go ]; do sleep 0.02; done; echo on; exit 7");
+  const task = await start(
+    "until [ -e go ] || [ ! -e stdout ]; do sleep 0.02; done; echo on; exit 7",
+  );
   await task.supervisor.taken;
   process.kill(task.pid, "SIGKILL");
   await until("the logger is gone", () => !isAlive(task.pid));
