@@ -18,7 +18,12 @@ test.each(["rimrock", "rimrock-agent"])(
       `process.on("exit", () => require("fs").writeSync(1, "\\n" + JSON.stringify(${values})));`,
     );
     const program = fileURLToPath(new URL(`../../../agent/bin/${name}.mjs`, import.meta.url));
-    const said = execFileSync(process.execPath, ["--require", atExit, program, "-h"]);
+    const said = execFileSync(process.execPath, [
+      "--require",
+      atExit,
+      program,
+      name === "rimrock" ? "help" : "--help",
+    ]);
     expect(JSON.parse(said.toString().split("\n").at(-1) ?? "")).toEqual([5_000, "ipv4first"]);
   },
 );
