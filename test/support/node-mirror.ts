@@ -19,5 +19,8 @@ export function packNode(folder: string, node: string): string {
 
 export function pinned(script: string, checksum: string): string {
   const { version, x64, arm64 } = PINNED_NODE;
-  return script.replace(version, process.version).replace(x64, checksum).replace(arm64, checksum);
+  return script
+    .replaceAll(version, process.version)
+    .replace(x64, checksum)
+    .replace(arm64, checksum);
 }
