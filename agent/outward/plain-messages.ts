@@ -1,5 +1,5 @@
 /**
- * The parts of `Request`, `Response` and `Headers` that the SDK uses, over node:http. Touching any
+ * The parts of `Request`, `Response` and `Headers` that Rimrock uses, over node:http. Touching any
  * of those globals loads Node's `fetch` library, which takes longer than most commands do.
  */
 import { validateHeaderName, validateHeaderValue } from "node:http";

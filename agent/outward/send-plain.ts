@@ -1,46 +1,51 @@
-/** Sends a `PlainRequest` with node:http. As in `fetch`, an abort fails with the signal's reason. */
-import { type Agent, request as httpRequest, type IncomingMessage } from "node:http";
-import { pipeline, type Readable } from "node:stream";
+/** Does what `fetch` does, over node:http. As there, an abort fails with the signal's reason. */
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
+import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { PlainHeaders, type PlainRequest, PlainResponse } from "./plain-messages.ts";
-import { wasStale } from "./stale-connection.ts";
+import { sendRequest } from "./send.ts";
 
-/** `agent` must match the URL's protocol, and makes the connection, with TLS if needed. */
+/** `agent` must match the URL's protocol. Redirects are returned, not followed. */
 export function sendPlain(
-  request: PlainRequest,
+  request: Request | PlainRequest,
   signal: AbortSignal,
   agent: Agent,
 ): Promise<PlainResponse> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const { url, method, body } = request;
+    const { url, method } = request;
     const headers = Object.fromEntries(request.headers);
+    const content = request.body ?? undefined;
+    const isInMemory = typeof content === "string" || content instanceof Uint8Array;
     // Node adds no length to a DELETE.
-    if (body !== undefined) headers["content-length"] = String(Buffer.byteLength(body));
-    const sent = httpRequest(url, { method, headers, agent });
-    let answer: IncomingMessage | undefined;
+    if (isInMemory) headers["content-length"] = String(Buffer.byteLength(content));
+    const body = isInMemory ? content : content && Readable.fromWeb(content);
+    let current: ClientRequest | IncomingMessage | undefined;
     const abort = (): void => {
       reject(signal.reason);
-      (answer ?? sent).destroy(signal.reason);
+      current?.destroy(signal.reason);
     };
     const release = (): void => signal.removeEventListener("abort", abort);
     signal.addEventListener("abort", abort, { once: true });
-    sent.on("error", (cause) => {
-      if (answer === undefined) release();
-      if (method === "GET" && wasStale(sent, cause)) resolve(sendPlain(request, signal, agent));
-      else reject(cause);
-    });
-    sent.once("response", (received) => {
-      answer = received;
-      received.once("close", release);
-      resolve(responseOf(request, received));
-    });
-    // With a string, Node would encode the headers as UTF-8 too.
-    sent.end(typeof body === "string" ? Buffer.from(body) : body);
+    const onAttempt = (sent: ClientRequest): void => {
+      current = sent;
+    };
+    sendRequest(url, { method, headers, body, agent, isRepeatable: method === "GET", onAttempt })
+      .then((answer) => {
+        current = answer.once("close", release);
+        resolve(responseOf(request, answer));
+      })
+      .catch((cause) => {
+        release();
+        reject(cause);
+      });
   });
 }
 
-function responseOf({ url, method }: PlainRequest, answer: IncomingMessage): PlainResponse {
+function responseOf(
+  { url, method }: Request | PlainRequest,
+  answer: IncomingMessage,
+): PlainResponse {
   const headers = new PlainHeaders();
   for (let at = 0; at + 1 < answer.rawHeaders.length; at += 2) {
     headers.append(answer.rawHeaders[at] ?? "", answer.rawHeaders[at + 1] ?? "");

@@ -34,20 +34,19 @@ export function outwardTransport(certificates?: string): RequestMaker {
     return loading;
   };
   return {
-    // The casts hold because only the SDK calls `newRequest`, and it uses no other members.
+    // The cast holds because only the SDK calls `newRequest`, and it uses no other members.
     newRequest: (url, init) =>
       (PlainRequest.from(url, init) as Request | undefined) ?? new Request(url, init),
     send: async (request: Request | PlainRequest, signal) => {
       const url = new URL(request.url);
       const isDirect = url.protocol !== "https:" && proxyFor(url) === undefined;
-      if (request instanceof PlainRequest) {
-        if (isDirect) addFetchDefaults(request);
-        const agent = isDirect ? directAgent : (await outward()).agentFor(url);
-        return (await sendPlain(request, signal, agent)) as unknown as Response;
+      if (isDirect) {
+        if (!(request instanceof PlainRequest)) return await fetch(request, { signal });
+        addFetchDefaults(request);
       }
-      if (isDirect) return await fetch(request, { signal });
-      const { sendByNode } = await import("./node-transport.ts");
-      return await sendByNode(request, signal, await outward());
+      const agent = isDirect ? directAgent : (await outward()).agentFor(url);
+      // Callers use only the members that `PlainResponse` has.
+      return (await sendPlain(request, signal, agent)) as unknown as Response;
     },
   };
 }

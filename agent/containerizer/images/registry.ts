@@ -12,18 +12,12 @@
 
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
-import {
-  request as httpRequest,
-  type IncomingHttpHeaders,
-  type IncomingMessage,
-  type OutgoingHttpHeaders,
-} from "node:http";
-import { request as httpsRequest } from "node:https";
+import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { wasStale } from "../../outward/stale-connection.ts";
+import { sendRequest } from "../../outward/send.ts";
 import type { RegistryLogin } from "../docker/credentials.ts";
 import { listOf, objectOf, parseJson, text } from "../docker/json.ts";
 import { describeTransferError, errnoOf } from "../host/files.ts";
@@ -197,12 +191,11 @@ export class Registry {
         return err(`${from.host} redirected the login to another server, ${url.host}`);
       const headers = { ...sent.headers, ...(isOwn && authorization && { authorization }) };
       const answer = await this.#send(url, { ...sent, headers });
-      if (!answer.ok) throw new TemporaryError(answer.error);
-      const { status, body } = answer.value;
-      const { location, "retry-after": retryAfter } = answer.value.headers;
+      const { status, body } = answer;
+      const { location, "retry-after": retryAfter } = answer.headers;
       if (status >= 500 || status === 429 || status === 408)
-        throw new TemporaryError(await this.#whyRefused(answer.value), retryAfter);
-      if (status < 300 || status >= 400 || location === undefined) return answer;
+        throw new TemporaryError(await this.#whyRefused(answer), retryAfter);
+      if (status < 300 || status >= 400 || location === undefined) return ok(answer);
       body.destroy();
       if (!URL.canParse(location, url.href))
         return err(`the registry redirected to the invalid URL '${location}'`);
@@ -215,31 +208,23 @@ export class Registry {
     return err(`the registry redirected more than ${REDIRECTS_MAX} times`);
   }
 
-  #send(url: URL, sent: Sent): Promise<Result<Answer, string>> {
+  async #send(url: URL, sent: Sent): Promise<Answer> {
     const { outward, signal, stallMs } = this.#options;
-    const { method } = sent;
-    const ask = url.protocol === "https:" ? httpsRequest : httpRequest;
-    const headers = { "user-agent": USER_AGENT, "accept-encoding": "identity", ...sent.headers };
-    return new Promise((resolve) => {
-      const options = { method, headers, signal, agent: outward.agentFor(url), timeout: stallMs };
-      const asked = ask(url, options);
-      const seconds = Math.round(stallMs / 1_000);
-      asked.once("timeout", () => {
-        asked.destroy(new Error(`no data received from ${url.host} for ${seconds} s`));
-      });
-      asked.on("error", (cause) =>
-        resolve(
-          wasStale(asked, cause) ? this.#send(url, sent) : err(`${url.host}: ${whyFailed(cause)}`),
-        ),
-      );
-      asked.once("response", (body) => {
-        const { statusCode: status = 0, headers: got } = body;
-        // A reader gets the error anyway, but there may be no reader.
-        body.on("error", () => {});
-        resolve(ok({ status, headers: got, body, url }));
-      });
-      asked.end(sent.body);
+    const stalled = `no data received from ${url.host} for ${Math.round(stallMs / 1_000)} s`;
+    const body = await sendRequest(url, {
+      ...sent,
+      headers: { "user-agent": USER_AGENT, "accept-encoding": "identity", ...sent.headers },
+      agent: outward.agentFor(url),
+      signal,
+      isRepeatable: true,
+      timeout: stallMs,
+      onAttempt: (request) => request.once("timeout", () => request.destroy(new Error(stalled))),
+    }).catch((cause) => {
+      throw new TemporaryError(`${url.host}: ${whyFailed(cause)}`);
     });
+    // A reader gets the error anyway, but there may be no reader.
+    body.on("error", () => {});
+    return { status: body.statusCode ?? 0, headers: body.headers, body, url };
   }
 
   /** Answers an authentication challenge. True if the request is worth retrying. */

@@ -1,14 +1,13 @@
 /** Downloads one file over HTTP or HTTPS. */
 
 import type { FileHandle } from "node:fs/promises";
-import { request as httpRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest } from "node:https";
+import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { describeTransferError } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
-import { wasStale } from "../../outward/stale-connection.ts";
+import { sendRequest } from "../../outward/send.ts";
 
 export interface DownloadLimits {
   /** A download fails after this long without a byte. */
@@ -90,29 +89,22 @@ const LENIENT = { insecureHTTPParser: true, maxHeaderSize: 1024 * 1024 } as cons
 function ask(
   url: URL,
   stall: { happened: boolean },
-  options: DownloadOptions,
+  { signal, outward, limits }: DownloadOptions,
 ): Promise<Result<IncomingMessage, string>> {
-  const { signal, outward } = options;
-  const { stallMs } = options.limits;
-  const request = url.protocol === "https:" ? httpsRequest : httpRequest;
-  // Ask for the raw bytes: the file's name determines how it is unpacked.
-  const headers = { accept: "*/*", "accept-encoding": "identity", "user-agent": USER_AGENT };
-  return new Promise((resolve) => {
-    const agent = outward.agentFor(url);
-    const asked = request(url, { headers, signal, agent, timeout: stallMs, ...LENIENT });
-    asked.once("timeout", () => {
-      stall.happened = true;
-      asked.destroy(new Error(stalled(stallMs)));
-    });
-    // Once the response has started, its reader gets these errors too.
-    asked.on("error", (cause) =>
-      resolve(
-        wasStale(asked, cause) ? ask(url, stall, options) : err(describeTransferError(cause)),
-      ),
-    );
-    asked.once("response", (response) => resolve(ok(response)));
-    asked.end();
-  });
+  return sendRequest(url, {
+    ...LENIENT,
+    // Ask for the raw bytes: the file's name determines how it is unpacked.
+    headers: { accept: "*/*", "accept-encoding": "identity", "user-agent": USER_AGENT },
+    agent: outward.agentFor(url),
+    signal,
+    isRepeatable: true,
+    timeout: limits.stallMs,
+    onAttempt: (sent) =>
+      sent.once("timeout", () => {
+        stall.happened = true;
+        sent.destroy(new Error(stalled(limits.stallMs)));
+      }),
+  }).then(ok, (cause) => err(describeTransferError(cause)));
 }
 
 function stalled(ms: number): string {

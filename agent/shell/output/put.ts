@@ -1,14 +1,12 @@
 /** Uploads one file to a signed URL. The link's token and extra headers never go to the bucket. */
 
-import { request as httpRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest } from "node:https";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { describeBucketAnswer } from "../../../worker/protocol/task-output.ts";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
-import { wasStale } from "../../outward/stale-connection.ts";
+import { sendRequest } from "../../outward/send.ts";
 
 const TIMEOUT_MS = 120_000;
 const ANSWER_LENGTH = 4_096;
@@ -22,16 +20,12 @@ export async function putSigned(
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   try {
     const url = new URL(upload.url);
-    const request = url.protocol === "https:" ? httpsRequest : httpRequest;
     const headers = Object.fromEntries([
       ["user-agent", USER_AGENT],
       ...(upload.headers ?? []).map(({ key, value }) => [key, value]),
     ]);
     const options = { method: "PUT", headers, signal, agent: outward.agentFor(url) };
-    const answer = await new Promise<IncomingMessage>(function send(resolve, reject) {
-      const sent = request(url, options, resolve).end(data);
-      sent.on("error", (cause) => (wasStale(sent, cause) ? send(resolve, reject) : reject(cause)));
-    });
+    const answer = await sendRequest(url, { ...options, body: data, isRepeatable: true });
     let body = "";
     for await (const piece of answer) if (body.length < ANSWER_LENGTH) body += piece;
     const { statusCode: status = 0 } = answer;

@@ -273,6 +273,19 @@ test("the command's transport is ended by its signal, before and within an answe
   await expect(reader?.read()).rejects.toThrow();
 });
 
+test("a streamed body is sent before it ends, and its error fails the request", async () => {
+  vi.stubEnv("HTTP_PROXY", proxy.url);
+  const { readable: body, writable } = new TransformStream();
+  const writer = writable.getWriter();
+  const port = await serve(
+    createHttpServer((request) => request.once("data", (it) => writer.abort(new Error(`${it}`)))),
+  );
+  void writer.write(Buffer.from("first piece"));
+  const request = new Request(`http://${HOST}:${port}`, { method: "POST", body, duplex: "half" });
+  const { signal } = new AbortController();
+  await expect(outwardTransport().send(request, signal)).rejects.toThrow("first piece");
+});
+
 test("an invalid certificate file does not disable Node's own certificates", () => {
   const path = join(folder, "none.pem");
   writeFileSync(path, "");

@@ -4,8 +4,8 @@ import { open } from "node:fs/promises";
 import { createServer } from "node:http";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { sendByNode } from "../../../agent/outward/node-transport.ts";
 import { Outward } from "../../../agent/outward/outward.ts";
+import { sendPlain } from "../../../agent/outward/send-plain.ts";
 import { outwardTransport } from "../../../agent/outward/transport.ts";
 import { download } from "../../../agent/shell/fetcher/download.ts";
 import { putSigned } from "../../../agent/shell/output/put.ts";
@@ -36,7 +36,7 @@ async function closingServer() {
 const clients = {
   "a read of the CLI": (url) => bySdk(url, "GET"),
   "a read over TLS or a proxy": (url, outward) =>
-    sendByNode(new Request(url), signal, outward).then(read),
+    sendPlain(new Request(url), signal, outward.agentFor(new URL(url))).then(read),
   "an upload of output": (url, outward) => putSigned(outward, { url }, new Uint8Array(1)),
   "a download": async (url, outward) => {
     const file = await open("/dev/null", "w");
