@@ -4,10 +4,10 @@ import { expect } from "vitest";
 import { splitRoute } from "../../worker/protocol/http/contract.ts";
 import { survey } from "../../worker/sdk/attention/survey.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";
-import type { TestCluster } from "../frameworks/support/cluster.ts";
+import type { ScriptedCluster } from "../frameworks/support/cluster.ts";
 
 /** `paths` are those that it has read. */
-export async function surveyOf(cluster: TestCluster) {
+export async function surveyOf(cluster: ScriptedCluster) {
   const paths: string[] = [];
   const { concerns, unchecked } = await survey(async (route, parameters) => {
     paths.push(splitRoute(route).path);

@@ -3,7 +3,7 @@
  * whose pointers are twice as long as those of workerd.
  */
 import { assert } from "../../../worker/std/assert.ts";
-import { startCluster, type TestCluster } from "../../frameworks/support/cluster.ts";
+import { type ScriptedCluster, startCluster } from "../../frameworks/support/cluster.ts";
 import type { Benchmark, Figure } from "../figure.ts";
 import { collector, megabytes } from "../heap.ts";
 
@@ -51,7 +51,7 @@ export const servicesAtRest: Benchmark = {
   },
 };
 
-async function fill(cluster: TestCluster): Promise<void> {
+async function fill(cluster: ScriptedCluster): Promise<void> {
   for (let from = 0; from < APPS; from += APPS_AT_ONCE) {
     const apps = Array.from({ length: APPS_AT_ONCE }, (_, n) => ({
       id: `/team-${from}/app-${n}`,

@@ -1,6 +1,6 @@
 /** How the CPU time of a change grows with a service or cluster, in memory and on virtual time. */
 import { assert } from "../../../worker/std/assert.ts";
-import { startCluster, type TestCluster } from "../../frameworks/support/cluster.ts";
+import { type ScriptedCluster, startCluster } from "../../frameworks/support/cluster.ts";
 import { type Benchmark, type Measured, median } from "../figure.ts";
 
 const HOSTS_EACH = 10;
@@ -43,7 +43,7 @@ async function cpuMs(change: Change): Promise<number> {
   return (user + system) / 1_000;
 }
 
-async function deploy(cluster: TestCluster, file: object): Promise<void> {
+async function deploy(cluster: ScriptedCluster, file: object): Promise<void> {
   const { status, text } = await cluster.request("POST", "/services", file);
   assert(status < 300, text);
 }

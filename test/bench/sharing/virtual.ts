@@ -1,6 +1,6 @@
 /** A cluster on virtual time whose tasks take as many seconds as their command says. */
 import type { ShortRun } from "../../../worker/protocol/short-form.ts";
-import { startCluster, type TestCluster } from "../../frameworks/support/cluster.ts";
+import { type ScriptedCluster, startCluster } from "../../frameworks/support/cluster.ts";
 import type { TestTask } from "../../frameworks/support/task.ts";
 
 export interface Started {
@@ -12,14 +12,14 @@ export interface Started {
 
 export class VirtualCluster {
   readonly started: Started[] = [];
-  readonly cluster: TestCluster;
+  readonly cluster: ScriptedCluster;
 
   static async start(agents: number, cpus: number): Promise<VirtualCluster> {
     const resources = `cpus:${cpus};mem:65536;disk:100000;ports:[31000-32000]`;
     return new VirtualCluster(await startCluster({ agents: Array(agents).fill({ resources }) }));
   }
 
-  constructor(cluster: TestCluster) {
+  constructor(cluster: ScriptedCluster) {
     this.cluster = cluster;
     const { clock } = cluster.site;
     const run = cluster.onLaunch;

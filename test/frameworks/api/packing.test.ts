@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import type { TestCluster } from "../support/cluster.ts";
+import type { ScriptedCluster } from "../support/cluster.ts";
 import { app, openShell } from "./shell.ts";
 
 const PACKED = { cpus: 2, rimrock: { placement: "pack", drainSeconds: 0 } };
 
 /** The number of tasks on each agent that has some, most first. */
-function loads(cluster: TestCluster): readonly number[] {
+function loads(cluster: ScriptedCluster): readonly number[] {
   return cluster.agents
     .map((agent) => cluster.tasks().filter((task) => task.agent === agent).length)
     .filter((count) => count > 0)

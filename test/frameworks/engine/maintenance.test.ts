@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { TestAgent } from "../support/agent.ts";
-import type { TestCluster } from "../support/cluster.ts";
+import type { ScriptedCluster } from "../support/cluster.ts";
 import { CHECKED, startEngine, WITH_VOLUME } from "./engine.ts";
 
-async function schedule(cluster: TestCluster, agents: readonly TestAgent[], inMs = 0) {
+async function schedule(cluster: ScriptedCluster, agents: readonly TestAgent[], inMs = 0) {
   const windows = agents.map(({ hostname, ip }) => ({
     machine_ids: [{ hostname, ip }],
     unavailability: { start: { nanoseconds: `${cluster.nowMs() + inMs}000000` } },
@@ -15,7 +15,7 @@ async function schedule(cluster: TestCluster, agents: readonly TestAgent[], inMs
   expect(status).toBe(200);
 }
 
-async function answerOf(cluster: TestCluster) {
+async function answerOf(cluster: ScriptedCluster) {
   const { json } = await cluster.request("POST", "/api/v1", { type: "GET_MAINTENANCE_STATUS" });
   return json.get_maintenance_status.status.draining_machines[0].statuses?.[0].status;
 }

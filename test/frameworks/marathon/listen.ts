@@ -1,9 +1,9 @@
 import { createParser } from "eventsource-parser";
-import type { TestCluster } from "../support/cluster.ts";
+import type { ScriptedCluster } from "../support/cluster.ts";
 
 /** Collects what `/v2/events` sends. */
 export async function listen(
-  cluster: TestCluster,
+  cluster: ScriptedCluster,
   { query = "", token = cluster.site.admin } = {},
 ) {
   const headers = { Accept: "text/event-stream", Authorization: `Bearer ${token}` };

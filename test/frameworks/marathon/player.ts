@@ -12,7 +12,7 @@ import { expect } from "vitest";
 import { Store } from "../../../worker/frameworks/host/store.ts";
 import { loadState } from "../../../worker/frameworks/services/core/state.ts";
 import { defined } from "../../../worker/std/assert.ts";
-import type { TestCluster } from "../support/cluster.ts";
+import type { ScriptedCluster } from "../support/cluster.ts";
 import type { TestTask } from "../support/task.ts";
 import { REQUEST, select } from "../support/transcripts.ts";
 import { Aliases } from "./aliases.ts";
@@ -25,7 +25,7 @@ const SHOWN_HEADERS = ["Location", "Marathon-Deployment-Id", "Allow", "Warning"]
 const ENDS = ["TASK_FAILED", "TASK_FINISHED", "TASK_KILLED"] as const;
 
 export class Player {
-  readonly #cluster: TestCluster;
+  readonly #cluster: ScriptedCluster;
   readonly #aliases = new Aliases();
   readonly #kept = new Map<string, string>();
   readonly #start: (task: TestTask) => void;
@@ -91,7 +91,7 @@ export class Player {
     },
   };
 
-  constructor(cluster: TestCluster) {
+  constructor(cluster: ScriptedCluster) {
     this.#cluster = cluster;
     this.#start = cluster.onLaunch;
     cluster.onLaunch = (task) => {

@@ -14,7 +14,7 @@ import { AgentNode, agentInfo, type ControlPlane } from "../../simulator/agent-n
 import { commandOf, Process } from "../../simulator/built-ins/process.ts";
 import { faultKinds, optionsOf } from "../../simulator/options.ts";
 import { World } from "../../simulator/world.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { ScriptedCluster } from "../support/cluster.ts";
 
 export const RELAY = "relay-1" as RelayId;
 const SLEEP_AFTER_MS = 10_000;
@@ -33,7 +33,7 @@ export function app(id: string, instances: number, more: object = {}) {
   return { id, cmd, instances, cpus: 0.1, mem: 32, portDefinitions, ...more };
 }
 
-export class DnsCluster extends TestCluster {
+export class DnsCluster extends ScriptedCluster {
   readonly nodes: AgentNode[] = [];
   /** The requests that DNS servers have sent to the API. */
   reads = 0;

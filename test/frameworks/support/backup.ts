@@ -1,9 +1,9 @@
-import type { TestCluster } from "./cluster.ts";
+import type { ScriptedCluster } from "./cluster.ts";
 
-export const exported = async (c: TestCluster) => (await c.request("POST", "/export", {})).text;
+export const exported = async (c: ScriptedCluster) => (await c.request("POST", "/export", {})).text;
 
 /** Sends each line but the last twice, as after lost answers. */
-export async function importInto(c: TestCluster, file: string): Promise<void> {
+export async function importInto(c: ScriptedCluster, file: string): Promise<void> {
   const lines = file.trim().split("\n");
   for (const [at, line] of lines.entries()) {
     const body = { line, previous: JSON.parse(lines[at - 1] ?? "{}").sha256 };

@@ -2,6 +2,9 @@
  * A cluster in this process, on virtual time: the production edge, master, relay and built-in
  * frameworks, with emulated agents. Time passes only in `advance`. Declined resources return after
  * a second at the soonest, so a second launch on the same agent may need `advance(1_000)`.
+ *
+ * It has the same hosts as the published `TestCluster`, whose agents are the production ones. Here
+ * the test scripts the agents, which can therefore report any status or act as an earlier release.
  */
 
 import type {
@@ -49,20 +52,20 @@ export interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
+export async function startCluster(options: ClusterOptions = {}): Promise<ScriptedCluster> {
   const { agents = 1, secure, settings, nowMs, ...planeOptions } = options;
   const site = await TestDeployment.start({
     openRealms: secure ? ["agents"] : realms,
     ...settings,
   });
   site.clock.nowMs = nowMs ?? site.clock.nowMs;
-  const cluster = new TestCluster(site, planeOptions);
+  const cluster = new ScriptedCluster(site, planeOptions);
   const specs = typeof agents === "number" ? Array.from({ length: agents }, () => ({})) : agents;
   for (const spec of specs) await cluster.addAgent(spec);
   return cluster;
 }
 
-export class TestCluster {
+export class ScriptedCluster {
   readonly url = "http://master.example";
   readonly site: TestDeployment;
   readonly plane: ControlPlane;

@@ -4,7 +4,7 @@
  * `$task` is the id of the latest task.
  */
 import { defined } from "../../../../worker/std/assert.ts";
-import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { type ScriptedCluster, startCluster } from "../../support/cluster.ts";
 import { REQUEST, select, testTranscripts } from "../../support/transcripts.ts";
 
 testTranscripts(new URL("./transcripts/", import.meta.url), async () => {
@@ -13,7 +13,7 @@ testTranscripts(new URL("./transcripts/", import.meta.url), async () => {
 });
 
 class Player {
-  readonly #cluster: TestCluster;
+  readonly #cluster: ScriptedCluster;
   readonly #kept = new Map<string, object>();
   readonly #lines: string[] = [];
   #taskId = "";
@@ -27,7 +27,7 @@ class Player {
     restart: () => this.#cluster.restartFramework("jobs"),
   };
 
-  constructor(cluster: TestCluster) {
+  constructor(cluster: ScriptedCluster) {
     this.#cluster = cluster;
     cluster.onLaunch = (task) => {
       this.#lines.push(`  launch ${task.id} on ${task.agent.hostname}`);
