@@ -5,11 +5,11 @@
 
 import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
-import { listPrice, MESSAGES_PER_REQUEST, MONTH_MS } from "../../worker/protocol/billing.ts";
+import { listPrice, MONTH_MS } from "../../worker/protocol/billing.ts";
 import { assert } from "../../worker/std/assert.ts";
 import { checkedStore } from "../control-plane/checked-store.ts";
 import { app, type DnsCluster, dnsCluster } from "../frameworks/reach/dns-cluster.ts";
-import { counts, priced } from "./cost.ts";
+import { counts, objectTotals, priced } from "./cost.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 
 const NAMES = ["web", "api", "db"];
@@ -68,7 +68,7 @@ async function measure(scenario: Scenario): Promise<Measured> {
   const secondsAwake = (withDns.awakeMs - without.awakeMs) / 1_000;
   return {
     figure: { ...figure, budget: atMost === undefined ? undefined : { atMost } },
-    samples: [sum(samples) + times * listPrice({ awake_seconds: secondsAwake })],
+    samples: samples.map((it) => it + times * listPrice({ awake_seconds: secondsAwake })),
     facts: { ...facts, secondsAwake },
   };
 }
@@ -103,24 +103,7 @@ async function count({ nodes, link, run }: Scenario, options: { hasDns: boolean 
 
 function totals(cluster: DnsCluster) {
   const { plane, reads, linkRequests } = cluster;
-  const objects = cluster.objects();
-  const frames = plane.state.tables.relay.rows().map(({ id }) => plane.sockets(id).received);
-  const events = sum(frames.map((received) => received.events));
-  const pings = sum(frames.map((received) => received.pings));
-  const calls = sum(objects.map(({ billed }) => billed.requests)) - events;
-  const alarms = sum(objects.map(({ billed }) => billed.alarmsSet));
-  return {
-    workerRequests: reads + linkRequests,
-    objectRequests: calls + (events + pings) / MESSAGES_PER_REQUEST,
-    rowsWritten:
-      plane.store.rowsWritten +
-      plane.texts("services").rowsWritten +
-      plane.relayRowsWritten +
-      alarms,
-    awakeMs: sum(objects.map(({ awakeMs }) => awakeMs)),
-  };
-}
-
-function sum(amounts: readonly number[]): number {
-  return amounts.reduce((total, amount) => total + amount, 0);
+  const counted = objectTotals(plane, cluster.objects());
+  const rowsWritten = counted.rowsWritten + plane.texts("services").rowsWritten;
+  return { ...counted, workerRequests: reads + linkRequests, rowsWritten };
 }

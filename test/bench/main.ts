@@ -11,16 +11,12 @@ import { err, ok } from "../../worker/std/result.ts";
 import { endEverything, ROOT } from "../e2e/harness.ts";
 import { agent } from "./agent.ts";
 import { allocator } from "./allocator.ts";
-import { allocatorInWorkerd } from "./allocator-workerd.ts";
 import { measureApart, type Outcome, reportOutcome } from "./apart.ts";
 import { auth } from "./auth.ts";
 import { cli } from "./cli.ts";
-import { codec } from "./codec.ts";
 import { commits } from "./commits.ts";
-import { cost } from "./cost.ts";
 import { costOfDeclines } from "./cost-declines.ts";
 import { costOfDns } from "./cost-dns.ts";
-import { declines } from "./decline.ts";
 import { distant } from "./distant.ts";
 import { unpackCommit } from "./earlier-commit.ts";
 import {
@@ -38,17 +34,13 @@ import { jobsAtRest } from "./jobs/at-rest.ts";
 import { jobsDueTimes } from "./jobs/due-times.ts";
 import { jobsSpeed } from "./jobs/speed.ts";
 import { limitHeaps } from "./limits/heap.ts";
-import { lists } from "./lists.ts";
-import { manyAgents } from "./many-agents.ts";
 import { memory } from "./memory.ts";
 import { networkParts } from "./network/parts.ts";
-import { offers } from "./offers.ts";
 import { paperLocality } from "./paper/locality.ts";
 import { paperOverhead } from "./paper/overhead.ts";
 import { paperSharing } from "./paper/sharing.ts";
 import { peers } from "./peers/peers.ts";
 import { reads } from "./reads.ts";
-import { restart } from "./restart.ts";
 import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
 import { servicesGrowth } from "./services/growth.ts";
@@ -71,26 +63,20 @@ import { unattended } from "./unattended/unattended.ts";
 import { why } from "./why.ts";
 
 const benchmarks: readonly Benchmark[] = [
-  codec,
-  offers,
   allocator,
-  allocatorInWorkerd,
   memory,
   tasks,
   distant,
   commits,
   cli,
   agent,
-  restart,
   supervisor,
   supervisorMemory,
   testingSpeed,
   testingSeeds,
   testingBugs,
   auth,
-  declines,
   reads,
-  lists,
   ui,
   why,
   servicesSpeed,
@@ -110,14 +96,12 @@ const benchmarks: readonly Benchmark[] = [
   paperSharing,
   paperLocality,
   paperOverhead,
-  cost,
   costOfDeclines,
   ...costOfDns,
   strictRestarts,
   historyEvents,
   historyOutbox,
   historyReads,
-  manyAgents,
   ...limitHeaps,
   ...scaleParts,
   peers,

@@ -192,7 +192,7 @@ interface Read {
   readonly wholeMs: number;
 }
 
-export function readOnce(
+function readOnce(
   url: string,
   asked: {
     readonly path: string;

@@ -8,18 +8,14 @@ import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { rpc } from "../../agent/testing/hosts/network.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
-import {
-  type BilledUsage,
-  billedUsage,
-  MESSAGES_PER_REQUEST,
-  MONTH_MS,
-} from "../../worker/protocol/billing.ts";
+import { type BilledUsage, billedUsage, MONTH_MS } from "../../worker/protocol/billing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { checkedStore } from "../control-plane/checked-store.ts";
 import { clusterLink } from "../simulator/agent-link.ts";
 import { AgentNode } from "../simulator/agent-node.ts";
 import { faultKinds, optionsOf } from "../simulator/options.ts";
 import { World } from "../simulator/world.ts";
+import { objectTotals } from "./cost.ts";
 
 const SLEEP_AFTER_MS = 10_000;
 
@@ -69,32 +65,18 @@ export class SteadyCluster {
     return billedUsage((item) => ((after[item] - before[item]) * MONTH_MS) / spanMs);
   }
 
-  #relayIds() {
-    return this.plane.state.tables.relay.rows().map(({ id }) => id);
-  }
-
   #objects() {
-    return [this.plane.master, ...this.#relayIds().map((id) => this.plane.relay(id))];
+    const { plane } = this;
+    return [plane.master, ...plane.state.tables.relay.rows().map(({ id }) => plane.relay(id))];
   }
 
   #totals(): BilledUsage {
-    const { plane } = this;
-    const objects = this.#objects();
-    const frames = this.#relayIds().map((id) => plane.sockets(id).received);
-    const events = sum(frames.map((received) => received.events));
-    // Pings are counted too, although the platform may not bill those that it answers itself.
-    const pings = sum(frames.map((received) => received.pings));
-    const calls = sum(objects.map(({ billed }) => billed.requests)) - events;
-    const alarms = sum(objects.map(({ billed }) => billed.alarmsSet));
+    const counted = objectTotals(this.plane, this.#objects());
     return {
-      worker_requests: calls - this.callsBetweenObjects - alarms,
-      object_requests: calls + (events + pings) / MESSAGES_PER_REQUEST,
-      rows_written: plane.store.rowsWritten + plane.relayRowsWritten + alarms,
-      awake_seconds: sum(objects.map(({ awakeMs }) => awakeMs)) / 1_000,
+      worker_requests: counted.rpcs - this.callsBetweenObjects,
+      object_requests: counted.objectRequests,
+      rows_written: counted.rowsWritten,
+      awake_seconds: counted.awakeMs / 1_000,
     };
   }
-}
-
-function sum(amounts: readonly number[]): number {
-  return amounts.reduce((total, amount) => total + amount, 0);
 }

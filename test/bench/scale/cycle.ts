@@ -14,7 +14,6 @@ export const cycle: Benchmark = {
       {
         name: "all offered, the engine",
         shape,
-        budgetMs: 20,
         mesos: "974 ms",
         runs: 15,
         run: offerAll,

@@ -1,10 +1,10 @@
 /** What thousands of links cost: to open, to keep, and to get back after a crash. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { LIVED_LONG_MS } from "../../../agent/dev/restart.ts";
+import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { defined } from "../../../worker/std/assert.ts";
-import { until } from "../../e2e/harness.ts";
+import { type TestCluster, until } from "../../e2e/harness.ts";
 import type { Benchmark, Figure, Measured } from "../figure.ts";
-import { killAndCall } from "../restart.ts";
 import { plainClient } from "./clients.ts";
 import { withScaleCluster } from "./cluster.ts";
 import { Launcher } from "./launches.ts";
@@ -94,4 +94,28 @@ export const killed: Benchmark = {
 
 function figure(name: string, unit: Figure["unit"], atMost?: number, mesos?: string): Figure {
   return { name, unit, budget: atMost ? { atMost } : undefined, mesos };
+}
+
+/** kill -9 of the process that holds the objects, then a call that needs the master's state. */
+async function killAndCall(cluster: TestCluster): Promise<number> {
+  const name = "control-plane";
+  const pid = await until(() => cluster.pidOf(name), { what: () => `${name} runs` });
+  process.kill(pid, "SIGKILL");
+  const startMs = performance.now();
+  const body = encodeJson("mesos.v1.master.Call", { type: "GET_HEALTH" });
+  await until(() => answers(cluster.url, body), { what: () => "the master answers" });
+  const tookMs = performance.now() - startMs;
+  await until(() => cluster.pidOf(name) !== undefined, { what: () => `${name} is listed again` });
+  return tookMs;
+}
+
+async function answers(url: string, body: string): Promise<boolean> {
+  const headers = { "Content-Type": "application/json", Accept: "application/json" };
+  try {
+    const response = await fetch(`${url}/api/v1`, { method: "POST", headers, body });
+    const health = (await response.json()) as { get_health?: { healthy: boolean } };
+    return response.status === 200 && health.get_health?.healthy === true;
+  } catch {
+    return false;
+  }
 }

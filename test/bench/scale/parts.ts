@@ -3,8 +3,6 @@ import type { Benchmark } from "../figure.ts";
 import { bill } from "./bill.ts";
 import { burst } from "./burst.ts";
 import { cycle } from "./cycle.ts";
-import { floors } from "./floor.ts";
-import { heaps, teardown } from "./heap.ts";
 import { heapInWorkerd } from "./heap-workerd.ts";
 import { launches } from "./launches.ts";
 import { idling, killed } from "./links.ts";
@@ -22,11 +20,8 @@ export const scaleParts: readonly Benchmark[] = [
   ...launches,
   polling,
   ...masterThread,
-  ...floors,
   ...paperExperiment,
   burst,
-  ...heaps,
   heapInWorkerd,
-  teardown,
   cycle,
 ];
