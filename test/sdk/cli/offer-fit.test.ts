@@ -58,3 +58,11 @@ describe("attributes", () => {
     });
   });
 });
+
+test("a zone, region or hostname selects agents, as it does for a detached run", () => {
+  const domain = { fault_domain: { region: { name: "eu" }, zone: { name: "eu-1" } } };
+  const on = (needs) => fitTasks({ ...offer, domain }, demand({ cpus: 1, mem: 1 }, needs), 1);
+  expect(on({ "@zone": "eu-1", "@region": "eu", hostname: "a1.test" }).ok).toBe(true);
+  expect(on({ "@zone": "eu-2" }).error.sentence).toContain("has @zone=eu-1, not eu-2");
+  expect(on({ hostname: "a2.test" }).error.sentence).toBe("agent a1.test (A1) is not a2.test");
+});

@@ -5,7 +5,13 @@
 import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { comparedText, hasValue, isHostname } from "../../../../worker/sdk/placement/site.ts";
+import {
+  comparedText,
+  fieldOf,
+  hasValue,
+  isHostname,
+  siteOf,
+} from "../../../../worker/sdk/placement/site.ts";
 import { takeResources, type Wanted } from "../../../../worker/sdk/resources.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { attributeText } from "../../toolkit/print.ts";
@@ -34,18 +40,8 @@ export function fitTasks(
   const lack = lackOf(offer.rimrock, demand.abilities);
   if (lack !== undefined) return err({ isPermanent: true, sentence: `${where} is ${lack}` });
   for (const [name, value] of demand.attributes) {
-    const attribute = offer.attributes?.find((it) => it.name === name);
-    if (attribute === undefined && isHostname(name)) {
-      if (offer.hostname === value) continue;
-      return err({ isPermanent: true, sentence: `${where} is not ${value}` });
-    }
-    if (attribute === undefined) {
-      return err({ isPermanent: true, sentence: `${where} has no attribute ${name}` });
-    }
-    if (!hasValue(comparedText(attribute), value)) {
-      const sentence = `${where} has ${name}=${attributeText(attribute)}, not ${value}`;
-      return err({ isPermanent: true, sentence });
-    }
+    const mismatch = mismatchOf(offer, { name, value });
+    if (mismatch) return err({ isPermanent: true, sentence: `${where} ${mismatch}` });
   }
   const fitting: (readonly mesos.Resource[])[] = [];
   let rest = offer.resources ?? [];
@@ -65,4 +61,16 @@ export function fitTasks(
     return err({ isPermanent: false, sentence });
   }
   return ok(fitting);
+}
+
+function mismatchOf(
+  offer: mesos.Offer,
+  { name, value }: { readonly name: string; readonly value: string },
+): string | undefined {
+  const attribute = offer.attributes?.find((it) => it.name === name);
+  const text = attribute ? comparedText(attribute) : fieldOf(siteOf(offer), name);
+  if (text === undefined) return `has no attribute ${name}`;
+  if (hasValue(text, value)) return undefined;
+  if (!attribute && isHostname(name)) return `is not ${value}`;
+  return `has ${name}=${attribute ? attributeText(attribute) : text}, not ${value}`;
 }
