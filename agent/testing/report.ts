@@ -9,10 +9,11 @@ import type { Counts, ListedFramework } from "../../worker/protocol/records/list
 import { statusText } from "../../worker/protocol/records/status-text.ts";
 import { SERVICES_FRAMEWORK } from "../../worker/protocol/services/framework.ts";
 import { hasBuiltIn } from "../../worker/sdk/attention/built-in.ts";
-import { serviceVerdict, troubledStates } from "../../worker/sdk/attention/services.ts";
 import { type Get, searchList } from "../../worker/sdk/get.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { abortable } from "../../worker/sdk/transport.ts";
+import { serviceVerdict, troubledStates } from "../../worker/sdk/views/service.ts";
+import { stateCounts, stateWord } from "../../worker/sdk/views/states.ts";
 import { formatAmounts, formatCount, formatSpan } from "../../worker/std/readable.ts";
 import { errorText } from "../cli/toolkit/error-line.ts";
 import { alignColumns, printable } from "../cli/toolkit/print.ts";
@@ -126,7 +127,7 @@ const PARTS: Readonly<Record<string, (reader: Reader) => Promise<Lines>>> = {
     const active = [...names, ...more(live.count - names.length, "task")].join(", ");
     const rows = tasks.map(({ name, state, agent, status }) => [
       name,
-      state === "TASK_RUNNING" ? "unhealthy" : stateText(state),
+      state === "TASK_RUNNING" ? "unhealthy" : stateWord(state),
       `on ${agent.hostname ?? agent.id}: ${statusText(status) ?? "no message"}`,
     ]);
     return [
@@ -152,7 +153,7 @@ const PARTS: Readonly<Record<string, (reader: Reader) => Promise<Lines>>> = {
     const { jobs, count = jobs.length } = troubled.jobs.length > 0 ? troubled : all;
     const lines = jobs.map(({ name, state, why, next_due: due }) => {
       const next = due ? `The next run is scheduled for ${due}.` : "";
-      return `${name} is ${stateText(state)}. ${why ?? next}`;
+      return `${name} is ${stateWord(state)}. ${why ?? next}`;
     });
     return [tally(all.states ?? {}), ...lines, ...more(count - lines.length, "such job")];
   },
@@ -222,10 +223,5 @@ function amounts(all: Readonly<Record<string, number>>): string {
 }
 
 function tally(states: Counts): string {
-  const counts = Object.entries(states).filter(([, count]) => count);
-  return counts.map(([state, count]) => `${count} ${stateText(state)}`).join(", ") || "none";
-}
-
-function stateText(state: string): string {
-  return state === "waiting" ? "pending" : state.replace("TASK_", "").toLowerCase();
+  return stateCounts(states) || "none";
 }

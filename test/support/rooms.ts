@@ -386,4 +386,4 @@ export const pureFiles = [
   .concat("worker/sdk/never-ran.ts", "worker/frameworks/fit/quota.ts");
 
 export const pureFolders =
-  /^worker\/(?:frameworks\/(?:\w+\/)?(?:core|model|task)|sdk\/placement)\//;
+  /^worker\/(?:frameworks\/(?:\w+\/)?(?:core|model|task)|sdk\/(?:placement|views))\//;

@@ -1,11 +1,7 @@
 import { expect, test } from "vitest";
-import {
-  messageText,
-  retryText,
-  settingsText,
-  shownState,
-} from "../../worker/protocol/run-text.ts";
+import { messageText, retryText, settingsText } from "../../worker/protocol/run-text.ts";
 import type { ListedRun } from "../../worker/protocol/runs.ts";
+import { shownState } from "../../worker/sdk/views/run.ts";
 
 const run = (counts: object, fields: object = {}): ListedRun => ({
   ...{ id: "a-1", name: "a", state: "WAITING", role: "*", instances: 4, created: "" },

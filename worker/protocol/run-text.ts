@@ -2,17 +2,10 @@
 
 import { formatCount, formatNumber, formatSpan } from "../std/readable.ts";
 import { shellText } from "../std/shell-words.ts";
-import type { LaunchedTask, ListedRun, RunSettings, RunState, RunTask } from "./runs.ts";
+import type { LaunchedTask, ListedRun, RunSettings, RunTask } from "./runs.ts";
 import { isFinal } from "./task-state.ts";
 
 export const FIRST_FAILURE = "First failure:";
-
-/** "2 waiting, 1 running" */
-export function countsText({ counts }: ListedRun): string {
-  return Object.entries(counts)
-    .flatMap(([state, count]) => (count > 0 ? `${formatNumber(count)} ${state.toLowerCase()}` : []))
-    .join(", ");
-}
 
 /** "priority 5, 2 retries". Empty if the run has only defaults. */
 export function settingsText(settings: RunSettings): string {
@@ -35,11 +28,6 @@ export function settingsText(settings: RunSettings): string {
   ]
     .filter(Boolean)
     .join(", ");
-}
-
-/** A run is WAITING as long as one instance is, but it is not pending while others run. */
-export function shownState({ state, counts }: ListedRun): RunState {
-  return state === "WAITING" && counts.RUNNING > 0 ? "RUNNING" : state;
 }
 
 /** The run's message, marked if it concerns only one of several instances. */

@@ -6,6 +6,7 @@ import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
+import type { Next } from "../../../worker/sdk/views/view.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import { defineCommand, fail, oneOperand, orFail } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
@@ -14,7 +15,6 @@ import { searchAll, searchFlags, searchIn } from "../toolkit/list/search.ts";
 import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
 import {
   firstRows,
-  type Next,
   type Page,
   plainResources,
   plainTime,

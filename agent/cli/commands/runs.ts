@@ -2,7 +2,6 @@
 
 import {
   commandText,
-  countsText,
   endText,
   failuresFirst,
   settingsText,
@@ -10,6 +9,8 @@ import {
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
 import { nameOf, tasksOf } from "../../../worker/sdk/run-task.ts";
+import { runStateText, runSteps, runTable } from "../../../worker/sdk/views/run.ts";
+import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
 import { repeatedKey } from "../../../worker/std/repeated-key.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
@@ -24,19 +25,12 @@ import { readDefinitions } from "../toolkit/definition-file.ts";
 import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
+import { allPages } from "../toolkit/list/pages.ts";
 import { untilInterrupted } from "../toolkit/log-view.ts";
-import {
-  labeledRows,
-  type Next,
-  printable,
-  printPage,
-  scriptLines,
-  warn,
-} from "../toolkit/print.ts";
+import { labeledRows, printable, printPage, scriptLines, warn } from "../toolkit/print.ts";
 import { runsLogs } from "./runs/logs.ts";
 import { runsQueue } from "./runs/queue.ts";
 import {
-  afterFailure,
   createRun,
   exitCodeOf,
   failureHints,
@@ -65,8 +59,8 @@ export async function submitRun(
   // The run exists, so a failure to look at it must not invite a second one.
   const run: Run = await onceStarted(context, created.id).catch(() => ({ ...created, tasks: [] }));
   const remark = run.why ?? run.message;
-  if (remark) warn(context, printable(`${run.id} is ${run.state}. ${remark}`));
-  context.terminal.err(hintLines([[`runs show ${run.id}`, "show its status"], ...nextOf(run)]));
+  if (remark) warn(context, printable(`${run.id} is ${runStateText(run)}. ${remark}`));
+  context.terminal.err(hintLines([[`runs show ${run.id}`, "show its status"], ...runSteps(run)]));
   return 0;
 }
 
@@ -80,19 +74,6 @@ async function onceStarted({ operator }: CommandContext, id: string): Promise<Ru
     if (run.tasks[0]?.state !== "TASK_STAGING") return run;
   }
   return operator.runs.get(id);
-}
-
-function nextOf(run: Run): readonly Next[] {
-  const { id, ended, tasks } = run;
-  const logs: Next[] =
-    ended && tasks.length === 0
-      ? []
-      : [[`runs logs ${ended ? "" : "-f "}${id}`, "show its output"]];
-  const whileLive: Next[] = [
-    [`runs wait ${id}`, "wait for its exit code"],
-    [`runs kill ${id}`, "stop it"],
-  ];
-  return [...logs, ...afterFailure(run), ...(ended ? [] : whileLive)];
 }
 
 const submit = defineCommand({
@@ -142,27 +123,16 @@ close the terminal. Start one with "rimrock run --detach" or "rimrock runs submi
   flags: { all: { kind: "switch", short: "a", help: "include finished runs" } },
   examples: ["rimrock runs list", "rimrock runs list --all --json"],
   run: async ({ all }, context) => {
-    const items: ListedRun[] = [];
-    let cursor: string | undefined;
-    do {
-      const page = await context.operator.runs.list({
-        state: all ? undefined : "live",
-        limit: 1_000,
-        cursor,
-      });
-      items.push(...page.runs);
-      cursor = page.next;
-    } while (cursor !== undefined);
+    const state = all ? undefined : "live";
     return printListing(context, {
-      items,
+      items: await allPages<"runs", ListedRun>("runs", (page) =>
+        context.operator.runs.list({ state, ...page }),
+      ),
       columns: {
-        ID: ({ id }) => id,
-        STATE: ({ state }) => state,
-        INSTANCES: countsText,
-        ROLE: ({ role }) => role,
+        ...runTable.columns,
         CREATED: ({ created }) => formatAge(Date.parse(created), context.operator.clock.now()),
       },
-      wide: { OWNER: ({ owner = "-" }) => owner, MESSAGE: ({ message = "-" }) => message },
+      wide: runTable.wide,
       empty: all
         ? "there are no runs; start one with: rimrock run --detach -- hostname"
         : "no runs are pending or running; use --all to include finished runs",
@@ -179,15 +149,15 @@ most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
   examples: ["rimrock runs show backup", "rimrock runs show backup-5f3a9c1e --json"],
   run: async (_values, context) => {
     const run = await context.operator.runs.get(await idOf(context, runOperand(context)));
-    const { state, why, message, role, owner, created, deadline, ended, definition } = run;
+    const { why, message, role, owner, created, deadline, ended, definition } = run;
     const commands = (definition ? tasksOf(definition) : []).flatMap((task) =>
       labeledRows(nameOf(task), scriptLines(commandText(task))),
     );
     const facts = {
-      state,
+      state: runStateText(run),
       why,
       message,
-      instances: countsText(run),
+      instances: stateCounts(run.counts),
       settings: definition && settingsText(definition),
       role,
       owner,
@@ -227,7 +197,7 @@ most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
             rows: earlier.slice(0, TASKS_SHOWN),
           },
         ],
-        next: nextOf(run),
+        next: runSteps(run),
         json: run,
       },
       context,
@@ -277,7 +247,7 @@ function progressPrinter(context: CommandContext): (run: ListedRun) => void {
     const { instances, counts, ended } = run;
     const done = instances - counts.WAITING - counts.RUNNING;
     const share = `${formatNumber(done)} of ${formatNumber(instances)} done`;
-    const line = `${share} (${Math.floor((100 * done) / instances)}%): ${countsText(run)}\n`;
+    const line = `${share} (${Math.floor((100 * done) / instances)}%): ${stateCounts(run.counts)}\n`;
     const isDue = ended !== undefined || clock.now() - last.atMs >= PROGRESS_MS;
     if (json || instances === 1 || line === last.line || !isDue) return;
     last = { line, atMs: clock.now() };
@@ -296,7 +266,7 @@ others keep their numbers and parameters. --retries and --timeout count from the
     const run = await context.operator.runs.retry(await idOf(context, runOperand(context)));
     const count = formatCount(run.instances - run.counts.FINISHED, "instance");
     printDone(context, `Queued ${count} of ${run.id} again`, run);
-    if (!context.json) context.terminal.err(hintLines(nextOf({ ...run, tasks: [] })));
+    if (!context.json) context.terminal.err(hintLines(runSteps({ ...run, tasks: [] })));
     return 0;
   },
 });

@@ -1,6 +1,7 @@
 /** `rimrock status`: what needs attention, and how full the cluster is. */
 
 import { type Survey, survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
+import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { type CommandContext, defineCommand } from "../toolkit/command.ts";
@@ -86,10 +87,8 @@ async function printStatus(
 /** A cluster that only runs other frameworks has no lines for services and jobs. */
 function countRows(counts: Survey["counts"]): string[][] {
   return Object.entries(counts).flatMap(([kind, states = {}]) => {
-    const parts = Object.entries(states).map(
-      ([state, count = 0]) => `${formatNumber(count)} ${state.replace("TASK_", "").toLowerCase()}`,
-    );
-    if (parts.length === 0 && (kind === "services" || kind === "jobs")) return [];
-    return [[kind, parts.join(", ") || "none"]];
+    const text = stateCounts(states);
+    if (text === "" && (kind === "services" || kind === "jobs")) return [];
+    return [[kind, text || "none"]];
   });
 }

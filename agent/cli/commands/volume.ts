@@ -8,6 +8,9 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
+import { statesHelp } from "../../../worker/sdk/views/states.ts";
+import { applicable, type Columns } from "../../../worker/sdk/views/view.ts";
+import { volumeStateViews } from "../../../worker/sdk/views/volume.ts";
 import { formatAmount } from "../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
@@ -20,9 +23,9 @@ import {
 } from "../toolkit/command.ts";
 import { agentIdOf } from "../toolkit/known-agents.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
-import { type Columns, printListing } from "../toolkit/list/listing.ts";
+import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
-import { applicable, counted, printPage, warn } from "../toolkit/print.ts";
+import { counted, printPage, warn } from "../toolkit/print.ts";
 import { PART_SUFFIX } from "./files/download.ts";
 
 const NAMING = `VOLUME is a name from "rimrock volume list", or the ID of a service with only one volume.`;
@@ -44,12 +47,8 @@ const list = defineList({
   name: "volume list",
   changedBy: [],
   summary: "List the persistent volumes of services",
-  description: `States:
-  in-use    the volume's instance is running
-  idle      the volume's instance is not running
-  kept      the service was removed; deploying it again reattaches the volume
-  detached  the volume does not belong to any instance
-  creating  the volume has not been created on its agent yet`,
+  description: statesHelp(volumeStateViews),
+  rejectsEmptyFlags: true,
   flags: {
     service: {
       kind: "text",
@@ -61,9 +60,6 @@ const list = defineList({
   examples: ["rimrock volume list", "rimrock volume list --service /shop/db -o name"],
   run: async ({ service, agent }, context) => {
     const { operator } = context;
-    // A script with an unset variable would otherwise act on every volume.
-    if (service === "" || agent === "")
-      failUsage("a filter flag has an empty value; give it a value, or remove the flag");
     const { NAME, ...others } = volumeColumns;
     return printListing(context, {
       items: await allPages<"volumes", Volume>("volumes", (page) =>

@@ -1,16 +1,10 @@
 import stringWidth from "string-width";
 import { shownFileName } from "../../../worker/protocol/file-name.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import type { Columns, Next } from "../../../worker/sdk/views/view.ts";
 import { formatSpan } from "../../../worker/std/readable.ts";
 import type { CommandContext, Terminal } from "./command.ts";
 import { COLOURS } from "./safe-terminal.ts";
-
-/** A suggested command (without `rimrock`) and its purpose. */
-export type Next = readonly [command: string, purpose: string];
-
-export function applicable(steps: readonly (readonly [applies: unknown, ...Next])[]): Next[] {
-  return steps.flatMap(([applies, ...next]) => (applies ? [next] : []));
-}
 
 const PLAIN = /^[ -~]*$/;
 const CONTROLS = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
@@ -81,6 +75,16 @@ const LISTED = 20;
 export function firstRows(rows: Rows): Rows {
   if (rows.length <= LISTED) return rows;
   return [...rows.slice(0, LISTED), [`and ${rows.length - LISTED} more`]];
+}
+
+/** The rows below a header. No items make no table. */
+export function tableOf<T>(
+  columns: Columns<T>,
+  items: readonly T[],
+  cut = (rows: Rows) => rows,
+): Rows {
+  const rows = items.map((item) => Object.values(columns).map((cell) => cell(item)));
+  return rows.length === 0 ? [] : [Object.keys(columns), ...cut(rows)];
 }
 
 export function printJson({ terminal }: CommandContext, value: unknown): number {

@@ -50,7 +50,7 @@ test("run --detach prints the id and how to follow it, and runs wait gives the e
 test("a waiting run is listed, explained and cancelled, but not by a name that two share", async () => {
   const { api, rimrock } = await startCommands();
   const { id } = await api.create({ command: "huge", cpus: 99 });
-  expect((await rimrock("runs", "list")).out).toMatch(/huge-\w+ +WAITING/);
+  expect((await rimrock("runs", "list")).out).toMatch(/huge-\w+ +PENDING/);
   expect((await rimrock("runs", "show", "huge")).out).toContain(
     "Insufficient CPU on agent agent-1: needs 99",
   );

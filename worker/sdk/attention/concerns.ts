@@ -1,13 +1,13 @@
 /** Decides what needs an operator's attention. */
 
 import { agentLabel } from "../../protocol/ids.ts";
-import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { Counts, ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
 import { type TaskRecord, type Time, timeOf } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
 import { runOf } from "../../protocol/run-tasks.ts";
 import { formatAmount, formatCount, formatSpan } from "../../std/readable.ts";
+import { agentTrouble, agentWord } from "../views/agent.ts";
 
 export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "framework" | "status">;
 
@@ -120,17 +120,6 @@ export function stemOf(name: string): string {
   return name.replace(/[-_. #]?(?:[0-9a-f]{8}-[0-9a-f-]{27}|\d{1,20})$/, "") || name;
 }
 
-export function agentTrouble({
-  state,
-  obstacle,
-}: Pick<ListedAgent, "state" | "obstacle">): string | undefined {
-  if (state === "UNREACHABLE")
-    return "The master has lost contact with the agent; its tasks may still be running";
-  return state === "STOPPED"
-    ? "The agent process was stopped; any remaining tasks keep running"
-    : obstacle;
-}
-
 /** `agents` are the first of `count`. */
 export function agentConcerns(agents: readonly ListedAgent[], count: number): Concern[] {
   if (count > agents.length) {
@@ -150,7 +139,7 @@ export function agentConcerns(agents: readonly ListedAgent[], count: number): Co
     severity: "away",
     what:
       `Agent ${agent.hostname} ` +
-      `${agentStateWord(agent) === "unready" ? "cannot start tasks" : `is ${agentStateWord(agent)}`}`,
+      `${agentWord(agent) === "unready" ? "cannot start tasks" : `is ${agentWord(agent)}`}`,
     why: agentTrouble(agent) ?? "",
     since: agent.since,
     next: "Check the machine",

@@ -3,10 +3,11 @@
 import type { ListPage } from "../../protocol/records/lists.ts";
 import { timeOf } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
-import type { ListedService, ServicePage, ServiceState } from "../../protocol/services/answers.ts";
+import type { ListedService, ServicePage } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
-import { formatCount, formatNumber } from "../../std/readable.ts";
+import { formatCount } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
+import { hasCrashed, serviceVerdict, troubledStates } from "../views/service.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import {
   type Concern,
@@ -17,29 +18,6 @@ import {
   quietAtMs,
   tasksBy,
 } from "./concerns.ts";
-
-export const troubledStates: readonly ServiceState[] = [
-  "stopped",
-  "failing",
-  "degraded",
-  "waiting",
-  "paused",
-];
-
-export function serviceVerdict({ id, state, counts }: ListedService): string {
-  const ready = `${formatNumber(counts.ready)} of ${formatCount(counts.wanted, "instance")} ready`;
-  const verdicts: Record<ServiceState, string> = {
-    stopped: "is in a crash loop",
-    paused: "is waiting for its canaries to be promoted",
-    failing: "is failing",
-    deploying: "is being deployed",
-    waiting: "has pending instances",
-    degraded: `has only ${ready}`,
-    suspended: "is suspended",
-    running: `has ${ready}`,
-  };
-  return `${id} ${verdicts[state]}`;
-}
 
 /** Without a deadline, a deployment that cannot succeed goes on for ever. */
 const SLOW_DEPLOYMENT_MS = 300_000;
@@ -108,7 +86,7 @@ function budgetConcerns({ unprotected }: ServicePage): Concern[] {
 function concernOf(service: ListedService): Concern {
   const { id, state, counts, why = "" } = service;
   const isDown = counts.ready === 0 && counts.wanted > 0;
-  const isCrashing = state === "stopped" || state === "failing";
+  const isCrashing = hasCrashed(state);
   return {
     severity: isDown || isCrashing ? "failed" : "waiting",
     outage: isDown || undefined,

@@ -1,11 +1,12 @@
 /** Events, newest first, each with a link to what it concerns. */
+
 import type { EventFilter } from "../../protocol/records/event-filter.ts";
 import { describeEvent } from "../../protocol/records/event-text.ts";
 import { type ClusterEvent, type EventPage, newsTypes } from "../../protocol/records/events.ts";
+import type { Mark } from "../../sdk/views/states.ts";
 import { get } from "../client/api.ts";
 import { eventLink } from "../client/event-link.ts";
 import { useRead } from "../client/read.ts";
-import type { Mark } from "../text/states.ts";
 import { Loaded } from "./loaded.tsx";
 import { Empty } from "./page.tsx";
 import { type Column, Table } from "./table.tsx";

@@ -1,7 +1,8 @@
 /** How far the instances of an array, a gang or a job's run have come. */
+
 import "./instance-progress.css";
+import type { ProgressPart } from "../../sdk/views/states.ts";
 import { formatNumber } from "../../std/readable.ts";
-import type { ProgressPart } from "../text/states.ts";
 import { Progress } from "./progress.tsx";
 import { State } from "./state.tsx";
 

@@ -1,5 +1,6 @@
 /** A bar that is split by state. */
-import type { ProgressPart } from "../text/states.ts";
+
+import type { ProgressPart } from "../../sdk/views/states.ts";
 
 interface ProgressProps {
   readonly label: string;

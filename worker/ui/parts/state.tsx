@@ -1,6 +1,7 @@
 /** A state as a mark and a word. */
-import type { StatusRecord } from "../../protocol/records/records.ts";
-import { type Mark, stateMark, stateWord } from "../text/states.ts";
+
+import { type Mark, stateMark, stateWord } from "../../sdk/views/states.ts";
+import { type TaskCondition, taskState, taskWord } from "../../sdk/views/task.ts";
 
 export function State({
   state,
@@ -14,15 +15,6 @@ export function State({
   return <span class={`mark ${mark}`}>{word}</span>;
 }
 
-export function TaskState({
-  task: { state, status },
-}: {
-  readonly task: {
-    readonly state: string;
-    readonly status?: Pick<StatusRecord, "healthy" | "exit_code"> | undefined;
-  };
-}) {
-  if (state === "TASK_RUNNING" && status?.healthy === false) return <State state="UNHEALTHY" />;
-  const code = state === "TASK_FAILED" ? status?.exit_code : undefined;
-  return <State state={state} word={code ? `failed: exit ${code}` : undefined} />;
+export function TaskState({ task }: { readonly task: TaskCondition }) {
+  return <State state={taskState(task)} word={taskWord(task)} />;
 }

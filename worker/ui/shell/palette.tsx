@@ -4,6 +4,8 @@ import { useLayoutEffect, useState } from "hono/jsx/dom";
 import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import { hasBuiltIn } from "../../sdk/attention/built-in.ts";
+import { agentWord } from "../../sdk/views/agent.ts";
+import { stateWord } from "../../sdk/views/states.ts";
 import type { Action } from "../client/actions.ts";
 import { get, search } from "../client/api.ts";
 import { agentLink, frameworkLink, jobLink, serviceLink, taskLink } from "../client/links.ts";
@@ -12,7 +14,6 @@ import { useRead } from "../client/read.ts";
 import { useStore } from "../client/store.ts";
 import { closeDialog, fieldValue } from "../parts/dialog.tsx";
 import { ReadProblem } from "../parts/loaded.tsx";
-import { stateWord } from "../text/states.ts";
 import { taskName } from "../text/task-verdict.ts";
 import { allActions, singleKeys } from "./keys.ts";
 
@@ -38,7 +39,7 @@ async function findThings(text: string): Promise<readonly Action[]> {
   return [
     ...services.map(({ id, state }) => opening(`Service ${id}`, state, serviceLink(id))),
     ...jobs.map(({ name, state }) => opening(`Job ${name}`, state, jobLink(name))),
-    ...agents.map(({ id, hostname, state }) => opening(`Agent ${hostname}`, state, agentLink(id))),
+    ...agents.map((it) => opening(`Agent ${it.hostname}`, agentWord(it), agentLink(it.id))),
     ...frameworks.map(({ id, name, state }) =>
       opening(`Framework ${name}`, state, frameworkLink(id)),
     ),

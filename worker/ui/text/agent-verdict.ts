@@ -1,8 +1,8 @@
 /** Agents' states in sentences. */
 
-import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { ListCounts, ListedAgent } from "../../protocol/records/lists.ts";
 import { type AgentState, type Amounts, agentStates } from "../../protocol/records/records.ts";
+import { stateCounts } from "../../sdk/views/states.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 
 export function agentVerdict({
@@ -45,11 +45,9 @@ export const agentAdvice: { readonly [S in AgentState]?: string } = {
 export function agentsVerdict(states: ListCounts["states"]): string {
   const present = agentStates.filter((state) => state !== "GONE" && states[state]).reverse();
   const count = present.reduce((sum, state) => sum + (states[state] ?? 0), 0);
-  const unusual = present
-    .filter((state) => state !== "ACTIVE")
-    .map((state) => `${formatNumber(states[state] ?? 0)} ${agentStateWord({ state })}`);
+  const unusual = present.filter((state) => state !== "ACTIVE");
   if (count === 0) return "No agents";
-  if (unusual.length > 0) return `${formatCount(count, "agent")}: ${unusual.join(", ")}`;
+  if (unusual.length > 0) return `${formatCount(count, "agent")}: ${stateCounts(states, unusual)}`;
   return count === 1 ? "1 agent, active" : `${formatNumber(count)} agents, all active`;
 }
 

@@ -1,7 +1,7 @@
 /** What the heat map shows: agents in groups, each with its share of one resource. */
 
-import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
+import { agentWord } from "../../sdk/views/agent.ts";
 import { compareNaturally } from "../../std/natural-order.ts";
 import { formatAmount, formatCount } from "../../std/readable.ts";
 
@@ -9,6 +9,7 @@ export const heatFields = [
   "id",
   "hostname",
   "state",
+  "obstacle",
   "zone",
   "region",
   "attributes",
@@ -53,7 +54,7 @@ const GROUPS_MAX = 200;
 const ATTRIBUTE = "attributes.";
 export const HEAT_STEPS = ["0–20%", "20–40%", "40–60%", "60–80%", "80–100%"];
 
-type Placed = Pick<HeatAgent, "zone" | "region" | "attributes" | "state">;
+type Placed = Pick<HeatAgent, "zone" | "region" | "attributes" | "state" | "obstacle">;
 
 /** The values for `by` that suit these agents, the most useful first. */
 export function groupings(agents: readonly Placed[]): readonly string[] {
@@ -69,7 +70,7 @@ export function attributeOf(by: string): string | undefined {
 }
 
 function groupValue(agent: Placed, by: string): string | undefined {
-  if (by === "state") return agentStateWord({ state: agent.state });
+  if (by === "state") return agentWord(agent);
   return by === "zone" || by === "region"
     ? agent[by]
     : own(agent.attributes, attributeOf(by) ?? by);

@@ -1,34 +1,9 @@
 /** Words about jobs and their runs. */
-import type {
-  InstanceCounts,
-  JobAttempt,
-  JobRun,
-  JobRunState,
-  JobState,
-  ListedJob,
-} from "../../protocol/jobs/answers.ts";
+
+import type { InstanceCounts, JobAttempt, JobRun, ListedJob } from "../../protocol/jobs/answers.ts";
 import type { Job } from "../../protocol/jobs/job.ts";
+import { type ProgressPart, stateMark, stateWord } from "../../sdk/views/states.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
-import { type Mark, type ProgressPart, stateMark } from "./states.ts";
-
-export const jobMarks: Readonly<Record<JobState, Mark>> = {
-  running: "running",
-  waiting: "waiting",
-  paused: "killed",
-  failing: "failed",
-  scheduled: "idle",
-  finished: "done",
-  idle: "idle",
-};
-
-export const runMarks: Readonly<Record<JobRunState, Mark>> = {
-  waiting: "waiting",
-  running: "running",
-  succeeded: "done",
-  failed: "failed",
-  killed: "killed",
-  skipped: "skipped",
-};
 
 /** A job that is running again after a failure has not recovered yet. */
 export function failingFirst(jobs: readonly ListedJob[]): readonly ListedJob[] {
@@ -63,9 +38,8 @@ export function attemptsInOrder({ attempts, instances }: JobRun): readonly JobAt
 
 export function runWord({ state, exit_code, late, span }: JobRun): string {
   if (span) return `${state} ${formatNumber(span.count)} times`;
-  return (
-    state + (state === "failed" && exit_code ? `: exit ${exit_code}` : "") + (late ? ", late" : "")
-  );
+  const code = state === "failed" && exit_code ? `: exit ${exit_code}` : "";
+  return stateWord(state) + code + (late ? ", late" : "");
 }
 
 export function starterOf({ cause, by }: JobRun): string {

@@ -1,7 +1,8 @@
 /** The queue's entries as people read them. */
+
 import type { ListedClaim } from "../../protocol/records/claims.ts";
+import type { Mark } from "../../sdk/views/states.ts";
 import { formatSpan } from "../../std/readable.ts";
-import type { Mark } from "./states.ts";
 
 type Turn = Pick<ListedClaim, "status" | "blocked_by" | "victim_count">;
 

@@ -1,8 +1,11 @@
 /** Words and orders for runs, their instances and their tasks. */
-import { failuresFirst, shownState } from "../../protocol/run-text.ts";
+
+import { failuresFirst } from "../../protocol/run-text.ts";
 import type { LaunchedTask, ListedRun } from "../../protocol/runs.ts";
+import { shownState } from "../../sdk/views/run.ts";
+import { type Mark, type ProgressPart, stateMark } from "../../sdk/views/states.ts";
+import { taskWord } from "../../sdk/views/task.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
-import { type Mark, type ProgressPart, stateMark, stateWord } from "./states.ts";
 
 /** After this, a failed run is history, and no longer precedes the active ones. */
 const RECENT_MS = 3_600_000;
@@ -49,8 +52,7 @@ export function outcomeOf({ state, reason, exitCode }: LaunchedTask): { word: st
   if (reason === "TIME_LIMIT") return { word: "timed out", mark: "failed" };
   if (reason === "PREEMPTED") return { word: "preempted", mark: "killed" };
   if (reason === "GANG_ENDED") return { word: "stopped", mark: "killed" };
-  const code = state === "TASK_FAILED" && exitCode ? `: exit ${exitCode}` : "";
-  return { word: stateWord(state) + code, mark: stateMark(state) };
+  return { word: taskWord({ state, status: { exit_code: exitCode } }), mark: stateMark(state) };
 }
 
 /** A task that went wrong by itself, and not because something else stopped it. */

@@ -1,71 +1,31 @@
 /** Words about services. */
+
+import type { Counts } from "../../protocol/records/lists.ts";
 import type {
   CheckStatus,
   Deployment,
   Failure,
-  InstanceState,
   ListedService,
   Service,
-  ServicePage,
-  ServiceState,
 } from "../../protocol/services/answers.ts";
-import { troubledStates } from "../../sdk/attention/services.ts";
+import { hasCrashed, troubledStates } from "../../sdk/views/service.ts";
+import type { Mark, ProgressPart } from "../../sdk/views/states.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
-import type { Mark } from "./states.ts";
 
-export function listVerdict({ states }: Pick<ServicePage, "states">): string {
-  const all = Object.values(states).reduce((sum, count = 0) => sum + count, 0);
+export function listVerdict({ states }: { readonly states: Counts }): string {
+  const all = Object.values(states).reduce((sum: number, count = 0) => sum + count, 0);
   const troubled = troubledStates.reduce((sum, state) => sum + (states[state] ?? 0), 0);
   const services = formatCount(all, "service");
   if (troubled === 0) return services;
   return `${formatNumber(troubled)} of ${services} ${troubled === 1 ? "needs" : "need"} attention`;
 }
 
-export const serviceMarks: Readonly<Record<ServiceState, Mark>> = {
-  stopped: "failed",
-  paused: "waiting",
-  failing: "failed",
-  deploying: "waiting",
-  waiting: "waiting",
-  degraded: "unhealthy",
-  suspended: "killed",
-  running: "running",
-};
-
-export const instanceMarks: Readonly<Record<InstanceState, Mark>> = {
-  waiting: "waiting",
-  starting: "waiting",
-  running: "running",
-  unhealthy: "unhealthy",
-  draining: "waiting",
-  stopping: "waiting",
-  unreachable: "away",
-  stopped: "killed",
-};
-
-export const deploymentMarks: Readonly<Record<Deployment["state"], Mark>> = {
-  running: "waiting",
-  paused: "waiting",
-  succeeded: "done",
-  failed: "failed",
-  cancelled: "killed",
-  superseded: "killed",
-};
-
-/** The API's word for a service or an instance without an agent is `waiting`. */
-export function shownState(state: string): string {
-  return state === "waiting" ? "pending" : state;
-}
-
-interface Part {
-  readonly mark: Mark;
-  readonly count: number;
-  readonly label: string;
-}
-
-export function instanceParts({ state, counts }: Pick<ListedService, "state" | "counts">): Part[] {
+export function instanceParts({
+  state,
+  counts,
+}: Pick<ListedService, "state" | "counts">): ProgressPart[] {
   const { wanted, ready, unhealthy, waiting } = counts;
-  const isCrashing = state === "stopped" || state === "failing";
+  const isCrashing = hasCrashed(state);
   return [
     { mark: "running", count: ready, label: "ready" },
     { mark: "failed", count: unhealthy, label: "unhealthy" },
@@ -111,7 +71,7 @@ export function currentFailure(
   { state, version, last_failure: failure }: Pick<Service, "state" | "version" | "last_failure">,
   nowMs: number,
 ): Failure | undefined {
-  if (state === "stopped" || state === "failing") return failure;
+  if (hasCrashed(state)) return failure;
   if (!failure || (state !== "degraded" && state !== "deploying")) return undefined;
   const isRecent = failure.at >= version && nowMs - Date.parse(failure.at) < RECENT_FAILURE_MS;
   return isRecent ? failure : undefined;
@@ -130,7 +90,7 @@ interface RolloutRow {
   readonly version: string;
   readonly name: string;
   readonly text: string;
-  readonly parts: readonly Part[];
+  readonly parts: readonly ProgressPart[];
 }
 
 /** The new version first, even before it has an instance. All bars have one scale. */

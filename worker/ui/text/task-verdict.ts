@@ -1,11 +1,13 @@
 /** A task's story: its verdict, and where the time went. */
+
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { isAway, isTerminal } from "../../protocol/task-state.ts";
+import { stateWord } from "../../sdk/views/states.ts";
+import { taskState } from "../../sdk/views/task.ts";
 import { formatSpan } from "../../std/readable.ts";
-import { stateWord } from "./states.ts";
 
 /** The task of a service or job has the name that the user gave to the service or job. */
 export function taskName(task: Pick<TaskRecord, "id" | "name" | "framework">): string {
@@ -16,7 +18,7 @@ export function taskName(task: Pick<TaskRecord, "id" | "name" | "framework">): s
 
 /** "Failed after 3 s: exit code 7". Undefined for a task that is well, or has finished. */
 export function taskVerdict({ state, status, launched }: TaskRecord): string | undefined {
-  if (state === "TASK_RUNNING" && status?.healthy === false) return "Its health check is failing";
+  if (taskState({ state, status }) === "UNHEALTHY") return "Its health check is failing";
   if (!isTerminal(state)) return isAway(state) ? "Its agent is unreachable" : undefined;
   if (state === "TASK_FINISHED" || state === "TASK_ERROR") return undefined;
   const word = stateWord(state).replace(/^./, (letter) => letter.toUpperCase());

@@ -1,10 +1,11 @@
 import { FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
 import { describeNetworks } from "../../../../worker/protocol/networks.ts";
-import { agentStateWord } from "../../../../worker/protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts";
+import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { changeEach, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, oneOperand } from "../../toolkit/command.ts";
 import { AGENT_HELP, findAgent, type KnownAgent, namedAgent } from "../../toolkit/known-agents.ts";
@@ -13,7 +14,6 @@ import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";
 import {
   firstRows,
-  type Next,
   type Page,
   printPage,
   resourcesText,
@@ -73,11 +73,6 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
 });
 
 type PlainAgent = ReturnType<typeof plainAgent>;
-
-function attributesText({ attributes }: Pick<KnownAgent, "attributes">): string {
-  const pairs = Object.entries(attributes).map(([name, value]) => `${name}=${value}`);
-  return pairs.join(" ");
-}
 
 /** An agent as `agent list --json` prints it. */
 function plainAgent({ service: _service, ...agent }: KnownAgent) {
@@ -166,14 +161,8 @@ function pageOf(
   };
 }
 
-function stateText({
-  state,
-  why,
-}: {
-  readonly state: string;
-  readonly why?: string | null | undefined;
-}): string {
-  return agentStateWord({ state, obstacle: why ?? undefined }).toUpperCase();
+function stateText({ state, why }: PlainAgent): string {
+  return agentWord({ state, obstacle: why }).toUpperCase();
 }
 
 function nextOf({ id, state, service }: KnownAgent): readonly Next[] {

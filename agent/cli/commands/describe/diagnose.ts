@@ -6,23 +6,17 @@ import { reasonText } from "../../../../worker/protocol/records/status-text.ts";
 import { actionText } from "../../../../worker/protocol/services/action-text.ts";
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
-import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
+import { shownState } from "../../../../worker/sdk/views/run.ts";
+import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
+import { stateWord } from "../../../../worker/sdk/views/states.ts";
+import { taskReasons, taskState } from "../../../../worker/sdk/views/task.ts";
+import { applicable, type Next } from "../../../../worker/sdk/views/view.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import {
-  applicable,
-  counted,
-  firstRows,
-  type Next,
-  type Page,
-  printable,
-  printPage,
-} from "../../toolkit/print.ts";
+import { counted, firstRows, type Page, printable, printPage } from "../../toolkit/print.ts";
 import { findTask } from "../../toolkit/task-lookup.ts";
-import { surplusText } from "../service/list.ts";
 import { poolFacts } from "../service/pool.ts";
-import { nextSteps } from "../service/show.ts";
 import { type Found, runOn } from "./find.ts";
 import { instancesNamed, type Kind, servicesOf } from "./kinds.ts";
 
@@ -30,12 +24,16 @@ interface Diagnosis {
   /** If it differs from the ID that was found. */
   readonly name?: string;
   readonly state: string;
+  /** If people see another word than the `state` of `--json`. */
+  readonly word?: string;
   readonly healthy: boolean;
   readonly reason: string | undefined;
   readonly facts?: Page["facts"];
   /** Replaces facts in `--json`, where programs expect codes instead of words. */
   readonly codes?: Page["facts"];
   readonly rows?: Page["tables"][number];
+  /** Replaces the rows in `--json`, as `codes` replaces facts. */
+  readonly codeRows?: Page["tables"][number]["rows"];
   readonly next: readonly Next[];
 }
 
@@ -45,7 +43,7 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
   const { kind, id } = found;
   if (kind === "agent" || kind === "framework" || kind === "role") {
     const note = found.state === "ACTIVE" ? ": healthy, and accepts new tasks" : "";
-    const title = `${kind} ${found.names?.[1]?.[0] ?? id} is ${found.state}${note}`;
+    const title = `${kind} ${found.names?.[1]?.[0] ?? id} is ${found.word ?? found.state}${note}`;
     if (found.state && !context.json) context.terminal.out(`${printable(title)}\n\n`);
     return await runOn(context, `why ${kind}`, { words: [id] });
   }
@@ -54,17 +52,18 @@ export async function diagnose(context: CommandContext, found: Found): Promise<n
     fail(`"rimrock why" does not apply to a ${kind}. Run: rimrock describe ${kind} ${id}`);
   const diagnosis = await DIAGNOSERS[kind](context, id);
   const { name = id, state, healthy, reason, facts, codes, rows, next } = diagnosis;
+  const { word = stateWord(state), codeRows = rows?.rows ?? [] } = diagnosis;
   const commands = next.map(([command, purpose]) => ({ command: `rimrock ${command}`, purpose }));
   const details = Object.values({ ...facts, ...codes }).filter(Boolean);
   return printPage(
     {
-      title: `${kind} ${name} ${verbFor(state)} ${state}${healthy ? ": no problems found" : ""}`,
+      title: `${kind} ${name} ${verbFor(state)} ${word}${healthy ? ": no problems found" : ""}`,
       facts: { [healthy ? "status" : "reason"]: reason, ...facts },
       tables: rows ? [{ ...rows, rows: firstRows(rows.rows) }] : [],
       next,
       json: {
         ...{ kind, name, state, healthy, reason },
-        details: [...details, ...(rows?.rows ?? []).map((row) => row.filter(Boolean).join(": "))],
+        details: [...details, ...codeRows.map((row) => row.filter(Boolean).join(": "))],
         next: commands,
       },
     },
@@ -99,7 +98,11 @@ const DIAGNOSERS: {
       state: troubled.length === 0 ? "running" : "degraded",
       healthy: troubled.length === 0,
       reason: `Services with problems: ${troubled.length} of ${services.length}.`,
-      rows: { title: "services", rows: troubled.map((it) => [it.id, it.state, it.why ?? ""]) },
+      rows: {
+        title: "services",
+        rows: troubled.map((it) => [it.id, stateWord(it.state), it.why ?? ""]),
+      },
+      codeRows: troubled.map((it) => [it.id, it.state, it.why ?? ""]),
       next: applicable([
         [troubled[0], `why service ${troubled[0]?.id}`, "explain this service"],
         [true, `service list --group ${id}`, "list the group's services"],
@@ -111,7 +114,7 @@ const DIAGNOSERS: {
     const { service, instance } = found ?? fail(`instance ${id} no longer exists`);
     const { state, why, hostname, tasks } = instance;
     return {
-      state: state === "waiting" ? "pending" : state,
+      state: stateWord(state),
       healthy: state === "running",
       reason: why ?? (hostname && `The instance is ${state} on ${hostname}.`),
       rows: { title: "tasks", rows: tasks.map((task) => [task.id, task.state]) },
@@ -152,12 +155,11 @@ const DIAGNOSERS: {
     const idle = next_due ? `The next run is scheduled for ${next_due}.` : "No run is scheduled.";
     const usual = state === "running" ? `${counted(counts.running, "run")} in progress.` : idle;
     return {
-      state: state === "waiting" ? "pending" : state,
+      state: stateWord(state),
       healthy: !isFailing && !paused && !unreachable && state !== "waiting",
       reason: why ?? (paused ? "Scheduled runs are skipped until the job is resumed." : usual),
-      facts: {
-        "last run": last && `${last.state}, scheduled for ${last.due}`,
-      },
+      facts: { "last run": last && `${stateWord(last.state)}, scheduled for ${last.due}` },
+      codes: { "last run": last && `${last.state}, scheduled for ${last.due}` },
       next: applicable([
         freeingStep(unreachable),
         [paused, `job resume ${id}`, "resume the job"],
@@ -169,12 +171,13 @@ const DIAGNOSERS: {
     };
   },
   run: async ({ operator }, id) => {
-    const { state, why, message, tasks, counts, instances, unreachable } =
-      await operator.runs.get(id);
+    const run = await operator.runs.get(id);
+    const { state, why, message, tasks, counts, instances, unreachable } = run;
     const task = tasks.find((it) => it.state === "TASK_FAILED") ?? tasks[0];
     const done = `Instances running: ${counts.RUNNING} of ${instances}.`;
     return {
-      state: state === "WAITING" ? "pending" : state.toLowerCase().replace("_", " "),
+      state: stateWord(state),
+      word: stateWord(shownState(run)),
       healthy: state === "FINISHED" || (state === "RUNNING" && !why && !message),
       reason: why ?? message ?? (state === "FINISHED" ? "All its tasks succeeded." : done),
       next: applicable([
@@ -189,15 +192,16 @@ const DIAGNOSERS: {
   task: async (context, id) => {
     const { task_id, state, statuses = [], agent_id } = await findTask(context, id);
     const { message, reason, healthy } = statuses.at(-1) ?? {};
-    const isUnhealthy = state === "TASK_RUNNING" && healthy === false;
-    const isGood = state === "TASK_FINISHED" || (state === "TASK_RUNNING" && !isUnhealthy);
+    const shown = taskState({ state, status: { healthy } });
+    const isUnhealthy = shown === "UNHEALTHY";
+    const isGood = shown === "FINISHED" || shown === "RUNNING";
     return {
       name: task_id.value,
-      state: isUnhealthy ? "unhealthy" : state.slice(5).toLowerCase().replaceAll("_", " "),
+      state: stateWord(shown),
       healthy: isGood,
-      reason: isUnhealthy ? "The task is failing its health check." : TASK_STATES[state] || message,
+      reason: isUnhealthy ? "The task is failing its health check." : taskReasons[state] || message,
       facts: {
-        message: isUnhealthy || TASK_STATES[state] ? message : undefined,
+        message: isUnhealthy || taskReasons[state] ? message : undefined,
         cause: reason && reasonText(reason),
       },
       codes: { cause: reason },
@@ -230,15 +234,6 @@ function freeingStep(unreachable: UnreachableAttempt | undefined): [unknown, ...
 
 const CAPACITY: Next = ["agent list", "show each agent's total and allocated resources"];
 
-/** The states whose status has no message that explains them. */
-const TASK_STATES: { readonly [S in mesos.TaskState]?: string } = {
-  TASK_STAGING: "The agent is preparing the task: pulling its image or downloading its files.",
-  TASK_STARTING: "The agent is starting the task.",
-  TASK_RUNNING: "The task is running.",
-  TASK_KILLING: "The task was asked to stop, and has not exited yet.",
-  TASK_UNREACHABLE: "The task's agent is unreachable, so the task may or may not be running.",
-};
-
 const VOLUME_STATES = {
   "in-use": "An instance of SERVICE has the volume mounted.",
   idle: "The instance of SERVICE that owns the volume is stopped or pending.",
@@ -253,7 +248,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
   const { last_failure: failure } = service;
   const ready = `Instances ready: ${counts.ready} of ${counts.wanted}.`;
   return {
-    state: state === "waiting" ? "pending" : state,
+    state: stateWord(state),
     healthy: state === "running" && warnings.length === 0,
     reason: why ?? (state === "suspended" ? "The service is scaled to 0 instances." : ready),
     facts: {
@@ -262,8 +257,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
       ...poolFacts(service.pool),
       warning: warnings.join(" "),
       "last deployment": setback,
-      "last failure":
-        failure && `${failure.at} on ${failure.hostname}: ${failure.message || failure.state}`,
+      "last failure": failure && failureLine(failure),
     },
     rows: {
       title: "placement failures",
@@ -279,7 +273,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
         [state === "waiting", "apply -f FILE", "deploy it with fewer resources or constraints"],
         [setback, `service show ${id}`, "list its deployments and versions"],
       ]),
-      ...nextSteps(service),
+      ...serviceSteps(service),
     ],
   };
 }

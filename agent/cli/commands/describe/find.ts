@@ -88,11 +88,13 @@ export async function findAmong(context: CommandContext, question: Question): Pr
   for (const { kind, error } of exact.failures.filter((it) => isOutage(it.error)))
     warn(context, printable(`could not search the ${kind}s: ${error.message}`));
   if (only !== undefined && others.length === 0) return only;
-  const matches = [only ?? [], others].flat().map(({ kind, id, state }) => {
-    return { kind, name: id, state, command: shellLine(["rimrock", verb, kind, id]) };
+  const all = [only ?? [], others].flat();
+  const commandOf = ({ kind, id }: Found): string => shellLine(["rimrock", verb, kind, id]);
+  const matches = all.map((it) => {
+    return { kind: it.kind, name: it.id, state: it.state, command: commandOf(it) };
   });
   if (context.json) printJson(context, { matches });
-  const rows = matches.map(({ command, state = "" }) => [`  ${printable(command)}`, state]);
+  const rows = all.map((it) => [`  ${printable(commandOf(it))}`, it.word ?? it.state ?? ""]);
   const lines = alignColumns(firstRows(rows)).join("\n");
   context.terminal.err(`${lines}\n`);
   throw new CommandExit(

@@ -11,6 +11,9 @@ import { instanceName, isNamed } from "../../../../worker/protocol/services/inst
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { agentWord } from "../../../../worker/sdk/views/agent.ts";
+import { runStateText } from "../../../../worker/sdk/views/run.ts";
+import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { knownAgents } from "../../toolkit/known-agents.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
 import { aliasesOf } from "../../toolkit/task-aliases.ts";
@@ -24,6 +27,8 @@ export interface Candidate {
   /** Other names. An earlier list takes precedence within the kind. */
   readonly names?: readonly (readonly string[])[];
   readonly state?: string | undefined;
+  /** If people see another word than the `state` of `--json`. */
+  readonly word?: string;
   /** It has finished or is gone, so a live object of the same name takes precedence. */
   readonly isPast?: boolean;
 }
@@ -35,7 +40,11 @@ const CLAIMS_SEARCHED = 10_000;
 
 export const KINDS = {
   service: async (operator, text) =>
-    (await servicesOf(operator, text)).map(({ id, state }) => ({ ...pathNames(id), state })),
+    (await servicesOf(operator, text)).map(({ id, state }) => ({
+      ...pathNames(id),
+      state,
+      word: stateWord(state),
+    })),
   group: async (operator, text) => {
     const groups = (await servicesOf(operator, text)).flatMap(({ id }) =>
       [...id.matchAll(/(?!^)\//g)].map(({ index }) => id.slice(0, index)),
@@ -47,16 +56,18 @@ export const KINDS = {
       id: `${service}/${instanceName(instance)}`,
       names: [[word]],
       state: instance.state,
+      word: stateWord(instance.state),
     })),
   deployment: async ({ services }, word = "") =>
     /^[\da-f]{8}-[\da-f-]{27}$/.test(word) ? [await services.deployment(word)] : [],
   job: async ({ jobs }, text) => {
     const all = await allPages<"jobs", ListedJob>("jobs", (page) => jobs.list({ text, ...page }));
-    return all.map(({ name, state }) => ({ id: name, state }));
+    return all.map(({ name, state }) => ({ id: name, state, word: stateWord(state) }));
   },
   run: async ({ runs }, run) =>
-    (await runs.list({ run, limit: 1_000 })).runs.map(({ id, name, state, ended }) => {
-      return { id, names: [[name]], state, isPast: ended !== undefined };
+    (await runs.list({ run, limit: 1_000 })).runs.map((it) => {
+      const { id, name, state, ended } = it;
+      return { id, names: [[name]], state, word: runStateText(it), isPast: ended !== undefined };
     }),
   task: async (operator, word = "") => {
     const { all, alias } = await candidatesFor(operator, word);
@@ -69,8 +80,9 @@ export const KINDS = {
     });
   },
   agent: async (operator) =>
-    (await knownAgents(operator)).map(({ id, hostname, state }) => {
-      return { id, names: [[shortId(id)], [hostname]], state, isPast: state === "GONE" };
+    (await knownAgents(operator)).map(({ id, hostname, state, why }) => {
+      const word = agentWord({ state, obstacle: why }).toUpperCase();
+      return { id, names: [[shortId(id)], [hostname]], state, word, isPast: state === "GONE" };
     }),
   framework: async (operator) => {
     const { get_frameworks: found = {} } = await operator.ask({ type: "GET_FRAMEWORKS" });

@@ -1,17 +1,12 @@
 import type { ShownJob } from "../../../../worker/protocol/jobs/answers.ts";
+import { jobSteps } from "../../../../worker/sdk/views/job.ts";
+import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { formatAmounts, formatSpan } from "../../../../worker/std/readable.ts";
 import { shellText } from "../../../../worker/std/shell-words.ts";
 import { fileNames } from "../../toolkit/change-text.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import { lastOf } from "../../toolkit/names.ts";
-import {
-  applicable,
-  type Next,
-  type Page,
-  printJson,
-  printPage,
-  scriptLines,
-} from "../../toolkit/print.ts";
+import { type Page, printJson, printPage, scriptLines, tableOf } from "../../toolkit/print.ts";
 import { runColumns } from "./list.ts";
 import { jobIn, jobOperand } from "./operands.ts";
 import { previewLines } from "./save.ts";
@@ -29,9 +24,6 @@ export const show = defineCommand({
   run: async ({ definition }, context) => {
     const job = await context.operator.jobs.get(jobIn(context));
     if (definition) return printJson(context, job.definition);
-    const runs = job.runs
-      .slice(0, LISTED)
-      .map((run) => Object.values(runColumns).map((cell) => cell(run)));
     const tables = Object.entries({
       parameters: Object.entries(job.definition.parameters).map(([name, it]) => [
         name,
@@ -41,11 +33,11 @@ export const show = defineCommand({
       ]),
       "next runs":
         job.preview && !job.paused ? previewLines(job.preview).map((line) => [line]) : [],
-      history: runs.length > 0 ? [Object.keys(runColumns), ...runs] : [],
+      history: tableOf(runColumns, job.runs.slice(0, LISTED)),
     }).map(([title, rows]) => ({ title, rows }));
-    const title = `job ${job.name} is ${job.state}`;
+    const title = `job ${job.name} is ${stateWord(job.state)}`;
     return printPage(
-      { title, facts: factsOf(job), tables, next: nextSteps(job), json: job },
+      { title, facts: factsOf(job), tables, next: jobSteps(job), json: job },
       context,
     );
   },
@@ -82,14 +74,4 @@ function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"]
     "last success": shown.last_success,
     saved: joined(shown.saved, shown.author && `by ${shown.author}`),
   };
-}
-
-function nextSteps({ name, paused, last_run, runs, parents, children }: ShownJob): readonly Next[] {
-  return applicable([
-    [paused, `job resume ${name}`, "resume the schedule"],
-    [runs.some(({ started }) => started), `job logs ${name}`, "show the logs of the last run"],
-    [last_run?.state === "failed", `job retry ${name}`, "retry the failed run"],
-    [parents ?? children[0], `job graph ${name}`, "show the dependency graph"],
-    [true, `job run ${name} -f`, "run the job now and follow its logs"],
-  ]);
 }

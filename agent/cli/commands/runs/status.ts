@@ -1,14 +1,16 @@
 /** What the commands share: creating and finding a run, polling it, and its state in words. */
 
-import { countsText } from "../../../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs.ts";
 import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { afterFailure, runStateText } from "../../../../worker/sdk/views/run.ts";
+import { stateCounts } from "../../../../worker/sdk/views/states.ts";
+import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { type CommandContext, fail, oneOperand, orFail } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_NO_STATUS, EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
 import { matching, type Noun, onlyOne } from "../../toolkit/names.ts";
-import { type Next, printable, warn } from "../../toolkit/print.ts";
+import { printable, warn } from "../../toolkit/print.ts";
 
 const POLL_MS = { initial: 50, max: 2_000 };
 
@@ -62,20 +64,12 @@ export function exitCodeOf({ state, tasks }: Run): number {
   return cause?.reason === "TIME_LIMIT" ? EXIT_TIMEOUT : cause?.exitCode || EXIT_NO_STATUS;
 }
 
-export function stateLine({ id, state, message }: ListedRun): string {
-  return printable(message ? `${id} ${state}: ${message}` : `${id} ${state}`);
+export function stateLine(run: ListedRun): string {
+  return printable(`${run.id} ${runStateText(run)}${run.message ? `: ${run.message}` : ""}`);
 }
 
 export function outcomeLine(run: ListedRun): string {
-  return run.instances === 1 ? stateLine(run) : `${stateLine(run)} (${countsText(run)})`;
-}
-
-export function afterFailure({ id, ended, counts }: ListedRun): readonly Next[] {
-  const next: Next[] = [];
-  if (counts.FAILED > 0) next.push([`runs logs --failed ${id}`, "show the output of the failures"]);
-  if (ended && counts.FAILED + counts.KILLED > 0)
-    next.push([`runs retry ${id}`, "run the failed and killed instances again"]);
-  return next;
+  return run.instances === 1 ? stateLine(run) : `${stateLine(run)} (${stateCounts(run.counts)})`;
 }
 
 export function failureHints(run: ListedRun): string {

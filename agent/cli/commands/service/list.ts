@@ -1,29 +1,17 @@
-import {
-  type InstanceCounts,
-  type ListedService,
-  type ServiceInstance,
-  type ServiceState,
-  serviceStates,
+import type {
+  ListedService,
+  ServiceInstance,
 } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
-import { poolText } from "../../../../worker/protocol/services/pool-text.ts";
-import { type CommandContext, failUsage } from "../../toolkit/command.ts";
+import { serviceStateViews, serviceTable } from "../../../../worker/sdk/views/service.ts";
+import { statesHelp, stateWord } from "../../../../worker/sdk/views/states.ts";
+import type { Columns } from "../../../../worker/sdk/views/view.ts";
+import type { CommandContext } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
-import { type Columns, printListing } from "../../toolkit/list/listing.ts";
+import { printListing } from "../../toolkit/list/listing.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
 import { warn } from "../../toolkit/print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
-
-const STATE_HELP: { readonly [S in ServiceState]: string } = {
-  stopped: "crashed repeatedly and is no longer restarted",
-  paused: "canaries are ready and need to be promoted",
-  failing: "an instance crashed and will restart after a backoff",
-  deploying: "a deployment is in progress",
-  waiting: "an instance is pending because no agent can run it",
-  degraded: "fewer instances are ready than desired",
-  suspended: "scaled to 0 instances",
-  running: "all instances are ready",
-};
 
 const filters = {
   state: { kind: "texts", placeholder: "STATE", help: "only services in this state" },
@@ -42,15 +30,12 @@ export const list = defineList({
   name: "service list",
   changedBy: ["service", "task"],
   summary: "List services, with the reason if any are not fully running",
-  description: `States:\n${serviceStates.map((it) => `  ${it.padEnd(11)}${STATE_HELP[it]}`).join("\n")}`,
+  description: statesHelp(serviceStateViews),
+  rejectsEmptyFlags: true,
   flags: filters,
-  examples: ["rimrock service list", "rimrock service list --group /shop --state waiting,failing"],
+  examples: ["rimrock service list", "rimrock service list --group /shop --state pending,failing"],
   run: async ({ state, group, text, role, label, secret }, context) => {
     const filter = { state, group, text, role, label, secret };
-    const given = Object.values(filter).flatMap((value) => value ?? []);
-    // A script with an unset variable would otherwise act on every service.
-    if (given.includes(""))
-      failUsage("a filter flag has an empty value; give it a value, or remove the flag");
     const items = await allPages<"services", ListedService>("services", async (page) => {
       const found = await context.operator.services.list({ ...filter, ...page });
       if (found.strays && !found.next)
@@ -62,43 +47,20 @@ export const list = defineList({
     });
     return printListing(context, {
       items,
-      columns: {
-        ID: ({ id }) => id,
-        STATE: (service) => service.state,
-        READY: ({ counts }) => `${counts.ready}/${counts.wanted}`,
-        CPUS: ({ resources }) => String(resources.cpus),
-        MEM: ({ resources }) => String(resources.mem),
-        CHANGED: ({ version }) => version,
-        REASON: ({ why, counts, pool, warnings = [] }) =>
-          [why, pool && poolText(pool), surplusText(counts), ...warnings].filter(Boolean).join(" "),
-      },
-      wide: {
-        KIND: ({ kind }) => kind,
-        ROLE: (service) => service.role,
-        DEPLOYMENT: ({ deployment = "-" }) => deployment,
-        URLS: ({ urls }) => urls?.join(",") ?? "-",
-      },
-      empty:
-        given.length > 0
-          ? "no services match the filters"
-          : "no services yet; create one with: rimrock apply -f FILE",
+      ...serviceTable,
+      empty: Object.values(filter).flat().some(Boolean)
+        ? "no services match the filters"
+        : "no services yet; create one with: rimrock apply -f FILE",
     });
   },
 });
 
-/** Explains a ready count such as 4/3. Undefined if no more are ready than desired. */
-export function surplusText({ ready, wanted, outdated }: InstanceCounts): string | undefined {
-  if (ready <= wanted) return undefined;
-  return outdated > 0
-    ? `The ready count includes old and new instances (${outdated} old).`
-    : "The ready count includes extra instances that will be stopped.";
-}
-
 const allInstanceColumns = {
   NAME: instanceName,
   STATE: ({ state, outdated, old_secrets }) => {
-    if (outdated) return `${state} (outdated)`;
-    return old_secrets ? `${state} (old secret)` : state;
+    const word = stateWord(state);
+    if (outdated) return `${word} (outdated)`;
+    return old_secrets ? `${word} (old secret)` : word;
   },
   HOST: ({ hostname = "-" }) => hostname,
   IP: ({ ip = "-" }) => ip,

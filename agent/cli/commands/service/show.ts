@@ -6,21 +6,22 @@ import type {
 } from "../../../../worker/protocol/services/answers.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
+import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
+import { stateWord } from "../../../../worker/sdk/views/states.ts";
+import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { formatAmounts } from "../../../../worker/std/readable.ts";
 import { fileNames } from "../../toolkit/change-text.ts";
 import { defineCommand } from "../../toolkit/command.ts";
-import type { Columns } from "../../toolkit/list/listing.ts";
 import {
-  applicable,
   firstRows,
-  type Next,
   type Page,
   printJson,
   printPage,
   scriptLines,
+  tableOf,
 } from "../../toolkit/print.ts";
 import { volumeColumns } from "../volume.ts";
-import { instanceColumns, surplusText } from "./list.ts";
+import { instanceColumns } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { poolFacts } from "./pool.ts";
 import { versionColumns } from "./versions.ts";
@@ -66,10 +67,10 @@ export const show = defineCommand({
       deployments: tableOf(deploymentColumns(service.id, versions), deployments),
       versions: tableOf(versionColumns, versions),
     }).map(([title, rows]) => ({ title, rows }));
-    const title = `${service.kind === "pod" ? "pod" : "service"} ${service.id} is ${service.state}`;
+    const title = `${service.kind === "pod" ? "pod" : "service"} ${service.id} is ${stateWord(service.state)}`;
     const json = { ...service, versions, deployments };
     return printPage(
-      { title, facts: factsOf(service), tables, next: nextSteps(service), json },
+      { title, facts: factsOf(service), tables, next: serviceSteps(service), json },
       context,
     );
   },
@@ -98,22 +99,13 @@ function factsOf(service: Service): Page["facts"] {
     labels: Object.entries(labels)
       .map((pair) => pair.join("="))
       .join(" "),
-    "last failure":
-      failure && `${failure.at} on ${failure.hostname}: ${failure.message || failure.state}`,
+    "last failure": failure && failureLine(failure),
   };
 }
 
 export function programOf(spec: RunSpec): string {
   if (isPod(spec)) return spec.containers.map(({ name }) => name).join(", ");
   return [spec.container?.docker?.image, spec.cmd, ...spec.args].filter(Boolean).join(" ");
-}
-
-type Rows = ReturnType<typeof firstRows>;
-
-/** The rows below a header. No items make no table. */
-function tableOf<T>(columns: Columns<T>, items: readonly T[], cut = (rows: Rows) => rows): Rows {
-  const rows = items.map((item) => Object.values(columns).map((cell) => cell(item)));
-  return rows.length === 0 ? [] : [Object.keys(columns), ...cut(rows)];
 }
 
 const obstacleColumns: Columns<Obstacle> = {
@@ -135,25 +127,7 @@ function deploymentColumns(
       const isUnchanged = versions.find((it) => it.version === version)?.changed.length === 0;
       return action === "restart" && !isUnchanged ? "update" : action;
     },
-    STATE: ({ state }) => state,
+    STATE: ({ state }) => stateWord(state),
     REASON: ({ state, why = "" }) => (state === "running" ? "" : why),
   };
-}
-
-export function nextSteps({
-  id,
-  state,
-  deployment,
-  last_failure,
-  instances,
-}: Service): readonly Next[] {
-  return applicable([
-    [state === "paused", `service promote ${id}`, "promote the canary deployment"],
-    [deployment, `service cancel ${id}`, "cancel and roll back the deployment"],
-    [state === "stopped", `service restart ${id}`, "restart after the crash loop"],
-    [state === "suspended", `service start ${id}`, "start the service again"],
-    [last_failure, `service logs ${id} --failed`, "show the logs of the last failed task"],
-    [instances.length > 0, `service logs ${id} -f`, "follow the logs"],
-    [instances.length > 0, `service instances ${id} -w`, "watch all instances"],
-  ]);
 }

@@ -1,6 +1,7 @@
 import type { Plan, ServiceVersion } from "../../../../worker/protocol/services/answers.ts";
+import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
-import { type Columns, printListing } from "../../toolkit/list/listing.ts";
+import { printListing } from "../../toolkit/list/listing.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
 import { lastOf } from "../../toolkit/names.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";

@@ -6,6 +6,7 @@ import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import {
   type CommandContext,
@@ -17,7 +18,6 @@ import {
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
 import { agentLabelOf, unavailableAgents } from "../../toolkit/known-agents.ts";
 import {
-  type Next,
   type Page,
   plainResources,
   printPage,

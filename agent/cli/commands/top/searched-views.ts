@@ -1,6 +1,6 @@
 /** The tables that the master filters, sorts and pages: tasks, agents and frameworks. */
+
 import { jobOf } from "../../../../worker/protocol/jobs/framework.ts";
-import { agentStateWord } from "../../../../worker/protocol/records/agent-state.ts";
 import type {
   ListedAgent,
   ListedFramework,
@@ -10,6 +10,8 @@ import type { Measured } from "../../../../worker/protocol/records/series.ts";
 import { serviceOf } from "../../../../worker/protocol/services/framework.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { asEntered } from "../../../../worker/sdk/paths.ts";
+import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts";
+import { taskState } from "../../../../worker/sdk/views/task.ts";
 import { formatAmount } from "../../../../worker/std/readable.ts";
 import { taskLabel } from "../../toolkit/task-aliases.ts";
 import {
@@ -68,15 +70,7 @@ function nameOf(task: Task): string {
 
 const taskColumns: readonly ItemColumn<Task>[] = [
   { head: "NAME", key: "N", sort: "name", cell: nameOf },
-  {
-    head: "STATE",
-    key: "S",
-    sort: "state",
-    cell: ({ state, status }) =>
-      state === "TASK_RUNNING" && status?.healthy === false
-        ? "UNHEALTHY"
-        : state.slice("TASK_".length),
-  },
+  { head: "STATE", key: "S", sort: "state", cell: taskState },
   { head: "ROLE", key: "R", sort: "role", spare: 2, cell: ({ role }) => role },
   {
     head: "FRAMEWORK",
@@ -144,7 +138,7 @@ export const tasks: View = {
 
 const agentColumns: readonly ItemColumn<ListedAgent>[] = [
   { head: "NAME", key: "N", sort: "name", cell: ({ hostname }) => hostname },
-  { head: "STATE", key: "S", sort: "state", cell: (agent) => agentStateWord(agent).toUpperCase() },
+  { head: "STATE", key: "S", sort: "state", cell: (agent) => agentWord(agent).toUpperCase() },
   { head: "TASKS", key: "T", sort: "-tasks", isNumber: true, cell: (agent) => String(agent.tasks) },
   ...resourceColumns<ListedAgent>(
     "allocated",
@@ -161,12 +155,6 @@ const agentColumns: readonly ItemColumn<ListedAgent>[] = [
   },
   { head: "ATTRIBUTES", spare: 2, cell: attributesText },
 ];
-
-function attributesText({ attributes }: ListedAgent): string {
-  return Object.entries(attributes)
-    .map((pair) => pair.join("="))
-    .join(" ");
-}
 
 function agentRow(agent: ListedAgent): Row {
   const { id, hostname, tasks } = agent;

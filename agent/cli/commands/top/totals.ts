@@ -1,13 +1,13 @@
 /** The head of `rimrock top`: how full the cluster is, how much it runs, and what is wrong. */
 
-import { agentStateWord } from "../../../../worker/protocol/records/agent-state.ts";
 import type { Counts } from "../../../../worker/protocol/records/lists.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
-import { formatAmount, formatNumber } from "../../../../worker/std/readable.ts";
+import { troubledStates } from "../../../../worker/sdk/views/service.ts";
+import { stateCounts } from "../../../../worker/sdk/views/states.ts";
+import { formatAmount } from "../../../../worker/std/readable.ts";
 import type { Terminal } from "../../toolkit/command.ts";
 import { cutToWidth, paint } from "../../toolkit/print.ts";
 import { type Kind, usedText } from "./view.ts";
-import { SERVICE_PROBLEMS } from "./workload-views.ts";
 
 interface Level {
   readonly total: number;
@@ -61,7 +61,7 @@ export async function readTotals(operator: Operator, signal: AbortSignal): Promi
     },
     problems: [
       ...problemsOf("agents", agents?.states, ["UNREACHABLE", "OBSTRUCTED"]),
-      ...problemsOf("services", services?.states, SERVICE_PROBLEMS),
+      ...problemsOf("services", services?.states, troubledStates),
       ...problemsOf("jobs", jobs?.states, ["failing"]),
       ...problemsOf("frameworks", frameworks?.states, ["DISCONNECTED", "RECOVERED"]),
       ...(jobs && !jobs.states ? ["jobs: too many to count"] : []),
@@ -71,10 +71,8 @@ export async function readTotals(operator: Operator, signal: AbortSignal): Promi
 }
 
 function problemsOf(kind: Kind, states: Counts = {}, bad: readonly string[]): string[] {
-  const parts = bad.flatMap((state) =>
-    states[state] ? `${formatNumber(states[state])} ${agentStateWord({ state })}` : [],
-  );
-  return parts.length > 0 ? [`${kind}: ${parts.join(", ")}`] : [];
+  const text = stateCounts(states, bad);
+  return text ? [`${kind}: ${text}`] : [];
 }
 
 export const TOTALS_LINES = 3;

@@ -2,13 +2,17 @@
  * The tables of services, jobs and runs. Their routes have one order and no offset, so these read
  * the first thousand matches, and sort and page them here.
  */
+
 import type { ListedJob } from "../../../../worker/protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK, taskNameOf } from "../../../../worker/protocol/jobs/framework.ts";
-import { countsText, messageText, shownState } from "../../../../worker/protocol/run-text.ts";
+import { messageText } from "../../../../worker/protocol/run-text.ts";
 import type { ListedRun } from "../../../../worker/protocol/runs.ts";
 import type { ListedService } from "../../../../worker/protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK } from "../../../../worker/protocol/services/framework.ts";
-import { poolText } from "../../../../worker/protocol/services/pool-text.ts";
+import { jobTable } from "../../../../worker/sdk/views/job.ts";
+import { runTable } from "../../../../worker/sdk/views/run.ts";
+import { serviceTable, troubledStates } from "../../../../worker/sdk/views/service.ts";
+import { stateCounts } from "../../../../worker/sdk/views/states.ts";
 import { compareNaturally } from "../../../../worker/std/natural-order.ts";
 import { formatAmount } from "../../../../worker/std/readable.ts";
 import {
@@ -26,7 +30,6 @@ import {
 } from "./view.ts";
 
 export const READ_LIMIT = 1_000;
-export const SERVICE_PROBLEMS = ["stopped", "failing", "degraded", "waiting", "paused"] as const;
 
 interface SortedColumn<Item> extends Column {
   cell(item: Item, used: Readonly<Record<string, number>> | undefined): string;
@@ -101,15 +104,11 @@ const roleColumn: SortedColumn<{ readonly role: string }> = {
   cell: ({ role }) => role,
 };
 
-function serviceReason({ why, pool, warnings = [] }: ListedService): string {
-  return [why, ...warnings, pool && poolText(pool)].filter(Boolean).join(" ");
-}
-
 export const services = viewOf<ListedService>({
   columns: [
     { head: "NAME", key: "N", sort: "name", cell: ({ id }) => id },
-    { head: "STATE", key: "S", sort: "state", cell: ({ state }) => state },
-    { head: "READY", isNumber: true, cell: ({ counts }) => `${counts.ready}/${counts.wanted}` },
+    { head: "STATE", key: "S", sort: "state", cell: serviceTable.columns.STATE },
+    { head: "READY", isNumber: true, cell: serviceTable.columns.READY },
     roleColumn,
     ...RESOURCES.flatMap(({ name, head, key }): SortedColumn<ListedService>[] => {
       const value = ({ resources, counts }: ListedService) => resources[name] * counts.running;
@@ -134,10 +133,10 @@ export const services = viewOf<ListedService>({
       value: ({ version }) => Date.parse(version),
       cell: ({ version }) => age(version),
     },
-    { head: "REASON", spare: 3, cell: serviceReason },
+    { head: "REASON", spare: 3, cell: serviceTable.columns.REASON },
   ],
   list: async ({ operator, signal }, { text, scope }) => {
-    const state = scope === "problems" ? SERVICE_PROBLEMS : undefined;
+    const state = scope === "problems" ? troubledStates : undefined;
     const page = await operator.services.list({ text, state, limit: READ_LIMIT, signal });
     return { items: page.services, next: page.next };
   },
@@ -147,7 +146,7 @@ export const services = viewOf<ListedService>({
     const id_prefix = `${id.slice(1).replaceAll("/", "_")}.instance-`;
     return {
       key: id,
-      detail: [serviceReason(service), ...urls].join(" ").trim(),
+      detail: [serviceTable.columns.REASON(service), ...urls].join(" ").trim(),
       owner: { title: `service ${id}`, filter: { framework: SERVICES_FRAMEWORK, id_prefix } },
       commands: [
         ...inspections("service", id),
@@ -172,7 +171,7 @@ export const services = viewOf<ListedService>({
 export const jobs = viewOf<ListedJob>({
   columns: [
     { head: "NAME", key: "N", sort: "name", cell: ({ name }) => name },
-    { head: "STATE", key: "S", sort: "state", cell: ({ state }) => state },
+    { head: "STATE", key: "S", sort: "state", cell: jobTable.columns.STATE },
     roleColumn,
     {
       head: "LAST RUN",
@@ -181,7 +180,7 @@ export const jobs = viewOf<ListedJob>({
       value: ({ last_run }) => (last_run ? Date.parse(last_run.due) : 0),
       cell: ({ last_run }) => relativeTime(last_run?.due),
     },
-    { head: "RESULT", cell: ({ last_run }) => last_run?.state ?? "-" },
+    { head: "RESULT", cell: jobTable.columns.RESULT },
     {
       head: "NEXT RUN",
       key: "X",
@@ -190,7 +189,7 @@ export const jobs = viewOf<ListedJob>({
       cell: ({ next_due }) => relativeTime(next_due),
     },
     ...usedColumns,
-    { head: "SCHEDULE", spare: 3, cell: ({ words }) => words },
+    { head: "SCHEDULE", spare: 3, cell: jobTable.columns.SCHEDULE },
   ],
   list: async ({ operator, signal }, { text, scope }) => {
     const state = scope === "problems" ? ["troubled"] : undefined;
@@ -225,7 +224,7 @@ export const jobs = viewOf<ListedJob>({
 export const runs = viewOf<ListedRun>({
   columns: [
     { head: "NAME", key: "N", sort: "name", cell: ({ name }) => name },
-    { head: "STATE", key: "S", sort: "state", cell: shownState },
+    { head: "STATE", key: "S", sort: "state", cell: runTable.columns.STATE },
     roleColumn,
     {
       head: "DONE",
@@ -249,7 +248,7 @@ export const runs = viewOf<ListedRun>({
       value: ({ created }) => Date.parse(created),
       cell: ({ created }) => age(created),
     },
-    { head: "INSTANCES", spare: 3, cell: countsText },
+    { head: "INSTANCES", spare: 3, cell: runTable.columns.INSTANCES },
   ],
   list: async ({ operator, signal }, { text = "", scope }) => {
     const state = scope === "active" ? { state: "live" as const } : {};
@@ -267,7 +266,7 @@ export const runs = viewOf<ListedRun>({
     const { id, ended } = run;
     return {
       key: id,
-      detail: `${id}: ${messageText(run) ?? countsText(run)}`,
+      detail: `${id}: ${messageText(run) ?? stateCounts(run.counts)}`,
       owner: { title: `run ${id}`, filter: { framework: "runs", id_prefix: id } },
       commands: [
         ...inspections("runs", id),

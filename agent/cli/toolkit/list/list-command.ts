@@ -1,4 +1,5 @@
 /** Gives a command that prints a list the flags `--watch` and `-o`, and short ids. */
+
 import type { Subject } from "../../../../worker/protocol/records/events.ts";
 import {
   type Command,
@@ -33,10 +34,13 @@ export function withOutput(given: CommandContext, text: string | undefined): Com
 interface ListDefinition<F extends Flags> extends CommandDefinition<F> {
   /** The events that change the list. Without any, `--watch` polls. */
   readonly changedBy: readonly Subject[];
+  /** For filters: a script with an unset variable would otherwise act on every item. */
+  readonly rejectsEmptyFlags?: true;
 }
 
 export function defineList<const F extends Flags>({
   changedBy,
+  rejectsEmptyFlags,
   ...definition
 }: ListDefinition<F>): Command {
   const command = defineCommand(definition);
@@ -47,6 +51,9 @@ export function defineList<const F extends Flags>({
       const values = await withWholeIds(given.operator, typed);
       const context = withOutput({ ...given, output: undefined }, values.output?.toString());
       if (context.output && values.csv) failUsage("use either -o or --csv, not both");
+      const own = Object.keys(command.flags).map((name) => values[name]);
+      if (rejectsEmptyFlags && own.flat().includes(""))
+        failUsage("a filter flag has an empty value; give it a value, or remove the flag");
       return values.watch
         ? watchOutput(context, changedBy, (watched) => command.run(values, watched))
         : command.run(values, context);

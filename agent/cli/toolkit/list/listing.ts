@@ -1,13 +1,11 @@
 /** Prints a list. Only a terminal gets short ids, ages and colours, so scripts can rely on it. */
 
 import { shortId } from "../../../../worker/protocol/ids.ts";
+import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { formatAge } from "../../../../worker/std/readable.ts";
 import { type CommandContext, failUsage, orFail } from "../command.ts";
 import { type Colour, cutToWidth, paint, printable, printJson, tableLines } from "../print.ts";
 import { fieldsOf, fillTemplate } from "./output.ts";
-
-/** Head → cell. */
-export type Columns<T> = { readonly [head: string]: (item: T) => string };
 
 export interface Listing<T> {
   readonly items: readonly T[];

@@ -1,10 +1,11 @@
 /** One agent: its key facts, what can be done with it, and its views. */
+
 import "./agent.css";
 import { Server } from "lucide";
-import { agentStateWord } from "../../../protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { AGENT_LOG_PATH } from "../../../protocol/task-output.ts";
 import { sameMachine } from "../../../sdk/maintenance.ts";
+import { agentWord } from "../../../sdk/views/agent.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { search } from "../../client/api.ts";
@@ -62,7 +63,7 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
   return (
     <Page
       title={agent?.hostname || name}
-      badge={agent && <State state={agent.state} word={agentStateWord(agent)} />}
+      badge={agent && <State state={agent.state} word={agentWord(agent)} />}
       properties={agent && propertiesOf(agent)}
       command={[...(commands.get(tab) ?? ["agent", "show"]), operand]}
       actions={agent ? [...(window ? [] : scheduleAction(agent)), ...serviceActions(agent)] : []}

@@ -3,12 +3,12 @@
 import { FEATURE_NAMES } from "../../../protocol/abilities.ts";
 import { describeNetworks } from "../../../protocol/networks.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { stateWord } from "../../../sdk/views/states.ts";
 import { pageLink } from "../../client/links.ts";
 import { Facts, Section } from "../../parts/page.tsx";
 import { Tag } from "../../parts/tag.tsx";
 import { UseCharts } from "../../parts/use-charts.tsx";
 import { agentAdvice, isConnected } from "../../text/agent-verdict.ts";
-import { stateWord } from "../../text/states.ts";
 import { DrainProgress } from "./drain-progress.tsx";
 import { Health } from "./health.tsx";
 import { ByRole, ByTask, Resources } from "./resources.tsx";

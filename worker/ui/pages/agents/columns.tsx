@@ -1,7 +1,7 @@
 /** The columns of the table of agents, and the keys of its rows. */
 
-import { agentStateWord } from "../../../protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { agentWord } from "../../../sdk/views/agent.ts";
 import { formatAmount, formatNumber } from "../../../std/readable.ts";
 import { agentLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
@@ -31,7 +31,7 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
     head: "State",
     width: "110px",
     sort: "state",
-    cell: (agent) => <State state={agent.state} word={agentStateWord(agent)} />,
+    cell: (agent) => <State state={agent.state} word={agentWord(agent)} />,
   },
   {
     head: "Zone or rack",

@@ -1,9 +1,9 @@
 /** Draws the heat map's cells. */
 
+import { agentWord } from "../../../sdk/views/agent.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { heatOf, heldOn, percentOf, type Scale, stepOf } from "../../text/heat.ts";
 import type { Box, Cell, Layout } from "../../text/heat-layout.ts";
-import { stateWord } from "../../text/states.ts";
 
 /** Safari on phones leaves a larger canvas blank. */
 const PIXELS_MAX = 16_000_000;
@@ -82,7 +82,7 @@ function writeLabel(
   const busy = held
     ? `${formatAmount(scale.resource, held)} held`
     : formatCount(agent.tasks, "task");
-  const note = agent.state === "ACTIVE" ? busy : stateWord(agent.state);
+  const note = agent.state === "ACTIVE" ? busy : agentWord(agent);
   pen.fillText(
     percent === undefined ? note : `${percent}% · ${note}`,
     x + PADDING,

@@ -1,5 +1,8 @@
 /** One job. The parameter `due` chooses one of its runs. */
+
 import type { ShownJob } from "../../../protocol/jobs/answers.ts";
+import { jobStateViews } from "../../../sdk/views/job.ts";
+import { stateMark } from "../../../sdk/views/states.ts";
 import { formatAmounts, formatNumber } from "../../../std/readable.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { roleLink } from "../../client/links.ts";
@@ -8,7 +11,6 @@ import { State } from "../../parts/state.tsx";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
 import { Time } from "../../parts/time.tsx";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
-import { jobMarks } from "../../text/jobs.ts";
 import { jobActions } from "./actions.tsx";
 import { History } from "./history.tsx";
 import { Logs } from "./logs.tsx";
@@ -41,7 +43,7 @@ export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] 
       name={name}
       read={read}
       views={views}
-      badgeOf={({ state }) => <State state={state} mark={jobMarks[state]} />}
+      badgeOf={({ state }) => <State state={state} mark={stateMark(state, jobStateViews)} />}
       propertiesOf={propertiesOf}
       actionsOf={jobActions}
     />

@@ -1,6 +1,8 @@
 /** The log of one attempt of one run. */
+
 import { useRef } from "hono/jsx/dom";
 import type { JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
+import { stateWord } from "../../../sdk/views/states.ts";
 import { taskLink } from "../../client/links.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
 import { fieldValue } from "../../parts/dialog.tsx";
@@ -8,7 +10,6 @@ import { NamedTaskLog } from "../../parts/log/task-log.tsx";
 import { Empty } from "../../parts/page.tsx";
 import { exactTime } from "../../parts/time.tsx";
 import { attemptsInOrder, runWord } from "../../text/jobs.ts";
-import { stateWord } from "../../text/states.ts";
 import { taskOf, WithRun } from "./run.tsx";
 
 export function Logs({ job }: { readonly job: ShownJob }) {

@@ -1,8 +1,10 @@
 /** One run: its result, its attempts and its last output. */
+
 import { type Child, useRef } from "hono/jsx/dom";
 import type { JobAttempt, JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK } from "../../../protocol/jobs/framework.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
+import { runMarks } from "../../../sdk/views/job.ts";
 import { shellLine } from "../../../std/shell-words.ts";
 import { useActions } from "../../client/actions.ts";
 import { useJobs } from "../../client/jobs.ts";
@@ -16,14 +18,7 @@ import { Empty, Facts, Section } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, Time, useNowMs, zone } from "../../parts/time.tsx";
-import {
-  attemptsInOrder,
-  durationOf,
-  instanceParts,
-  runMarks,
-  runWord,
-  starterOf,
-} from "../../text/jobs.ts";
+import { attemptsInOrder, durationOf, instanceParts, runWord, starterOf } from "../../text/jobs.ts";
 import { runActions } from "./actions.tsx";
 
 const ATTEMPTS_SHOWN = 6;

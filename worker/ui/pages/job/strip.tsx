@@ -1,10 +1,12 @@
 /** A job's latest runs, the newest last: a mark for the result, and a bar for the duration. */
+
 import type { JobRun } from "../../../protocol/jobs/answers.ts";
+import { runMarks } from "../../../sdk/views/job.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { linkWith, setParameters } from "../../client/location.ts";
 import { exactTime, Time, useNowMs } from "../../parts/time.tsx";
-import { durationMsOf, durationOf, runMarks, runWord } from "../../text/jobs.ts";
+import { durationMsOf, durationOf, runWord } from "../../text/jobs.ts";
 
 /** One line on a desktop. */
 const RUNS_SHOWN = 45;

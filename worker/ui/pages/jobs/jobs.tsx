@@ -1,7 +1,10 @@
 /** The jobs with their last and next runs, a page at a time. */
+
 import "./jobs.css";
 import { CalendarClock } from "lucide";
 import type { JobPage, ListedJob } from "../../../protocol/jobs/answers.ts";
+import { jobStateFilter, jobStateViews, jobTable, runMarks } from "../../../sdk/views/job.ts";
+import { stateMark } from "../../../sdk/views/states.ts";
 import { useActions } from "../../client/actions.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { jobLink } from "../../client/links.ts";
@@ -14,15 +17,19 @@ import { usePager } from "../../parts/pager.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
+import { viewColumns } from "../../text/columns.ts";
 import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
-import { failingFirst, jobMarks, runMarks } from "../../text/jobs.ts";
+import { failingFirst } from "../../text/jobs.ts";
 import { openEditor } from "../job/editor.tsx";
 
 const FILTERS: FilterNames<"GET /jobs"> = ["text", "state", "role"];
 
 const columns: readonly Column<ListedJob>[] = [
-  { head: "State", cell: ({ state }) => <State state={state} mark={jobMarks[state]} /> },
+  {
+    head: "State",
+    cell: ({ state }) => <State state={state} mark={stateMark(state, jobStateViews)} />,
+  },
   {
     head: "Name",
     kind: "name",
@@ -44,7 +51,20 @@ const columns: readonly Column<ListedJob>[] = [
         </a>
       ),
   },
-  { head: "Role", kind: "extra", cell: ({ role }) => role },
+  ...viewColumns(jobTable, {
+    except: [
+      "NAME",
+      "STATE",
+      "LAST RUN",
+      "RESULT",
+      "NEXT RUN",
+      "SCHEDULE",
+      "REASON",
+      "SUCCEEDED",
+      "FAILED",
+      "DESCRIPTION",
+    ],
+  }),
   {
     head: "Reason",
     kind: "text",
@@ -60,7 +80,8 @@ const columns: readonly Column<ListedJob>[] = [
 export function JobsPage() {
   const filters = filtersIn(useParameters(), FILTERS);
   const pager = usePager(filters);
-  const read = useJobs("GET /jobs", { ...filters, cursor: pager.cursor, limit: 100 });
+  const state = jobStateFilter(filters.state);
+  const read = useJobs("GET /jobs", { ...filters, state, cursor: pager.cursor, limit: 100 });
   const onlyFaults = (): void => setParameters({ state: filters.state ? "" : "troubled" });
   useActions([{ title: "Toggle: only jobs that need attention", keys: ["!"], run: onlyFaults }]);
   const show = ({ jobs, next }: JobPage) => {
@@ -93,7 +114,7 @@ export function JobsPage() {
       actions={[{ label: "New job…", title: "Create a job", keys: ["n"], run: () => openEditor() }]}
     >
       <div class="with-reasons">
-        <FilterBar what="jobs" names={FILTERS} states={read.data?.states} marks={jobMarks} />
+        <FilterBar what="jobs" names={FILTERS} states={read.data?.states} marks={jobStateViews} />
         <Loaded read={read} what="the jobs" show={show} />
         {pager.buttons(read)}
       </div>

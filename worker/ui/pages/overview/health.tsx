@@ -1,16 +1,24 @@
 /** Services, jobs and agents by state, each with a few rows. */
+
 import type { Child } from "hono/jsx/dom";
 import type { ListedJob } from "../../../protocol/jobs/answers.ts";
 import type { Counts } from "../../../protocol/records/lists.ts";
+import { agentWord } from "../../../sdk/views/agent.ts";
+import { jobStateViews } from "../../../sdk/views/job.ts";
+import { serviceStateViews } from "../../../sdk/views/service.ts";
+import {
+  filterWord,
+  type Mark,
+  type StateViews,
+  stateMark,
+  stateWord,
+} from "../../../sdk/views/states.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { agentLink, jobLink, pageLink, serviceLink } from "../../client/links.ts";
 import { Empty, Section } from "../../parts/page.tsx";
 import { Progress } from "../../parts/progress.tsx";
 import { State } from "../../parts/state.tsx";
 import { Time } from "../../parts/time.tsx";
-import { jobMarks } from "../../text/jobs.ts";
-import { serviceMarks } from "../../text/services.ts";
-import { type Mark, stateMark, stateWord } from "../../text/states.ts";
 import { type AgentRow, type Summary, totalOf } from "./summary.ts";
 
 export function Health({ counts, services, jobs, agents }: Summary) {
@@ -21,7 +29,7 @@ export function Health({ counts, services, jobs, agents }: Summary) {
       <Panel
         title="Services"
         states={counts.services}
-        marks={serviceMarks}
+        marks={serviceStateViews}
         command={["init", "service"]}
         rows={services.map(({ id, state, counts: { ready, wanted } }) => ({
           name: id,
@@ -33,7 +41,7 @@ export function Health({ counts, services, jobs, agents }: Summary) {
       <Panel
         title="Jobs"
         states={counts.jobs}
-        marks={jobMarks}
+        marks={jobStateViews}
         command={["init", "job"]}
         rows={jobs.map((job) => ({
           name: job.name,
@@ -49,6 +57,7 @@ export function Health({ counts, services, jobs, agents }: Summary) {
           name: agent.hostname,
           href: agentLink(agent.id),
           state: agent.state,
+          word: agentWord(agent),
           fact: agentFact(agent),
         }))}
       />
@@ -57,7 +66,7 @@ export function Health({ counts, services, jobs, agents }: Summary) {
 }
 
 function jobFact({ state, next_due: next, last_run: last }: ListedJob): Child {
-  if (state === "running" || state === "waiting" || state === "paused") return wordOf(state);
+  if (state === "running" || state === "waiting" || state === "paused") return stateWord(state);
   const at = state === "scheduled" ? next : (last?.ended ?? last?.started);
   if (at === undefined) return state === "idle" ? "never ran" : state;
   const ended = last?.ended ? last.state : "started";
@@ -68,16 +77,17 @@ function jobFact({ state, next_due: next, last_run: last }: ListedJob): Child {
   );
 }
 
-function agentFact({ state, allocated, total }: AgentRow): string {
+function agentFact({ state, obstacle, allocated, total }: AgentRow): string {
   return state === "ACTIVE"
     ? `${formatNumber(allocated.cpus ?? 0)} of ${formatCount(total.cpus ?? 0, "CPU")}`
-    : stateWord(state);
+    : agentWord({ state, obstacle });
 }
 
 interface Row {
   readonly name: string;
   readonly href: string;
   readonly state: string;
+  readonly word?: string;
   readonly fact: Child;
 }
 
@@ -85,7 +95,7 @@ interface PanelProps {
   readonly title: string;
   /** Absent if they could not be counted. */
   readonly states: Counts | undefined;
-  readonly marks?: Readonly<Record<string, Mark>>;
+  readonly marks?: StateViews;
   /** Creates the first one. */
   readonly command?: readonly string[];
   readonly rows: readonly Row[];
@@ -101,16 +111,12 @@ const ORDER: readonly Mark[] = [
   "away",
 ];
 
-function wordOf(state: string): string {
-  return state === "waiting" ? "pending" : stateWord(state);
-}
-
 function Panel({ title, states, marks, command, rows }: PanelProps) {
   const page = title.toLowerCase();
-  const markOf = (state: string): Mark => marks?.[state] ?? stateMark(state);
+  const markOf = (state: string): Mark => stateMark(state, marks);
   const rank = (mark: Mark): number => (mark === "failed" ? ORDER.length : ORDER.indexOf(mark));
   const parts = Object.entries(states ?? {})
-    .map(([state, count = 0]) => ({ state, count, mark: markOf(state), label: wordOf(state) }))
+    .map(([state, count = 0]) => ({ state, count, mark: markOf(state), label: stateWord(state) }))
     .filter(({ count }) => count > 0)
     .sort((a, b) => rank(a.mark) - rank(b.mark));
   const isFailed = ({ state }: Row): number => Number(markOf(state) === "failed");
@@ -134,18 +140,18 @@ function Panel({ title, states, marks, command, rows }: PanelProps) {
       <Progress label={title} parts={parts} />
       <p class="health-states">
         {parts.map(({ state, count, mark, label }) => (
-          <a key={state} href={pageLink(page, { state: state.toLowerCase() })}>
+          <a key={state} href={pageLink(page, { state: filterWord(state) })}>
             <State state={state} mark={mark} word={`${formatNumber(count)} ${label}`} />
           </a>
         ))}
       </p>
       <ul class="rows">
-        {failedFirst.map(({ name, href, state, fact }) => (
+        {failedFirst.map(({ name, href, state, word = stateWord(state), fact }) => (
           <li key={href} data-row>
-            <a href={href} class={`mark ${markOf(state)}`} title={`${name}: ${wordOf(state)}`}>
+            <a href={href} class={`mark ${markOf(state)}`} title={`${name}: ${word}`}>
               {name}
             </a>
-            <span class="unseen">{wordOf(state)}</span>
+            <span class="unseen">{word}</span>
             <span class="muted">{fact}</span>
           </li>
         ))}

@@ -1,7 +1,8 @@
 /** What is wrong right now, worst first. */
+
 import { useState } from "hono/jsx/dom";
 import type { Concern } from "../../../sdk/attention/concerns.ts";
-import { troubledStates } from "../../../sdk/attention/services.ts";
+import { troubledStates } from "../../../sdk/views/service.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import {
   agentLink,

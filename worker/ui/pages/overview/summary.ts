@@ -1,13 +1,14 @@
 /** What the overview reads in one go, so that a busy cluster slows all of it down together. */
+
 import type { ListedJob } from "../../../protocol/jobs/answers.ts";
 import type { Counts, ListedAgent } from "../../../protocol/records/lists.ts";
 import type { ListedService } from "../../../protocol/services/answers.ts";
-import { troubledStates } from "../../../sdk/attention/services.ts";
 import { type Survey, survey } from "../../../sdk/attention/survey.ts";
+import { troubledStates } from "../../../sdk/views/service.ts";
 import { get, search } from "../../client/api.ts";
 
 const ROWS = 5;
-const AGENT_FIELDS = ["id", "hostname", "state", "total", "allocated"] as const;
+const AGENT_FIELDS = ["id", "hostname", "state", "obstacle", "total", "allocated"] as const;
 
 export type AgentRow = Pick<ListedAgent, (typeof AGENT_FIELDS)[number]>;
 

@@ -1,6 +1,8 @@
 /** What can be done to a run. Each change asks first. */
-import { countsText, retryText } from "../../../protocol/run-text.ts";
+
+import { retryText } from "../../../protocol/run-text.ts";
 import type { Run } from "../../../protocol/runs.ts";
+import { stateCounts } from "../../../sdk/views/states.ts";
 import { send } from "../../client/api.ts";
 import { NEW_RUN, runLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
@@ -46,7 +48,7 @@ function confirmKill(run: Run, refresh: () => void): void {
   openDialog(
     `Kill ${name}?`,
     <Confirm label="Kill the run" isDestructive command={["runs", "kill", id]} act={act}>
-      <p>{`Instances: ${countsText(run)}. Running instances are killed, and pending instances will not start.`}</p>
+      <p>{`Instances: ${stateCounts(run.counts)}. Running instances are killed, and pending instances will not start.`}</p>
     </Confirm>,
   );
 }

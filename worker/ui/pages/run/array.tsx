@@ -1,4 +1,5 @@
 /** An array's progress, and its instances a page at a time. */
+
 import type { InstanceFilter, Run, RunInstance } from "../../../protocol/runs.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
@@ -133,7 +134,7 @@ function columnsOf({ hasParameters }: Run, chosen: number): readonly Column<RunI
         const { state } = instance;
         const task = mainTask(instance);
         if (task) return <Outcome task={task} />;
-        return <State state={state} word={state === "WAITING" ? "pending" : undefined} />;
+        return <State state={state} />;
       },
     },
     {

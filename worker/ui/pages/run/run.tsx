@@ -1,7 +1,8 @@
 /** One run: its place in the queue, its progress, its instances or members, and their output. */
+
 import "./run.css";
 import { useEffect, useState } from "hono/jsx/dom";
-import { commandText, messageText, settingsText, shownState } from "../../../protocol/run-text.ts";
+import { commandText, messageText, settingsText } from "../../../protocol/run-text.ts";
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
@@ -10,6 +11,8 @@ import {
 } from "../../../protocol/runs.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
+import { shownState } from "../../../sdk/views/run.ts";
+import { stateMark } from "../../../sdk/views/states.ts";
 import { formatAmounts, formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { NEW_RUN, pageLink, roleLink } from "../../client/links.ts";
@@ -19,7 +22,6 @@ import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Facts, Page, Section } from "../../parts/page.tsx";
 import { Time } from "../../parts/time.tsx";
 import { isArray, kindOf } from "../../text/runs.ts";
-import { stateMark } from "../../text/states.ts";
 import { actionsOf } from "./actions.tsx";
 import { ArrayProgress, Instances } from "./array.tsx";
 import { Members } from "./members.tsx";

@@ -1,8 +1,10 @@
 /** The runs that wait, run or have ended lately. */
+
 import { Play } from "lucide";
-import { messageText, shownState } from "../../../protocol/run-text.ts";
+import { messageText } from "../../../protocol/run-text.ts";
 import type { ListedRun, QueuedRun } from "../../../protocol/runs.ts";
 import { asEntered } from "../../../sdk/paths.ts";
+import { runTable, shownState } from "../../../sdk/views/run.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { runLink } from "../../client/links.ts";
@@ -17,6 +19,7 @@ import { runSomething } from "../../parts/run-something.ts";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time, useNowMs } from "../../parts/time.tsx";
+import { viewColumns } from "../../text/columns.ts";
 import { isArray, kindOf, progressOf, startText, urgentFirst } from "../../text/runs.ts";
 import { RunBadge } from "../run/states.tsx";
 
@@ -93,8 +96,7 @@ function columnsOf(queue: readonly QueuedRun[], nowMs: number): readonly Column<
       head: "Progress",
       cell: (run) => isArray(run) && <ProgressCell parts={progressOf(run.counts)} />,
     },
-    { head: "Role", kind: "extra", cell: ({ role }) => role },
-    { head: "Owner", kind: "extra", cell: ({ owner }) => owner },
+    ...viewColumns(runTable, { except: ["ID", "STATE", "INSTANCES", "MESSAGE"] }),
     { head: "Created", cell: ({ created }) => <Time at={created} /> },
     { head: "Details", kind: "text", cell: details },
   ];

@@ -1,7 +1,9 @@
 /** A service's deployments and versions, and what each version changed. */
+
 import { actionText } from "../../../protocol/services/action-text.ts";
 import type { Deployment, Service, ServiceVersion } from "../../../protocol/services/answers.ts";
 import { PLAN_DIFFS, serviceChanges } from "../../../sdk/definition-changes.ts";
+import { deploymentMarks } from "../../../sdk/views/service.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { linkWith, useParameters } from "../../client/location.ts";
@@ -16,7 +18,6 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Tag } from "../../parts/tag.tsx";
 import { exactTime, Time } from "../../parts/time.tsx";
 import { shownChange } from "../../text/differences.ts";
-import { deploymentMarks } from "../../text/services.ts";
 import { confirmRollBack } from "./actions.tsx";
 
 const ROWS = 10;
@@ -163,9 +164,7 @@ function Deployments({ id }: { readonly id: string }) {
   const columns: readonly Column<Deployment>[] = [
     {
       head: "State",
-      cell: ({ state }) => (
-        <State state={state === "cancelled" ? "canceled" : state} mark={deploymentMarks[state]} />
-      ),
+      cell: ({ state }) => <State state={state} mark={deploymentMarks[state]} />,
     },
     {
       head: "Change",

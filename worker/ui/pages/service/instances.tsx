@@ -3,6 +3,7 @@
 import { useState } from "hono/jsx/dom";
 import type { KillMode, Service, ServiceInstance } from "../../../protocol/services/answers.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
+import { instanceMarks } from "../../../sdk/views/service.ts";
 import { useActions } from "../../client/actions.ts";
 import { send } from "../../client/api.ts";
 import { agentLink, pageLink, taskLink } from "../../client/links.ts";
@@ -14,7 +15,6 @@ import { usePager } from "../../parts/pager.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { instanceMarks, shownState } from "../../text/services.ts";
 import { taskFilter } from "./logs.tsx";
 
 const SHOWN_AT_FIRST = 8;
@@ -87,7 +87,7 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
   return [
     {
       head: "State",
-      cell: ({ state }) => <State state={shownState(state)} mark={instanceMarks[state]} />,
+      cell: ({ state }) => <State state={state} mark={instanceMarks[state]} />,
     },
     {
       head: "Instance",

@@ -1,8 +1,10 @@
 /** The log of one of a service's latest tasks, which may have ended. */
+
 import { useRef } from "hono/jsx/dom";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import type { Service } from "../../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../../../protocol/services/framework.ts";
+import { stateWord } from "../../../sdk/views/states.ts";
 import { search } from "../../client/api.ts";
 import { pageLink, taskLink } from "../../client/links.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
@@ -11,7 +13,6 @@ import { fieldValue } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { TaskLog } from "../../parts/log/task-log.tsx";
 import { Empty } from "../../parts/page.tsx";
-import { stateWord } from "../../text/states.ts";
 
 /** It also finds the services whose ids end in this one. */
 export function taskFilter({ id, framework_id = SERVICES_FRAMEWORK }: Service) {

@@ -1,13 +1,15 @@
 /** The state of a service, and how many of its instances are ready. */
+
 import type { ListedService } from "../../../protocol/services/answers.ts";
+import { serviceStateViews } from "../../../sdk/views/service.ts";
+import { stateMark } from "../../../sdk/views/states.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { Progress } from "../../parts/progress.tsx";
 import { State } from "../../parts/state.tsx";
-import { serviceMarks, shownState } from "../../text/services.ts";
 import "./service.css";
 
 export function ServiceState({ service: { state } }: { readonly service: ListedService }) {
-  return <State state={shownState(state)} mark={serviceMarks[state]} />;
+  return <State state={state} mark={stateMark(state, serviceStateViews)} />;
 }
 
 export function ReadyCount({ service }: { readonly service: ListedService }) {

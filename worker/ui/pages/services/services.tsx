@@ -3,7 +3,8 @@
 import { useEffect, useState } from "hono/jsx/dom";
 import { Layers } from "lucide";
 import type { ListedService } from "../../../protocol/services/answers.ts";
-import { troubledStates } from "../../../sdk/attention/services.ts";
+import { serviceStateViews, serviceTable, troubledStates } from "../../../sdk/views/service.ts";
+import { filterWord } from "../../../sdk/views/states.ts";
 import { formatAmounts, formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { serviceLink } from "../../client/links.ts";
@@ -16,18 +17,16 @@ import { Empty, Page } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
+import { viewColumns } from "../../text/columns.ts";
 import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
-import { listVerdict, mainUrl, serviceMarks, shownState } from "../../text/services.ts";
+import { listVerdict, mainUrl } from "../../text/services.ts";
 import { openEditor } from "../service/editor.tsx";
 import { ReadyCount, ServiceState, Url } from "../service/state.tsx";
 
 const FILTERS: FilterNames<"GET /services"> = ["text", "state", "group", "role", "label"];
 
-const byShownState = <T,>(values: Readonly<Record<string, T>>) =>
-  Object.fromEntries(Object.entries(values).map(([state, value]) => [shownState(state), value]));
-
-const columns: readonly Column<ListedService>[] = [
+export const columns: readonly Column<ListedService>[] = [
   { head: "State", cell: (service) => <ServiceState service={service} /> },
   { head: "Name", kind: "name", cell: ({ id }) => <a href={serviceLink(id)}>{id}</a> },
   { head: "Ready", cell: (service) => <ReadyCount service={service} /> },
@@ -36,7 +35,20 @@ const columns: readonly Column<ListedService>[] = [
     kind: "extra",
     cell: ({ resources: { cpus, mem } }) => formatAmounts({ cpus, mem }),
   },
-  { head: "Role", kind: "extra", cell: ({ role }) => role },
+  ...viewColumns(serviceTable, {
+    except: [
+      "ID",
+      "STATE",
+      "READY",
+      "CPUS",
+      "MEM",
+      "CHANGED",
+      "REASON",
+      "KIND",
+      "DEPLOYMENT",
+      "URLS",
+    ],
+  }),
   { head: "Updated", kind: "extra", cell: ({ version }) => <Time at={version} /> },
   {
     head: "URL and status",
@@ -87,7 +99,7 @@ export function ServicesPage() {
   );
   useEffect(() => setIsDeploying(Boolean(read.data?.states.deploying)), [read.data]);
   const onlyFaults = (): void =>
-    setParameters({ state: filters.state ? "" : troubledStates.map(shownState).join() });
+    setParameters({ state: filters.state ? "" : troubledStates.map(filterWord).join() });
   useActions([
     { title: "Toggle: only services that need attention", keys: ["!"], run: onlyFaults },
   ]);
@@ -114,8 +126,8 @@ export function ServicesPage() {
         <FilterBar
           what="services"
           names={FILTERS}
-          states={byShownState(read.data?.states ?? {})}
-          marks={byShownState(serviceMarks)}
+          states={read.data?.states}
+          marks={serviceStateViews}
         />
         <Loaded
           read={read}

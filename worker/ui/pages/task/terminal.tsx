@@ -1,10 +1,11 @@
 /** A shell beside a running task. Only a key press starts one, so a link from elsewhere cannot. */
+
 import { useRef, useState } from "hono/jsx/dom";
+import { stateWord } from "../../../sdk/views/states.ts";
 import { useAttached } from "../../client/attached.ts";
 import { errorOf } from "../../client/read.ts";
 import { Problem } from "../../parts/loaded.tsx";
 import { Empty } from "../../parts/page.tsx";
-import { stateWord } from "../../text/states.ts";
 import type { OfTask } from "./summary.tsx";
 
 export function Terminal({ task }: OfTask) {

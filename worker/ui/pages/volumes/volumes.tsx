@@ -1,6 +1,9 @@
 /** The persistent volumes of services, a page at a time. */
+
 import { HardDrive } from "lucide";
 import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
+import { stateMark } from "../../../sdk/views/states.ts";
+import { volumeStateViews } from "../../../sdk/views/volume.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, serviceLink } from "../../client/links.ts";
@@ -15,20 +18,11 @@ import { RowActions } from "../../parts/row-actions.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { type FilterNames, filterFlags, filtersIn } from "../../text/filters.ts";
-import type { Mark } from "../../text/states.ts";
 import { actionsOf, changes, hostOf, openNewVolume } from "./actions.tsx";
 
 const FILTERS: FilterNames<"GET /volumes"> = ["text", "state", "service", "agent"];
 /** Creating, attaching and deleting a volume make no event. */
 const POLL_MS = 5_000;
-
-const MARKS: { readonly [S in VolumeState]: Mark } = {
-  "in-use": "running",
-  idle: "idle",
-  creating: "waiting",
-  kept: "away",
-  detached: "away",
-};
 
 const NOTES: { readonly [S in VolumeState]?: string } = {
   idle: "Its instance is not running.",
@@ -37,7 +31,10 @@ const NOTES: { readonly [S in VolumeState]?: string } = {
 };
 
 const columns: readonly Column<Volume>[] = [
-  { head: "State", cell: ({ state }) => <State state={state} mark={MARKS[state]} /> },
+  {
+    head: "State",
+    cell: ({ state }) => <State state={state} mark={stateMark(state, volumeStateViews)} />,
+  },
   { head: "Name", kind: "name", cell: ({ name }) => name },
   {
     head: "Service",
@@ -91,7 +88,7 @@ export function VolumesPage() {
         { label: "New volume…", title: "Create a volume", keys: ["n"], run: openNewVolume },
       ]}
     >
-      <FilterBar what="volumes" names={FILTERS} states={states} marks={MARKS} />
+      <FilterBar what="volumes" names={FILTERS} states={states} marks={volumeStateViews} />
       <Loaded
         read={read}
         what="the volumes"

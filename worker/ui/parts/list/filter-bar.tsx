@@ -1,11 +1,12 @@
 /** The search field, and every filter that is in force as a chip that drops it. */
+
 import "./list.css";
 import { type Child, useLayoutEffect, useRef } from "hono/jsx/dom";
 import type { Counts } from "../../../protocol/records/lists.ts";
+import { filterWord, type StateViews, stateWord } from "../../../sdk/views/states.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { linkWith, setParameters, useParameters } from "../../client/location.ts";
 import { filtersIn } from "../../text/filters.ts";
-import { type Mark, stateWord } from "../../text/states.ts";
 import { closeDialog, fieldValue, openDialog } from "../dialog.tsx";
 import { State } from "../state.tsx";
 
@@ -15,7 +16,7 @@ interface FilterBarProps {
   readonly names: readonly string[];
   readonly states?: Counts | undefined;
   /** For states that are not those of tasks, agents or frameworks. */
-  readonly marks?: Readonly<Record<string, Mark>>;
+  readonly marks?: StateViews;
   readonly children?: Child;
 }
 
@@ -36,10 +37,10 @@ export function FilterBar({ what, names, states = {}, marks, children }: FilterB
         {Object.keys(marks ?? states)
           .filter((state) => state in states)
           .map((state) => (
-            <a key={state} href={linkWith({ state: stateWord(state).replaceAll(" ", "_") })}>
+            <a key={state} href={linkWith({ state: filterWord(state) })}>
               <State
                 state={state}
-                mark={marks?.[state]}
+                mark={marks?.[state]?.mark}
                 word={`${formatNumber(states[state] ?? 0)} ${stateWord(state)}`}
               />
             </a>
@@ -100,7 +101,9 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 function FilterForm({ names, marks }: Pick<FilterBarProps, "names" | "marks">) {
-  const hints: typeof HINTS = marks ? { ...HINTS, state: Object.keys(marks).join() } : HINTS;
+  const hints: typeof HINTS = marks
+    ? { ...HINTS, state: Object.keys(marks).map(filterWord).join() }
+    : HINTS;
   const parameters = useParameters();
   const changes: Record<string, string> = {};
   const submit = (event: Event): void => {

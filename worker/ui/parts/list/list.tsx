@@ -1,10 +1,11 @@
 /** A sortable table that draws only the rows on screen. */
+
 import { type Child, memo, useLayoutEffect, useRef, useState } from "hono/jsx/dom";
 import type { Listed, ListKind } from "../../../protocol/records/lists.ts";
+import { stateMark } from "../../../sdk/views/states.ts";
 import { useActions } from "../../client/actions.ts";
 import { linkWith, setParameters, useParameters } from "../../client/location.ts";
 import { inOldOrder, listFilters } from "../../text/filters.ts";
-import { stateMark } from "../../text/states.ts";
 import { copy } from "../copy.tsx";
 import { Loaded } from "../loaded.tsx";
 import { Empty } from "../page.tsx";

@@ -1,0 +1,46 @@
+/** How people see a detached run. */
+
+import type { ListedRun, Run, RunState } from "../../protocol/runs.ts";
+import { filterWord, stateCounts } from "./states.ts";
+import { applicable, type Next, type TableView } from "./view.ts";
+
+/** A run is WAITING as long as one instance is, but it is not pending while others run. */
+export function shownState({ state, counts }: ListedRun): RunState {
+  return state === "WAITING" && counts.RUNNING > 0 ? "RUNNING" : state;
+}
+
+/** As the CLI prints it: "PENDING", "TIMED_OUT". */
+export function runStateText(run: ListedRun): string {
+  return filterWord(shownState(run)).toUpperCase();
+}
+
+export const runTable = {
+  columns: {
+    ID: ({ id }) => id,
+    STATE: runStateText,
+    INSTANCES: ({ counts }) => stateCounts(counts),
+    ROLE: ({ role }) => role,
+  },
+  wide: { OWNER: ({ owner = "-" }) => owner, MESSAGE: ({ message = "-" }) => message },
+} satisfies TableView<ListedRun>;
+
+export function runSteps(run: Run): readonly Next[] {
+  const { id, ended, tasks } = run;
+  const logs = `runs logs ${ended ? "" : "-f "}${id}`;
+  return [
+    ...applicable([[!ended || tasks.length > 0, logs, "show its output"]]),
+    ...afterFailure(run),
+    ...applicable([
+      [!ended, `runs wait ${id}`, "wait for its exit code"],
+      [!ended, `runs kill ${id}`, "stop it"],
+    ]),
+  ];
+}
+
+export function afterFailure({ id, ended, counts }: ListedRun): readonly Next[] {
+  const canRetry = ended && counts.FAILED + counts.KILLED > 0;
+  return applicable([
+    [counts.FAILED > 0, `runs logs --failed ${id}`, "show the output of the failures"],
+    [canRetry, `runs retry ${id}`, "run the failed and killed instances again"],
+  ]);
+}

@@ -1,0 +1,146 @@
+/** How people see a service, its instances and its deployments. */
+
+import type {
+  Deployment,
+  Failure,
+  InstanceCounts,
+  InstanceState,
+  ListedService,
+  Service,
+  ServiceState,
+} from "../../protocol/services/answers.ts";
+import { poolText } from "../../protocol/services/pool-text.ts";
+import { formatCount, formatNumber } from "../../std/readable.ts";
+import { type Mark, type StateView, stateWord } from "./states.ts";
+import { applicable, type Next, type TableView } from "./view.ts";
+
+interface ServiceStateView extends StateView {
+  /** Follows the service's ID. READY stands for "1 of 3 instances ready". */
+  readonly phrase: string;
+  /** Set if the service needs attention. The highest is listed first. */
+  readonly urgency?: number;
+}
+
+export const serviceStateViews: Readonly<Record<ServiceState, ServiceStateView>> = {
+  stopped: {
+    mark: "failed",
+    meaning: "crashed repeatedly and is no longer restarted",
+    phrase: "is in a crash loop",
+    urgency: 5,
+  },
+  paused: {
+    mark: "waiting",
+    meaning: "canaries are ready and need to be promoted",
+    phrase: "is waiting for its canaries to be promoted",
+    urgency: 1,
+  },
+  failing: {
+    mark: "failed",
+    meaning: "an instance crashed and will restart after a backoff",
+    phrase: "is failing",
+    urgency: 4,
+  },
+  deploying: {
+    mark: "waiting",
+    meaning: "a deployment is in progress",
+    phrase: "is being deployed",
+  },
+  waiting: {
+    mark: "waiting",
+    meaning: "an instance is pending because no agent can run it",
+    phrase: "has pending instances",
+    urgency: 2,
+  },
+  degraded: {
+    mark: "unhealthy",
+    meaning: "fewer instances are ready than desired",
+    phrase: "has only READY",
+    urgency: 3,
+  },
+  suspended: { mark: "killed", meaning: "scaled to 0 instances", phrase: "is suspended" },
+  running: { mark: "running", meaning: "all instances are ready", phrase: "has READY" },
+};
+
+/** The states that need attention, the most urgent first. */
+export const troubledStates: readonly string[] = Object.entries(serviceStateViews)
+  .flatMap(([state, { urgency }]) => (urgency ? { state, urgency } : []))
+  .sort((a, b) => b.urgency - a.urgency)
+  .map(({ state }) => state);
+
+export function hasCrashed(state: ServiceState): boolean {
+  return state === "stopped" || state === "failing";
+}
+
+export function serviceVerdict({ id, state, counts }: ListedService): string {
+  const ready = `${formatNumber(counts.ready)} of ${formatCount(counts.wanted, "instance")} ready`;
+  return `${id} ${serviceStateViews[state].phrase.replace("READY", ready)}`;
+}
+
+export const instanceMarks: Readonly<Record<InstanceState, Mark>> = {
+  waiting: "waiting",
+  starting: "waiting",
+  running: "running",
+  unhealthy: "unhealthy",
+  draining: "waiting",
+  stopping: "waiting",
+  unreachable: "away",
+  stopped: "killed",
+};
+
+export const deploymentMarks: Readonly<Record<Deployment["state"], Mark>> = {
+  running: "waiting",
+  paused: "waiting",
+  succeeded: "done",
+  failed: "failed",
+  cancelled: "killed",
+  superseded: "killed",
+};
+
+export const serviceTable = {
+  columns: {
+    ID: ({ id }) => id,
+    STATE: ({ state }) => stateWord(state),
+    READY: ({ counts }) => `${counts.ready}/${counts.wanted}`,
+    CPUS: ({ resources }) => String(resources.cpus),
+    MEM: ({ resources }) => String(resources.mem),
+    CHANGED: ({ version }) => version,
+    REASON: ({ why, counts, pool, warnings = [] }) =>
+      [why, pool && poolText(pool), surplusText(counts), ...warnings].filter(Boolean).join(" "),
+  },
+  wide: {
+    KIND: ({ kind }) => kind,
+    ROLE: (service) => service.role,
+    DEPLOYMENT: ({ deployment = "-" }) => deployment,
+    URLS: ({ urls }) => urls?.join(",") ?? "-",
+  },
+} satisfies TableView<ListedService>;
+
+/** Explains a ready count such as 4/3. Undefined if no more are ready than desired. */
+export function surplusText({ ready, wanted, outdated }: InstanceCounts): string | undefined {
+  if (ready <= wanted) return undefined;
+  return outdated > 0
+    ? `The ready count includes old and new instances (${outdated} old).`
+    : "The ready count includes extra instances that will be stopped.";
+}
+
+export function failureLine({ at, hostname, message, state }: Failure): string {
+  return `${at} on ${hostname}: ${message || state}`;
+}
+
+export function serviceSteps({
+  id,
+  state,
+  deployment,
+  last_failure,
+  instances,
+}: Service): readonly Next[] {
+  return applicable([
+    [state === "paused", `service promote ${id}`, "promote the canary deployment"],
+    [deployment, `service cancel ${id}`, "cancel and roll back the deployment"],
+    [state === "stopped", `service restart ${id}`, "restart after the crash loop"],
+    [state === "suspended", `service start ${id}`, "start the service again"],
+    [last_failure, `service logs ${id} --failed`, "show the logs of the last failed task"],
+    [instances.length > 0, `service logs ${id} -f`, "follow the logs"],
+    [instances.length > 0, `service instances ${id} -w`, "watch all instances"],
+  ]);
+}
