@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ResourceStatistics } from "../../worker/protocol/v1/mesos.ts";
+import { megabytes } from "../../worker/std/readable.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
 import type {
   ContainerId,
@@ -21,7 +22,6 @@ export const DISK_WATCH_MS = 15_000;
 /** A sandbox that takes longer is skipped, so that it does not delay the others. */
 const MEASURE_TIMEOUT_MS = 30_000;
 const KILOBYTE = 1_024;
-const MEGABYTE = 1_048_576;
 
 interface Watched {
   readonly sandboxDirectory: string;
@@ -117,10 +117,6 @@ export class DiskWatch {
   #pathOf(id: ContainerId): string {
     return `${this.#options.runtimeDirectory}/${id}.disk`;
   }
-}
-
-export function megabytes(bytes: number | undefined): string {
-  return bytes === undefined ? "unknown" : `${Number((bytes / MEGABYTE).toFixed(1))} MB`;
 }
 
 /** Bytes on disk, or undefined on failure. Tolerates files that vanish during the scan. */

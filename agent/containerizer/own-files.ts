@@ -5,6 +5,7 @@
  */
 import { realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { isWithin } from "../../worker/std/paths.ts";
 import { ignoreErrors } from "./host/files.ts";
 
 export interface OwnFile {
@@ -52,9 +53,4 @@ export function foldersAbove(own: readonly OwnFile[]): readonly string[] {
     for (let at = dirname(path); at !== "/"; at = dirname(at)) folders.add(at);
   }
   return [...folders].sort();
-}
-
-/** Both absolute. */
-export function isWithin(path: string, folder: string): boolean {
-  return path === folder || path.startsWith(folder === "/" ? "/" : `${folder}/`);
 }

@@ -23,6 +23,7 @@ import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
 import { STRICT_HEAP_MB } from "../../worker/protocol/strict.ts";
+import { shellQuoted } from "../../worker/std/shell-words.ts";
 import { readAsset } from "./assets.ts";
 import { hookNetworkBinding } from "./hook-network.ts";
 import { readableLine } from "./readable-log.ts";
@@ -242,9 +243,9 @@ function writeWrapper(folder: string): string {
   const script = `#!/bin/sh
 if command -v setpriv >/dev/null && command -v setsid >/dev/null; then
   exec setsid setpriv --pdeathsig KILL \\
-    sh -c '[ "$PPID" = ${process.pid} ] && exec "$0" "$@"' '${workerd.replaceAll("'", "'\\''")}' "$@"
+    sh -c '[ "$PPID" = ${process.pid} ] && exec "$0" "$@"' ${shellQuoted(workerd)} "$@"
 fi
-exec '${workerd.replaceAll("'", "'\\''")}' "$@"
+exec ${shellQuoted(workerd)} "$@"
 `;
   writeFileSync(path, script, { mode: 0o755 });
   return path;

@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LAUNCHER_PATH, type LauncherPlan } from "../../worker/protocol/launcher.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { shellQuoted } from "../../worker/std/shell-words.ts";
 import { HANDSHAKE_MS, keyOf, openChannel } from "./channel.ts";
 import { hostFiles, mpiVariables } from "./hosts.ts";
 import { createListener, exitCodeOf } from "./listener.ts";
@@ -34,7 +35,7 @@ export interface Member {
 export async function runMember(member: Member): Promise<Result<number, string>> {
   const { plan, sandbox, rsh } = member;
   writeFileSync(join(sandbox, ENTER_PATH), ENTER_SCRIPT, { mode: 0o755 });
-  const words = rsh.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
+  const words = rsh.map(shellQuoted).join(" ");
   writeFileSync(join(sandbox, FOLDER, "rsh"), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
   const listening = await listen(plan, sandbox);
   if (!listening.ok) return listening;

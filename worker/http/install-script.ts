@@ -12,6 +12,7 @@
  * 5. The values of headers appear in no command line, and follow no redirect.
  */
 import { USER_AGENT } from "../protocol/user-agent.ts";
+import { shellQuoted } from "../std/shell-words.ts";
 import { NODE_FUNCTIONS, PINNED_NODE } from "./install-node.ts";
 
 export interface InstallFacts {
@@ -22,12 +23,10 @@ export interface InstallFacts {
 }
 
 export function installScript({ controlPlane, digest }: InstallFacts): string {
-  return SCRIPT.replace("@CONTROL_PLANE@", () => quoted(controlPlane)).replace("@DIGEST@", digest);
-}
-
-/** Quotes the text as one shell word. */
-function quoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
+  return SCRIPT.replace("@CONTROL_PLANE@", () => shellQuoted(controlPlane)).replace(
+    "@DIGEST@",
+    digest,
+  );
 }
 
 const SCRIPT = String.raw`#!/bin/sh

@@ -28,6 +28,11 @@ export function formatBytes(bytes: number): string {
   return `${formatNumber(Math.round((bytes / 1024 ** step) * 10) / 10)} ${SIZE_UNITS[step]}`;
 }
 
+/** Always in one unit, for sizes that a reader compares with each other. */
+export function megabytes(bytes: number | undefined): string {
+  return bytes === undefined ? "unknown" : `${Number((bytes / 1024 ** 2).toFixed(1))} MB`;
+}
+
 /** An amount of a resource. Memory and disk are given in megabytes. */
 export function formatAmount(name: string, value = 0): string {
   return (name === "mem" || name === "disk") && value !== 0

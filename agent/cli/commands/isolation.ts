@@ -23,10 +23,10 @@ const show = defineCommand({
 const set = defineCommand({
   name: "isolation set",
   summary: "Set whether non-operators' tasks are confined (strict) or not (trusted)",
-  description: `The mode applies to tenants: everyone who is not an operator. In strict mode, their tasks run
+  description: `The mode applies to tenants: everyone who is not an operator. With "strict", their tasks run
 unprivileged (as root only inside a container image), see the host's file system read-only, and
-can mount only allowed host paths. Agents that cannot enforce this run only operators' tasks. In
-trusted mode, tenants' tasks can run as root and mount any host path. Running tasks keep their
+can mount only allowed host paths. Agents that cannot enforce this run only operators' tasks. With
+"trusted", tenants' tasks can run as root and mount any host path. Running tasks keep their
 privileges until they restart.`,
   flags: {
     allow: {

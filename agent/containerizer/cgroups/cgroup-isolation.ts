@@ -9,6 +9,7 @@ import { totalmem } from "node:os";
 import { dirname } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
+import { megabytes } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
   ContainerId,
@@ -22,7 +23,7 @@ import type {
   ResourceLimits,
   UserRange,
 } from "../containerizer.ts";
-import { DiskWatch, measureFolder, megabytes } from "../disk-watch.ts";
+import { DiskWatch, measureFolder } from "../disk-watch.ts";
 import { GpuPool } from "../gpu-pool.ts";
 import { tryFile } from "../host/files.ts";
 import type { Isolator } from "../isolators.ts";

@@ -4,6 +4,7 @@
  */
 import { dirname, join, resolve } from "node:path";
 import { NAMED_VOLUME_PROBLEM, parseBind } from "../../../worker/protocol/isolation.ts";
+import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { allowedSource, clause, strictError } from "../cgroups/space/strict.ts";
 import { realPath, sandboxSource } from "../cgroups/space/volumes.ts";
@@ -11,7 +12,6 @@ import type { ContainerSpec, LaunchError } from "../containerizer.ts";
 import {
   findOwnFiles,
   foldersAbove,
-  isWithin,
   type OwnFile,
   ownFileProblem,
   ownFilesIn,

@@ -1,8 +1,8 @@
 /** Parses the Engine's inspect and stats responses. */
 
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
+import { megabytes } from "../../../worker/std/readable.ts";
 import type { ContainerTermination, Limitation } from "../containerizer.ts";
-import { megabytes } from "../disk-watch.ts";
 import { type Json, listOf, number, objectOf, text } from "./json.ts";
 import { SECRETS_LABEL } from "./spec.ts";
 

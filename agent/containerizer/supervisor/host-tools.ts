@@ -2,6 +2,7 @@
 
 import { constants } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { shellQuoted } from "../../../worker/std/shell-words.ts";
 import { canAccess } from "../host/files.ts";
 import { succeeds } from "../host/programs.ts";
 import { originalOpenFiles } from "./open-files.ts";
@@ -68,11 +69,6 @@ export function findProgram(name: string): string | undefined {
   return paths.find((path) => canAccess(path, constants.X_OK));
 }
 
-/** Quotes any text without NUL bytes as one shell word. */
-export function quoted(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`;
-}
-
 export function quotedAll(words: readonly string[]): string {
-  return words.map(quoted).join(" ");
+  return words.map(shellQuoted).join(" ");
 }

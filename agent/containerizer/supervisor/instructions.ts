@@ -7,8 +7,10 @@
  *    or get it under names that no program interprets (`BECOME_SCRIPT`, `isInert`).
  * 2. `ready` is written before the command runs, and after every step that can fail but rlimits.
  */
+
+import { shellQuoted } from "../../../worker/std/shell-words.ts";
 import type { CommandLine } from "./command-line.ts";
-import { quoted, quotedAll } from "./host-tools.ts";
+import { quotedAll } from "./host-tools.ts";
 import type { Entry, Setup } from "./isolation.ts";
 
 /** Refers to the host's root directory, in a shell that has its own mount namespace. */
@@ -39,14 +41,14 @@ export function instructions(launch: Instructions): string {
     "trap - EXIT",
     `machine=${machine}`,
     ...(setup === undefined ? [] : setUp(setup, mountsFile)),
-    ...joinFiles.map((file) => `join ${quoted(file)}`),
-    `go_to ${quoted(setup?.directory ?? sandboxDirectory)}`,
+    ...joinFiles.map((file) => `join ${shellQuoted(file)}`),
+    `go_to ${shellQuoted(setup?.directory ?? sandboxDirectory)}`,
     "echo ready >&3",
     ...(oomScoreAdjust === undefined
       ? []
       : [`echo ${oomScoreAdjust} 2>/dev/null >/proc/self/oom_score_adj`]),
     ...(openFiles === undefined ? [] : [`ulimit -S -n ${openFiles} 2>/dev/null`]),
-    ...(resourceLimits === undefined ? [] : [`limit ${quoted(resourceLimits)}`]),
+    ...(resourceLimits === undefined ? [] : [`limit ${shellQuoted(resourceLimits)}`]),
     // The command starts even if the agent has just died.
     "trap '' PIPE; echo taken 2>/dev/null >&0; trap - PIPE",
     // Variables that this shell or its parent added.
@@ -65,7 +67,7 @@ function compound(lines: readonly string[]): string {
 function setUp(setup: Setup, mountsFile: string | undefined): readonly string[] {
   const { hostname, baseDirectory, mountProgram, statProgram, expected, users } = setup;
   return [
-    ...(hostname === undefined ? [] : [`name_host ${quoted(hostname)}`]),
+    ...(hostname === undefined ? [] : [`name_host ${shellQuoted(hostname)}`]),
     ...(mountsFile === undefined
       ? []
       : [`mount_all ${quotedAll([mountProgram, baseDirectory, mountsFile])}`]),

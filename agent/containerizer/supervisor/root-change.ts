@@ -29,6 +29,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { shellQuoted } from "../../../worker/std/shell-words.ts";
 import type { ContainerId, LaunchError, RootFileSystem } from "../containerizer.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
 import { BECOME_SCRIPT, REFUSED_STATUS } from "./script.ts";
@@ -99,7 +100,7 @@ exec 5<>"$gate.done" || fail
 exec 8<"$gate.done" 9>"$gate.done" || fail
 exec 5</proc/self/ns/mnt || fail
 (
-  "$unshare" --mount --propagation private "$sh" -c '${HELPER_SCRIPT.replaceAll("'", "'\\''")}' sh \\
+  "$unshare" --mount --propagation private "$sh" -c ${shellQuoted(HELPER_SCRIPT)} sh \\
     "$gate" "$sh" "$nsenter" "$pivot" "$umount" "$rm" <&6 >&9 6<&- 7>&- 8<&- 9>&- &
 )
 exec 5<&- 6<&- 9>&-

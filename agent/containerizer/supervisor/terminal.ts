@@ -9,10 +9,11 @@
  */
 import { statSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { shellQuoted } from "../../../worker/std/shell-words.ts";
 import type { TerminalSize } from "../containerizer.ts";
 import { ignoreErrors, readIfReadable } from "../host/files.ts";
 import { succeeds } from "../host/programs.ts";
-import { type HostTools, quoted, quotedAll } from "./host-tools.ts";
+import { type HostTools, quotedAll } from "./host-tools.ts";
 
 /** Marks the command line of the shell that sets the first size. */
 const SIZING = ": rimrock sizes this terminal";
@@ -30,8 +31,8 @@ export function atTerminal(
   }
   if (stty === undefined) return err("a terminal needs the program stty; install coreutils");
   // script(1) runs its command with $SHELL, which the container may set to anything.
-  const shell = shellVariable === undefined ? "unset SHELL" : `SHELL=${quoted(shellVariable)}`;
-  const size = `${quoted(stty)} echo rows ${rows} cols ${columns}`;
+  const shell = shellVariable === undefined ? "unset SHELL" : `SHELL=${shellQuoted(shellVariable)}`;
+  const size = `${shellQuoted(stty)} echo rows ${rows} cols ${columns}`;
   const text = `${SIZING}; ${shell}; ${size}; exec ${quotedAll(argv)}`;
   return ok([env, `SHELL=${sh}`, script, "-qefc", text, "/dev/null"]);
 }

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { archiveParts } from "../../../worker/protocol/task-files.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../../worker/std/assert.ts";
+import { megabytes } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account } from "../../containerizer/containerizer.ts";
 import { errnoOf, withFile } from "../../containerizer/host/files.ts";
@@ -179,10 +180,6 @@ function downloadInto(
     request.say(`Fetching '${plan.uri}': ${megabytes(bytes)}${all}`);
   };
   return download(url, file, { limits, signal, outward: request.outward, progress });
-}
-
-function megabytes(bytes: number): string {
-  return `${(bytes / 1024 ** 2).toFixed(1)} MB`;
 }
 
 async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {

@@ -12,6 +12,7 @@ import {
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
+import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import type { Cluster, ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
@@ -287,7 +288,7 @@ function strictBanner(url: string): string {
 /** Every command names the master, because it would otherwise reach the current context. */
 function nextSteps(url: string, open: readonly Realm[], tokenFile: string | undefined): string[] {
   const master = `--master ${url}`;
-  const token = tokenFile && ` --token-file '${tokenFile.replaceAll("'", "'\\''")}'`;
+  const token = tokenFile && ` --token-file ${shellQuoted(tokenFile)}`;
   const flags = `${master}${token ?? ""}`;
   const join = open.includes("agents")
     ? ""

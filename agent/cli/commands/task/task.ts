@@ -7,6 +7,7 @@ import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
+import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import {
   type CommandContext,
@@ -82,11 +83,7 @@ function commandLine({
   arguments: words = [],
 }: rimrock.TaskCommand): string | undefined {
   if (shell || words.length === 0) return value;
-  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quoted(word))).join(" ");
-}
-
-function quoted(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`;
+  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : shellQuoted(word))).join(" ");
 }
 
 function pageOf(

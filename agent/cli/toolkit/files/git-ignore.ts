@@ -6,6 +6,7 @@
 import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, relative, resolve, sep } from "node:path";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { type IgnoreRule, matchesRules, parseRules, type RuleScope } from "./ignore-rules.ts";
 
 /** What holds for the entries of one folder. Its paths have one character per byte. */
@@ -49,10 +50,6 @@ export function ignores(
   if (name === ".git") return true;
   const path = prefix + bytesOf(name);
   return !tracked.has(path) && (isIgnored || matchesRules(rules, { path, isFolder }));
-}
-
-export function isWithin(path: string, folder: string): boolean {
-  return join(path, sep).startsWith(join(folder, sep));
 }
 
 function repositoryOf(folder: string): string | undefined {

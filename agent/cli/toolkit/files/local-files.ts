@@ -17,8 +17,8 @@ import {
 import type { RunFile } from "../../../../worker/protocol/runs.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { isInSandbox, isOutputFile } from "../../../../worker/sdk/run-task.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
-import { isWithin } from "./git-ignore.ts";
 import { ENTRIES_MAX, pack, UNPACKED_BYTES } from "./pack.ts";
 import { type Entry, entriesAt, type Place, type Walk } from "./walk.ts";
 

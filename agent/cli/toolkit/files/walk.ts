@@ -2,7 +2,8 @@
 
 import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, posix, relative, resolve, sep } from "node:path";
-import { type Ignoring, ignores, ignoringAt, ignoringBelow, isWithin } from "./git-ignore.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
+import { type Ignoring, ignores, ignoringAt, ignoringBelow } from "./git-ignore.ts";
 
 export interface Place {
   readonly local: string;

@@ -5,6 +5,7 @@
 import { closeSync, existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
   Account,
@@ -17,7 +18,7 @@ import type {
   UserRange,
 } from "../../containerizer.ts";
 import type { Isolator } from "../../isolators.ts";
-import { findOwnFiles, foldersAbove, isWithin, type OwnFile } from "../../own-files.ts";
+import { findOwnFiles, foldersAbove, type OwnFile } from "../../own-files.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
 import type { Confined, NewNamespaces, Preparation, Setup } from "../../supervisor/isolation.ts";
 import type { ProcessIdentity } from "../../supervisor/records.ts";

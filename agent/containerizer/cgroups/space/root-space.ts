@@ -8,12 +8,13 @@
  */
 import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
 import { fileError } from "../../host/files.ts";
 import { LayeredTree, makeMountPoint } from "../../images/layered-tree.ts";
-import { foldersAbove, isWithin, type OwnFile } from "../../own-files.ts";
+import { foldersAbove, type OwnFile } from "../../own-files.ts";
 import type { Setup } from "../../supervisor/isolation.ts";
 import { BOX_FOLDERS, boxOf, rootOf, systemFolders } from "../../supervisor/root-change.ts";
 import type { DeviceFolder } from "./device-folder.ts";

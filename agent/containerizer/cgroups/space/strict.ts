@@ -16,11 +16,11 @@ import {
   PRIORITY_LIMITS,
   ROOT_PROBLEM,
 } from "../../../../worker/protocol/isolation.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError } from "../../containerizer.ts";
 import { errnoOf } from "../../host/files.ts";
 import { STRICT_ISOLATORS } from "../../isolators.ts";
-import { isWithin } from "../../own-files.ts";
 import { isUnprivileged } from "../../supervisor/users.ts";
 import { type Found, findBeneath } from "./beneath.ts";
 import type { HostFacts } from "./host-facts.ts";

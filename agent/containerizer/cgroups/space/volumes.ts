@@ -5,6 +5,7 @@
  */
 import { lstatSync, readlinkSync, realpathSync, type Stats, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
   Account,
@@ -16,7 +17,7 @@ import type {
 } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
 import { errnoOf, ignoreErrors } from "../../host/files.ts";
-import { isWithin, type OwnFile, ownFileProblem, ownFilesIn } from "../../own-files.ts";
+import { type OwnFile, ownFileProblem, ownFilesIn } from "../../own-files.ts";
 import { type Found, findBeneath, namesOf } from "./beneath.ts";
 import type { Bind } from "./mount-table.ts";
 import { allowedSource, targetProblem } from "./strict.ts";
