@@ -13,7 +13,7 @@ import {
   TUNNEL_RENEW_MS,
   Tunnel,
   UNCONFIRMED_BYTES,
-} from "../../worker/sdk/tunnel.ts";
+} from "../../worker/sdk/task-io/tunnel.ts";
 import type { Dialer } from "./dialer.ts";
 import { reset, splice } from "./splice.ts";
 

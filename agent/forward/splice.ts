@@ -1,7 +1,7 @@
 /** Joins a TCP socket to a forwarded connection. The agent and `rimrock port-forward` both do. */
 
 import type { Socket } from "node:net";
-import type { ForwardedConnection } from "../../worker/sdk/tunnel.ts";
+import type { ForwardedConnection } from "../../worker/sdk/task-io/tunnel.ts";
 
 /** How long a socket's peer has to read the data that arrived before a connection broke. */
 const GRACE_MS = 2_000;

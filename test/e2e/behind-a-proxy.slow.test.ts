@@ -1,7 +1,7 @@
 /** `rimrock start` with the two settings that a hosted cluster has by default. */
 import { afterEach, expect, test } from "vitest";
 import { Operator } from "../../worker/sdk/operator.ts";
-import { Scheduler } from "../../worker/sdk/scheduler.ts";
+import { Scheduler } from "../../worker/sdk/scheduler/scheduler.ts";
 import { endEverything, rimrock, startCluster, until } from "./harness.ts";
 
 afterEach(endEverything);

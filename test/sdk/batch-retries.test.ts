@@ -1,8 +1,8 @@
 /** Time limits of calls that the master rejects with 429 after it has waited for memory. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { BATCH_TYPE } from "../../worker/protocol/call-batch.ts";
-import { CallBatches } from "../../worker/sdk/call-batches.ts";
 import { MasterClient } from "../../worker/sdk/master-client.ts";
+import { CallBatches } from "../../worker/sdk/scheduler/call-batches.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 
 const post = {

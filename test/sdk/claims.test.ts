@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { TestCluster } from "../../agent/testing/index.ts";
-import { ClaimOffers, fitsOffer, taskTerms } from "../../worker/sdk/claim-offers.ts";
 import type { ResourceClaim } from "../../worker/sdk/claims.ts";
-import { Scheduler } from "../../worker/sdk/scheduler.ts";
+import { ClaimOffers, fitsOffer, taskTerms } from "../../worker/sdk/scheduler/claim-offers.ts";
+import { Scheduler } from "../../worker/sdk/scheduler/scheduler.ts";
 import { anOffer } from "./scripted-master.ts";
 import { FRAMEWORK, gate, newCluster, subscribed as subscribedTo } from "./start-scheduler.ts";
 

@@ -5,7 +5,7 @@ import {
   decideDelay,
   type Locality,
   type Preference,
-} from "../../worker/sdk/delay-scheduling.ts";
+} from "../../worker/sdk/scheduler/delay-scheduling.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
 import { seeds } from "../support/search.ts";
 

@@ -4,7 +4,7 @@ import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { encodeRecord } from "../../worker/protocol/wire/record-io.ts";
 import { systemClock } from "../../worker/sdk/clock.ts";
 import type { Decoded } from "../../worker/sdk/event.ts";
-import { eventStream } from "../../worker/sdk/event-stream.ts";
+import { eventStream } from "../../worker/sdk/scheduler/event-stream.ts";
 import { anOffer, aUuid } from "./scripted-master.ts";
 
 const EVENTS: readonly wire.Event[] = [

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { fileStore } from "../../worker/sdk/file-store.ts";
-import { memoryStore } from "../../worker/sdk/store.ts";
+import { fileStore } from "../../worker/sdk/scheduler/file-store.ts";
+import { memoryStore } from "../../worker/sdk/scheduler/store.ts";
 
 function newPath(): string {
   const folder = mkdtempSync(join(tmpdir(), "rimrock-store-"));

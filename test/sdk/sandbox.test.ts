@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
-import { type FollowOptions, followFile, outputPath } from "../../worker/sdk/sandbox.ts";
+import { type FollowOptions, followFile, outputPath } from "../../worker/sdk/task-io/sandbox.ts";
 import { FakeFiles } from "./fake-files.ts";
 import { MASTER_URL } from "./scripted-master.ts";
 import { gate } from "./start-scheduler.ts";

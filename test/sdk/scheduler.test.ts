@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Scheduler } from "../../worker/sdk/scheduler.ts";
+import { Scheduler } from "../../worker/sdk/scheduler/scheduler.ts";
 import {
   FRAMEWORK,
   gate,

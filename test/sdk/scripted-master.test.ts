@@ -1,6 +1,6 @@
 /** What a `TestCluster` cannot show: other masters, an orderly close, and a suspended process. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Scheduler } from "../../worker/sdk/scheduler.ts";
+import { Scheduler } from "../../worker/sdk/scheduler/scheduler.ts";
 import { MASTER_URL, ScriptedMaster } from "./scripted-master.ts";
 import { FRAMEWORK, gate, listen } from "./start-scheduler.ts";
 

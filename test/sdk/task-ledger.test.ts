@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TaskLedger } from "../../worker/sdk/task-ledger.ts";
+import { TaskLedger } from "../../worker/sdk/scheduler/task-ledger.ts";
 
 const task = (value: string) => ({ task_id: { value }, agent_id: { value: "S1" } });
 

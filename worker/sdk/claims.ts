@@ -3,9 +3,9 @@
 import type * as sharing from "../protocol/rimrock/sharing.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
-import type { Connection } from "./connection.ts";
 import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
+import type { Connection } from "./scheduler/connection.ts";
 
 /** Resources that a framework is waiting for. See `Scheduler.claim`. */
 export interface ResourceClaim {

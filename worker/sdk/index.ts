@@ -24,31 +24,11 @@ export type * as master from "../protocol/v1/master.ts";
 export type * as mesos from "../protocol/v1/mesos.ts";
 export type * as scheduler from "../protocol/v1/scheduler.ts";
 export type { BackOffOptions } from "../std/back-off.ts";
-export {
-  type ClaimDelivery,
-  ClaimOffers,
-  type CollectedOffers,
-  fitsOffer,
-  type TaskTermsOptions,
-  taskTerms,
-} from "./claim-offers.ts";
 export type { ClaimOptions, ResourceClaim } from "./claims.ts";
 export { type Clock, type ClockOptions, sleep, systemClock } from "./clock.ts";
 export { type AccessOptions, type Credentials, credentialsFromEnvironment } from "./credentials.ts";
-export {
-  type DelayDecision,
-  type DelayPolicy,
-  DelayScheduling,
-  decideDelay,
-  type Locality,
-  localityOf,
-  type OfferPlace,
-  type Preference,
-} from "./delay-scheduling.ts";
 export { SchedulerError, type SchedulerErrorCode } from "./error.ts";
 export type { SchedulerEvent, SchedulerEventType } from "./event.ts";
-export { fileStore } from "./file-store.ts";
-export { longLived } from "./long-lived.ts";
 export type { CallOptions } from "./master-client.ts";
 export { Operator, type OperatorOptions } from "./operator.ts";
 export { type Capacity, capacityFor } from "./placement/capacity.ts";
@@ -63,13 +43,6 @@ export { type Site, siteOf } from "./placement/site.ts";
 export { Spread } from "./placement/spread.ts";
 export { chooseVictims } from "./placement/victims.ts";
 export type { PlainIds } from "./plain-ids.ts";
-export type { PortForward } from "./port-forward.ts";
-export type {
-  EventIds,
-  ReceivedEvent,
-  ReceivedInverseOffer,
-  ReceivedOffer,
-} from "./received-event.ts";
 export {
   cpusOf,
   memOf,
@@ -81,18 +54,45 @@ export {
   takeResources,
   type Wanted,
 } from "./resources.ts";
-export { type FollowOptions, followFile, outputPath } from "./sandbox.ts";
-export { Scheduler } from "./scheduler.ts";
-export type { NewTask, OfferOrId, TaskToLaunch } from "./scheduler-calls.ts";
-export { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler-options.ts";
-export type { Handlers, ReceivedHandlers } from "./session.ts";
+export {
+  type ClaimDelivery,
+  ClaimOffers,
+  type CollectedOffers,
+  fitsOffer,
+  type TaskTermsOptions,
+  taskTerms,
+} from "./scheduler/claim-offers.ts";
+export {
+  type DelayDecision,
+  type DelayPolicy,
+  DelayScheduling,
+  decideDelay,
+  type Locality,
+  localityOf,
+  type OfferPlace,
+  type Preference,
+} from "./scheduler/delay-scheduling.ts";
+export { fileStore } from "./scheduler/file-store.ts";
+export { longLived } from "./scheduler/long-lived.ts";
+export type {
+  EventIds,
+  ReceivedEvent,
+  ReceivedInverseOffer,
+  ReceivedOffer,
+} from "./scheduler/received-event.ts";
+export { Scheduler } from "./scheduler/scheduler.ts";
+export type { NewTask, OfferOrId, TaskToLaunch } from "./scheduler/scheduler-calls.ts";
+export { SCHEDULER_DEFAULTS, type SchedulerOptions } from "./scheduler/scheduler-options.ts";
+export type { Handlers, ReceivedHandlers } from "./scheduler/session.ts";
 export {
   memoryStore,
   type SchedulerStore,
   type StoredFramework,
   type StoredTask,
-} from "./store.ts";
-export { TaskLedger } from "./task-ledger.ts";
+} from "./scheduler/store.ts";
+export { TaskLedger } from "./scheduler/task-ledger.ts";
+export type { PortForward } from "./task-io/port-forward.ts";
+export { type FollowOptions, followFile, outputPath } from "./task-io/sandbox.ts";
 export {
   type FoundOutput,
   findOutput,
@@ -101,7 +101,8 @@ export {
   outputPlace,
   sandboxPlace,
   type TaskIds,
-} from "./task-output.ts";
+} from "./task-io/task-output.ts";
+export type { ForwardedConnection } from "./task-io/tunnel.ts";
 export {
   type HttpTransportOptions,
   httpTransport,
@@ -109,4 +110,3 @@ export {
   type RequestHandler,
   type Transport,
 } from "./transport.ts";
-export type { ForwardedConnection } from "./tunnel.ts";

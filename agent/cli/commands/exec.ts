@@ -6,7 +6,7 @@ import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
-import { Inbox } from "../../../worker/sdk/inbox.ts";
+import { Inbox } from "../../../worker/sdk/scheduler/inbox.ts";
 import {
   type CommandContext,
   defineCommand,

@@ -4,7 +4,11 @@ import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
-import { findOutput, type KeptOutput, outputPlace } from "../../../worker/sdk/task-output.ts";
+import {
+  findOutput,
+  type KeptOutput,
+  outputPlace,
+} from "../../../worker/sdk/task-io/task-output.ts";
 import { MOMENT_FORM, parseMomentMs } from "../../../worker/std/moment.ts";
 import {
   type CommandContext,

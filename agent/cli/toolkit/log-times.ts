@@ -6,9 +6,9 @@ import {
   parseMarks,
   timesPathOf,
 } from "../../../worker/protocol/output-times.ts";
-import { type AgentPlace, listFolder } from "../../../worker/sdk/agent-files.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
-import { rotatedFiles } from "../../../worker/sdk/rotated-log.ts";
+import { type AgentPlace, listFolder } from "../../../worker/sdk/task-io/agent-files.ts";
+import { rotatedFiles } from "../../../worker/sdk/task-io/rotated-log.ts";
 import type { OutputSink } from "./task-place.ts";
 
 const LINE_FEED = 0x0a;

@@ -1,12 +1,16 @@
 /** Prints a log that is on an agent: all of it or its last lines, and what follows. */
 import type { LogPosition } from "../../../worker/protocol/log-stream.ts";
 import type { OutputMark } from "../../../worker/protocol/output-times.ts";
-import type { AgentPlace } from "../../../worker/sdk/agent-files.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
-import { filesBefore } from "../../../worker/sdk/log-stream.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
-import { listRotated, type RotatedFile } from "../../../worker/sdk/rotated-log.ts";
-import { type FollowOptions, followFile, followPushed } from "../../../worker/sdk/sandbox.ts";
+import type { AgentPlace } from "../../../worker/sdk/task-io/agent-files.ts";
+import { filesBefore } from "../../../worker/sdk/task-io/log-stream.ts";
+import { listRotated, type RotatedFile } from "../../../worker/sdk/task-io/rotated-log.ts";
+import {
+  type FollowOptions,
+  followFile,
+  followPushed,
+} from "../../../worker/sdk/task-io/sandbox.ts";
 import type { CommandContext } from "./command.ts";
 import { EXIT_INTERRUPTED } from "./exit-code.ts";
 import { offsetSince, type TimeChoice, timedSink } from "./log-times.ts";

@@ -1,6 +1,6 @@
-import { type AgentPlace, openFile } from "../../../worker/sdk/agent-files.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
+import { type AgentPlace, openFile } from "../../../worker/sdk/task-io/agent-files.ts";
 
 const PIECE_BYTES = 64 * 1024;
 /** Concurrent reads. Each waits for the agent's next poll, so serial reads would be slow. */

@@ -5,7 +5,7 @@ import type { OutputStream } from "../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
-import { sandboxPlace, type TaskIds } from "../../../worker/sdk/task-output.ts";
+import { sandboxPlace, type TaskIds } from "../../../worker/sdk/task-io/task-output.ts";
 import type { Result } from "../../../worker/std/result.ts";
 import type { CommandContext, Terminal } from "./command.ts";
 import { orFail } from "./command.ts";

@@ -22,7 +22,7 @@ import { LogWatch } from "../../../agent/shell/upkeep/upkeep.ts";
 import { decodeLogRecord, LOG_PIECE_BYTES } from "../../../worker/protocol/log-stream.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
-import { type FollowOptions, followFile } from "../../../worker/sdk/sandbox.ts";
+import { type FollowOptions, followFile } from "../../../worker/sdk/task-io/sandbox.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import { until } from "./ask.ts";
 import { addRun, paperView, sandboxOf } from "./paper-view.ts";

@@ -13,8 +13,12 @@ import {
 } from "../../../agent/forward/forward.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
+import {
+  encodeFrame,
+  type ForwardedConnection,
+  type Frame,
+} from "../../../worker/sdk/task-io/tunnel.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
-import { encodeFrame, type ForwardedConnection, type Frame } from "../../../worker/sdk/tunnel.ts";
 import { addRun, paperView } from "./paper-view.ts";
 
 interface Caller {

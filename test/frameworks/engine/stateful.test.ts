@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { scaleDownRequest } from "../../../worker/frameworks/services/core/plan.ts";
+import { scaleDownRequest } from "../../../worker/frameworks/services/core/deploying/plan.ts";
 import type { State } from "../../../worker/frameworks/services/core/state.ts";
 import type { TestTask } from "../support/task.ts";
 import { CHECKED, startEngine, WITH_VOLUME } from "./engine.ts";

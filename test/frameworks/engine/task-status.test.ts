@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { withStatus } from "../../../worker/frameworks/services/core/task-status.ts";
+import { withStatus } from "../../../worker/frameworks/services/core/instances/task-status.ts";
 
 test("a task stays healthy when the master repeats its first updates", () => {
   const updates = [

@@ -3,7 +3,7 @@ import {
   groupRollBack,
   groupVersionsOf,
   storedVersions,
-} from "../../../worker/frameworks/services/core/versions.ts";
+} from "../../../worker/frameworks/services/core/deploying/versions.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { CHECKED, commandOf, startEngine } from "./engine.ts";
 

@@ -10,8 +10,8 @@ import { STREAMS_MAX, STREAMS_PER_CREDENTIAL } from "../../../worker/frameworks/
 import { FULL_PREVIEWS, SAVED_MAX } from "../../../worker/frameworks/jobs/api/save.ts";
 import * as jobs from "../../../worker/frameworks/jobs/core/limits.ts";
 import { ENDED_MAX } from "../../../worker/frameworks/runs/core/endings.ts";
-import { DELETED_KEPT_MS } from "../../../worker/frameworks/services/core/save.ts";
-import { VERSIONS_KEPT } from "../../../worker/frameworks/services/core/versions.ts";
+import { DELETED_KEPT_MS } from "../../../worker/frameworks/services/core/deploying/save.ts";
+import { VERSIONS_KEPT } from "../../../worker/frameworks/services/core/deploying/versions.ts";
 import { ENTRIES_MAX } from "../../../worker/frameworks/services/model/draft.ts";
 import { REQUEST_WORK_MAX } from "../../../worker/frameworks/task/request-work.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../../worker/protocol/limits.ts";

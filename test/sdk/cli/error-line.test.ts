@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { errorLine } from "../../../agent/cli/toolkit/error-line.ts";
 import { responseError, SchedulerError } from "../../../worker/sdk/error.ts";
-import { processOutput } from "../../../worker/sdk/process-stream.ts";
+import { processOutput } from "../../../worker/sdk/task-io/process-stream.ts";
 
 test("an unreachable agent is not reported as an unreachable master", () => {
   expect(answered(503, "Agent c-S1 is not connected. Try again.", "/agent/c-S1/api/v1")).toBe(

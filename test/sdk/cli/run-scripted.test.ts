@@ -2,7 +2,7 @@
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
-import { outputPath } from "../../../worker/sdk/sandbox.ts";
+import { outputPath } from "../../../worker/sdk/task-io/sandbox.ts";
 import { anOffer } from "../scripted-master.ts";
 import { gate } from "../start-scheduler.ts";
 import { FakeCli } from "./fake-cli.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { TASK_INFO_BYTES } from "../../../worker/protocol/limits.ts";
-import { outputPath } from "../../../worker/sdk/sandbox.ts";
+import { outputPath } from "../../../worker/sdk/task-io/sandbox.ts";
 import { newCluster, RecordingProxy } from "../start-scheduler.ts";
 import { FakeCli } from "./fake-cli.ts";
 

@@ -7,7 +7,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
 import { Leftovers } from "../../sdk/placement/packing.ts";
 import type { Site } from "../../sdk/placement/site.ts";
-import { TaskLedger } from "../../sdk/task-ledger.ts";
+import { TaskLedger } from "../../sdk/scheduler/task-ledger.ts";
 import { defined } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
 import type { Row, Table } from "../../std/table.ts";

@@ -9,7 +9,7 @@ import { skippingStarting } from "../../protocol/skip-starting.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { decodeJson, encodeJson } from "../../protocol/wire/json.ts";
-import { longLived } from "../../sdk/long-lived.ts";
+import { longLived } from "../../sdk/scheduler/long-lived.ts";
 import type { Demand, MasterEvent } from "../core/contract.ts";
 
 /** 200 years. The master accepts less than 293. */

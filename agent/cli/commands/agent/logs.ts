@@ -1,8 +1,8 @@
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import { AGENT_LOG_PATH } from "../../../../worker/protocol/task-output.ts";
-import type { AgentPlace } from "../../../../worker/sdk/agent-files.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import type { AgentPlace } from "../../../../worker/sdk/task-io/agent-files.ts";
 import { defineCommand, fail, oneOperand } from "../../toolkit/command.ts";
 import { AGENT_HELP, findAgent } from "../../toolkit/known-agents.ts";
 import { printLog, untilInterrupted } from "../../toolkit/log-view.ts";

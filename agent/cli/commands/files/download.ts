@@ -6,8 +6,8 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { fileNameBytes } from "../../../../worker/protocol/file-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import type { AgentPlace } from "../../../../worker/sdk/agent-files.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import type { AgentPlace } from "../../../../worker/sdk/task-io/agent-files.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { readPieces } from "../../toolkit/read-pieces.ts";
 

@@ -1,9 +1,9 @@
 import { posix } from "node:path";
 import { kindOf, modeText } from "../../../../worker/protocol/file-mode.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { type AgentPlace, listFolder } from "../../../../worker/sdk/agent-files.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { type AgentPlace, listFolder } from "../../../../worker/sdk/task-io/agent-files.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { err } from "../../../../worker/std/result.ts";
 import { type CommandContext, defineCommand, fail, orFail } from "../../toolkit/command.ts";

@@ -12,7 +12,7 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { unavailableText } from "../../../../worker/sdk/placement/failure-text.ts";
 import { hasValue, isHostname } from "../../../../worker/sdk/placement/site.ts";
 import { isFromOldAgent } from "../../../../worker/sdk/run-task.ts";
-import { followFile, outputPath } from "../../../../worker/sdk/sandbox.ts";
+import { followFile, outputPath } from "../../../../worker/sdk/task-io/sandbox.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import { paint } from "../../toolkit/print.ts";

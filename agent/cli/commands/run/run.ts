@@ -11,13 +11,13 @@ import {
 } from "../../../../worker/protocol/runs.ts";
 import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { longLived } from "../../../../worker/sdk/long-lived.ts";
 import {
   commandInfo,
   containerInfo,
   nameOf,
   runVariables,
 } from "../../../../worker/sdk/run-task.ts";
+import { longLived } from "../../../../worker/sdk/scheduler/long-lived.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import {
   type CommandContext,

@@ -6,7 +6,7 @@ import { formatCount } from "../../../std/readable.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { refuse } from "../../route.ts";
 import type { ChangeRequest } from "../core/commands.ts";
-import { type ChangePlan, planChange } from "../core/plan.ts";
+import { type ChangePlan, planChange } from "../core/deploying/plan.ts";
 import { groupOf, lockOf, seesScopes, treeOf } from "../core/selectors.ts";
 import { checkFit, type Fit } from "../fit/fit.ts";
 import { ROOT } from "../model/ids.ts";

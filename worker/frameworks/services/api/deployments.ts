@@ -7,8 +7,9 @@ import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { Explainer } from "../../fit/explainer.ts";
 import { parametersOf, refuse } from "../../route.ts";
-import { findDeployment, pastDeployments } from "../core/history.ts";
-import { isServing } from "../core/instance-facts.ts";
+import { findDeployment, pastDeployments } from "../core/deploying/history.ts";
+import { entryBefore } from "../core/deploying/versions.ts";
+import { isServing } from "../core/instances/instance-facts.ts";
 import type { Notice } from "../core/notices.ts";
 import type * as rows from "../core/rows.ts";
 import {
@@ -19,7 +20,6 @@ import {
   pendingTargets,
 } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { entryBefore } from "../core/versions.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
 import { engineWhy, explain } from "./explain.ts";
 import { countsOf, shownFailure, timeOf } from "./shapes.ts";

@@ -2,9 +2,9 @@
 
 import { sizesOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
-import { claimIdOf } from "../core/claims.ts";
-import { isWaiting } from "../core/instance-facts.ts";
-import { offerStatisticsOf } from "../core/queue.ts";
+import { isWaiting } from "../core/instances/instance-facts.ts";
+import { claimIdOf } from "../core/placing/claims.ts";
+import { offerStatisticsOf } from "../core/placing/queue.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { pinnedText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";

@@ -11,7 +11,7 @@ import { instanceName, isNamed } from "../../../protocol/services/instance-name.
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
-import { scaleDownRequest } from "../core/plan.ts";
+import { scaleDownRequest } from "../core/deploying/plan.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";

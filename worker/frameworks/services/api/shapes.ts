@@ -19,8 +19,8 @@ import {
   shownState,
   startedMsOf,
   taskHealth,
-} from "../core/instance-facts.ts";
-import { wantedCount } from "../core/queue.ts";
+} from "../core/instances/instance-facts.ts";
+import { wantedCount } from "../core/placing/queue.ts";
 import type * as rows from "../core/rows.ts";
 import { containerIpOf, instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";

@@ -19,7 +19,7 @@ import { conflictText, defaultPortOf, routeText } from "../../../protocol/servic
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { maySee } from "../../core/rights.ts";
-import { HostClaims, type LostRoute } from "../core/host-claims.ts";
+import { HostClaims, type LostRoute } from "../core/deploying/host-claims.ts";
 import { ownedOf } from "../core/selectors.ts";
 import { routesOf } from "../model/hosts.ts";
 import { shownPortsOf, speaksOtherProtocol } from "../model/ports.ts";

@@ -4,13 +4,13 @@ import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
 import { persistenceId } from "../../../sdk/placement/reservations.ts";
 import type { Owned } from "../../core/rights.ts";
-import { startedMsOf } from "../core/instance-facts.ts";
-import { hasVolumes, memberInId } from "../core/instances.ts";
+import { startedMsOf } from "../core/instances/instance-facts.ts";
+import { hasVolumes, memberInId } from "../core/instances/instances.ts";
 import type { InstanceRow, StrayRow, VolumeSize } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf, straysOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { ownedOfStray } from "../core/strays.ts";
-import { volumeSizesOf } from "../core/volumes.ts";
+import { ownedOfStray } from "../core/volumes/strays.ts";
+import { volumeSizesOf } from "../core/volumes/volumes.ts";
 import { timeOf } from "./shapes.ts";
 
 export interface OwnedVolume {

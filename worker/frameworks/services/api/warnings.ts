@@ -4,7 +4,7 @@ import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { formatBytes, formatCount } from "../../../std/readable.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
-import { budgetBytesMax, unprotectedServices } from "../core/preemption.ts";
+import { budgetBytesMax, unprotectedServices } from "../core/placing/preemption.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";

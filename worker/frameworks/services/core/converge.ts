@@ -7,31 +7,36 @@ import { defined } from "../../../std/assert.ts";
 import { least } from "../../../std/least.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
-import { crashLoopText } from "./backoff.ts";
-import { staysInPlace } from "./bounds.ts";
-import { hasPassed } from "./deadlines.ts";
-import { advanceDeployment, aimedInOrder, beginAction, wakeWaiters } from "./deployments.ts";
-import { keepOnePerAgent } from "./every-agent.ts";
-import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
-import { gaugeTimesOf, setGauges } from "./gauges.ts";
-import { isDone, isWaiting } from "./instance-facts.ts";
-import { retire } from "./instances.ts";
-import { move } from "./moves.ts";
-import { poolTimesOf, steerPool } from "./pool.ts";
-import { adoptFromStrayTasks } from "./reservations.ts";
-import { policyTimesOf, setRestartPolicies } from "./restart-policies.ts";
-import { failDeployment } from "./roll-back.ts";
-import { replace, updateInPlace } from "./rolling.ts";
+import { gaugeTimesOf, setGauges } from "./autoscaling/gauges.ts";
+import { poolTimesOf, steerPool } from "./autoscaling/pool.ts";
+import { hasPassed } from "./deploying/deadlines.ts";
+import {
+  advanceDeployment,
+  aimedInOrder,
+  beginAction,
+  wakeWaiters,
+} from "./deploying/deployments.ts";
+import { failDeployment } from "./deploying/roll-back.ts";
+import { schedulePurge } from "./deploying/save.ts";
+import { crashLoopText } from "./instances/backoff.ts";
+import { awaitedOf, type Fleet, fleetOf } from "./instances/fleet.ts";
+import { isDone, isWaiting } from "./instances/instance-facts.ts";
+import { retire } from "./instances/instances.ts";
+import { move } from "./instances/moves.ts";
+import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
+import { replace, updateInPlace } from "./instances/rolling.ts";
+import { isInformed, scale } from "./instances/scale.ts";
+import { keepMembers } from "./instances/sets.ts";
+import { announceStuck } from "./instances/stuck.ts";
+import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
+import { staysInPlace } from "./placing/bounds.ts";
+import { keepOnePerAgent } from "./placing/every-agent.ts";
+import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import type { Rollout } from "./rows.ts";
-import { schedulePurge } from "./save.ts";
-import { isInformed, scale } from "./scale.ts";
 import { lockOf, ownedOf } from "./selectors.ts";
-import { keepMembers } from "./sets.ts";
-import { announceStuck } from "./stuck.ts";
-import { needsTending, tendAll, timesOf } from "./tend.ts";
 import { announce, notify, type Turn } from "./turn.ts";
-import { detachUnusable } from "./volumes.ts";
-import { gatheringEndMs, wantOf } from "./want.ts";
+import { adoptFromStrayTasks } from "./volumes/reservations.ts";
+import { detachUnusable } from "./volumes/volumes.ts";
 import { whyUnfinished } from "./why.ts";
 
 /** A stage that changes a row marks the service dirty, and the next call starts over. */

@@ -7,27 +7,27 @@ import { ROLES_PER_FRAMEWORK } from "../../../protocol/limits.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { type OtherEvent, scheduler } from "../../core/scheduler.ts";
-import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./agents.ts";
 import { executeAudited } from "./audit.ts";
-import { pendingServices } from "./claims.ts";
+import { hearRights } from "./autoscaling/demand-rights.ts";
 import { converge } from "./converge.ts";
-import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
-import { hearRights } from "./demand-rights.ts";
-import { newStop, putInstance } from "./instances.ts";
+import { hearMaster, nextProbeMs, probeMaster } from "./deploying/deadlines.ts";
+import { newStop, putInstance } from "./instances/instances.ts";
+import { findTasksWithoutPolicy } from "./instances/restart-policies.ts";
+import { isInformed } from "./instances/scale.ts";
+import { handleUpdate } from "./instances/updates.ts";
+import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./placing/agents.ts";
+import { pendingServices } from "./placing/claims.ts";
 import {
   answerForVacated,
   dropInverseOffer,
   followSchedule,
   holdInverseOffer,
-} from "./maintenance.ts";
-import { handleOffers } from "./offers.ts";
-import { budgetsOf, stopPreempted } from "./preemption.ts";
-import { findTasksWithoutPolicy } from "./restart-policies.ts";
-import { isInformed } from "./scale.ts";
+} from "./placing/maintenance.ts";
+import { handleOffers } from "./placing/offers.ts";
+import { budgetsOf, stopPreempted } from "./placing/preemption.ts";
 import { rowsOf } from "./selectors.ts";
 import { loadState, type ServicesKinds } from "./state.ts";
 import { notify, type Turn } from "./turn.ts";
-import { handleUpdate } from "./updates.ts";
 
 /** In instances looked at. A service costs about as much as twenty. */
 const WORK_PER_TURN = 20_000;

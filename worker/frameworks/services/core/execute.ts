@@ -7,14 +7,19 @@ import { err, ok, type Result } from "../../../std/result.ts";
 import type { Caller } from "../../core/contract.ts";
 import { authorOf, mayChange, mayWrite, type Owned } from "../../core/rights.ts";
 import type { Command, Reply } from "./commands.ts";
-import { deadlineOf, draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
+import {
+  deadlineOf,
+  draftDeployment,
+  endDeployment,
+  startDeployment,
+} from "./deploying/deployments.ts";
+import { planChange } from "./deploying/plan.ts";
+import { undoDeployment } from "./deploying/roll-back.ts";
+import { reportSaved, savePlan } from "./deploying/save.ts";
 import type { CommandError } from "./errors.ts";
-import { decommission, retire, stopInstance } from "./instances.ts";
+import { decommission, retire, stopInstance } from "./instances/instances.ts";
 import type { Remark } from "./notices.ts";
-import { planChange } from "./plan.ts";
-import { undoDeployment } from "./roll-back.ts";
 import type { DeploymentRow } from "./rows.ts";
-import { reportSaved, savePlan } from "./save.ts";
 import {
   definitionAt,
   definitionOf,
@@ -25,10 +30,10 @@ import {
   seesScopes,
   targetOf,
 } from "./selectors.ts";
-import { endStray, ownedOfStray } from "./strays.ts";
 import { notify, type Turn } from "./turn.ts";
-import { attachVolumes, createVolumes } from "./volume-commands.ts";
-import { detach } from "./volumes.ts";
+import { endStray, ownedOfStray } from "./volumes/strays.ts";
+import { attachVolumes, createVolumes } from "./volumes/volume-commands.ts";
+import { detach } from "./volumes/volumes.ts";
 
 const FORBIDDEN = err<CommandError>({
   code: "FORBIDDEN",

@@ -20,9 +20,9 @@
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { parentOf } from "../model/ids.ts";
-import { isWaiting } from "./instance-facts.ts";
-import { hasVolumes, holdsItsPlace } from "./instances.ts";
-import { wasLastSeenBusy } from "./pool-readings.ts";
+import { wasLastSeenBusy } from "./autoscaling/pool-readings.ts";
+import { isWaiting } from "./instances/instance-facts.ts";
+import { hasVolumes, holdsItsPlace } from "./instances/instances.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { agentOf, instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";

@@ -3,7 +3,7 @@
 import { builtInPrincipal } from "../../../protocol/built-in-principal.ts";
 import { dnsLabelOf } from "../../../protocol/services/endpoints.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
-import type { TaskLedger } from "../../../sdk/task-ledger.ts";
+import type { TaskLedger } from "../../../sdk/scheduler/task-ledger.ts";
 import { memorySize } from "../../../std/memory-size.ts";
 import { Recent } from "../../../std/recent.ts";
 import { TimerQueue } from "../../../std/timer-queue.ts";
@@ -14,12 +14,12 @@ import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
 import { hostBucketsOf } from "../model/hosts.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
-import { keepOf } from "./bounds.ts";
 import type { Command, Reply } from "./commands.ts";
-import { InstanceLists } from "./instance-lists.ts";
+import { InstanceLists } from "./instances/instance-lists.ts";
 import type { Notice } from "./notices.ts";
-import { OfferLine } from "./offer-line.ts";
-import type { OfferRecord } from "./offer-record.ts";
+import { keepOf } from "./placing/bounds.ts";
+import { OfferLine } from "./placing/offer-line.ts";
+import type { OfferRecord } from "./placing/offer-record.ts";
 import type * as rows from "./rows.ts";
 import { ServiceUsage } from "./usage.ts";
 

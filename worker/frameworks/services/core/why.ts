@@ -2,17 +2,17 @@
 
 import { shortId } from "../../../protocol/ids.ts";
 import { formatSpan } from "../../../std/readable.ts";
-import { crashLoopText, failureClause } from "./backoff.ts";
-import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./fleet.ts";
-import { isDone, isRunning, isWaiting } from "./instance-facts.ts";
-import { hasVolumes } from "./instances.ts";
-import { offerStatisticsOf } from "./queue.ts";
+import { crashLoopText, failureClause } from "./instances/backoff.ts";
+import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./instances/fleet.ts";
+import { isDone, isRunning, isWaiting } from "./instances/instance-facts.ts";
+import { hasVolumes } from "./instances/instances.ts";
+import { isInformed } from "./instances/scale.ts";
+import { instanceLabel, whyStuck } from "./instances/stuck.ts";
+import { expungeMsOf } from "./instances/tend.ts";
+import { offerStatisticsOf } from "./placing/queue.ts";
 import type { InstanceRow, Launch } from "./rows.ts";
-import { isInformed } from "./scale.ts";
 import { lockOf, pendingTargets } from "./selectors.ts";
 import type { State } from "./state.ts";
-import { instanceLabel, whyStuck } from "./stuck.ts";
-import { expungeMsOf } from "./tend.ts";
 
 /** Undefined if it waits for nothing, or for an offer that fits. */
 export function whyWaiting(state: State, serviceId: string, nowMs: number): string | undefined {

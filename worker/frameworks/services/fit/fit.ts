@@ -20,7 +20,7 @@ import { FitCheck } from "../../fit/fit.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { times } from "../../fit/survey.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
-import { rollingBounds } from "../core/bounds.ts";
+import { rollingBounds } from "../core/placing/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { needsOf } from "../model/needs.ts";

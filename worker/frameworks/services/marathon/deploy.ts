@@ -3,8 +3,8 @@
 import { defined } from "../../../std/assert.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { warningHeader } from "../../task/warnings.ts";
-import { dependencyWarnings } from "../core/awaited.ts";
 import type { ChangeRequest } from "../core/commands.ts";
+import { dependencyWarnings } from "../core/deploying/awaited.ts";
 import type { Deployment } from "../core/rows.ts";
 import { treeOf } from "../core/selectors.ts";
 import { misfitWarning } from "../fit/warning.ts";

@@ -2,9 +2,9 @@
 
 import { err, ok, type Result } from "../../../std/result.ts";
 import { maySee } from "../../core/rights.ts";
+import { findVersion } from "../core/deploying/versions.ts";
 import type { Definition, Version } from "../core/rows.ts";
 import { ownedOf } from "../core/selectors.ts";
-import { findVersion } from "../core/versions.ts";
 import { failure, json, notFound } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { definitionJson, kindOf } from "./shapes/definition.ts";

@@ -2,8 +2,8 @@
 
 import type { Identity } from "../../../api/identity.ts";
 import { seesAll } from "../../core/rights.ts";
+import type { PastTree } from "../core/deploying/versions.ts";
 import { groupOf, listServices, servicesBelow, treeOf } from "../core/selectors.ts";
-import type { PastTree } from "../core/versions.ts";
 import { ancestorsOf, ROOT } from "../model/ids.ts";
 import { idsBelow } from "../model/tree.ts";
 import { notFound } from "./answers.ts";

@@ -1,7 +1,7 @@
 /** A task's sandbox. Files open as text, never as pages. */
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { listFolder } from "../../../sdk/agent-files.ts";
-import { sandboxPlace } from "../../../sdk/task-output.ts";
+import { listFolder } from "../../../sdk/task-io/agent-files.ts";
+import { sandboxPlace } from "../../../sdk/task-io/task-output.ts";
 import { formatBytes, formatNumber } from "../../../std/readable.ts";
 import { linkWith, useParameters } from "../../client/location.ts";
 import { operator } from "../../client/operator.ts";

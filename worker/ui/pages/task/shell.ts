@@ -4,7 +4,7 @@ import type { TaskRecord } from "../../../protocol/records/records.ts";
 import type * as agent from "../../../protocol/v1/agent.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { pause } from "../../../sdk/back-off.ts";
-import { Inbox } from "../../../sdk/inbox.ts";
+import { Inbox } from "../../../sdk/scheduler/inbox.ts";
 import { PREFIX } from "../../client/links.ts";
 import { operator } from "../../client/operator.ts";
 import { refresh } from "../../client/request.ts";

@@ -1,7 +1,7 @@
 /** Files on agents as logs and as downloads. */
 
-import { type AgentPlace, openFile } from "../../../sdk/agent-files.ts";
-import type { FoundOutput } from "../../../sdk/task-output.ts";
+import { type AgentPlace, openFile } from "../../../sdk/task-io/agent-files.ts";
+import type { FoundOutput } from "../../../sdk/task-io/task-output.ts";
 import { formatBytes } from "../../../std/readable.ts";
 import { operator } from "../../client/operator.ts";
 import { errorOf } from "../../client/read.ts";

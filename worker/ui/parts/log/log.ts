@@ -5,8 +5,8 @@
  */
 import { pause } from "../../../sdk/back-off.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
-import { RotatedLog } from "../../../sdk/rotated-log.ts";
-import type { FoundOutput } from "../../../sdk/task-output.ts";
+import { RotatedLog } from "../../../sdk/task-io/rotated-log.ts";
+import type { FoundOutput } from "../../../sdk/task-io/task-output.ts";
 import { operator } from "../../client/operator.ts";
 import { errorOf } from "../../client/read.ts";
 import { Store } from "../../client/store.ts";

@@ -1,7 +1,7 @@
 /** A task's stdout and stderr. */
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
-import { findOutput } from "../../../sdk/task-output.ts";
+import { findOutput } from "../../../sdk/task-io/task-output.ts";
 import { operator } from "../../client/operator.ts";
 import { type TaskName, useTask } from "../../client/task.ts";
 import { Loaded } from "../loaded.tsx";

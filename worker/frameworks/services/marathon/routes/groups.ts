@@ -4,9 +4,14 @@ import { err, ok, type Result } from "../../../../std/result.ts";
 import { invalid } from "../../../task/refusal.ts";
 import * as schema from "../../../task/schema.ts";
 import type { ChangeRequest } from "../../core/commands.ts";
-import { planChange } from "../../core/plan.ts";
+import { planChange } from "../../core/deploying/plan.ts";
+import {
+  groupAt,
+  groupRollBack,
+  groupVersionsOf,
+  type PastTree,
+} from "../../core/deploying/versions.ts";
 import { groupOf, treeOf } from "../../core/selectors.ts";
-import { groupAt, groupRollBack, groupVersionsOf, type PastTree } from "../../core/versions.ts";
 import { askedVersion, changeGroup, changeSpecs, groupPathOf } from "../../model/changes.ts";
 import { absoluteId, segmentsOf } from "../../model/ids.ts";
 import { changedTree, removeGroup } from "../../model/tree.ts";

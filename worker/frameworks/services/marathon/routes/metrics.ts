@@ -1,8 +1,8 @@
 /** Marathon's gauges, over the services that the caller may see. */
 
 import { EXPOSITION_TYPE, Exposition } from "../../../../api/metrics/exposition.ts";
+import type { PastTree } from "../../core/deploying/versions.ts";
 import { listDeployments } from "../../core/selectors.ts";
-import type { PastTree } from "../../core/versions.ts";
 import { json } from "../answers.ts";
 import { type Exchange, type Routes, snapshotsOf } from "../exchange.ts";
 import { countsOf } from "../shapes/task-stats.ts";

@@ -3,7 +3,7 @@
 import { defined } from "../../../../std/assert.ts";
 import { invalid } from "../../../task/refusal.ts";
 import { listOf, text } from "../../../task/schema.ts";
-import { versionsOf } from "../../core/versions.ts";
+import { versionsOf } from "../../core/deploying/versions.ts";
 import { changePod } from "../../model/changes.ts";
 import { parentOf, parseTaskId } from "../../model/ids.ts";
 import { NO_CHANGE } from "../../model/tree.ts";

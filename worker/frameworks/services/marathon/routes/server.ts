@@ -2,7 +2,7 @@
 
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import { leaderOf } from "../../../foreign-server.ts";
-import { VERSIONS_KEPT } from "../../core/versions.ts";
+import { VERSIONS_KEPT } from "../../core/deploying/versions.ts";
 import { FIRST_SERVICE_PORT, LAST_SERVICE_PORT } from "../../model/service-ports.ts";
 import { empty, failure, json } from "../answers.ts";
 import type { Exchange, Routes } from "../exchange.ts";

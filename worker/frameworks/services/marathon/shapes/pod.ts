@@ -14,7 +14,7 @@ import {
   shownState,
   startedMsOf,
   taskHealth,
-} from "../../core/instance-facts.ts";
+} from "../../core/instances/instance-facts.ts";
 import type { Failure, InstanceRow, Task } from "../../core/rows.ts";
 import { lazyList, lazyRecord } from "../lazy-json.ts";
 import { conditionOf } from "./condition.ts";

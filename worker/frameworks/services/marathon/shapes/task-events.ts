@@ -1,7 +1,7 @@
 /** The events about one task and its instance. */
 
 import { unreachable } from "../../../../std/assert.ts";
-import { healthOf, shownState, taskHealth } from "../../core/instance-facts.ts";
+import { healthOf, shownState, taskHealth } from "../../core/instances/instance-facts.ts";
 import type { Notice } from "../../core/notices.ts";
 import { conditionOf } from "./condition.ts";
 import { healthChecksJson } from "./definition.ts";

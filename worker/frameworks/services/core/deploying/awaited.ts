@@ -1,0 +1,71 @@
+/** Dependencies outside the steps of a deployment: after it has failed, and those that it omits. */
+
+import type { Identity } from "../../../../api/identity.ts";
+import { instancesOf } from "../../../../protocol/services/run-spec.ts";
+import { cutText } from "../../../../std/cut-text.ts";
+import { awaitedBy } from "../../model/dependencies.ts";
+import { changedTree, type TreeChange } from "../../model/tree.ts";
+import type { Deployment } from "../rows.ts";
+import { affectedIds, findService, listServices, lockOf, treeOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+
+const NAMES_LENGTH = 300;
+
+/** A service that this one depends on, and that has not finished deploying. */
+export function unmetDependency(state: State, id: string): string | undefined {
+  const tree = treeOf(state);
+  const ids = new Set(awaitedBy(id, tree));
+  for (const each of ids) if (tree.group(each)) for (const it of awaitedBy(each, tree)) ids.add(it);
+  // Stopping the dependency that failed does not make it ready.
+  const known = state.services.get(state.targets.get(id)?.awaits ?? "");
+  if (known && ids.has(known.id) && instancesOf(known.spec) === 0) return known.id;
+  // Within one deployment, the steps keep the order.
+  const lock = lockOf(state, id);
+  // The last is likely to finish last, which saves looking again.
+  return [...ids]
+    .sort()
+    .findLast((each) => isUnfinished(state, each) && !(lock && lockOf(state, each) === lock));
+}
+
+function isUnfinished({ services, targets }: State, id: string): boolean {
+  const service = services.get(id);
+  if (service === undefined || instancesOf(service.spec) === 0) return false;
+  return targets.get(id)?.provedVersion !== service.version;
+}
+
+/** By service: the dependencies that the change's deployment does not wait for. */
+export function dependencyWarnings(
+  state: State,
+  caller: Identity,
+  change: TreeChange,
+  { steps }: Pick<Deployment, "steps">,
+): ReadonlyMap<string, readonly string[]> {
+  const tree = changedTree(treeOf(state), change);
+  const deployed = new Set(affectedIds({ steps }));
+  const lateOf = new Map<string, string | undefined>();
+  const findLate = (id: string): string | undefined => {
+    if (!lateOf.has(id)) {
+      const seen = [findService(state, caller, id) ?? listServices(state, caller, id)].flat();
+      lateOf.set(id, seen.find((it) => !deployed.has(it.id) && isUnfinished(state, it.id))?.id);
+    }
+    return lateOf.get(id);
+  };
+  const warningsOf = (id: string): readonly string[] => {
+    const others = [...new Set(awaitedBy(id, tree))];
+    const missing = cutText(
+      others.filter((it) => !tree.spec(it) && !tree.group(it)).join(", "),
+      NAMES_LENGTH,
+    );
+    const late =
+      deployed.has(id) && !state.targets.get(id)?.awaits && others.map(findLate).find(Boolean);
+    return [
+      missing &&
+        `These dependencies are ignored, because no such service or group exists: ${missing}. ` +
+          "Check the names. A service cannot depend on a job; run the job first.",
+      late &&
+        `The dependency ${late} has not finished deploying, and this deployment does not wait for it. ` +
+          `To keep the order, first run: rimrock service wait ${late}`,
+    ].flatMap((it) => it || []);
+  };
+  return new Map(change.specs.map(({ id }) => [id, warningsOf(id)]));
+}

@@ -1,0 +1,148 @@
+/** Undoes a deployment with a new one, which touches only what the first touched. */
+
+import type { Group } from "../../../../protocol/services/group.ts";
+import { instancesOf } from "../../../../protocol/services/run-spec.ts";
+import { err, ok, type Result } from "../../../../std/result.ts";
+import type { Author } from "../../../core/contract.ts";
+import { refusalText } from "../../../task/refusal.ts";
+import { changeSpecs } from "../../model/changes.ts";
+import { parentOf, ROOT } from "../../model/ids.ts";
+import { changedTree, type TreeChange } from "../../model/tree.ts";
+import { isServing } from "../instances/instance-facts.ts";
+import type { Definition, Deployment, DeploymentRow, Ending, VersionedGroup } from "../rows.ts";
+import { affectedIds, definitionAt, instancesOfService, treeOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { instancesWithData } from "../volumes/volumes.ts";
+import { overTotals } from "./admission.ts";
+import { draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
+import { takeoverRefusal } from "./host-claims.ts";
+import { hasOutdated, planOf, type ServiceChange } from "./plan.ts";
+import { reportSaved, savePlan } from "./save.ts";
+import { entryBefore } from "./versions.ts";
+
+interface Undoing {
+  readonly restored: readonly Definition[];
+  readonly removed: readonly string[];
+  readonly author: Author;
+  readonly traceparent: string | undefined;
+  readonly ending: Ending;
+  readonly keepsVolumes?: boolean | undefined;
+}
+
+/** Returns to the state before the deployment; what it created is deleted. */
+export function undoDeployment(
+  turn: Turn,
+  deployment: DeploymentRow,
+  by: Pick<Undoing, "author" | "traceparent" | "ending" | "keepsVolumes">,
+): Result<Deployment, string> {
+  const restored: Definition[] = [];
+  const removed: string[] = [];
+  for (const id of affectedIds(deployment)) {
+    const before = entryBefore<Definition>(turn.state.cold.definitions, id, deployment.version);
+    if (before === undefined) removed.push(id);
+    else restored.push(before);
+  }
+  return rollBack(turn, deployment, { ...by, restored, removed });
+}
+
+/**
+ * Ends a deployment because of one service, and goes back if that service asks for it. What the
+ * deployment created stays, with its logs and volumes.
+ */
+export function failDeployment(
+  turn: Turn,
+  deployment: DeploymentRow,
+  { culprit, reason }: { readonly culprit: Definition; readonly reason: string },
+): void {
+  const ending = { outcome: "FAILED", reason } as const;
+  const goesBack = culprit.spec.rimrock.rollBack && deployment.rollBackOf === undefined;
+  const ids = goesBack ? affectedIds(deployment) : [];
+  const restored = ids.flatMap((id) => lastGood(turn.state, id, deployment) ?? []);
+  if (restored.length === 0) {
+    endDeployment(turn, deployment, ending);
+    return;
+  }
+  const { author, traceparent } = deployment;
+  const back = rollBack(turn, deployment, { restored, removed: [], author, traceparent, ending });
+  if (back.ok) return;
+  endDeployment(turn, deployment, {
+    ...ending,
+    reason: `${reason} The automatic rollback is not possible: ${back.error}`,
+  });
+}
+
+/** The version just before may be a failure too, on which this deployment was forced. */
+function lastGood(state: State, id: string, { version }: Deployment): Definition | undefined {
+  const proved = state.targets.get(id)?.provedVersion;
+  if (proved !== undefined) return definitionAt(state, id, proved);
+  const before = entryBefore<Definition>(state.cold.definitions, id, version);
+  const serving = instancesOfService(state, id).filter(isServing);
+  const isGood = !state.services.has(id) || serving.some((it) => it.revision === before?.revision);
+  return isGood ? before : undefined;
+}
+
+function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<Deployment, string> {
+  const { state } = turn;
+  const { restored, author, traceparent, ending } = undoing;
+  const frame = frameOf(state, undone, undoing.removed);
+  const tree = changedTree(treeOf(state), frame);
+  // Others may have taken an id, or added a dependency, in the meantime.
+  const specs = restored.map(({ spec }) => spec);
+  const checked = changeSpecs(specs, { dialect: "MARATHON", tree, defaultRole: "*" });
+  if (!checked.ok) return err(refusalText(checked.error));
+  const change = { ...frame, specs, groups: [...frame.groups, ...checked.value.groups] };
+  const takeover = takeoverRefusal(state, change);
+  if (takeover !== undefined) return err(takeover);
+  const plan = planOf(
+    state,
+    change,
+    restored.map((old) => returnTo(state, old)),
+    // The deployment may have brought a removed service back to its data.
+    (id) =>
+      undoing.keepsVolumes || instancesWithData(state, id).some(({ seq }) => seq < undone.seq),
+  );
+  const full = overTotals(state, plan);
+  if (full !== undefined) return err(`${full}.`);
+  const byId = new Map(restored.map((old) => [old.id, old]));
+  const version = savePlan(turn, plan, { author, restored: byId });
+  const facts = { version, author, traceparent, isRollBack: true, rollBackOf: undone.id };
+  const deployment = draftDeployment(turn, plan, facts);
+  endDeployment(turn, undone, { ...ending, rolledBackBy: deployment.id }, deployment);
+  reportSaved(turn, plan, author);
+  startDeployment(turn, deployment);
+  return ok(deployment);
+}
+
+function returnTo(state: State, old: Definition): ServiceChange {
+  const { id, spec, revision } = old;
+  const before = state.services.get(id);
+  if (before === undefined) return { id, before, spec, revision, kind: "CREATE" };
+  const restarts =
+    instancesOf(spec) > 0 && (before.revision !== revision || hasOutdated(state, old));
+  return { id, before, spec, revision, kind: restarts ? "RESTART" : "SCALE" };
+}
+
+/** The removals, and the groups as they were. A new group stays if anything is left in it. */
+function frameOf(state: State, undone: Deployment, removedSpecs: readonly string[]): TreeChange {
+  const tree = treeOf(state);
+  const gone = new Set(removedSpecs);
+  const groups = new Map<string, Group>();
+  const created: string[] = [];
+  for (const id of undone.groupIds.toSorted()) {
+    const before = entryBefore<VersionedGroup>(state.cold.groups, id, undone.version);
+    const hasParent = groups.has(parentOf(id)) || tree.group(parentOf(id)) !== undefined;
+    if (before === undefined) created.push(id);
+    else if (hasParent && (gone.has(id) || !state.services.has(id))) {
+      groups.set(id, { id, dependencies: before.dependencies, enforceRole: before.enforceRole });
+    }
+  }
+  const removedGroups: string[] = [];
+  for (const id of created.toReversed()) {
+    if (id === ROOT || !tree.group(id) || ![...tree.children(id)].every((it) => gone.has(it)))
+      continue;
+    gone.add(id);
+    removedGroups.push(id);
+  }
+  return { specs: [], groups: [...groups.values()], removedSpecs, removedGroups };
+}

@@ -1,0 +1,144 @@
+/** One service's instances at one moment, sorted into the kinds that decisions speak of. */
+
+import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { staysInPlace } from "../placing/bounds.ts";
+import { delayedUntilMs } from "../placing/queue.ts";
+import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
+import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { isDone, isWaiting } from "./instance-facts.ts";
+import { keepsUnreachable } from "./instances.ts";
+import { offlineModeOf } from "./offline-mode.ts";
+
+const MEMBER_WAIT_SECONDS = 10;
+
+export interface Fleet {
+  readonly nowMs: number;
+  readonly target: TargetRow;
+  /** The target's. */
+  readonly definition: Definition;
+  readonly all: readonly InstanceRow[];
+  /** All but those that serve, and wait for no timer or message. Usually few. */
+  readonly unsettled: readonly InstanceRow[];
+  /** The active ones that a deployment would still wait for. */
+  readonly pending: readonly InstanceRow[];
+  /** They should run, and count towards the target. */
+  readonly active: readonly InstanceRow[];
+  /** The active ones with the target's revision, and with another. */
+  readonly fresh: readonly InstanceRow[];
+  readonly old: readonly InstanceRow[];
+  /** They are on their way out, on agents within reach. */
+  readonly leaving: readonly InstanceRow[];
+  /** An unreachable instance counts towards the capacity limit until it is known to have ended. */
+  readonly keepsUnreachable: boolean;
+  /** They are on their way out, on unreachable agents. */
+  readonly stranded: readonly InstanceRow[];
+  /** The active ones that should leave an agent before its maintenance. */
+  readonly displaced: ReadonlySet<InstanceRow>;
+  /** How many should run, but no longer count because they are unreachable. */
+  readonly unreachable: number;
+  /** Only an update replaces old instances. */
+  readonly isUpdating: boolean;
+}
+
+export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
+  const target = targetOf(state, serviceId);
+  const definition = definitionAt(state, serviceId, target.version);
+  const kinds = kindsOf(state, definition, nowMs);
+  const { all, active, unsettled } = kinds;
+  const mayMove = state.maintenance.size > 0 && !staysInPlace(definition.spec);
+  const isClosedIn = ({ site }: InstanceRow) =>
+    site && state.index.closuresOfAgent.has(site.agentId);
+  const unwanted = unsettled.filter((it) => it.goal !== "RUNNING");
+  const outgoing = unwanted.filter((it) => it.launch);
+  return {
+    nowMs,
+    target,
+    definition,
+    ...kinds,
+    leaving: outgoing.filter((it) => it.lostSinceMs === undefined),
+    keepsUnreachable: keepsUnreachable(state, serviceId),
+    stranded: outgoing.filter((it) => it.lostSinceMs !== undefined),
+    displaced: new Set(mayMove ? active.filter(isClosedIn) : []),
+    unreachable: all.length - unwanted.length - active.length,
+    isUpdating: target.rollout?.action === "RESTART",
+  };
+}
+
+type Kinds = Record<"all" | "unsettled" | "pending" | "active" | "fresh" | "old", InstanceRow[]>;
+
+/** Reads only the rows of unsettled instances. */
+function kindsOf(state: State, { id, spec, revision }: Definition, nowMs: number): Kinds {
+  const kinds: Kinds = { all: [], unsettled: [], pending: [], active: [], fresh: [], old: [] };
+  const mode = offlineModeOf(spec);
+  for (const listed of state.index.instanceLists.of(id, () => instancesOfService(state, id))) {
+    const { row } = listed;
+    kinds.all.push(row);
+    if (listed.settledAs !== mode) {
+      kinds.unsettled.push(row);
+      if (row.goal !== "RUNNING" || nowMs >= inactiveMsOf(spec, row)) continue;
+      if (!isDone(row)) kinds.pending.push(row);
+    }
+    kinds.active.push(row);
+    (listed.revision === revision ? kinds.fresh : kinds.old).push(row);
+  }
+  return kinds;
+}
+
+/** From when on an unreachable instance no longer counts. */
+export function inactiveMsOf(spec: RunSpec, { lostSinceMs }: InstanceRow): number {
+  if (lostSinceMs === undefined) return Infinity;
+  if (spec.rimrock.everyAgent) return lostSinceMs;
+  const { unreachableStrategy } = schedulingOf(spec);
+  if (unreachableStrategy === "disabled" || staysInPlace(spec)) return Infinity;
+  return lostSinceMs + Math.ceil(unreachableStrategy.inactiveAfterSeconds * 1_000);
+}
+
+/** How many instances count towards the upgrade strategy's capacity limit. */
+export function usedCapacity({ active, leaving, stranded, keepsUnreachable }: Fleet): number {
+  return active.length + leaving.length + (keepsUnreachable ? stranded.length : 0);
+}
+
+/** With `everyAgent`, an agent that has never had room does not hold a deployment up. */
+export function awaitedOf({ fresh, definition }: Fleet): readonly InstanceRow[] {
+  return definition.spec.rimrock.everyAgent ? fresh.filter((it) => it.incarnation > 0) : fresh;
+}
+
+/** When a waiting instance may be launched. */
+export function launchMsOf(fleet: Fleet, instance: InstanceRow): number {
+  const { revision, retryMs = 0, deferredUntilMs = 0 } = instance;
+  const backoffMs = revision === fleet.definition.revision ? delayedUntilMs(fleet.target) : retryMs;
+  return Math.max(backoffMs, fleet.unreachable > 0 ? deferredUntilMs : 0);
+}
+
+/** The instances that can use an offer now, those of the target's revision first. */
+export function placeableOf(fleet: Fleet, nowMs: number): readonly InstanceRow[] {
+  const isOld = (it: InstanceRow): number => Number(it.revision !== fleet.definition.revision);
+  return fleet.pending
+    .toSorted((a, b) => isOld(a) - isOld(b))
+    .filter(
+      (it) =>
+        isWaiting(it) && launchMsOf(fleet, it) <= nowMs && !(it.site && memberAhead(fleet, it)),
+    );
+}
+
+/**
+ * The member that a new member waits for: one without an address, or the one before it. Members
+ * that return wait for nobody, as the others may need them to become healthy.
+ */
+export function memberAhead(
+  { target, definition, active, nowMs }: Fleet,
+  instance: InstanceRow,
+): InstanceRow | undefined {
+  const { member, incarnation } = instance;
+  const isForming = target.rollout !== undefined || target.provedVersion === undefined;
+  if (member === undefined || incarnation > 0 || !isForming) return undefined;
+  const homeless = active.find((it) => it.site === undefined && it.id !== instance.id);
+  const isAwaited = (it: InstanceRow) => !isDone(it) && nowMs < patienceEndMs(definition.spec, it);
+  return homeless ?? active.find((it) => it.member === member - 1 && isAwaited(it));
+}
+
+/** When the others stop waiting for a member: its health may need a quorum of them. */
+export function patienceEndMs(spec: RunSpec, { firstRunMs = Infinity }: InstanceRow): number {
+  return firstRunMs + Math.ceil((spec.rimrock.set?.waitSeconds ?? MEMBER_WAIT_SECONDS) * 1_000);
+}

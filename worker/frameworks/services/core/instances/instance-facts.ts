@@ -1,0 +1,63 @@
+/** What an instance's row says about it. */
+
+import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
+import type * as mesos from "../../../../protocol/v1/mesos.ts";
+import type { InstanceRow, Task } from "../rows.ts";
+
+/** A task that drains shows as TASK_KILLING, so that load balancers drop it before its signal. */
+export function shownState({ launch }: InstanceRow, { state }: Task): mesos.TaskState {
+  return launch?.stop && !isTerminal(state) && !isAway(state) ? "TASK_KILLING" : state;
+}
+
+/** It should run, and has no launch. */
+export function isWaiting({ goal, launch }: InstanceRow): boolean {
+  return goal === "RUNNING" && launch === undefined;
+}
+
+/** Its tasks run, and it is not being stopped. */
+export function isRunning(instance: InstanceRow): boolean {
+  const tasks = unfinishedTasks(instance);
+  if (tasks.length === 0 || instance.launch?.stop) return false;
+  return tasks.every(({ state }) => state === "TASK_RUNNING");
+}
+
+/** False if a check fails. Undefined without health checks, and until all have a result. */
+export function healthOf(instance: InstanceRow): boolean | undefined {
+  return taskHealth({ health: unfinishedTasks(instance).flatMap(({ health }) => health) });
+}
+
+export function taskHealth({ health }: Pick<Task, "health">): boolean | undefined {
+  if (health.some(({ isAlive }) => isAlive === false)) return false;
+  return health.length > 0 && health.every(({ isAlive }) => isAlive) ? true : undefined;
+}
+
+/** Running, healthy and ready: it belongs in the list of endpoints. */
+export function isServing(instance: InstanceRow): boolean {
+  const passes = ({ health, isReady, restart }: Task) =>
+    isReady && !restart?.down && health.every(({ isAlive }) => isAlive);
+  return (
+    isRunning(instance) && unfinishedTasks(instance).every((it) => passes(it) && !it.unreachable)
+  );
+}
+
+/** What a deployment waits for. */
+export function isDone(instance: InstanceRow): boolean {
+  return instance.launch?.isProved === true && isServing(instance);
+}
+
+export function hasGauges({ launch }: InstanceRow): boolean {
+  return (
+    launch?.tasks.some((it) => it.gaugeRequest || it.rights || it.gauges?.readings.length) === true
+  );
+}
+
+/** When its last task began to run, or else when it was launched or began to wait. */
+export function startedMsOf({ launch, sinceMs }: InstanceRow): number {
+  if (launch === undefined) return sinceMs;
+  return Math.max(...launch.tasks.map(({ startedMs = launch.stagedMs }) => startedMs));
+}
+
+/** A pod goes on when one of its containers finishes. */
+function unfinishedTasks({ launch }: InstanceRow): readonly Task[] {
+  return launch?.tasks.filter(({ state }) => state !== "TASK_FINISHED") ?? [];
+}

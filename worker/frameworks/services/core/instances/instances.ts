@@ -1,0 +1,157 @@
+/** The moves in an instance's life. Each marks its service dirty. */
+
+import { type RunSpec, tasksOf } from "../../../../protocol/services/run-spec.ts";
+import { isTerminal } from "../../../../protocol/task-state.ts";
+import { uuid } from "../../../../std/uuid.ts";
+import type { Author } from "../../../core/contract.ts";
+import { instanceIdOf, taskIdOf } from "../../model/ids.ts";
+import { waitsForUnreachable } from "../placing/bounds.ts";
+import type { Definition, InstanceRow, Launch, ReleaseRow, Stop } from "../rows.ts";
+import { definitionAt, targetOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { notifyOfAllTasks, type Turn } from "../turn.ts";
+import { recordAbandoned, recordWiped } from "../volumes/given-up.ts";
+import { offlineModeOf } from "./offline-mode.ts";
+
+/** A member's id ends in its number, so that its volumes can be told apart without its row. */
+const MEMBER_DIGITS = 5;
+
+export function memberInId(instanceId: string): number {
+  return Number(instanceId.slice(-MEMBER_DIGITS));
+}
+
+export function hasVolumes({ reservation }: InstanceRow): boolean {
+  return reservation !== undefined && reservation.volumeIds.length > 0;
+}
+
+export function putInstance(turn: Turn, instance: InstanceRow): InstanceRow {
+  const before = turn.state.instances.get(instance.id);
+  turn.dirty.add(instance.serviceId);
+  turn.state.instances.put(instance);
+  forgetLostAgent(turn, before?.site?.agentId);
+  return instance;
+}
+
+export function createInstance(
+  turn: Turn,
+  { id: serviceId, version, revision }: Definition,
+  own: Partial<Pick<InstanceRow, "id" | "member" | "site">> = {},
+): InstanceRow {
+  const seq = turn.state.tables.newSeq();
+  const id = newInstanceId(turn, serviceId, own.member);
+  const fresh = { goal: "RUNNING", incarnation: 0, sinceMs: turn.nowMs } as const;
+  return putInstance(turn, { seq, id, serviceId, version, revision, ...fresh, ...own });
+}
+
+export function newInstanceId(turn: Turn, serviceId: string, member: number | undefined): string {
+  // A step's seed has only 32 bits, so the time goes into the id as well.
+  const time = (turn.nowMs >>> 0).toString(16).padStart(8, "0");
+  const number = member?.toString().padStart(MEMBER_DIGITS, "0") ?? "";
+  const tail = `${time}${number}`.slice(-12);
+  return instanceIdOf(serviceId, `${uuid(turn.random).slice(0, -tail.length)}${tail}`);
+}
+
+export function stagedLaunch(
+  { nowMs }: Turn,
+  spec: RunSpec,
+  { id, incarnation }: Pick<InstanceRow, "id" | "incarnation">,
+): Launch {
+  const tasks = tasksOf(spec).map(({ name, healthChecks, readinessChecks }) => ({
+    id: taskIdOf(id, name, incarnation),
+    name,
+    state: "TASK_STAGING" as const,
+    changedMs: nowMs,
+    ipAddresses: [],
+    health: Array.from({ length: healthChecks }, () => ({ consecutiveFailures: 0 })),
+    isReady: readinessChecks === 0,
+    offline: offlineModeOf(spec),
+  }));
+  return { stagedMs: nowMs, tasks, isProved: false };
+}
+
+/** Stores the instance and ends its launch, if it has one. What follows depends on its goal. */
+export function stopInstance(turn: Turn, instance: InstanceRow): void {
+  const { launch } = instance;
+  if (launch === undefined || launch.stop !== undefined) {
+    putInstance(turn, instance);
+    return;
+  }
+  const stop = newStop(turn, instance);
+  notifyOfAllTasks(turn, putInstance(turn, { ...instance, launch: { ...launch, stop } }));
+}
+
+/** Only an instance that may have been among the endpoints has requests to finish. */
+export function newStop({ state, nowMs }: Turn, instance: InstanceRow): Stop {
+  const { serviceId } = instance;
+  const newest =
+    state.services.get(serviceId) ??
+    definitionAt(state, serviceId, targetOf(state, serviceId).version);
+  const { drainSeconds } = newest.spec.rimrock;
+  const mayHaveServed = instance.launch?.tasks.some(
+    (task) =>
+      task.state === "TASK_RUNNING" && task.health.every((it) => it.firstSuccessMs !== undefined),
+  );
+  if (!mayHaveServed || drainSeconds === 0) return { state: "KILLING" };
+  return { state: "DRAINING", dueMs: nowMs + Math.ceil(drainSeconds * 1_000) };
+}
+
+/** A successor must not start while this one has data, or may still run under the same number. */
+export function holdsItsPlace(instance: InstanceRow): boolean {
+  return hasVolumes(instance) || (instance.member !== undefined && instance.launch !== undefined);
+}
+
+/** The service no longer needs it. Its volumes stay. */
+export function retire(turn: Turn, instance: InstanceRow): void {
+  if (holdsItsPlace(instance)) stopInstance(turn, { ...instance, goal: "STOPPED" });
+  else if (instance.launch && keepsUnreachable(turn.state, instance.serviceId))
+    stopInstance(turn, { ...instance, goal: "DECOMMISSIONED" });
+  else decommission(turn, instance, {});
+}
+
+/** Whether the service keeps unreachable instances until they end, or are wiped or deleted. */
+export function keepsUnreachable(state: State, serviceId: string): boolean {
+  const { version, count } = targetOf(state, serviceId);
+  const { spec } = definitionAt(state, serviceId, version);
+  return state.services.has(serviceId) && waitsForUnreachable(spec, count);
+}
+
+/** It goes for good, and its volumes are destroyed in the name of `author`. */
+export function decommission(turn: Turn, instance: InstanceRow, author: Author): void {
+  if (hasVolumes(instance)) recordWiped(turn, instance.id, author);
+  const isOver = instance.launch === undefined || instance.lostSinceMs !== undefined;
+  if (isOver) removeInstance(turn, instance);
+  else stopInstance(turn, { ...instance, goal: "DECOMMISSIONED" });
+}
+
+/** Tasks that may still run are killed when they return. Volumes stay, unless they were wiped. */
+export function removeInstance(turn: Turn, instance: InstanceRow): void {
+  const { state } = turn;
+  const { id, site, reservation, launch } = instance;
+  const keepsData = hasVolumes(instance) && state.cold.wiped.get(id) === undefined;
+  const mayRun = launch?.tasks.some((task) => !isTerminal(task.state));
+  if (mayRun || keepsData) recordAbandoned(turn, id);
+  if (site && reservation && !keepsData) {
+    const { role, isConfirmed } = reservation;
+    askForRelease(turn, { id, agentId: site.agentId, role, isSent: !isConfirmed });
+  }
+  state.instances.delete(id);
+  turn.dirty.add(instance.serviceId);
+  forgetLostAgent(turn, site?.agentId);
+}
+
+/** Gives up a place whose reservation never came about. Volumes that a task may have used stay. */
+export function dropUnreserved(turn: Turn, instance: InstanceRow): void {
+  if (instance.incarnation === 0) decommission(turn, instance, {});
+  else removeInstance(turn, instance);
+}
+
+export function askForRelease({ state }: Turn, release: Omit<ReleaseRow, "seq">): void {
+  const seq = state.releases.get(release.id)?.seq ?? state.tables.newSeq();
+  state.releases.put({ ...release, seq });
+  state.session.revive(release.role);
+}
+
+export function forgetLostAgent({ state }: Turn, agentId: string | undefined): void {
+  if (agentId === undefined || state.index.instancesOfAgent.has(agentId)) return;
+  if (state.agents.get(agentId)?.isLost) state.agents.delete(agentId);
+}

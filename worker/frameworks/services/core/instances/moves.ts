@@ -1,0 +1,45 @@
+/** Moves instances off agents that are near maintenance, within the bounds of an update. */
+
+import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
+import { rollingBounds, staysInPlace } from "../placing/bounds.ts";
+import { canSpareOne } from "../placing/preemption.ts";
+import type { Turn } from "../turn.ts";
+import type { Fleet } from "./fleet.ts";
+import { isDone } from "./instance-facts.ts";
+import { stopInstance } from "./instances.ts";
+import { addInstances, isInformed, retireSurplus, scale, shrink } from "./scale.ts";
+
+/** A move never stops a service's only instance before its successor runs. */
+export function canMove(spec: RunSpec, count: number): boolean {
+  return !staysInPlace(spec) && rollingBounds(spec, { count }).maxCapacity > 1;
+}
+
+/** Takes the place of `scale` while some instances are displaced. Busy ones stay until idle. */
+export function move(turn: Turn, fleet: Fleet): void {
+  const { target, definition, active, leaving, displaced } = fleet;
+  const { count } = target;
+  const { maxCapacity } = rollingBounds(definition.spec, { count });
+  if (maxCapacity <= count) {
+    moveWithoutSpare(turn, fleet);
+    return;
+  }
+  const staying = active.filter((it) => !displaced.has(it));
+  const room = Math.max(count, maxCapacity - leaving.length) - active.length;
+  addInstances(turn, fleet, Math.min(count - staying.length, room));
+  shrink(turn, fleet, staying);
+  const free = [...displaced].filter((it) => !wasLastSeenBusy(it));
+  const busy = [...displaced].filter(wasLastSeenBusy);
+  const kept = count - [...staying, ...busy].filter(isDone).length;
+  retireSurplus(turn, fleet, free, Math.max(0, kept));
+}
+
+/** One at a time stops, and then starts elsewhere. */
+function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
+  const { target, definition, active, displaced } = fleet;
+  scale(turn, fleet);
+  if (active.length !== target.count || !canMove(definition.spec, target.count)) return;
+  const first = [...displaced].find((it) => !wasLastSeenBusy(it));
+  const isSafe = isInformed(turn.state) && active.every(isDone);
+  if (first && isSafe && canSpareOne(turn.state, target.id)) stopInstance(turn, first);
+}

@@ -1,0 +1,43 @@
+/** When agents may restart a service's instances without the control plane (decision 35). */
+
+import type { RestartPolicy } from "../../../../protocol/rimrock/checks.ts";
+import type { OfflineMode } from "../../../../protocol/services/policies.ts";
+import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { hasCustomExecutor, mostInstancesOf } from "../../model/pool.ts";
+import { exclusiveVolumesOf } from "../../model/spec-rules.ts";
+import { waitsForUnreachable } from "../placing/bounds.ts";
+
+/** A machine that boots offline cannot know whether its instances have been replaced. */
+export function offlineModeOf(spec: RunSpec): OfflineMode {
+  const { offline, set } = spec.rimrock;
+  if (hasCustomExecutor(spec)) return "never";
+  if (offline !== undefined) return offline;
+  if (!mustNotRunTwice(spec)) return "always";
+  const isReplacedAutomatically =
+    set?.replaceAfterSeconds !== undefined || schedulingOf(spec).unreachableStrategy !== "disabled";
+  return isReplacedAutomatically ? "never" : "crash";
+}
+
+export function mustNotRunTwice(spec: RunSpec): boolean {
+  const { set, everyAgent } = spec.rimrock;
+  const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
+  const count = mostInstancesOf(spec);
+  const isSingle = count <= 1 && !everyAgent && minimumHealthCapacity + maximumOverCapacity === 0;
+  return (
+    isSingle ||
+    set !== undefined ||
+    exclusiveVolumesOf(spec).length > 0 ||
+    waitsForUnreachable(spec, count)
+  );
+}
+
+export function restartPolicyOf(spec: RunSpec): RestartPolicy {
+  const { backoff, backoffFactor, maxLaunchDelay } = schedulingOf(spec).backoff;
+  return {
+    mode: offlineModeOf(spec),
+    backoff_seconds: backoff,
+    backoff_factor: backoffFactor,
+    max_delay_seconds: maxLaunchDelay,
+    ...(spec.rimrock.set && { variables: [{ key: "RIMROCK_MEMBER_START", value: "again" }] }),
+  };
+}

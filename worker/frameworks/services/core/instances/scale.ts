@@ -1,0 +1,162 @@
+/** Keeps the right number of instances. */
+
+import { schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { chooseVictims } from "../../../../sdk/placement/victims.ts";
+import { needsOf } from "../../model/needs.ts";
+import { provenOf, releaseTimes } from "../autoscaling/pool.ts";
+import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
+import { forbidsOverlap } from "../placing/bounds.ts";
+import type { Definition, InstanceRow } from "../rows.ts";
+import type { State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { type Fleet, usedCapacity } from "./fleet.ts";
+import { isDone, isRunning, isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
+import { createInstance, putInstance, retire } from "./instances.ts";
+
+/** A service has rows for so many waiting instances, however many it asks for. */
+const WAITING_MAX = 1_000;
+
+export function scale(turn: Turn, fleet: Fleet): void {
+  const { active, target, definition } = fleet;
+  const used = forbidsOverlap(definition.spec, target.count) ? usedCapacity(fleet) : active.length;
+  const proven = provenOf(turn.state, fleet);
+  addInstances(turn, fleet, target.count - used, proven);
+  // Stopping an instance that tries the new version would only make the update take another.
+  const count = target.count - fleet.fresh.length;
+  if (proven && fleet.isUpdating && count >= 0)
+    shrink(turn, { ...fleet, target: { ...target, count } }, fleet.old);
+  else shrink(turn, fleet, active);
+}
+
+/** Instances that keep volumes come back first. With `proven`, they run that version. */
+export function addInstances(turn: Turn, fleet: Fleet, count: number, proven?: Definition): void {
+  if (count <= 0) return;
+  const stopped = fleet.unsettled
+    .filter(({ goal }) => goal === "STOPPED")
+    // The new version may have converted the data.
+    .filter(({ revision }) => !proven || revision !== fleet.definition.revision)
+    .slice(0, count);
+  for (const instance of stopped) {
+    // One that is still stopping keeps the version of its launch.
+    const { version, revision } = proven && !instance.launch ? proven : instance;
+    if (proven)
+      putInstance(turn, { ...instance, goal: "RUNNING", version, revision, isUpdating: undefined });
+    else resume(turn, instance);
+  }
+  const alike = fleet.pending.filter(
+    ({ revision }) => (revision === fleet.definition.revision) === !proven,
+  );
+  const room = WAITING_MAX - alike.filter(isWaiting).length;
+  for (let left = Math.min(count - stopped.length, room); left > 0; left--) {
+    createInstance(turn, proven ?? fleet.definition);
+  }
+}
+
+export function resume(turn: Turn, instance: InstanceRow): void {
+  putInstance(turn, { ...instance, goal: "RUNNING", isUpdating: true });
+}
+
+/** Retires the instances beyond the target's count. A pool waits until they have been idle. */
+export function shrink(turn: Turn, fleet: Fleet, instances: readonly InstanceRow[]): void {
+  const { target, definition, nowMs } = fleet;
+  if (!target.pool?.isOn || !definition.spec.rimrock.pool?.busy) {
+    retireSurplus(turn, fleet, instances, target.count);
+    return;
+  }
+  const releaseMsOf = releaseTimes(fleet);
+  const idle = instances
+    .filter((it) => releaseMsOf(it) <= nowMs)
+    .map((it) => (it.launch ? { ...it, launch: { ...it.launch, isScaledIn: true } } : it));
+  retireSurplus(turn, fleet, idle, Math.max(0, target.count - (instances.length - idle.length)));
+}
+
+/** Those that do not serve go first; then outdated ones, then those in crowded places. */
+export function retireSurplus(
+  turn: Turn,
+  fleet: Fleet,
+  instances: readonly InstanceRow[],
+  kept: number,
+): void {
+  const { state } = turn;
+  if (instances.length <= kept || !isInformed(state)) return;
+  const ranks = ranked(state, fleet, instances);
+  const current = state.services.get(fleet.target.id)?.revision;
+  const hasCurrent = ranks.some(({ revision }) => revision === current);
+  const goesFirst = (it: Rank): boolean => !it.isDone || (hasCurrent && it.revision !== current);
+  const victims = chooseVictims(ranks, {
+    count: instances.length - kept,
+    constraints: needsOf(fleet.definition.spec).constraints ?? [],
+    placement: fleet.definition.spec.rimrock.placement,
+    siteOf: (it) => (goesFirst(it) || !it.agentId ? undefined : state.agents.get(it.agentId)),
+  });
+  for (const { instance } of victims) retire(turn, instance);
+}
+
+/** Until a reconciliation is over, an instance that looks healthy may be dead. */
+export function isInformed({ session }: State): boolean {
+  return session.ledger.isReconciled;
+}
+
+export function inKillOrder(
+  state: State,
+  fleet: Fleet,
+  instances: readonly InstanceRow[],
+): readonly InstanceRow[] {
+  return ranked(state, fleet, instances).map(({ instance }) => instance);
+}
+
+interface Rank extends Pick<InstanceRow, "seq" | "revision" | "member"> {
+  readonly instance: InstanceRow;
+  readonly worth: number;
+  readonly startedMs: number;
+  readonly isDone: boolean;
+  readonly agentId: string | undefined;
+}
+
+function ranked(state: State, { definition }: Fleet, instances: readonly InstanceRow[]): Rank[] {
+  const sign = schedulingOf(definition.spec).killSelection === "YOUNGEST_FIRST" ? -1 : 1;
+  const current = state.services.get(definition.id)?.revision;
+  const worth = (it: Rank): number => it.worth + Number(it.revision === current);
+  const place = (it: Rank): number => (it.member === undefined ? sign * it.startedMs : -it.member);
+  return instances
+    .map(rankOf)
+    .sort((a, b) => worth(a) - worth(b) || place(a) - place(b) || sign * (a.seq - b.seq));
+}
+
+/** Rows are immutable, and an update ranks the remaining ones for each instance that it stops. */
+const knownRanks = new WeakMap<InstanceRow, Rank>();
+
+function rankOf(instance: InstanceRow): Rank {
+  const known = knownRanks.get(instance);
+  if (known !== undefined) return known;
+  const { seq, revision, member, site } = instance;
+  const worth = 4 * worthOf(instance) + 2 * Number(wasLastSeenBusy(instance));
+  const [startedMs, agentId] = [startedMsOf(instance), site?.agentId];
+  const rank = {
+    instance,
+    seq,
+    revision,
+    member,
+    worth,
+    startedMs,
+    agentId,
+    isDone: isDone(instance),
+  };
+  knownRanks.set(instance, rank);
+  return rank;
+}
+
+/** The first of these stages that applies. */
+function worthOf(instance: InstanceRow): number {
+  const { launch, site, lostSinceMs } = instance;
+  return [
+    site === undefined,
+    lostSinceMs !== undefined,
+    launch === undefined || launch.stop !== undefined,
+    launch?.tasks.some(({ state }) => state === "TASK_STAGING"),
+    !isRunning(instance),
+    !isServing(instance),
+    !isDone(instance),
+    true,
+  ].indexOf(true);
+}

@@ -1,0 +1,58 @@
+/** Instances that need an operator, because their machine is lost or its network is broken. */
+
+import { shortId } from "../../../../protocol/ids.ts";
+import { instanceName } from "../../../../protocol/services/instance-name.ts";
+import type { InstanceRow } from "../rows.ts";
+import { definitionOf } from "../selectors.ts";
+import { announce, type Turn } from "../turn.ts";
+import type { Fleet } from "./fleet.ts";
+import { hasVolumes, putInstance } from "./instances.ts";
+import { expungeMsOf } from "./tend.ts";
+
+/** Once for each loss. */
+export function announceStuck(turn: Turn, fleet: Fleet): void {
+  for (const instance of fleet.unsettled) {
+    if (instance.lostSinceMs === instance.announcedLossMs) continue;
+    const text = whyStuck(fleet, instance);
+    if (text === undefined) continue;
+    announce(turn, fleet.definition, "service.stuck", text);
+    putInstance(turn, { ...instance, announcedLossMs: instance.lostSinceMs });
+  }
+}
+
+/** Its agent has already tried to repair the network. */
+export function announceCutOff(turn: Turn, instance: InstanceRow, why: string): void {
+  const name = `${instanceLabel(instance)} on ${instance.site?.hostname}`;
+  const text = `${name} cannot be reached at its published address: ${why}`;
+  announce(turn, definitionOf(turn.state, instance), "service.stuck", text);
+}
+
+/** Ends with the command that frees the instance. Undefined unless it is stuck. */
+export function whyStuck(fleet: Fleet, instance: InstanceRow): string | undefined {
+  const { lostSinceMs, isDrained, launch, goal, site, serviceId } = instance;
+  if (lostSinceMs === undefined || isDrained) return undefined;
+  const name = instanceLabel(instance);
+  const ifDown = `If the machine is permanently down${launch ? " and powered off" : ""}`;
+  // `agent gone` alone may leave an instance waiting for its volumes.
+  const isPinned = goal === "RUNNING" && hasVolumes(instance);
+  if (fleet.keepsUnreachable && launch !== undefined && !isPinned) {
+    return (
+      `${name} may still be running on ${site?.hostname}, which is unreachable. ` +
+      `${ifDown}, run: rimrock agent gone ${shortId(site?.agentId ?? "")}`
+    );
+  }
+  if (goal !== "RUNNING" || expungeMsOf(fleet, instance) < Infinity) return undefined;
+  const [data, loss] = hasVolumes(instance)
+    ? [" and has the instance's volumes", " with empty volumes"]
+    : ["", ""];
+  return (
+    `${name} is assigned to agent ${site?.hostname}, which is unreachable${data}. ` +
+    `The instance ${launch ? "may still be running" : "starts when the agent returns"}. ` +
+    `${ifDown}, start it elsewhere${loss}: ` +
+    `rimrock service kill ${serviceId} ${instanceName(instance)} --replace`
+  );
+}
+
+export function instanceLabel(instance: InstanceRow): string {
+  return `${instance.member === undefined ? "Instance" : "Member"} ${instanceName(instance)}`;
+}

@@ -1,0 +1,61 @@
+/** The limits that a definition sets on where its instances run, and on how many run at once. */
+
+import {
+  isPod,
+  isResident,
+  type RunSpec,
+  schedulingOf,
+} from "../../../../protocol/services/run-spec.ts";
+
+/** Whether its instances stay on their agents. An update then stops each before it starts it. */
+export function staysInPlace(spec: RunSpec): boolean {
+  return spec.rimrock.everyAgent || reserves(spec);
+}
+
+/** A set without volumes reserves too, so that nobody takes a member's ports. */
+export function reserves(spec: RunSpec): boolean {
+  return isResident(spec) || spec.rimrock.set !== undefined;
+}
+
+/** How many healthy instances preemption must leave; undefined without a disruption budget. */
+export function keepOf({ rimrock: { keep, set } }: RunSpec, count: number): number | undefined {
+  return keep ?? (set && Math.max(0, count - 1));
+}
+
+export interface Bounds {
+  /** The update stops no serving instance if that would leave fewer. */
+  readonly minHealthy: number;
+  readonly maxCapacity: number;
+}
+
+/** Marathon's arithmetic. The bounds differ by at least 1, or nothing could move. */
+export function rollingBounds(
+  spec: RunSpec,
+  {
+    count,
+    isRollBack = false,
+  }: { readonly count: number; readonly isRollBack?: boolean | undefined },
+): Bounds {
+  const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
+  // In floating point, 100 × 0.07 is a little more than 7.
+  const times = (factor: number) => Math.round(count * factor * 1e6) / 1e6;
+  const asked = Math.ceil(times(minimumHealthCapacity));
+  const most = Math.floor(times(1 + maximumOverCapacity));
+  const isAttached =
+    !isPod(spec) && spec.container?.volumes.some((it) => it.external?.shared === false);
+  const maxCapacity = staysInPlace(spec) || isAttached ? count : Math.max(most, asked + 1);
+  const wanted = isRollBack || spec.rimrock.set !== undefined ? count : asked;
+  return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
+}
+
+/** Whether an instance that is stopping must end before another starts in its place. */
+export function forbidsOverlap(spec: RunSpec, wanted: number): boolean {
+  // A suspended service may be scaled up again while its last instance is still stopping.
+  const count = Math.max(1, wanted);
+  return !staysInPlace(spec) && rollingBounds(spec, { count }).maxCapacity <= count;
+}
+
+/** Whether that also holds for an unreachable instance, which may still be running. */
+export function waitsForUnreachable(spec: RunSpec, count: number): boolean {
+  return schedulingOf(spec).unreachableStrategy === "disabled" && forbidsOverlap(spec, count);
+}

@@ -1,0 +1,60 @@
+/**
+ * One instance on every agent. Such a service always wants offers, and refuses them for long, so
+ * an agent that joins makes itself known with its first offer.
+ */
+
+import { admits } from "../../../../sdk/placement/constraints.ts";
+import { fieldOf, type Site } from "../../../../sdk/placement/site.ts";
+import { needsOf } from "../../model/needs.ts";
+import type { Fleet } from "../instances/fleet.ts";
+import { isDone } from "../instances/instance-facts.ts";
+import { createInstance, retire, stopInstance } from "../instances/instances.ts";
+import { resume } from "../instances/scale.ts";
+import { agentOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+
+export function coverAgents(turn: Turn, fleet: Fleet, sites: readonly Site[]): void {
+  const { target, definition, all } = fleet;
+  if (target.count === 0) return;
+  const byAgent = new Map(all.map((instance) => [instance.site?.agentId, instance]));
+  for (const { agentId, hostname } of sites.filter(admission(turn.state, fleet))) {
+    const known = byAgent.get(agentId);
+    if (known?.goal === "STOPPED") resume(turn, known);
+    if (!known) createInstance(turn, definition, { site: { agentId, hostname, hostPorts: [] } });
+  }
+}
+
+/** Agents that no longer fit keep their instances until one runs on an agent that does. */
+export function keepOnePerAgent(turn: Turn, fleet: Fleet): void {
+  const { target, definition, all, old, isUpdating } = fleet;
+  const isAdmitted = admission(turn.state, fleet);
+  const hasMoved = all
+    .filter(isDone)
+    .flatMap((it) => agentOf(turn.state, it) ?? [])
+    .some(isAdmitted);
+  const covered = new Set<string>();
+  for (const instance of all.filter(({ goal }) => goal === "RUNNING")) {
+    const site = agentOf(turn.state, instance);
+    const fits = site !== undefined && (isAdmitted(site) || (instance.launch && !hasMoved));
+    if (target.count === 0 || !fits || covered.has(site.agentId)) {
+      retire(turn, instance);
+      continue;
+    }
+    covered.add(site.agentId);
+    // The update does not wait for a lost agent, whose instance follows when it returns.
+    const isLeftBehind =
+      isUpdating && old.length === 0 && instance.revision !== definition.revision;
+    if (isLeftBehind && !instance.isUpdating) stopInstance(turn, { ...instance, isUpdating: true });
+  }
+}
+
+function admission({ session }: State, { definition }: Fleet): (site: Site) => boolean {
+  const { constraints = [] } = needsOf(definition.spec);
+  const home = constraints.some(({ field }) => field === "@region")
+    ? undefined
+    : session.homeRegion;
+  return (site) =>
+    (home === undefined || (site.region ?? home) === home) &&
+    constraints.every((constraint) => admits(constraint, fieldOf(site, constraint.field)));
+}

@@ -1,0 +1,271 @@
+/** Places one service's waiting instances on a batch of offers. */
+
+import { precedes } from "../../../../sdk/placement/candidates.ts";
+import type { Failures } from "../../../../sdk/placement/failures.ts";
+import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";
+import type { Claim, Placement, Placer, Wish } from "../../../../sdk/placement/placer.ts";
+import type { Verdict } from "../../../../sdk/placement/reasons.ts";
+import type { Site } from "../../../../sdk/placement/site.ts";
+import { Spread } from "../../../../sdk/placement/spread.ts";
+import { defined } from "../../../../std/assert.ts";
+import { memorySize } from "../../../../std/memory-size.ts";
+import type { Author } from "../../../core/contract.ts";
+import { inTrace } from "../../../core/rights.ts";
+import { needsFor } from "../../../core/tenants.ts";
+import { ancestorsOf } from "../../model/ids.ts";
+import { launchOperation } from "../../model/launch.ts";
+import { needsOf } from "../../model/needs.ts";
+import { failedLaunches } from "../instances/backoff.ts";
+import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "../instances/fleet.ts";
+import { dropUnreserved, hasVolumes, putInstance, stagedLaunch } from "../instances/instances.ts";
+import { restartPolicyOf } from "../instances/offline-mode.ts";
+import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
+import type { Definition, InstanceRow } from "../rows.ts";
+import { agentOf, definitionAt, lockOf, ownedOf } from "../selectors.ts";
+import { notify, notifyOfAllTasks, type Turn } from "../turn.ts";
+import { newReservation } from "../volumes/reservations.ts";
+import { nextIncarnation } from "../volumes/strays.ts";
+import { addressVariables } from "./address-variables.ts";
+import { reserves, staysInPlace } from "./bounds.ts";
+import { claimIdOf } from "./claims.ts";
+import { coverAgents } from "./every-agent.ts";
+import { withVerdicts } from "./offer-record.ts";
+import { gatheringEndMs, limitsNeighbors } from "./want.ts";
+
+const WORK_PER_LAUNCH = 10;
+
+/** What one batch of offers may still launch. Each task carries its own copy of its files. */
+interface Budget {
+  bytesLeft: number;
+}
+
+/** The instances of one version, and where their verdicts go. */
+interface Placing {
+  readonly pool: OfferPool<Author>;
+  readonly fleet: Fleet;
+  readonly definition: Definition;
+  readonly verdicts: Verdict[];
+  readonly budget: Budget;
+}
+
+/** Returns the work that it took, in looks at an offer. */
+export function placeService(
+  turn: Turn,
+  pool: OfferPool<Author>,
+  { id, role, budget }: { readonly id: string; readonly role: string; readonly budget: Budget },
+): number {
+  const { state, nowMs } = turn;
+  let fleet = fleetOf(state, id, nowMs);
+  const { spec, author } = fleet.definition;
+  if (spec.rimrock.everyAgent && spec.role === role) {
+    coverAgents(turn, fleet, pool.sites(role, needsFor(author, needsOf(spec)).abilities));
+    fleet = fleetOf(state, id, nowMs);
+  }
+  const verdicts: Verdict[] = [];
+  const placeable = placeableOf(fleet, nowMs).filter(({ isUpdating }) => !isUpdating);
+  for (const version of new Set(placeable.map((it) => it.version))) {
+    const definition = definitionAt(state, id, version);
+    const instances = placeable.filter((it) => it.version === version);
+    if (definition.spec.role === role)
+      placeAll(turn, { pool, fleet, definition, verdicts, budget }, instances);
+  }
+  for (const { misfit, site } of verdicts)
+    if (misfit?.isMomentary) state.index.line.used(role, site.agentId);
+  if (verdicts.length > 0 && fleet.pending.some((it) => !state.instances.get(it.id)?.launch)) {
+    state.cold.offers.put(id, withVerdicts(state.cold.offers.get(id), verdicts));
+    notify(turn, [ownedOf(fleet.definition)], { type: "WAIT_CHANGED", id });
+  }
+  return verdicts.reduce((work, { misfit }) => work + (misfit ? 1 : WORK_PER_LAUNCH), 0);
+}
+
+function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
+  const { pool, fleet, definition, verdicts, budget } = placing;
+  const { spec } = definition;
+  const { line } = turn.state.index;
+  const rejections = { record: (verdict: Verdict) => verdicts.push(verdict) };
+  const failures = failuresOf(turn, placing);
+  const bytes = memorySize(spec);
+  let roaming: Pick<Placer, "next"> | undefined;
+  for (const instance of instances) {
+    if (budget.bytesLeft <= 0) {
+      // The rest needs these offers again.
+      for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
+      turn.state.session.batch.unused.delete(claimIdOf(spec.id));
+      turn.state.session.revive(spec.role);
+      return;
+    }
+    const { site, member } = instance;
+    let placer: Pick<Placer, "next">;
+    if (site === undefined) {
+      if (roaming === undefined && awaitsBetterAgent(turn, placing)) {
+        for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
+        return;
+      }
+      roaming ??= roamingPlacer(turn, placing, { rejections, failures });
+      placer = roaming;
+    } else {
+      // Its peers were taken into account when its agent was chosen.
+      const keptPorts = member === undefined ? undefined : site.hostPorts;
+      const needs = needsFor(definition.author, needsOf(spec, keptPorts));
+      placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections, failures });
+    }
+    const asked = verdicts.length;
+    const placement = placer.next(claimOf(definition, instance));
+    if (placement === undefined) {
+      const isRefused = verdicts.length > asked;
+      if (isRefused && instance.reservation?.isConfirmed === false) dropUnreserved(turn, instance);
+      continue;
+    }
+    line.used(spec.role, placement.site.agentId);
+    turn.state.session.batch.unused.delete(claimIdOf(spec.id));
+    const placed = withPlacement(instance, definition, placement);
+    putInstance(turn, placed);
+    if (placement.isResizing || memberAhead(fleet, instance))
+      pool.prepare(placement, definition.author);
+    else {
+      launch(turn, placing, placed, placement);
+      budget.bytesLeft -= bytes;
+    }
+  }
+}
+
+/** An instance breaks UNIQUE or MAX_PER with one that it replaces only if no other agent fits. */
+function roamingPlacer(
+  turn: Turn,
+  placing: Placing,
+  given: Pick<Wish, "rejections" | "failures">,
+): Pick<Placer, "next"> {
+  const { pool, definition } = placing;
+  const { replaced, isGathering, ...peers } = peersOf(turn, placing);
+  const needs = needsFor(definition.author, needsOf(definition.spec));
+  const sinceMs = needs.placement === "pack" ? waitingSinceMs(placing, turn.nowMs) : undefined;
+  const wish = { ...peers, ...given, needs, sinceMs };
+  const apart = pool.placer({ ...wish, replaced });
+  if (isGathering || replaced === undefined) return apart;
+  let beside: Placer | undefined;
+  return {
+    next(claim) {
+      const placement = apart.next(claim);
+      if (placement !== undefined) return placement;
+      beside ??= pool.placer(wish);
+      return beside.next(claim);
+    },
+  };
+}
+
+/**
+ * The end of an old instance brings the offer of its agent alone, where a new one may run already.
+ * If another agent would spread them better, the update waits once, for the answer to its REVIVE.
+ */
+function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
+  const { pool, fleet, definition } = placing;
+  if (!fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
+  // Any agent that this batch lacks may be fuller.
+  if (definition.spec.rimrock.placement === "pack") return true;
+  const { spread } = peersOf(turn, placing);
+  const crowdOf = (site: Site) => [spread.beside(site, "@zone"), spread.beside(site, "hostname")];
+  const offered = pool.sites(definition.spec.role).map(crowdOf);
+  const isBetter = (site: Site) => offered.every((crowd) => precedes(crowdOf(site), crowd));
+  return turn.state.agents.rows().some((agent) => !agent.isLost && isBetter(agent));
+}
+
+function failuresOf({ state, nowMs }: Turn, placing: Placing): Failures | undefined {
+  const { fleet, definition } = placing;
+  const { target } = fleet;
+  const launches = failedLaunches(target, definition.revision, nowMs);
+  if (launches.length === 0) return undefined;
+  const agents = state.agents.rows().filter(({ isLost }) => !isLost);
+  return { launches, sinceMs: waitingSinceMs(placing, nowMs), agents };
+}
+
+function waitingSinceMs({ fleet }: Placing, nowMs: number): number {
+  const times = placeableOf(fleet, nowMs).map((it) => Math.max(it.sinceMs, launchMsOf(fleet, it)));
+  return Math.min(...times);
+}
+
+/** During an update, constraints always hold among the instances of each revision. */
+function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
+  const { target, active, leaving, displaced } = fleet;
+  const isReplacing = fleet.isUpdating && !staysInPlace(definition.spec);
+  const isPeer = (it: InstanceRow): boolean =>
+    !displaced.has(it) && (!isReplacing || it.revision === definition.revision);
+  const spreadOf = (instances: readonly InstanceRow[]): Spread =>
+    new Spread(instances.flatMap((it) => agentOf(state, it) ?? []));
+  const placed = [...active, ...leaving];
+  const others = limitsNeighbors(definition.spec) ? placed.filter((it) => !isPeer(it)) : [];
+  const isGathering = nowMs < gatheringEndMs(fleet, target.queuedMs);
+  return {
+    spread: spreadOf(placed.filter(isPeer)),
+    replaced: others.length > 0 ? spreadOf(others) : undefined,
+    isGathering,
+    instances: target.count,
+    awaited: isGathering ? state.agents.rows().filter(({ isLost }) => !isLost) : undefined,
+  };
+}
+
+function claimOf({ spec }: Definition, instance: InstanceRow): Claim {
+  const { id: key, site, reservation } = instance;
+  const volumes = reservation?.isConfirmed && hasVolumes(instance) ? "EXISTING" : "NEW";
+  const held = { key, volumes, resizes: volumes === "EXISTING" } as const;
+  return { agentId: site?.agentId, reservation: reserves(spec) ? held : undefined };
+}
+
+function withPlacement(
+  instance: InstanceRow,
+  { spec }: Definition,
+  { site, parts }: Placement,
+): InstanceRow {
+  const { agentId, hostname } = site;
+  return {
+    ...instance,
+    site: { agentId, hostname, hostPorts: parts.flatMap(({ ports }) => ports) },
+    reservation:
+      instance.reservation ?? (reserves(spec) ? newReservation(spec, instance.id) : undefined),
+  };
+}
+
+function launch(
+  turn: Turn,
+  { pool, definition, fleet }: Placing,
+  instance: InstanceRow,
+  placement: Placement,
+): void {
+  const { state, nowMs } = turn;
+  const { spec, version, author } = definition;
+  const { id, member: index } = instance;
+  const incarnation = nextIncarnation(state, instance);
+  const operation = launchOperation({
+    spec,
+    version,
+    instanceId: id,
+    incarnation,
+    frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
+    placement,
+    restart: restartPolicyOf(spec),
+    allowsLoopback: !definition.checksAddress,
+    checksHost: definition.checksHost,
+    enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,
+    addressVariables: addressVariables(state, pool, definition),
+    member:
+      index === undefined
+        ? undefined
+        : {
+            index,
+            start: memberStart(fleet, instance),
+            replacedIp: replacedIp(fleet, instance),
+            members: memberSites(fleetOf(state, spec.id, nowMs)),
+          },
+  });
+  pool.launch(placement, operation, inTrace(author, lockOf(state, spec.id)?.traceparent));
+  const staged = stagedLaunch(turn, spec, { id, incarnation });
+  notifyOfAllTasks(
+    turn,
+    putInstance(turn, {
+      ...instance,
+      incarnation,
+      launch: staged,
+      retryMs: undefined,
+      deferredUntilMs: undefined,
+    }),
+  );
+}

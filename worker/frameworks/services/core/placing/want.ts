@@ -1,0 +1,55 @@
+/** Whether a service needs offers. */
+
+import { constraintsOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { textHash } from "../../../../std/text-hash.ts";
+import { type Fleet, placeableOf } from "../instances/fleet.ts";
+import type { Want } from "../rows.ts";
+import { definitionOf } from "../selectors.ts";
+import type { Turn } from "../turn.ts";
+
+/** A little longer than the master withholds an agent after two declines. */
+const GATHERING_MS = 1_500;
+
+export function wantOf(
+  { state, nowMs }: Turn,
+  fleet: Fleet,
+  { isGathering }: { readonly isGathering: boolean },
+): Want | undefined {
+  const { target, definition, all, active } = fleet;
+  const placeable = placeableOf(fleet, nowMs);
+  // An offer is the only sign that an agent has returned without our task.
+  const lost = fleet.unsettled.filter(
+    ({ lostSinceMs, goal }) => lostSinceMs !== undefined && goal !== "STOPPED",
+  );
+  const roles = new Set([...placeable, ...lost].map((it) => definitionOf(state, it).spec.role));
+  if (definition.spec.rimrock.everyAgent && target.count > 0) roles.add(definition.spec.role);
+  if (roles.size === 0) return undefined;
+  const waiting = placeable.map(({ id, incarnation, version, site }) => [
+    id,
+    incarnation,
+    version,
+    site?.agentId,
+  ]);
+  // An instance that goes may free a value of a constraint.
+  const counts = [all.length, active.length, fleet.displaced.size, target.count];
+  const digest = textHash([target.version, isGathering, counts, waiting].join());
+  return { roles: [...roles], digest };
+}
+
+/**
+ * Until then, placement waits for agents whose offers may still come: GROUP_BY without a number
+ * keeps a share for them, and UNIQUE and MAX_PER also count the instances that are being replaced.
+ */
+export function gatheringEndMs(fleet: Fleet, queuedMs: number | undefined): number {
+  const { spec } = fleet.definition;
+  const waits =
+    constraintsOf(spec).some(([, operator, value]) => operator === "GROUP_BY" && !value) ||
+    ((fleet.isUpdating || fleet.displaced.size > 0) && limitsNeighbors(spec));
+  return waits && queuedMs !== undefined ? queuedMs + GATHERING_MS : 0;
+}
+
+export function limitsNeighbors(spec: RunSpec): boolean {
+  return constraintsOf(spec).some(
+    ([, operator]) => operator === "UNIQUE" || operator === "MAX_PER",
+  );
+}

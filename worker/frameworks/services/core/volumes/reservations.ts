@@ -1,0 +1,131 @@
+/** Compares the reservations in a batch of offers with our rows. */
+
+import {
+  isResident,
+  persistentVolumesOf,
+  type RunSpec,
+} from "../../../../protocol/services/run-spec.ts";
+import type { Holding, OfferPool } from "../../../../sdk/placement/offer-pool.ts";
+import { persistenceId } from "../../../../sdk/placement/reservations.ts";
+import { isSameJson } from "../../../../std/plain-json.ts";
+import type { Author } from "../../../core/contract.ts";
+import { parseTaskId, ROOT } from "../../model/ids.ts";
+import type { Fleet } from "../instances/fleet.ts";
+import { isWaiting } from "../instances/instance-facts.ts";
+import { createInstance, memberInId, putInstance, removeInstance } from "../instances/instances.ts";
+import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
+import { definitionOf, instancesOfService, rowsOf, straysOf } from "../selectors.ts";
+import type { Turn } from "../turn.ts";
+import { endStray, noteStray } from "./strays.ts";
+
+type Found = Omit<Holding, "site"> & { readonly site: Omit<InstanceSite, "hostPorts"> };
+
+export function newReservation(spec: RunSpec, instanceId: string): Reservation {
+  const paths = persistentVolumesOf(spec).map(({ containerPath }) => containerPath);
+  const volumeIds = paths.map((path) => persistenceId(instanceId, path));
+  return { role: spec.role, volumeIds, isConfirmed: false };
+}
+
+export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
+  const { state } = turn;
+  const holdings = pool.holdings();
+  for (const holding of holdings) {
+    const instance = state.instances.get(holding.key);
+    if (instance === undefined) reviewOrphan(turn, pool, holding);
+    else if (instance.launch === undefined) confirm(turn, instance, holding);
+  }
+  for (const { key } of holdings) turn.offeredKeys.add(key);
+  for (const role of pool.roles()) {
+    const ids = pool
+      .sites(role)
+      .flatMap(({ agentId }) => [...state.index.releasesOfAgent.get(agentId)]);
+    for (const release of rowsOf(state.releases, ids)) {
+      const isGone = release.isSent && release.role === role && !turn.offeredKeys.has(release.id);
+      // The rescinded offer may be the one on which the release was sent.
+      if (isGone && turn.hasRescind) state.session.revive(role);
+      else if (isGone) state.releases.delete(release.id);
+    }
+  }
+}
+
+/** An instance follows its data, also to an agent that has returned under a new id. */
+function confirm(turn: Turn, instance: InstanceRow, holding: Found): void {
+  const { agentId, hostname } = holding.site;
+  const { spec } = definitionOf(turn.state, instance);
+  const { reservation = newReservation(spec, instance.id), site, lostSinceMs } = instance;
+  if (reservation.isConfirmed && (site?.agentId === agentId || lostSinceMs === undefined)) return;
+  if (!holdsAll(holding, reservation)) return;
+  putInstance(turn, {
+    ...instance,
+    site: { agentId, hostname, hostPorts: site?.hostPorts ?? [] },
+    reservation: { ...reservation, isConfirmed: true },
+    lostSinceMs: undefined,
+  });
+}
+
+function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): void {
+  const { state } = turn;
+  const { key: id, role, site } = holding;
+  const { agentId, hostname } = site;
+  const wiper = state.cold.wiped.get(id);
+  const known = state.strays.get(id);
+  // The volumes of a known row may be in another offer, or yet to be created.
+  if (holding.volumeIds.length < (known?.volumes?.length ?? 0)) return;
+  if (wiper !== undefined || holding.volumeIds.length === 0) {
+    const release = state.releases.get(id);
+    const isSent = pool.release(holding, wiper ?? {});
+    if (release !== undefined && isSent) state.releases.put({ ...release, agentId, isSent });
+    return;
+  }
+  const serviceId = parseTaskId(id)?.specId ?? ROOT;
+  if (adopt(turn, serviceId, holding)) return;
+  const volumes = pool.volumesOf(holding).map(({ disk, scalar }) => ({
+    path: disk?.volume?.container_path ?? "",
+    sizeMb: scalar?.value ?? 0,
+  }));
+  const seen = { agentId, hostname, volumes, pending: undefined };
+  if (known === undefined) noteStray(turn, { id, kind: "VOLUME", serviceId, role, ...seen });
+  else if (!isSameJson(known, { ...known, ...seen })) state.strays.put({ ...known, ...seen });
+}
+
+/** A stray task gives way, so that a waiting instance can start on its volumes. */
+export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): void {
+  const { state } = turn;
+  if (!isResident(definition.spec) || !active.some(isWaiting)) return;
+  for (const stray of straysOf(state, definition.id)) {
+    const { instanceId: id, incarnation } = parseTaskId(stray.id) ?? {};
+    if (id === undefined || incarnation === undefined || state.instances.has(id)) continue;
+    if (state.cold.wiped.get(id) !== undefined) continue;
+    const { agentId } = stray;
+    const site = { agentId, hostname: state.agents.get(agentId)?.hostname ?? agentId };
+    const heir = adopt(turn, definition.id, {
+      ...newReservation(definition.spec, id),
+      key: id,
+      site,
+    });
+    if (heir === undefined) continue;
+    putInstance(turn, { ...heir, incarnation });
+    endStray(turn, stray, {});
+  }
+}
+
+/** An instance that would start on empty volumes takes its service's forgotten ones instead. */
+function adopt(turn: Turn, serviceId: string, found: Found): InstanceRow | undefined {
+  const { state } = turn;
+  const { key: id } = found;
+  const blank = instancesOfService(state, serviceId).find(
+    (it) => isWaiting(it) && !it.site && (it.member === undefined || it.member === memberInId(id)),
+  );
+  if (blank === undefined || state.cold.abandoned.get(id) !== undefined) return undefined;
+  const definition = definitionOf(state, blank);
+  const { spec } = definition;
+  if (!isResident(spec) || !holdsAll(found, newReservation(spec, id))) return undefined;
+  removeInstance(turn, blank);
+  confirm(turn, createInstance(turn, definition, { id, member: blank.member }), found);
+  state.strays.delete(id);
+  return state.instances.get(id);
+}
+
+function holdsAll(holding: Found, { role, volumeIds }: Reservation): boolean {
+  return holding.role === role && volumeIds.every((id) => holding.volumeIds.includes(id));
+}

@@ -1,0 +1,161 @@
+/**
+ * What happens to volumes apart from their instances' launches. Only `decommission` and `endStray`
+ * destroy data; everything here keeps it.
+ *
+ * The volumes of a removed service stay with its stopped instances. Volumes without an instance are
+ * detached: they have a stray row, which `attach` turns into an instance again.
+ */
+
+import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";
+import type { Verdict } from "../../../../sdk/placement/reasons.ts";
+import { persistenceId } from "../../../../sdk/placement/reservations.ts";
+import { Spread } from "../../../../sdk/placement/spread.ts";
+import { isSameJson } from "../../../../std/plain-json.ts";
+import type { Author } from "../../../core/contract.ts";
+import { needsOf } from "../../model/needs.ts";
+import type { Fleet } from "../instances/fleet.ts";
+import {
+  createInstance,
+  decommission,
+  hasVolumes,
+  memberInId,
+  newInstanceId,
+  putInstance,
+  removeInstance,
+} from "../instances/instances.ts";
+import type { Definition, InstanceRow, StrayRow, VolumeSize } from "../rows.ts";
+import { definitionAt, definitionOf, instancesOfService, ownedOf, rowsOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { recordAbandoned } from "./given-up.ts";
+import { noteStray } from "./strays.ts";
+
+export function volumeSizesOf(spec: RunSpec): readonly VolumeSize[] {
+  return persistentVolumesOf(spec).map(({ containerPath: path, size }) => ({ path, sizeMb: size }));
+}
+
+/** Its volumes may hold data, and nobody has asked to destroy them. */
+export function mayHaveData(instance: InstanceRow): boolean {
+  const { goal, incarnation, reservation } = instance;
+  const wasCreated = incarnation > 0 || reservation?.isConfirmed === true;
+  return hasVolumes(instance) && goal !== "DECOMMISSIONED" && wasCreated;
+}
+
+export function instancesWithData(state: State, serviceId: string): readonly InstanceRow[] {
+  return instancesOfService(state, serviceId).filter(mayHaveData);
+}
+
+/** Whether instances of `after` can run on the volumes of `before`. Sizes may differ. */
+export function takesVolumesOf(after: RunSpec, before: RunSpec): boolean {
+  const layoutOf = (spec: RunSpec) => [
+    spec.role,
+    spec.rimrock.set === undefined,
+    Object.fromEntries(persistentVolumesOf(spec).map((it) => [it.containerPath, it.type])),
+  ];
+  return isSameJson(layoutOf(after), layoutOf(before));
+}
+
+/** A removed service may come back with other volumes, or in another role. */
+export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): void {
+  for (const instance of unsettled) {
+    const { goal, serviceId, version } = instance;
+    if (goal !== "STOPPED" || version >= definition.createdAt || !hasVolumes(instance)) continue;
+    const { spec } = definitionAt(turn.state, serviceId, version);
+    if (!takesVolumesOf(definition.spec, spec)) detach(turn, instance);
+  }
+}
+
+/** Gives the instance up, and keeps its volumes. A task of it is killed, now or when it returns. */
+export function detach(turn: Turn, instance: InstanceRow): void {
+  const { state } = turn;
+  const { id, serviceId, site, reservation, incarnation, launch } = instance;
+  if (!site || !reservation || !mayHaveData(instance)) {
+    decommission(turn, instance, {});
+    return;
+  }
+  const definition = definitionOf(state, instance);
+  removeInstance(turn, instance);
+  for (const task of launch?.tasks ?? []) state.session.ledger.kill(task.id);
+  noteStray(turn, {
+    id,
+    kind: "VOLUME",
+    serviceId,
+    agentId: site.agentId,
+    hostname: site.hostname,
+    role: reservation.role,
+    owned: ownedOf(definition),
+    volumes: volumeSizesOf(definition.spec),
+    incarnation,
+  });
+}
+
+/** Returns the id under which an agent's next offer creates empty, detached volumes. */
+export function requestVolumes(
+  turn: Turn,
+  service: Definition,
+  request: { agentId: string; hostname: string; member: number | undefined; author: Author },
+): string {
+  const { state } = turn;
+  const { agentId, hostname, member, author } = request;
+  const { spec } = service;
+  const id = newInstanceId(turn, service.id, member);
+  // Otherwise a new instance could adopt them before they are filled.
+  recordAbandoned(turn, id);
+  state.strays.put({
+    seq: state.tables.newSeq(),
+    id,
+    kind: "VOLUME",
+    serviceId: service.id,
+    agentId,
+    hostname,
+    role: spec.role,
+    sinceMs: turn.nowMs,
+    owned: ownedOf(service),
+    volumes: volumeSizesOf(spec),
+    pending: { needs: { ...needsOf(spec), constraints: [] }, author },
+  });
+  state.session.revive(spec.role);
+  return id;
+}
+
+export function createRequestedVolumes({ state }: Turn, pool: OfferPool<Author>): void {
+  const ids = pool.roles().flatMap((role) => [...state.index.unseenStraysOfRole.get(role)]);
+  for (const stray of rowsOf(state.strays, ids)) {
+    const { id: key, agentId, pending } = stray;
+    if (pending === undefined) continue;
+    const record = ({ misfit }: Verdict): void => {
+      if (misfit?.phrase !== pending.misfit)
+        state.strays.put({ ...stray, pending: { ...pending, misfit: misfit?.phrase } });
+    };
+    const placement = pool
+      .placer({ needs: pending.needs, spread: new Spread(), instances: 1, rejections: { record } })
+      .next({ agentId, reservation: { key, volumes: "NEW" } });
+    if (placement !== undefined) pool.prepare(placement, pending.author);
+  }
+}
+
+/** The service's instance on these volumes takes the place of `replaced`, which keeps its own. */
+export function attach(
+  turn: Turn,
+  stray: StrayRow,
+  { service, replaced }: { service: Definition; replaced: InstanceRow | undefined },
+): void {
+  const { state, nowMs } = turn;
+  const { id, agentId, hostname = agentId, role, volumes = [], incarnation = 0 } = stray;
+  if (replaced !== undefined) detach(turn, replaced);
+  state.strays.delete(id);
+  const member = service.spec.rimrock.set && memberInId(id);
+  const volumeIds = volumes.map(({ path }) => persistenceId(id, path));
+  const agent = state.agents.get(agentId);
+  putInstance(turn, {
+    ...createInstance(turn, service, { id, member }),
+    goal: replaced?.goal === "RUNNING" ? "RUNNING" : "STOPPED",
+    incarnation,
+    site: { agentId, hostname, hostPorts: [] },
+    reservation: { role, volumeIds, isConfirmed: true },
+    lostSinceMs: agent === undefined || agent.isLost ? nowMs : undefined,
+    // It starts on data, so it must not introduce itself as a new member.
+    firstRunMs: member === undefined ? undefined : nowMs,
+  });
+}
