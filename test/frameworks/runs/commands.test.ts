@@ -102,6 +102,14 @@ test("the command that the form shows creates the form's run", async () => {
   }
 });
 
+test("a second task in the form leaves the networks and the header with the run", () => {
+  const own = { kind: "run", $schema: "run.json", networks: [{ mode: "container/bridge" }] };
+  expect(withAnotherTask({ command: "a", ...own })).toEqual({
+    ...own,
+    tasks: [{ command: "a" }, { name: "task-2", command: "" }],
+  });
+});
+
 test("the form keeps the fields that it does not show, and text that it cannot read", () => {
   const draft = { command: "a", workdir: "/tmp", role: "web" };
   expect(withAnotherTask(draft)).toMatchObject({ role: "web", tasks: [{ workdir: "/tmp" }, {}] });
