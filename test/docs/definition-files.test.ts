@@ -3,6 +3,8 @@ import { Ajv } from "ajv";
 import { expect, test } from "vitest";
 import { jobSchema } from "../../worker/frameworks/jobs/model/job-schema.ts";
 import { appSchema, READ_ONLY } from "../../worker/frameworks/services/model/app-schema.ts";
+import { commonEntries } from "../../worker/frameworks/task/common-fields.ts";
+import { parse } from "../../worker/frameworks/task/schema.ts";
 import { contractSchemas } from "../../worker/protocol/http/schemas.mjs";
 import { SAMPLES } from "../frameworks/model/samples.ts";
 import { expectCurrent, table } from "./generated.ts";
@@ -16,6 +18,11 @@ const resolve = (schema) => (schema.$ref ? { ...named[nameOf(schema.$ref)], ...s
 
 const inEachCase = (value: string) => [value.toLowerCase(), value.toUpperCase()];
 
+/** A common field's schema shows whether it takes a size. Other fields are known by name. */
+const hasUnit = (field: string) =>
+  /^(size|maxSize|shmSize|seconds|backoff|maxLaunchDelay)$|Seconds$/.test(field) ||
+  (field in commonEntries && parse(commonEntries[field], "1G", "RIMROCK").ok);
+
 /** Closes each object, so that editors mark a misspelled field, and allows sizes and durations. */
 function forEditors(schema, used: Record<string, object>, field = "") {
   const { $ref, properties, additionalProperties, items, anyOf, enum: values, ...rest } = schema;
@@ -24,11 +31,10 @@ function forEditors(schema, used: Record<string, object>, field = "") {
     used[nameOf($ref)] = {};
     used[nameOf($ref)] = inner(named[nameOf($ref)]);
   }
-  const hasUnit = /^(mem|disk|size|maxSize|shmSize|seconds|backoff|maxLaunchDelay)$|Seconds$/;
   return {
     ...rest,
     ...($ref && { $ref: `#/definitions/${nameOf($ref)}` }),
-    ...(rest.type === "number" && hasUnit.test(field) && { type: ["number", "string"] }),
+    ...(rest.type === "number" && hasUnit(field) && { type: ["number", "string"] }),
     ...(anyOf && { anyOf: anyOf.map((each) => inner(each, field)) }),
     // Editors complete the usual spelling, and Rimrock reads any case.
     ...(values && {
@@ -76,6 +82,17 @@ test.for([
   const read = [...Object.keys(pipe.at(-1).entries), "kind", "$schema", "name"];
   const all = [...read, "image", "command", "ports", "volumes", "files"];
   expect(new Set([...Object.keys(named[name].properties), ...unsupported])).toEqual(new Set(all));
+});
+
+test("the common fields' type is current: run `npm run generate` after changing their schemas", () => {
+  const declared = contractSchemas("worker/frameworks/task/common-fields.ts", "DeclaredFields");
+  const generated = contractSchemas("worker/protocol/common-fields.ts", "CommonFields");
+  expect(generated.routes).toEqual(declared.routes);
+}, 60_000);
+
+test.for(["ShortService", "ShortJob", "ShortRun"])("%s describes every common field", (name) => {
+  const listed = rowsOf(named[name]).map(([field]) => field);
+  for (const field of Object.keys(commonEntries)) expect(listed).toContain(`\`${field}\``);
 });
 
 test("the service schema accepts the long form, and rejects a misspelled field", () => {

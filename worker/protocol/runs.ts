@@ -1,6 +1,7 @@
 /** The plain JSON of `<cluster>/runs`: commands that run once, with nobody attached. */
 
 import type { Backoff, UnreachableAttempt } from "./batch.ts";
+import type { CommonFields } from "./common-fields.ts";
 import type { HostPort, Network } from "./services/task-fields.ts";
 import type * as mesos from "./v1/mesos.ts";
 
@@ -19,18 +20,11 @@ export const RUN_PARAMETERS_BYTES = 6 * 1024 ** 2;
 /** Total for all files. Base64 adds a third, and the rest of the task needs room too. */
 export const RUN_FILES_BYTES = 1024 ** 2;
 
-export interface RunTask {
+export interface RunTask extends CommonFields {
   /** Default: the name of the program. */
   readonly name?: string;
   /** A line for `sh -c`, or a program and its arguments. An empty list runs the image's own. */
   readonly command: string | readonly string[];
-  readonly cpus?: number;
-  /** MB. Default: 32, or 256 with `gang.launcher`. */
-  readonly mem?: number;
-  /** MB. */
-  readonly disk?: number;
-  /** The number of GPUs. Default: 0. */
-  readonly gpus?: number;
   readonly env?: Readonly<Record<string, string>>;
   /** Environment variables from stored secrets: `VARIABLE: SECRET` or `VARIABLE: SECRET:KEY`. */
   readonly secrets?: Readonly<Record<string, string>>;

@@ -27,7 +27,9 @@ import {
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { formatBytes, formatNumber } from "../../std/readable.ts";
 import type { Result } from "../../std/result.ts";
+import { commonEntries } from "../task/common-fields.ts";
 import { fileProblems, files, sentMountProblems } from "../task/files.ts";
+import { taskEntries } from "../task/long-fields.ts";
 import * as queue from "../task/queue-fields.ts";
 import {
   below,
@@ -55,7 +57,6 @@ import {
 } from "../task/schema.ts";
 import * as short from "../task/short-fields.ts";
 import { isOnHost, networkProblems } from "../task/task-rules.ts";
-import { network } from "../task/task-schema.ts";
 import { gangProblems } from "./gang.ts";
 import { idPart, withoutContents } from "./launch.ts";
 
@@ -75,10 +76,10 @@ const secret = textThat(
 const task = {
   name,
   command: v.lazy((given) => (Array.isArray(given) ? listOf(spelled(text)) : text)),
+  ...commonEntries,
+  // A run has higher minimums than Marathon.
   cpus: v.optional(amount(0.01)),
   mem: v.optional(megabytes(amount(1))),
-  disk: v.optional(megabytes(amount(0))),
-  gpus: v.optional(whole(0)),
   env: v.optional(mapOf(v.lazy((given) => (isObject(given) ? fields({ secret }) : spelled(text))))),
   secrets: v.optional(mapOf(secret)),
   secretFiles: v.optional(mapOf(secret)),
@@ -106,10 +107,10 @@ const settings = {
   backoff: queue.backoff,
   maxFailedInstances: queue.maxFailedInstances,
   unreachableSeconds: v.optional(seconds),
-  taskKillGracePeriodSeconds: v.optional(seconds),
+  taskKillGracePeriodSeconds: taskEntries.taskKillGracePeriodSeconds,
   timeLimitSeconds: v.optional(duration(amount(0.001))),
   requeue: queue.requeue,
-  networks: v.optional(listOf(network)),
+  networks: taskEntries.networks,
   gang: v.optional(
     fields({ perAgent: v.optional(whole(1, GANG_PER_AGENT_MAX)), launcher: v.optional(flag) }),
   ),

@@ -21,7 +21,7 @@ import {
   tasksOf,
 } from "../../sdk/run-task.ts";
 import { bindAnyPorts, bindPorts, portVariables } from "../task/ports.ts";
-import { durationOf } from "../task/task-info.ts";
+import { commonNeeds, durationOf } from "../task/task-info.ts";
 import { memberNeeds } from "./gang.ts";
 import { portsOf, withNetworks } from "./networks.ts";
 
@@ -70,7 +70,7 @@ export function needsOf(definition: RunDefinition): Needs {
   const parts = tasksOf(definition).map((task) => {
     const { cpus = RUN_DEFAULTS.cpus, mem = defaultMem, disk = 0, gpus = 0 } = task;
     const ports = task.ports && portsOf(task, definition).flatMap(({ hostPort }) => hostPort ?? []);
-    return { scalars: { cpus, mem, disk, gpus }, ...(ports && { ports }) };
+    return { ...commonNeeds({ ...task, cpus, mem, disk, gpus }), ...(ports && { ports }) };
   });
   const allPorts = tasksOf(definition).flatMap((task) => portsOf(task, definition));
   const needs: Needs = {

@@ -1,7 +1,14 @@
-/** From the fields of an accepted definition to the parts of a TaskInfo. */
+/** From the fields of an accepted definition to its needs and the parts of a TaskInfo. */
 
-import type { Labels, ResourceLimits, TaskFields } from "../../protocol/services/task-fields.ts";
+import type { CommonFields } from "../../protocol/common-fields.ts";
+import type {
+  Labels,
+  ResourceLimits,
+  Sizes,
+  TaskFields,
+} from "../../protocol/services/task-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { PartNeeds } from "../../sdk/placement/needs.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { containerInfo, secretOf } from "./container-info.ts";
 import type { BoundPort } from "./ports.ts";
@@ -29,6 +36,11 @@ export function taskBody(task: TaskFields, { taskId, variables, ports }: Surroun
     limits: limitsOf(task.resourceLimits),
     kill_policy: grace === undefined ? undefined : { grace_period: durationOf(grace) },
   });
+}
+
+/** What the fields of common-fields.ts ask of an agent. */
+export function commonNeeds({ cpus, mem, disk, gpus }: CommonFields & Sizes): PartNeeds {
+  return { scalars: { cpus, mem, disk, gpus } };
 }
 
 export function durationOf(seconds: number): mesos.DurationInfo {

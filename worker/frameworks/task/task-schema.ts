@@ -1,9 +1,8 @@
-/** The schemas of the fields that describe one task. Parts of a field get their defaults here. */
+/** The schemas of the values in a task's fields. Parts of a field get their defaults here. */
 
 import * as v from "valibot";
 import { imageName } from "../../protocol/docker/image-name.ts";
 import { SECRET_NAME, SECRET_NAME_RULE } from "../../protocol/secrets.ts";
-import type { TaskFields } from "../../protocol/services/task-fields.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import {
@@ -17,7 +16,6 @@ import {
   megabytes,
   oneOf,
   refused,
-  seconds,
   spelled,
   text,
   whole,
@@ -84,7 +82,7 @@ export const constraintValue = v.pipe(
 
 export const CONSTRAINTS_MAX = 100;
 
-const constraints = listOf(
+export const constraints = listOf(
   v.pipe(
     listOf(constraintValue),
     v.mapItems((part, index) => (index === 1 ? part.toUpperCase() : part)),
@@ -172,7 +170,7 @@ const docker = fields({
   portMappings: v.optional(portMappings),
 });
 
-const container = fields({
+export const container = fields({
   type: v.optional(oneOf("DOCKER", "MESOS"), "DOCKER"),
   docker: v.optional(docker),
   appc: refused(NO_APPC),
@@ -180,38 +178,3 @@ const container = fields({
   volumes: v.optional(listOf(volume), []),
   linuxInfo: v.optional(linuxInfo),
 });
-
-/** All optional, because an update may give any of them. TASK_DEFAULTS has the rest. */
-export const taskEntries = {
-  cmd: v.optional(word),
-  args: v.optional(listOf(spelled(word))),
-  user: v.optional(text),
-  cpus: v.optional(amount(0.001)),
-  mem: v.optional(megabytes(amount(0))),
-  disk: v.optional(megabytes(amount(0))),
-  gpus: v.optional(whole(0)),
-  resourceLimits: v.optional(resourceLimits),
-  env: v.optional(variables),
-  secrets: v.optional(secrets),
-  labels: v.optional(labels),
-  fetch: v.optional(listOf(artifact)),
-  container: v.optional(container),
-  networks: v.optional(listOf(network)),
-  constraints: v.optional(constraints),
-  taskKillGracePeriodSeconds: v.optional(seconds),
-  tty: v.optional(flag),
-};
-
-export const TASK_DEFAULTS: TaskFields = {
-  args: [],
-  cpus: 1,
-  mem: 128,
-  disk: 0,
-  gpus: 0,
-  env: {},
-  secrets: {},
-  labels: {},
-  fetch: [],
-  networks: [{ mode: "host" }],
-  constraints: [],
-};

@@ -1,5 +1,7 @@
 /** The parts of a definition that describe one task, as stored. The names are Marathon's. */
 
+import type { CommonFields } from "../common-fields.ts";
+
 /** A stored shape as people write it: a field may be left out, at any depth. */
 export type Written<Stored> = Stored extends readonly unknown[]
   ? { readonly [Index in keyof Stored]: Written<Stored[Index]> }
@@ -187,7 +189,7 @@ export interface Container {
 }
 
 /** What runs, with what, and where. An app adds what keeps it running. */
-export interface TaskFields extends Sizes {
+export interface TaskFields extends Sizes, Omit<CommonFields, keyof Sizes> {
   /** The long form of `command`: a line for `sh -c`. */
   readonly cmd?: string | undefined;
   /**

@@ -13,6 +13,7 @@ import {
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { nearest } from "../../../std/nearest.ts";
+import { TASK_DEFAULTS, taskEntries } from "../../task/long-fields.ts";
 import { SHORT_FIELDS } from "../../task/long-form.ts";
 import * as queue from "../../task/queue-fields.ts";
 import {
@@ -30,7 +31,7 @@ import {
   whole,
 } from "../../task/schema.ts";
 import { hostPortsOf, ports } from "../../task/short-fields.ts";
-import { TASK_DEFAULTS, taskEntries, word } from "../../task/task-schema.ts";
+import { word } from "../../task/task-schema.ts";
 import { midnightsOf } from "./allowed-hours.ts";
 import { parseCron } from "./cron.ts";
 import { isZoneName } from "./zone.ts";

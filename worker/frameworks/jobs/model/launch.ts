@@ -14,7 +14,7 @@ import { placementConstraints } from "../../task/constraints.ts";
 import { taskAbilities } from "../../task/container-info.ts";
 import { bindPorts, portOnHost, portVariables } from "../../task/ports.ts";
 import { decimal } from "../../task/schema.ts";
-import { durationOf, taskBody } from "../../task/task-info.ts";
+import { commonNeeds, durationOf, taskBody } from "../../task/task-info.ts";
 import { withArguments } from "./arguments.ts";
 
 /** The names of the variables that a job cannot replace. */
@@ -39,12 +39,11 @@ interface Instance {
 type NamedAttempt = Attempt & { readonly name: string };
 
 export function needsOf(job: Job): Needs {
-  const { role, cpus, mem, disk, gpus } = job;
   const ports = portsOf(job).flatMap(({ hostPort }) => hostPort ?? []);
   const constraints = placementConstraints(job.constraints);
   return {
-    role,
-    parts: [{ scalars: { cpus, mem, disk, gpus }, ports }],
+    role: job.role,
+    parts: [{ ...commonNeeds(job), ports }],
     constraints: job.chronos
       ? constraints.map((each) => ({ ...each, byMember: true }))
       : constraints,

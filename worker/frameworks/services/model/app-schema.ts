@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import { CHECKS_PER_TASK } from "../../../protocol/task-checks.ts";
+import { taskEntries } from "../../task/long-fields.ts";
 import { SHORT_FIELDS } from "../../task/long-form.ts";
 import {
   amount,
@@ -15,14 +16,7 @@ import {
   text,
   whole,
 } from "../../task/schema.ts";
-import {
-  labels,
-  networkName,
-  port,
-  portEntries,
-  taskEntries,
-  uri,
-} from "../../task/task-schema.ts";
+import { labels, networkName, port, portEntries, uri } from "../../task/task-schema.ts";
 import * as shared from "./shared-schema.ts";
 
 const healthCheck = fields({

@@ -7,8 +7,8 @@ import type {
 } from "../../../protocol/services/policies.ts";
 import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Labels, Network } from "../../../protocol/services/task-fields.ts";
+import { TASK_DEFAULTS } from "../../task/long-fields.ts";
 import type { Dialect } from "../../task/schema.ts";
-import { TASK_DEFAULTS } from "../../task/task-schema.ts";
 import { segmentsOf } from "./ids.ts";
 import type { Reading, Tree } from "./tree.ts";
 

@@ -16,6 +16,7 @@ import type { Needs, PartNeeds } from "../../../sdk/placement/needs.ts";
 import { placementConstraints } from "../../task/constraints.ts";
 import { taskAbilities } from "../../task/container-info.ts";
 import { bindAnyPorts } from "../../task/ports.ts";
+import { commonNeeds } from "../../task/task-info.ts";
 import { podContainerInfo, sharedContainerInfo } from "./launch.ts";
 
 /**
@@ -31,8 +32,8 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
   });
   const tasks = isPod(spec) ? spec.containers : [{ name: undefined, resources: spec }];
   const parts = tasks.map(
-    ({ name, resources: { cpus, mem, disk, gpus } }): PartNeeds => ({
-      scalars: { cpus, mem, disk, gpus },
+    ({ name, resources }): PartNeeds => ({
+      ...commonNeeds(resources),
       ports: ports.filter(({ container }) => container === name).map(({ number }) => number),
     }),
   );

@@ -13,12 +13,12 @@ import { artifactOf } from "../../../protocol/task-files.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { ok, type Result } from "../../../std/result.ts";
 import { fileProblems, fileSizeProblems } from "../../task/files.ts";
+import { TASK_DEFAULTS } from "../../task/long-fields.ts";
 import { longForm } from "../../task/long-form.ts";
 import { withBridgeMode } from "../../task/networks.ts";
 import { checked, eachBelow, type Refusal, refuse } from "../../task/refusal.ts";
 import { type Dialect, parse } from "../../task/schema.ts";
 import { isOnHost } from "../../task/task-rules.ts";
-import { TASK_DEFAULTS } from "../../task/task-schema.ts";
 import { unknownFieldWarnings } from "../../task/warnings.ts";
 import { appSchema, READ_ONLY, type SentApp } from "./app-schema.ts";
 import {

@@ -1,0 +1,25 @@
+/**
+ * The task fields that services, jobs and runs all store in the same form. Declare a new field
+ * here, and run `npm run generate` and `npm run docs`: its type and comment go to the SDK, the
+ * editors and the reference.
+ *
+ * Each field is optional and has no default. Stored definitions lack a new field, so a default
+ * would restart every service whose file is applied again.
+ */
+
+import * as v from "valibot";
+import { amount, megabytes, whole } from "./schema.ts";
+
+export const commonEntries = {
+  /** CPU cores. */
+  cpus: v.optional(amount(0.001)),
+  /** Memory in MiB. Default: 128, or in a run 32, and 256 with `gang.launcher`. */
+  mem: v.optional(megabytes(amount(0))),
+  /** Disk space in MiB. */
+  disk: v.optional(megabytes(amount(0))),
+  /** The number of GPUs. Default: 0. */
+  gpus: v.optional(whole(0)),
+} satisfies Record<string, v.OptionalSchema<v.GenericSchema, undefined>>;
+
+/** `generate.mjs` publishes this type as `CommonFields`. */
+export type DeclaredFields = v.InferOutput<v.ObjectSchema<typeof commonEntries, undefined>>;
