@@ -20,6 +20,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerId } from "./container-id.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerOptions, DockerSpec } from "./docker/spec.ts";
+import type { ImageSpec, StopSignal } from "./images/spec.ts";
 import type { Isolator } from "./isolators.ts";
 import type { NetworkOptions } from "./network/options.ts";
 import type { NetworkAddresses, NetworkError, NetworkSpec } from "./network/spec.ts";
@@ -128,18 +129,6 @@ export interface StandardStreams {
 export interface TerminalSize {
   readonly rows: number;
   readonly columns: number;
-}
-
-/** An OCI or Docker image. */
-export interface ImageSpec {
-  /** `[registry/]path[:tag][@digest]`, as Docker reads it. */
-  readonly name: string;
-  /** If false, a stored copy is used only after the registry confirms that it is current. */
-  readonly cached: boolean;
-  /** The task's registry credentials: JSON as `docker login` writes it. */
-  readonly credentials?: string;
-  /** The working directory if the image has none. Default: the sandbox. */
-  readonly defaultDirectory?: string;
 }
 
 /** A file system that replaces the host's in a container. */
@@ -351,7 +340,7 @@ export interface Containerizer {
    * Sends the image's stop signal, or SIGTERM. The container then lasts until no process is left,
    * or `destroy`. `signal` is for the layer that knows the image.
    */
-  terminate(id: ContainerId, signal?: string): Promise<Result<void, KillError>>;
+  terminate(id: ContainerId, signal?: StopSignal): Promise<Result<void, KillError>>;
   /** Whether the command has ended, known before `wait` resolves. True for an unknown id. */
   hasEnded(id: ContainerId): Promise<boolean>;
   resize(id: ContainerId, size: TerminalSize): Promise<Result<void, ResizeError>>;

@@ -1,5 +1,6 @@
 /** Base of containerizers that wrap others: passes each call on to the container's own. */
 import type { ContainerId, Containerizer, ResourceLimits, TerminalSize } from "./containerizer.ts";
+import type { StopSignal } from "./images/spec.ts";
 
 export abstract class ForwardingContainerizer {
   protected abstract delegate(id: ContainerId): Containerizer;
@@ -24,7 +25,7 @@ export abstract class ForwardingContainerizer {
     return this.delegate(id).kill(id, signal);
   }
 
-  terminate(id: ContainerId, signal?: string) {
+  terminate(id: ContainerId, signal?: StopSignal) {
     return this.delegate(id).terminate(id, signal);
   }
 

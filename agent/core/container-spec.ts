@@ -15,7 +15,7 @@ import type {
 import { amountOf, amountWithoutVolumes } from "./amount.ts";
 import { dockerEnvironment, dockerPart } from "./docker-spec.ts";
 import { mesosContainerParts, terminalSize } from "./mesos-container.ts";
-import { hasImage, imageParts } from "./mesos-image.ts";
+import { hasImage, imageOf, imageParts } from "./mesos-image.ts";
 
 /** The facts about agent and sandbox that a container's spec needs. */
 export interface SpecFacts {
@@ -178,6 +178,7 @@ export function resourceLimits(task: mesos.TaskInfo): ResourceLimits {
   const request = amountOf(task.resources, "mem");
   const limit = task.limits?.mem?.value ?? request;
   const disk = amountWithoutVolumes(task, "disk");
+  const pidsLimit = imageOf(task.container)?.overrides?.pidsLimit;
   return {
     cpusRequest: Math.max(cpus, CPUS_MIN),
     ...(isBound(cpusLimit) && { cpusLimit: Math.max(Math.round(1000 * cpusLimit), CPUS_MIN) }),
@@ -185,6 +186,7 @@ export function resourceLimits(task: mesos.TaskInfo): ResourceLimits {
     ...(isBound(limit) ? { memoryLimitBytes: Math.max(bytes(limit), MEMORY_BYTES_MIN) } : {}),
     ...(isBound(request) && limit > request && { memoryRequestBytes: bytes(request) }),
     ...(isBound(disk) && { diskLimitBytes: bytes(disk) }),
+    ...(pidsLimit && { pidsLimit }),
   };
 }
 

@@ -5,6 +5,7 @@
  * docs/linux_capabilities.md, docs/posix_rlimits.md.
  */
 
+import { imageOverrides } from "../../worker/protocol/docker/image-overrides.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type {
@@ -71,6 +72,8 @@ export function mesosContainerObstacle(
     const why = volumeObstacle(volume, isNested);
     if (why !== undefined) return `the volume at '${volume.container_path}' ${why}`;
   }
+  const overrides = imageOverrides(container.docker?.parameters);
+  if (!overrides.ok) return overrides.error;
   return linuxObstacle(linux_info, isNested) ?? rlimitObstacle(rlimit_info);
 }
 

@@ -6,12 +6,14 @@
 
 import { containerAbilities, lackOf, needsDocker } from "../../worker/protocol/abilities.ts";
 import { imageName } from "../../worker/protocol/docker/image-name.ts";
+import { imageOverrides } from "../../worker/protocol/docker/image-overrides.ts";
 import { BRIDGE_NETWORK } from "../../worker/protocol/networks.ts";
 import type { AgentLimits } from "../../worker/protocol/rimrock/checks.ts";
 import { referencesOf, type SecretHolder } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import type { ContainerSpec, ImageSpec } from "../containerizer/containerizer.ts";
+import type { ContainerSpec } from "../containerizer/containerizer.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
+import type { ImageSpec } from "../containerizer/images/spec.ts";
 import {
   credentialsObstacle,
   credentialsOf,
@@ -89,11 +91,13 @@ export function imageOf(container: mesos.ContainerInfo | undefined): ImageSpec |
   const { docker, cached = true } = image;
   const credentials = credentialsOf(docker);
   const directory = container?.docker?.parameters?.find(({ key }) => key === DEFAULT_DIRECTORY);
+  const overrides = imageOverrides(container?.docker?.parameters);
   return {
     name: docker.name,
     cached,
     ...(credentials !== undefined && { credentials }),
     ...(directory && { defaultDirectory: directory.value }),
+    ...(overrides.ok && overrides.value && { overrides: overrides.value }),
   };
 }
 

@@ -30,6 +30,18 @@ export const DEFAULT_CAPABILITIES: readonly Exclude<mesos.CapabilityInfoCapabili
   ...(["SETPCAP", "NET_BIND_SERVICE", "SYS_CHROOT", "AUDIT_WRITE", "SETFCAP"] as const),
 ];
 
+/** In the kernel's order: the index is the number. */
+export const capabilityNames: typeof DEFAULT_CAPABILITIES = [
+  ...(["CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL"] as const),
+  ...(["SETGID", "SETUID", "SETPCAP", "LINUX_IMMUTABLE", "NET_BIND_SERVICE"] as const),
+  ...(["NET_BROADCAST", "NET_ADMIN", "NET_RAW", "IPC_LOCK", "IPC_OWNER", "SYS_MODULE"] as const),
+  ...(["SYS_RAWIO", "SYS_CHROOT", "SYS_PTRACE", "SYS_PACCT", "SYS_ADMIN", "SYS_BOOT"] as const),
+  ...(["SYS_NICE", "SYS_RESOURCE", "SYS_TIME", "SYS_TTY_CONFIG", "MKNOD", "LEASE"] as const),
+  ...(["AUDIT_WRITE", "AUDIT_CONTROL", "SETFCAP", "MAC_OVERRIDE", "MAC_ADMIN"] as const),
+  ...(["SYSLOG", "WAKE_ALARM", "BLOCK_SUSPEND", "AUDIT_READ", "PERFMON", "BPF"] as const),
+  "CHECKPOINT_RESTORE",
+];
+
 /** With these limits raised, a process can take a CPU from every other. */
 export const PRIORITY_LIMITS: readonly string[] = ["rtprio", "nice"];
 

@@ -6,6 +6,8 @@ import type * as mesos from "./v1/mesos.ts";
 
 /** The CNI network of bridge mode. It has Marathon's default name. */
 export const BRIDGE_NETWORK = "mesos-bridge";
+/** The built-in network on which a group's services reach only each other. */
+export const PRIVATE_NETWORK = "rimrock-private";
 
 /** An agent reports at most this many networks, and every offer of it may list them. */
 export const AGENT_NETWORKS_MAX = 64;

@@ -38,7 +38,10 @@ export class Secrets extends RouteGroup {
     return this.routes.call("GET /secrets", options);
   }
 
-  /** Creates or updates a secret: sets its value, who may use it, or both. */
+  /**
+   * Creates or updates a secret: sets its value, who may use it, or both. With `if_changed`, the
+   * value that it already has does not count as a new version.
+   */
   set(name: string, secret: rimrock.PutSecret, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /secrets/:name", { ...options, name }, secret);
   }

@@ -178,7 +178,7 @@ export function applyLimits(
   limits: ResourceLimits,
 ): Result<void, FileError> {
   const { name, isolators } = cgroup;
-  const bounded = { ...limits, pidsLimit: limits.pidsLimit ?? pidsShare() };
+  const bounded = { ...limits, pidsLimit: Math.min(limits.pidsLimit ?? Infinity, pidsShare()) };
   for (const controller of controllersOf(hierarchy)) {
     const isolator = ISOLATORS[controller];
     if (isolator === undefined || !isolators.has(isolator)) continue;

@@ -7,7 +7,7 @@
  */
 
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
-import { constants } from "node:os";
+import { constants, hostname as machineName } from "node:os";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -26,6 +26,7 @@ import { BOX_FOLDERS, makeToolbox } from "../supervisor/root-change.ts";
 import { accountIn, homeIn } from "./accounts.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
+import type { StopSignal } from "./spec.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
 
 /** The content of root.json. */
@@ -37,6 +38,7 @@ interface RootRecord {
   readonly user: string;
   readonly env: readonly string[];
   readonly stopSignal?: string | undefined;
+  readonly sparesChildren: boolean;
 }
 
 export class ContainerFolders {
@@ -49,13 +51,13 @@ export class ContainerFolders {
 
   /** Creates the container's root, and returns the spec to launch it with. */
   async make(spec: ContainerSpec, image: StoredImage): Promise<Result<ContainerSpec, LaunchError>> {
-    const { config } = image;
+    const config = overridden(image.config, spec);
     const layers = this.#store.layersOf(image);
     const unusable = (why: string): Result<never, LaunchError> =>
       err({ code: "IMAGE_FAILED", image: image.name, why });
     if (layers === undefined)
       return unusable("a layer was removed from the agent's image store; try again");
-    const command = commandOf(spec.command, config);
+    const command = commandOf(spec, config);
     if (!command.ok) return unusable(command.error);
     const tree = new LayeredTree(layers);
     const account = accountIn({ user: spec.user, imageUser: config.user, tree });
@@ -66,17 +68,7 @@ export class ContainerFolders {
     if (existsSync(folder)) return err({ code: "CONTAINER_EXISTS", containerId });
     const workingDirectory =
       config.workingDirectory || spec.image?.defaultDirectory || DOCKER_SANDBOX;
-    const { diffIds, user, env, stopSignal } = config;
-    const { sandboxDirectory } = spec;
-    const record = {
-      image: image.name,
-      diffIds,
-      sandboxDirectory,
-      workingDirectory,
-      user,
-      env,
-      stopSignal,
-    };
+    const record = recordOf(spec, image.name, { ...config, workingDirectory });
     try {
       this.#fill(folder, record);
       this.#toolbox ??= makeToolbox(this.#store.directory);
@@ -129,14 +121,14 @@ export class ContainerFolders {
     return ok({ ...spec, environment: Object.fromEntries(mapped), root });
   }
 
-  /** Like "SIGQUIT". Undefined unless the container's image names a signal that Node can send. */
-  stopSignal(id: ContainerId): string | undefined {
+  /** It has a name only if the container's image names a signal that Node can send. */
+  stopSignal(id: ContainerId): StopSignal {
     const record = ignoreErrors(() => readRecord(this.#store.containerFolder(id)));
-    const given = record?.stopSignal?.toUpperCase();
-    if (given === undefined) return undefined;
-    return Object.entries(constants.signals).find(([name, number]) =>
+    const given = record?.stopSignal?.toUpperCase() ?? "";
+    const found = Object.entries(constants.signals).find(([name, number]) =>
       [name, name.slice("SIG".length), String(number)].includes(given),
-    )?.[0];
+    );
+    return { name: found?.[0], sparesChildren: record?.sparesChildren };
   }
 
   /** Removes the folder when the container has ended. */
@@ -173,6 +165,29 @@ export class ContainerFolders {
   }
 }
 
+/** The image's settings as `docker run` would change them. */
+function overridden(config: ImageConfig, { image, hostname }: ContainerSpec): ImageConfig {
+  if (image?.overrides === undefined) return config;
+  const { entrypoint, workdir, user, stopSignal = config.stopSignal } = image.overrides;
+  const program = entrypoint === undefined ? config.entrypoint : [entrypoint].filter(Boolean);
+  return {
+    ...config,
+    entrypoint: program,
+    cmd: entrypoint === undefined ? config.cmd : [],
+    workingDirectory: workdir ?? (config.workingDirectory || "/"),
+    user: user || config.user,
+    env: [`HOSTNAME=${hostname ?? machineName()}`, ...config.env],
+    stopSignal,
+  };
+}
+
+function recordOf(spec: ContainerSpec, image: string, config: ImageConfig): RootRecord {
+  const { diffIds, workingDirectory, user, env, stopSignal } = config;
+  const { sandboxDirectory } = spec;
+  const stopping = { stopSignal, sparesChildren: spec.image?.overrides !== undefined };
+  return { image, diffIds, sandboxDirectory, workingDirectory, user, env, ...stopping };
+}
+
 /** A path in the sandbox as the container sees it. */
 function inContainer(sandbox: string, path: string): string {
   return path.startsWith(`${sandbox}/`)
@@ -193,6 +208,7 @@ function readRecord(folder: string): RootRecord | undefined {
     user: text(record.user) ?? "",
     env: strings(record.env),
     stopSignal: text(record.stopSignal),
+    sparesChildren: record.sparesChildren === true,
   };
 }
 
@@ -201,16 +217,17 @@ function readRecord(folder: string): RootRecord | undefined {
  * the table in Mesos' docs/container-image.md, "Docker Runtime Isolator".
  */
 function commandOf(
-  asked: ContainerCommand,
+  { command: asked, image }: ContainerSpec,
   { entrypoint, cmd }: Pick<ImageConfig, "entrypoint" | "cmd">,
 ): Result<ContainerCommand, string> {
   if (asked.shell || asked.value !== "") return ok(asked);
   // The task's arguments replace cmd.
   const given = asked.arguments;
-  const [first, ...rest] = entrypoint.length > 0 ? entrypoint : cmd.slice(0, 1);
-  if (first === undefined) return err("neither the image nor the task specifies a command");
-  const otherwise = entrypoint.length > 0 ? cmd : cmd.slice(1);
-  const words = [...rest, ...(given.length > 0 ? given : otherwise)];
+  // Unlike Docker, Mesos keeps the program of cmd if there is no entrypoint.
+  const kept = entrypoint.length > 0 || image?.overrides ? entrypoint : cmd.slice(0, 1);
+  const [first, ...words] = given.length > 0 ? [...kept, ...given] : [...entrypoint, ...cmd];
+  if (first === undefined || (kept.length === 0 && !image?.overrides))
+    return err("neither the image nor the task specifies a command");
   return ok({ shell: false, value: first, arguments: [first, ...words] });
 }
 

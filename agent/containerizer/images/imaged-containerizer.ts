@@ -17,7 +17,6 @@ import {
   type ContainerTermination,
   containerId,
   describeLaunchError,
-  type ImageSpec,
   type KillError,
   type LaunchError,
   type Launched,
@@ -29,6 +28,7 @@ import { ContainerFolders } from "./container-folders.ts";
 import { whyNoImages } from "./machine.ts";
 import type { ImageOptions, ImageRequest } from "./options.ts";
 import { Pulls } from "./pulls.ts";
+import type { ImageSpec } from "./spec.ts";
 import { ImageStore, type Pruned, type StoredImage } from "./store.ts";
 
 interface Launching {

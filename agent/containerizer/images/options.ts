@@ -1,7 +1,8 @@
 /** The operator's options for images in MESOS containers. */
 import type { Agent } from "node:http";
 import type { Result } from "../../../worker/std/result.ts";
-import type { ImageSpec, LaunchError } from "../containerizer.ts";
+import type { LaunchError } from "../containerizer.ts";
+import type { ImageSpec } from "./spec.ts";
 
 /** For image names without a registry. */
 export const DEFAULT_REGISTRY = "https://registry-1.docker.io";

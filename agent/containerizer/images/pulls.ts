@@ -7,7 +7,6 @@ import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { ImageSpec } from "../containerizer.ts";
 import { findLogin, type RegistryLogin } from "../docker/credentials.ts";
 import { describeDockerError } from "../docker/errors.ts";
 import { errnoOf } from "../host/files.ts";
@@ -18,6 +17,7 @@ import { chooseImage, type Descriptor, parseConfig } from "./manifest.ts";
 import type { ImageOptions } from "./options.ts";
 import { platformsOf } from "./platforms.ts";
 import { placeOf, Registry, type RegistryPlace } from "./registry.ts";
+import type { ImageSpec } from "./spec.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
 import { unpackLayer } from "./unpack.ts";
 

@@ -10,7 +10,9 @@ import type {
 } from "../containerizer.ts";
 import { ignoreErrors } from "../host/files.ts";
 import { deferred } from "../host/waiting.ts";
+import type { StopSignal } from "../images/spec.ts";
 import { type Confined, signalProcess } from "./isolation.ts";
+import { readProcess } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
 
 /** ENDING: the command has ended, and the remaining processes are being killed. */
@@ -75,14 +77,25 @@ export class Container implements Confined {
  */
 function gatewayOf({ inside, started }: Confined): number | undefined {
   const leader = inside === undefined ? undefined : started?.commandPid;
-  return leader !== undefined && isNsenter(leader) ? leader : undefined;
+  return leader !== undefined && programOf(leader) === "nsenter" ? leader : undefined;
 }
 
-/** The processes to signal: all but the gateway, unless that is the only one. */
-export function commandsAmong(pids: readonly number[], container: Confined): readonly number[] {
+/** Spares the gateway, unless that is the only process. */
+export function signalCommands(
+  pids: readonly number[],
+  container: Confined,
+  { name = "SIGTERM", sparesChildren }: StopSignal,
+): void {
   const gateway = gatewayOf(container);
-  const others = pids.filter((pid) => pid !== gateway);
-  return others.length === 0 ? pids : others;
+  const others = pids.filter((pid) => pid !== gateway && (!sparesChildren || isMain(pid, pids)));
+  for (const pid of others.length === 0 ? pids : others) signalProcess(pid, name);
+}
+
+/** A shell passes no signal on, so what it has started counts as a main program too. */
+function isMain(pid: number, pids: readonly number[]): boolean {
+  const parent = ignoreErrors(() => readProcess(pid))?.parentPid ?? 0;
+  if (!pids.includes(parent)) return true;
+  return /^(?:[bd]?ash|sh|busybox)$/.test(programOf(parent) ?? "") && isMain(parent, pids);
 }
 
 /** SIGKILLs all but the gateway, which then exits by itself. False if there is no gateway. */
@@ -93,6 +106,6 @@ export function killBehindGateway(pids: readonly number[], container: Confined):
   return true;
 }
 
-function isNsenter(pid: number): boolean {
-  return ignoreErrors(() => basename(readlinkSync(`/proc/${pid}/exe`))) === "nsenter";
+function programOf(pid: number): string | undefined {
+  return ignoreErrors(() => basename(readlinkSync(`/proc/${pid}/exe`)));
 }

@@ -2,8 +2,7 @@
  * Runs commands under a supervisor shell (`script.ts`), confined by an `Isolation`.
  *
  * 1. A container's record is created before anything else, and exists until `remove`.
- * 2. `wait` resolves once, after the container's processes and cgroups are gone and its output is
- *    in its files.
+ * 2. `wait` resolves once: when its processes and cgroups are gone, and its output is in its files.
  * 3. No timer runs at idle. A container is watched only if its supervisor's exit would not report
  *    its end in time: the supervisor is not our child, stays for a grace period, or is held up by
  *    an unreaped process that entered its PID namespace.
@@ -38,8 +37,9 @@ import {
 } from "../containerizer.ts";
 import { makePrivateDirectory } from "../host/files.ts";
 import { KeyedQueue } from "../host/waiting.ts";
+import type { StopSignal } from "../images/spec.ts";
 import { type CommandPlan, commandLine } from "./command-line.ts";
-import { Container, commandsAmong, killBehindGateway } from "./container.ts";
+import { Container, killBehindGateway, signalCommands } from "./container.ts";
 import {
   EndWatch,
   isAlive,
@@ -169,10 +169,10 @@ export class SupervisedContainerizer implements Containerizer {
 
   async kill(id: ContainerId, signal: string): Promise<Result<void, KillError>> {
     if (!(signal in constants.signals)) return err({ code: "SIGNAL_UNKNOWN", signal });
-    return await this.#signal(id, signal, () => {});
+    return await this.#signal(id, { name: signal }, () => {});
   }
 
-  async terminate(id: ContainerId, signal = "SIGTERM"): Promise<Result<void, KillError>> {
+  async terminate(id: ContainerId, signal: StopSignal = {}): Promise<Result<void, KillError>> {
     return await this.#signal(id, signal, (container) => {
       container.hasGrace = true;
       this.#records.stay(id);
@@ -183,7 +183,7 @@ export class SupervisedContainerizer implements Containerizer {
   /** `before` runs once there are processes to signal, just before the signal is sent. */
   async #signal(
     id: ContainerId,
-    signal: string,
+    signal: StopSignal,
     before: (container: Container) => void,
   ): Promise<Result<void, KillError>> {
     const deadlineMs = performance.now() + READY_TIMEOUT_MS;
@@ -193,7 +193,7 @@ export class SupervisedContainerizer implements Containerizer {
       const pids = await this.#ownProcesses(container.value);
       if (pids.length > 0 && container.value.state === "RUNNING") {
         before(container.value);
-        for (const pid of commandsAmong(pids, container.value)) signalProcess(pid, signal);
+        signalCommands(pids, container.value, signal);
         return ok(undefined);
       }
       await sleep(pauseMs);

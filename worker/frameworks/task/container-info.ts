@@ -16,6 +16,7 @@ import { withoutUndefined } from "../../std/plain-json.ts";
 import { DRIVER_OPTION } from "./container-rules.ts";
 import { dockerNetwork, passedParameters } from "./docker-parameters.ts";
 import { mappingsOf, networkInfos } from "./networks.ts";
+import { ownRuntimeFields, usesOwnRuntime } from "./own-runtime.ts";
 import { type BoundPort, bindAnyPorts } from "./ports.ts";
 import { isOnHost } from "./task-rules.ts";
 
@@ -28,7 +29,7 @@ export function containerInfo(
   if (container === undefined && !tty && isOnHost(task.networks)) return undefined;
   const docker = container?.docker;
   const volumes = container?.volumes.flatMap((volume) => volumeOf(volume, secrets) ?? []);
-  if (container?.type !== "DOCKER" || docker === undefined) {
+  if (container?.type !== "DOCKER" || docker === undefined || usesOwnRuntime(task)) {
     return withoutUndefined<mesos.ContainerInfo>({
       type: "MESOS",
       volumes,
@@ -36,6 +37,7 @@ export function containerInfo(
       linux_info: container?.linuxInfo && linuxInfoOf(container.linuxInfo),
       network_infos: networkInfos(task.networks, ports),
       tty_info: tty ? {} : undefined,
+      ...(docker && usesOwnRuntime(task) && ownRuntimeFields(docker)),
     });
   }
   const { network, name } = dockerNetwork(task);

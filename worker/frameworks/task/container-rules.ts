@@ -16,6 +16,7 @@ import type {
 import { constraintProblems } from "./constraints.ts";
 import { dockerNetwork, passedParameters, unsupportedParameter } from "./docker-parameters.ts";
 import { networkNamesProblem } from "./networks.ts";
+import { ownRuntimeProblems, usesOwnRuntime } from "./own-runtime.ts";
 import { below, eachBelow, hasDuplicates, isExactlyOne, type Problems } from "./refusal.ts";
 
 export function* containerProblems(container: Container, task: TaskFields): Problems {
@@ -49,6 +50,8 @@ function* dockerProblems(docker: Docker, task: TaskFields): Problems {
     yield ["/parameters", unsupported];
   } else if (!read.ok) {
     yield ["/parameters", read.error];
+  } else if (usesOwnRuntime(task)) {
+    yield* ownRuntimeProblems(docker, task);
   } else if (Object.keys(read.value.overrides.endpoint).length > 0 && !dockerNetwork(task).name) {
     yield ["/parameters", "'ip', 'ip6' and 'network-alias' need a container network"];
   }

@@ -48,7 +48,7 @@ async function listSecrets(context: ContextOf<"GET /secrets">): Promise<Reply<"G
 
 async function putSecret(
   context: ContextOf<"PUT /secrets/:name">,
-  { value, allow, deny }: rimrock.PutSecret,
+  { value, allow, deny, if_changed }: rimrock.PutSecret,
 ): Promise<Reply<"PUT /secrets/:name">> {
   if (!value && !allow && !deny)
     return invalid("The request must set 'value' (in base64), 'allow' or 'deny'.");
@@ -58,7 +58,15 @@ async function putSecret(
   const { keys, entry } = context.var;
   if (!keys.hasSecret) return credentialErrors.NO_SIGNING_KEY();
   const name = readName(context, "name");
-  const sealed = value && (await sealSecret(keys, { clusterId: entry.id, name }, value));
+  const place = { clusterId: entry.id, name };
+  let sealed = value && (await sealSecret(keys, place, value));
+  if (if_changed) {
+    const read = await readRimrock(context, { type: "GET_SEALED_SECRETS" });
+    if (!read.ok) return read.error;
+    const stored = read.value.sealed_secrets?.secrets?.find((secret) => secret.name === name);
+    const opened = stored && (await openSecret(keys, place, stored.sealed));
+    if (opened?.value.join() === value?.join()) sealed = undefined;
+  }
   return changeRimrock(context, { type: "SET_SECRET", set_secret: { name, sealed, allow, deny } });
 }
 

@@ -515,6 +515,7 @@ export interface PutSecret {
   readonly value?: Uint8Array;
   readonly allow?: SecretUsers;
   readonly deny?: SecretUsers;
+  readonly if_changed?: boolean;
 }
 
 /** `rimrock.operator.SetSecret` */

@@ -30,6 +30,8 @@ export interface HealthCheck extends HealthTimes {
   readonly portIndex?: number | undefined;
   /** `{value: LINE}`: the shell line for the protocol `COMMAND`. Exit code 0 means healthy. */
   readonly command?: { readonly value: string } | undefined;
+  /** Runs `command.value` as a program with these arguments, for an image without a shell. */
+  readonly args?: readonly string[] | undefined;
   /** Treats a 1xx response as neither a success nor a failure. Default: false. */
   readonly ignoreHttp1xx?: boolean | undefined;
   /** Default: `IPv4`. */

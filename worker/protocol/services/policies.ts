@@ -52,6 +52,11 @@ export interface RimrockOptions {
   /** Headers for all HTTP checks, like `{Host: shop.example.com}`. A change restarts instances. */
   readonly checkHeaders?: Readonly<Record<string, string>> | undefined;
   /**
+   * Omits `HOST`, the `PORT` variables and other services' addresses, which programs that were
+   * written for Docker may misread. A change applies from the next launch. Default: false.
+   */
+  readonly plainEnvironment?: boolean | undefined;
+  /**
    * Which number of a mapped port `$PORT` holds. Default: `container`, on which the program must
    * listen, with the short field `ports`; otherwise `host`, as in Marathon. A change applies from
    * the next launch.

@@ -3,10 +3,11 @@
  * `excludes` would allow what the author meant to forbid. Pure. Sources: Docker's documentation
  * (engine/security/seccomp), runtime-spec's config-linux.md, libseccomp's seccomp.h.
  */
+
+import { capabilityNames } from "../../../../worker/protocol/isolation.ts";
 import { repeatedKey } from "../../../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName } from "../../containerizer.ts";
-import { capabilityNames } from "../space/privileges.ts";
 
 /** `data`: the errno for ERRNO, the tracer's message for TRACE, otherwise 0. */
 export interface Action {

@@ -4,7 +4,7 @@
  */
 import { closeSync, existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
+import { capabilityNames, DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
@@ -31,7 +31,7 @@ import { findBeneath } from "./beneath.ts";
 import { type DeviceFile, type DeviceFolder, deviceFolder } from "./device-folder.ts";
 import { type HostFacts, NAMESPACE_OPTIONS } from "./host-facts.ts";
 import { type Bind, mountTables } from "./mount-table.ts";
-import { capabilityNames, capabilityOptions, possibleCapabilities } from "./privileges.ts";
+import { capabilityOptions, possibleCapabilities } from "./privileges.ts";
 import { readOnlyHost } from "./read-only-host.ts";
 import { makeRootSetup, type RootPlan } from "./root-space.ts";
 import { isInGroupSandbox } from "./strict.ts";

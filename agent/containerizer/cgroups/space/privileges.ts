@@ -2,20 +2,10 @@
  * Turns a container's capabilities(7) into setpriv(1) options. The names are Mesos'; setpriv
  * gets numbers, because old versions lack some names.
  */
+
+import { capabilityNames } from "../../../../worker/protocol/isolation.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName, CapabilitySets } from "../../containerizer.ts";
-
-/** In the kernel's order: the index is the number. */
-export const capabilityNames: readonly CapabilityName[] = [
-  ...(["CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL"] as const),
-  ...(["SETGID", "SETUID", "SETPCAP", "LINUX_IMMUTABLE", "NET_BIND_SERVICE"] as const),
-  ...(["NET_BROADCAST", "NET_ADMIN", "NET_RAW", "IPC_LOCK", "IPC_OWNER", "SYS_MODULE"] as const),
-  ...(["SYS_RAWIO", "SYS_CHROOT", "SYS_PTRACE", "SYS_PACCT", "SYS_ADMIN", "SYS_BOOT"] as const),
-  ...(["SYS_NICE", "SYS_RESOURCE", "SYS_TIME", "SYS_TTY_CONFIG", "MKNOD", "LEASE"] as const),
-  ...(["AUDIT_WRITE", "AUDIT_CONTROL", "SETFCAP", "MAC_OVERRIDE", "MAC_ADMIN"] as const),
-  ...(["SYSLOG", "WAKE_ALARM", "BLOCK_SUSPEND", "AUDIT_READ", "PERFMON", "BPF"] as const),
-  "CHECKPOINT_RESTORE",
-];
 
 export interface PrivilegeFacts {
   /** Allowed by the operator. */

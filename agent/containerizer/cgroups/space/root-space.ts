@@ -7,7 +7,9 @@
  * volume inside another volume is only as safe as the outer one's content.
  */
 import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { hostname as machineName } from "node:os";
 import { join } from "node:path";
+import { hostsLines } from "../../../../worker/protocol/docker/image-overrides.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
@@ -49,6 +51,8 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
   }
   const mounted = mountsInRoot(space);
   if (!mounted.ok) return mounted;
+  const temporary = tmpfsLines(space, mounted.value.binds);
+  if (!temporary.ok) return temporary;
   const layers = layersOf(root);
   if (layers.options.length > OPTIONS_BYTES_MAX) {
     const why =
@@ -65,7 +69,9 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
     both(join(root.folder, BOX_FOLDERS.run), inBox(BOX_FOLDERS.run)),
     line("rimrock-root", at, "overlay", layers.options),
     ...["/proc", "/dev", "/sys"].map((path) => both(path, join(at, path))),
+    ...temporary.value,
     ...mounted.value.binds.map((each) => bind(each)),
+    spec.image?.overrides?.isReadOnly ? line("rimrock", at, "none", "remount,bind,ro,nodev") : "",
   ];
   return ok({
     mountProgram: facts.mount,
@@ -77,6 +83,32 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
     directory: spec.sandboxDirectory,
     expected: mounted.value.expected,
   });
+}
+
+/** A tmpfs would hide the mount points inside it, so such a directory only stays writable. */
+function tmpfsLines(
+  { spec, root }: RootPlan,
+  binds: readonly Bind[],
+): Result<readonly string[], LaunchError> {
+  const wanted: { path: string; target: string; options: string }[] = [];
+  for (const { path, options } of spec.image?.overrides?.tmpfs ?? []) {
+    const place = { tree: new LayeredTree(root.layers), upper: join(root.folder, "upper") };
+    const made = makeMountPoint(place, path, { kind: "FOLDER", mode: 0o1777 });
+    if (!made.ok) return err(refused(path, made.error));
+    wanted.push({ path, target: join(rootOf(root), made.value), options });
+  }
+  const system = ["/proc", "/dev", "/sys"].map((path) => ({ target: join(rootOf(root), path) }));
+  const covered = wanted.find((it) =>
+    [...system, ...binds].some(({ target }) => isWithin(it.target, target)),
+  );
+  if (covered) return err(refused(covered.path, "a tmpfs cannot be inside another mount"));
+  return ok(
+    wanted.map((it) =>
+      [...binds, ...wanted].some((other) => other !== it && isWithin(other.target, it.target))
+        ? both(it.target, it.target)
+        : line("tmpfs", it.target, "tmpfs", `noexec,nosuid,nodev,${it.options || "rw"}`),
+    ),
+  );
 }
 
 function both(source: string, target: string): string {
@@ -185,18 +217,20 @@ function refused(containerPath: string, why: string): LaunchError {
 
 /** The name resolution files, as pairs of target and source. */
 function hostFiles(
-  { hostname, network }: ContainerSpec,
+  { hostname: own, network, image }: ContainerSpec,
   folder: string,
 ): Result<readonly (readonly [string, string])[], LaunchError> {
   if (network?.prepared !== undefined) return ok(network.prepared.files);
   const found = ["/etc/resolv.conf", "/etc/hosts", "/etc/hostname"].flatMap((path) =>
     existsSync(path) ? [[path, realpathSync(path)] as const] : [],
   );
-  if (hostname === undefined) return ok(found);
+  const added = hostsLines(image?.overrides);
+  if (own === undefined && added === "") return ok(found);
+  const hostname = own ?? machineName();
   const [hosts, name] = [join(folder, "hosts"), join(folder, "hostname")];
   try {
     const known = existsSync("/etc/hosts") ? readFileSync("/etc/hosts", "utf8") : "";
-    writeFileSync(hosts, `${known.trimEnd()}\n127.0.0.1 ${hostname}\n`, { mode: 0o644 });
+    writeFileSync(hosts, `${known.trimEnd()}\n127.0.0.1 ${hostname}\n${added}`, { mode: 0o644 });
     writeFileSync(name, `${hostname}\n`, { mode: 0o644 });
   } catch (cause) {
     return err(fileError("write", hosts, cause));

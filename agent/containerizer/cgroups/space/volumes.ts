@@ -22,9 +22,8 @@ import { type Found, findBeneath, namesOf } from "./beneath.ts";
 import type { Bind } from "./mount-table.ts";
 import { allowedSource, targetProblem } from "./strict.ts";
 
-export interface ResolvedVolume {
+export interface ResolvedVolume extends Found {
   readonly bind: Bind;
-  readonly identity: string;
   readonly containerPath: string;
 }
 
@@ -63,7 +62,26 @@ export function resolveVolumes(
     if (!one.ok) return err({ code: "VOLUME_REFUSED", containerPath, why: one.error });
     resolved.push(one.value);
   }
-  return misplaced(context, resolved) ?? ok(resolved);
+  const isAsDocker = context.spec.image?.overrides !== undefined;
+  return misplaced(context, resolved) ?? (isAsDocker ? nested(resolved) : ok(resolved));
+}
+
+/** As Docker does, mounts outer volumes first, and creates the inner ones' mount points in them. */
+function nested(
+  volumes: readonly ResolvedVolume[],
+): Result<readonly ResolvedVolume[], LaunchError> {
+  const ordered = volumes.toSorted((a, b) => a.bind.target.length - b.bind.target.length);
+  for (const { bind, containerPath, isFolder } of ordered) {
+    const outer = ordered.findLast((it) => bind.target.startsWith(`${it.bind.target}/`));
+    if (outer === undefined) continue;
+    const names = bind.target.slice(outer.bind.target.length + 1).split("/");
+    const kind = isFolder ? "FOLDER" : "FILE";
+    const made = findBeneath(outer.bind.source, names, { kind, account: undefined, mode: 0o755 });
+    if (made.ok) continue;
+    const why = walkError(containerPath, `the volume at '${outer.containerPath}'`, made.error);
+    return err({ code: "VOLUME_REFUSED", containerPath, why });
+  }
+  return ok(ordered);
 }
 
 function misplaced(
@@ -90,11 +108,11 @@ function resolveVolume(
   if (!source.ok) return source;
   const target = findTarget(context, volume.containerPath, source.value);
   if (!target.ok) return target;
-  const { path, identity, isReadOnly = false } = source.value;
+  const { path, identity, isFolder, isReadOnly = false } = source.value;
   const readOnly = volume.readOnly || isReadOnly;
   const bind = { source: path, target: target.value, readOnly };
   const covers = readOnly && volume.source.kind === "HOST" ? coversOf(context.ownFiles, bind) : [];
-  return ok({ bind: { ...bind, covers }, identity, containerPath: volume.containerPath });
+  return ok({ bind: { ...bind, covers }, identity, isFolder, containerPath: volume.containerPath });
 }
 
 /** A read-only bind leaves out the mounts below its source, and so those that hide these files. */

@@ -5,7 +5,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { ContainerSpec, ImageSpec } from "../../../../agent/containerizer/containerizer.ts";
+import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
+import type { ImageSpec } from "../../../../agent/containerizer/images/spec.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { type ImageRegistry, startImageRegistry } from "../../../support/image-registry.ts";
 import { requirement } from "../../../support/require.ts";

@@ -8,6 +8,7 @@ import { isRunning } from "../core/instances/instance-facts.ts";
 import type { ServiceRow, Task } from "../core/rows.ts";
 import { instancesOfService, isOutdated } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { execOf } from "../model/task-checks.ts";
 
 const TEXT_LENGTH = 1_000;
 
@@ -81,7 +82,7 @@ function checksOf(spec: RunSpec): readonly DefinedCheck[] {
 
 function probeOf(check: HealthCheck): DefinedCheck["check"] {
   const { protocol, command, intervalSeconds } = check;
-  if (command) return { exec: { command: { shell: command.value } }, intervalSeconds };
+  if (command) return { exec: execOf(command.value, check), intervalSeconds };
   if (protocol.endsWith("TCP")) return { tcp: check, intervalSeconds };
   const scheme = protocol.endsWith("HTTPS") ? "HTTPS" : "HTTP";
   return { http: { ...check, scheme }, intervalSeconds };

@@ -45,6 +45,7 @@ function* healthProblems(check: HealthCheck, ports: readonly Port[]): Problems {
     return;
   }
   if (check.command !== undefined) yield ["/command", "needs the protocol COMMAND"];
+  if (check.args !== undefined) yield ["/args", "needs the protocol COMMAND"];
   yield* checkedPortProblems(check, ports);
 }
 

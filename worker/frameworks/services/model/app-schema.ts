@@ -15,6 +15,7 @@ import {
   seconds,
   text,
   whole,
+  word,
 } from "../../task/schema.ts";
 import { labels, networkName, port, portEntries, uri } from "../../task/task-schema.ts";
 import * as shared from "./shared-schema.ts";
@@ -27,6 +28,7 @@ const healthCheck = fields({
   path: v.optional(shared.httpPath),
   ...shared.checkedPort,
   command: v.optional(fields({ value: shared.script })),
+  args: v.optional(v.pipe(listOf(word), v.readonly())),
   ...shared.healthTimes,
   ignoreHttp1xx: v.optional(flag),
   ipProtocol: v.optional(oneOf("IPv4", "IPv6")),

@@ -125,6 +125,7 @@ export const rimrock = fields({
   set: v.optional(setOptions),
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
   hosts: v.optional(hostsSchema),
+  plainEnvironment: v.optional(flag),
   checkHeaders: v.optional(checkHeaders),
   portVariable: v.optional(oneOf("container", "host")),
 });

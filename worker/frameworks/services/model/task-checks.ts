@@ -131,9 +131,13 @@ export function hasSameCheckHosts(before: RunSpec, after: RunSpec): boolean {
   );
 }
 
+export function execOf(value: string, { args }: HealthCheck): Probe["exec"] {
+  return { command: args ? { argv: [value, ...args] } : { shell: value } };
+}
+
 function asProbe(check: HealthCheck): PodHealthCheck {
   const { protocol, command, intervalSeconds } = check;
-  if (command !== undefined) return { ...check, exec: { command: { shell: command.value } } };
+  if (command !== undefined) return { ...check, exec: execOf(command.value, check) };
   const delaySeconds = protocol.startsWith("MESOS_")
     ? check.delaySeconds
     : Math.min(check.delaySeconds, intervalSeconds, FIRST_CHECK_SECONDS);

@@ -13,6 +13,9 @@ type Variables = Record<string, string>;
 
 export function instanceVariables(launch: Launch, labels: Labels): Variables {
   const { spec, version, placement, enforceRole } = launch;
+  // The agent's DNS finds the task's group by this ID.
+  if (spec.rimrock.plainEnvironment)
+    return { MARATHON_APP_ID: spec.id, ...memberVariables(launch) };
   return {
     HOST: placement.site.hostname,
     MARATHON_APP_ID: spec.id,
@@ -27,6 +30,7 @@ export function instanceVariables(launch: Launch, labels: Labels): Variables {
 }
 
 export function appVariables(app: App, ports: readonly BoundPort[]): Variables {
+  if (app.rimrock.plainEnvironment) return {};
   const variables = sizeVariables("MARATHON_APP_RESOURCE", app);
   const { type, docker } = app.container ?? {};
   if (type === "DOCKER" && docker) variables.MARATHON_APP_DOCKER_IMAGE = docker.image;

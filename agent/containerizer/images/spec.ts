@@ -1,0 +1,23 @@
+/** What a container's spec says about its image. No Node types: the pure core imports it. */
+import type { ImageOverrides } from "../../../worker/protocol/docker/image-overrides.ts";
+
+/** An OCI or Docker image. */
+export interface ImageSpec {
+  /** `[registry/]path[:tag][@digest]`, as Docker reads it. */
+  readonly name: string;
+  /** If false, a stored copy is used only after the registry confirms that it is current. */
+  readonly cached: boolean;
+  /** The task's registry credentials: JSON as `docker login` writes it. */
+  readonly credentials?: string;
+  /** The working directory if the image has none. Default: the sandbox. */
+  readonly defaultDirectory?: string;
+  /** Set if the container is to behave as it would in Docker. */
+  readonly overrides?: ImageOverrides;
+}
+
+export interface StopSignal {
+  /** Like "SIGQUIT". Default: SIGTERM. */
+  readonly name?: string | undefined;
+  /** As in Docker, the main program stops its own children. */
+  readonly sparesChildren?: boolean | undefined;
+}

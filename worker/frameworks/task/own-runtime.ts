@@ -1,0 +1,105 @@
+/**
+ * Some containers of type DOCKER need what only the agent's own runtime has. They are launched as
+ * type MESOS. Parameters that Mesos has a field for become that field, so that isolation and the
+ * agent's options apply as usual, and the agent applies the others to the image.
+ */
+
+import {
+  AS_DOCKER,
+  imageOverrides,
+  isImageOverride,
+} from "../../protocol/docker/image-overrides.ts";
+import { readParameters } from "../../protocol/docker/parameters.ts";
+import { capabilityNames, DEFAULT_CAPABILITIES } from "../../protocol/isolation.ts";
+import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
+import type { Docker, TaskFields } from "../../protocol/services/task-fields.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { withoutUndefined } from "../../std/plain-json.ts";
+import { passedParameters } from "./docker-parameters.ts";
+import type { Problems } from "./refusal.ts";
+
+const CAPABILITY = new RegExp(`^(?:CAP_)?(?:ALL|${capabilityNames.join("|")})$`, "i");
+const ULIMIT =
+  /^(core|cpu|data|fsize|locks|memlock|msgqueue|nice|nofile|nproc|rss|rtprio|rttime|sigpending|stack)=(-1|\d{1,18})(?::(-1|\d{1,18}))?$/;
+const ANY = /^/;
+/** RLIM_INFINITY */
+const UNLIMITED = 2n ** 64n - 1n;
+
+/** Each with its supported values. There is always an init process, and only Docker has labels. */
+const TRANSLATED: ReadonlyMap<string, RegExp> = new Map([
+  ["cap-add", CAPABILITY],
+  ["cap-drop", CAPABILITY],
+  ["hostname", ANY],
+  ["init", ANY],
+  ["ipc", /^(?:host|private)$/],
+  ["label", ANY],
+  ["security-opt", /^(?:seccomp[:=]unconfined|no-new-privileges(?:[:=]true)?)$/],
+  ["shm-size", /^[1-9]/],
+  ["ulimit", ULIMIT],
+]);
+
+export function usesOwnRuntime({ container, networks }: TaskFields): boolean {
+  return container?.type === "DOCKER" && networks.some(({ name }) => name === PRIVATE_NETWORK);
+}
+
+export function* ownRuntimeProblems(docker: Docker, { container }: TaskFields): Problems {
+  const why = `needs Docker, which runs neither images that the cluster stores nor containers on the network ${PRIVATE_NETWORK}`;
+  if (docker.privileged) yield ["/privileged", why];
+  if (container?.volumes.some(({ external }) => external)) yield ["", `an external volume ${why}`];
+  const networks = docker.parameters.filter(({ key }) => key === "net" || key === "network");
+  for (const { key, value } of [...passedParameters(docker), ...networks]) {
+    if (!isImageOverride({ key, value }) && !TRANSLATED.get(key)?.test(value))
+      yield ["/parameters", `'${key}=${value}' ${why}`];
+  }
+  const overrides = imageOverrides([AS_DOCKER, ...docker.parameters]);
+  if (!overrides.ok) yield ["/parameters", overrides.error];
+}
+
+/** `docker` has passed `ownRuntimeProblems`. */
+export function ownRuntimeFields({ image, parameters }: Docker): Partial<mesos.ContainerInfo> {
+  const values = (wanted: string): string[] =>
+    parameters.flatMap(({ key, value }) => (key === wanted ? value : []));
+  const read = readParameters(parameters.filter(({ key }) => key === "shm-size"));
+  const shmBytes = read.ok ? Number(read.value.overrides.hostConfig.ShmSize ?? 0) : 0;
+  const isUnconfined = values("security-opt").some((value) => value.startsWith("seccomp"));
+  const capabilities = capabilitiesOf(values("cap-add"), values("cap-drop"));
+  const rlimits = values("ulimit").map(rlimitOf);
+  return withoutUndefined({
+    docker: { image, parameters: [AS_DOCKER, ...parameters.filter(isImageOverride)] },
+    hostname: values("hostname").at(-1),
+    rlimit_info: rlimits.length > 0 ? { rlimits } : undefined,
+    linux_info: {
+      ...(capabilities && { bounding_capabilities: { capabilities } }),
+      ...(isUnconfined && { seccomp: { unconfined: true } }),
+      ...(values("ipc").at(-1) === "host"
+        ? { ipc_mode: "SHARE_PARENT" as const }
+        : shmBytes > 0 && {
+            ipc_mode: "PRIVATE" as const,
+            shm_size: Math.ceil(shmBytes / 2 ** 20),
+          }),
+    },
+  });
+}
+
+/** Undefined leaves them to the agent's options. */
+function capabilitiesOf(
+  added: readonly string[],
+  dropped: readonly string[],
+): readonly mesos.CapabilityInfoCapability[] | undefined {
+  if (added.length + dropped.length === 0) return undefined;
+  const has = (list: readonly string[], name: string): boolean =>
+    list.some((each) => each.toUpperCase().replace(/^CAP_/, "") === name);
+  const defaults = has(dropped, "ALL") ? [] : DEFAULT_CAPABILITIES;
+  const base = has(added, "ALL") ? capabilityNames : defaults;
+  return capabilityNames.filter(
+    (name) => has(added, name) || (base.includes(name) && !has(dropped, name)),
+  );
+}
+
+function rlimitOf(value: string): mesos.RLimitInfoRLimit {
+  const [, name = "", soft = "-1", hard = soft] = ULIMIT.exec(value) ?? [];
+  const amount = (text: string): bigint => (text === "-1" ? UNLIMITED : BigInt(text));
+  // The pattern admits only the names of this enumeration.
+  const type = `RLMT_${name.toUpperCase()}` as mesos.RLimitInfoRLimitType;
+  return { type, soft: amount(soft), hard: amount(hard) };
+}
