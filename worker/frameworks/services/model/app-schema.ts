@@ -15,9 +15,8 @@ import {
   seconds,
   text,
   whole,
-  word,
 } from "../../task/schema.ts";
-import { labels, networkName, port, portEntries, uri } from "../../task/task-schema.ts";
+import { labels, networkName, port, portEntries, uri, word } from "../../task/task-schema.ts";
 import * as shared from "./shared-schema.ts";
 
 const healthCheck = fields({
