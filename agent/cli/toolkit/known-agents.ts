@@ -6,6 +6,7 @@ import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
+import { stateWord } from "../../../worker/sdk/views/states.ts";
 import { fail, orFail } from "./command.ts";
 import { errorText } from "./error-line.ts";
 import { matching, type Named, type Noun, nearestName, onlyOne } from "./names.ts";
@@ -123,7 +124,7 @@ const agentNoun: Noun<KnownAgent> = {
   list: "rimrock agent list",
   idsOf: ({ id }) => [id, shortId(id)],
   namesOf: ({ hostname }) => [hostname],
-  textOf: ({ id, hostname, state }) => `${id} (${hostname}, ${state})`,
+  textOf: ({ id, hostname, state }) => `${id} (${hostname}, ${stateWord(state).toUpperCase()})`,
 };
 
 /** Ends the command unless exactly one agent matches. */

@@ -7,6 +7,7 @@ import { UPGRADE_STEP_MS } from "../../../../worker/protocol/agent-upgrade.ts";
 import type * as link from "../../../../worker/protocol/link/messages.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import type { KnownAgent } from "../../toolkit/known-agents.ts";
 
@@ -62,7 +63,10 @@ export async function rollOut(agents: readonly Agent[], rollout: Rollout): Promi
 /** Undefined if the agent is to be upgraded. */
 async function survey({ id, state }: Agent, rollout: Rollout): Promise<Verdict | undefined> {
   if (state === "UNREACHABLE" || state === "LEFT")
-    return { result: "SKIPPED", why: `the agent is not connected (${state})` };
+    return {
+      result: "SKIPPED",
+      why: `the agent is not connected (${stateWord(state).toUpperCase()})`,
+    };
   try {
     const { sha256, upgrading_to, obstacle } = await rollout.operator.upgradeStatus(id);
     if (sha256 === rollout.upgrade.sha256 && !upgrading_to) return { result: "CURRENT" };

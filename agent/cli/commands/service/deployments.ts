@@ -1,6 +1,7 @@
 /** The commands that act on a deployment. It is named by its id or by one of its services. */
 
 import type { Deployment } from "../../../../worker/protocol/services/answers.ts";
+import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { type CommandContext, defineCommand, fail } from "../../toolkit/command.ts";
 import { lastOf } from "../../toolkit/names.ts";
@@ -82,6 +83,8 @@ async function runningIn(context: CommandContext): Promise<Deployment> {
   const deployment = await deploymentIn(context);
   const { id, ended, state } = deployment;
   return ended
-    ? fail(`no deployment is in progress: deployment ${id} finished at ${ended} (${state})`)
+    ? fail(
+        `no deployment is in progress: deployment ${id} finished at ${ended} (${stateWord(state)})`,
+      )
     : deployment;
 }

@@ -23,7 +23,7 @@ export interface Ignoring extends RuleScope {
  * contains the folder. Both are real paths.
  */
 export function ignoringAt(folder: string, project: string): Ignoring {
-  const root = repositoryOf(folder) ?? (isWithin(folder, project) ? project : folder);
+  const root = repositoryOf(folder) ?? (isWithin(folder, project, sep) ? project : folder);
   let [at, ignoring] = [root, ignoringAtRoot(root)];
   for (const name of relative(root, folder).split(sep).filter(Boolean)) {
     at = join(at, name);

@@ -9,7 +9,7 @@ import {
   realpathSync,
   statSync,
 } from "node:fs";
-import { basename, dirname, join, posix, resolve } from "node:path";
+import { basename, dirname, join, posix, resolve, sep } from "node:path";
 import {
   type DefinitionKind,
   kindOfDefinition,
@@ -85,7 +85,7 @@ function readPaths(texts: readonly string[], source: Source): readonly RunFile[]
   const isFlag = label === "--file";
   const follows = (real: string): boolean => {
     warnIfOutside(real, project, source);
-    return !isFlag || isWithin(real, project);
+    return !isFlag || isWithin(real, project, sep);
   };
   const listing = new Map<string, readonly Entry[]>();
   const piped = new Map<string, Buffer>();
@@ -146,7 +146,7 @@ function listPlace(
 /** Someone else's definition, or a link beside it, could name the user's private files. */
 function warnIfOutside(real: string, project: string, { folder, warn }: Origin): void {
   if (folder === undefined) warn(`files: includes ${real}`);
-  else if (!isWithin(real, project))
+  else if (!isWithin(real, project, sep))
     warn(`files: includes ${real}, which is outside the definition's folder`);
 }
 

@@ -93,7 +93,7 @@ function linkAt(place: Place, roots: readonly string[], walk: Walk): Iterable<En
   const written = readlinkSync(place.local);
   const exists = existsSync(place.local);
   const real = exists ? realpathSync.native(place.local) : resolve(folder, written);
-  if (isWithin(real, root)) {
+  if (isWithin(real, root, sep)) {
     // The folder has another path in the sandbox, so the link must not depend on this one.
     const path = join(relative(root, folder), written);
     const isPortable = !isAbsolute(written) && path.split(sep)[0] !== "..";

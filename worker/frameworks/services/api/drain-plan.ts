@@ -1,4 +1,4 @@
-/** Predicts what a safe drain does to each service. `core/maintenance.ts` carries it out. */
+/** Predicts what a safe drain does to each service. `maintenance.ts` carries it out. */
 
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";

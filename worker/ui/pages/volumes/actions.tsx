@@ -3,6 +3,7 @@ import { useState } from "hono/jsx/dom";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";
 import { pathOf } from "../../../sdk/paths.ts";
+import { stateWord } from "../../../sdk/views/states.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get, search, send } from "../../client/api.ts";
 import { PREFIX } from "../../client/links.ts";
@@ -145,7 +146,9 @@ function Attach({ volume }: OfVolume) {
             <select onChange={(event) => setInstance(fieldValue(event))}>
               <option value="">Choose an instance</option>
               {choices.map((it) => (
-                <option value={instanceName(it)}>{`${instanceName(it)} (${it.state})`}</option>
+                <option
+                  value={instanceName(it)}
+                >{`${instanceName(it)} (${stateWord(it.state)})`}</option>
               ))}
             </select>
           </label>
