@@ -33,6 +33,7 @@ import { readTextFile } from "./options/text-files.ts";
 import { HEADERS_VARIABLE } from "./outward/headers.ts";
 import { Outward } from "./outward/outward.ts";
 import { waitForFarHosts } from "./outward/proxy.ts";
+import { PrivateNetwork } from "./private-network/private-network.ts";
 import { startRepairs } from "./repair.ts";
 import {
   agentFacts,
@@ -46,6 +47,7 @@ import {
   makeUploader,
   openApi,
   type Setup,
+  startPublisher,
   withFoundDocker,
   workingIsolators,
 } from "./setup.ts";
@@ -138,8 +140,9 @@ async function prepare(given: Config): Promise<Setup> {
   const router = orRefuse(await openRouter(gateway, config.router, work.metaDirectory, log));
   const dns = new AgentDns({ ...config, gateway, log });
   process.on("exit", () => dns.leave());
+  const projects = new PrivateNetwork({ endpoints, gateway, log });
   const counters = new Counters();
-  return { config, work, gpus, outward, counters, endpoints, gateway, dns, log, router };
+  return { config, work, gpus, outward, counters, endpoints, gateway, dns, projects, log, router };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -204,7 +207,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
-  startRepairs({ ...parts, submit });
+  startRepairs({ ...parts, submit, publisher: startPublisher(setup) });
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
 }

@@ -9,17 +9,19 @@ import type { ComposingContainerizer } from "./containerizer/composing.ts";
 import type { ContainerId } from "./containerizer/containerizer.ts";
 import { REPAIR_EVERY_MS } from "./containerizer/host/waiting.ts";
 import { MachineView, type Rule } from "./containerizer/network/machine-view.ts";
-import { networksOf, taskInfo } from "./core/facts.ts";
+import { liveRunsOf, networksOf, taskInfo } from "./core/facts.ts";
 import type { Input } from "./core/input.ts";
 import type { RunRow } from "./core/rows.ts";
 import type { AgentState } from "./core/state.ts";
 import { decodeStored } from "./core/stored.ts";
+import type { Publisher } from "./gateway/publisher.ts";
 import type { Setup } from "./setup.ts";
 import { isOnTrial } from "./shell/on-trial.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 
-interface Parts extends Pick<Setup, "gateway" | "dns" | "log"> {
+interface Parts extends Pick<Setup, "gateway" | "dns" | "projects" | "log"> {
+  readonly publisher: Publisher;
   readonly state: AgentState;
   readonly containerizer: ComposingContainerizer;
   submit(input: Input): void;
@@ -41,6 +43,7 @@ export function startRepairs(parts: Parts): void {
   };
   let findings = new Map<ContainerId, Finding>();
   repeat(() => gateway.repair());
+  repeat(() => repairProjects(parts));
   repeat(async () => {
     const machine = new MachineView();
     const unrepaired = await containerizer.repairNetworks(machine);
@@ -63,7 +66,7 @@ export function startRepairs(parts: Parts): void {
       .map(async (run) => {
         const { containerId } = run;
         const last = findings.get(containerId);
-        const why = unrepaired.get(containerId);
+        const why = unrepaired.get(containerId) ?? parts.projects.problemOf(containerId);
         const found = why
           ? { why, reached: last?.reached.map((it) => it && "") ?? [] }
           : await probeRun(state, run, { rules, firewall, last });
@@ -74,6 +77,18 @@ export function startRepairs(parts: Parts): void {
       });
     findings = new Map(await Promise.all(checks));
   });
+}
+
+/** Also reports the published ports that are not open, with the tasks of their services. */
+async function repairProjects({ state, projects, publisher, submit }: Parts): Promise<void> {
+  await projects.repair();
+  await publisher.update();
+  for (const { id, service } of projects.members) {
+    const run = state.run.get(id) ?? liveRunsOf(state, id)[0];
+    const warning = publisher.warningOf(service) ?? "";
+    if (run !== undefined && warning !== (run.warning ?? ""))
+      submit({ type: "REACHABILITY", containerId: run.containerId, why: run.unreachable, warning });
+  }
 }
 
 function isService(state: AgentState, { frameworkId }: RunRow): boolean {

@@ -29,10 +29,12 @@ import { readMachine, withDiscovered } from "./discovery/machine.ts";
 import type { AgentDns } from "./dns/dns.ts";
 import type { EndpointCopy } from "./endpoints/copy.ts";
 import type { Gateway } from "./gateway/gateway.ts";
+import { Publisher } from "./gateway/publisher.ts";
 import type { Router } from "./gateway/router.ts";
 import { type Config, UNIT } from "./options/config.ts";
 import { describeChoice } from "./options/containers.ts";
 import type { Outward } from "./outward/outward.ts";
+import type { PrivateNetwork } from "./private-network/private-network.ts";
 import { ContainerSpecs } from "./shell/container-specs.ts";
 import { ClientContainerRecords } from "./shell/containers/client-container.ts";
 import { ClientContainers } from "./shell/containers/client-containers.ts";
@@ -67,6 +69,7 @@ export interface Setup {
   readonly endpoints: EndpointCopy;
   readonly gateway: Gateway;
   readonly dns: AgentDns;
+  readonly projects: PrivateNetwork;
   readonly log: Log;
   readonly router?: Router | undefined;
 }
@@ -156,6 +159,7 @@ export async function makeContainerizer(
     {
       ...(await withDelegation(setup, containerizerOptions(setup))),
       resolvers: setup.dns.resolvers,
+      projects: setup.projects,
     },
     config.images.isEnabled ? images : undefined,
   );
@@ -298,6 +302,22 @@ export function launchParts(
     records: new ClientContainerRecords(join(metaDirectory, "containers")),
   });
   return { ...parts, containers };
+}
+
+/** Call it after recovery, or it would close the ports of the services that run here. */
+export function startPublisher(setup: Setup): Publisher {
+  const { config, work, endpoints, projects, router } = setup;
+  const runsHere = (id: string): boolean => projects.members.some(({ service }) => service === id);
+  const publisher = new Publisher({
+    ...setup,
+    services: () => endpoints.list()?.filter((it) => it.private && (router || runsHere(it.id))),
+    master: config.master,
+    file: join(work.metaDirectory, "busy-ports"),
+    monotonicMs: () => performance.now(),
+  });
+  projects.onChange = () => void publisher.update();
+  projects.onChange();
+  return publisher;
 }
 
 export function makeUploader(

@@ -28,6 +28,7 @@ import type { Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
 import type { MachineView } from "./network/machine-view.ts";
 import { NetworkedContainerizer } from "./network/networked-containerizer.ts";
+import type { WithProjects } from "./network/projects.ts";
 import type { Resolvers, WithResolvers } from "./resolvers.ts";
 
 /** Thousandths of a CPU. */
@@ -52,7 +53,7 @@ export async function composeContainerizers(
     /** Caps each container at the CPUs that it requests. */
     readonly capsCpus?: boolean;
   },
-  given: ContainerizerOptions & WithResolvers,
+  given: ContainerizerOptions & WithResolvers & WithProjects,
   images?: ImageOptions,
 ): Promise<Result<ComposingContainerizer, string>> {
   const gpuPool = new GpuPool(given.runtimeDirectory, given.gpus ?? []);

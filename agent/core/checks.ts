@@ -96,14 +96,14 @@ export function setGauges(
 export function setReachability(
   state: AgentState,
   context: StepContext,
-  { containerId, why = "" }: Input & { readonly type: "REACHABILITY" },
+  { containerId, why = "", warning }: Input & { readonly type: "REACHABILITY" },
 ): void {
   const run = state.run.get(containerId);
   if (run?.stage.state !== "RUNNING" || run.entrustedBy !== undefined) return;
   reportRunning(
     state,
     context,
-    { ...run, unreachable: why },
+    { ...run, unreachable: why, warning: warning ?? run.warning },
     { reason: "REASON_TASK_CHECK_STATUS_UPDATED" },
   );
 }

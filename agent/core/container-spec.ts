@@ -200,7 +200,7 @@ export function containerCommand(command: mesos.CommandInfo): ContainerCommand {
   return { shell: false, value, arguments: command.arguments ?? [value] };
 }
 
-function allocationRole(framework: mesos.FrameworkInfo, task: mesos.TaskInfo): string {
+export function allocationRole(framework: mesos.FrameworkInfo, task: mesos.TaskInfo): string {
   for (const { allocation_info } of task.resources ?? []) {
     if (allocation_info?.role !== undefined) return allocation_info.role;
   }

@@ -98,6 +98,8 @@ export type Input =
       readonly type: "REACHABILITY";
       readonly containerId: ContainerId;
       readonly why: string | undefined;
+      /** Replaces the run's. */
+      readonly warning?: string;
     }
   /** A due time has come (or may have come: a wake-up too early does nothing). */
   | { readonly type: "TIMER_DUE" }

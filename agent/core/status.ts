@@ -85,7 +85,7 @@ export function aliveStatus(
   run: RunRow,
   taskState: "TASK_STARTING" | "TASK_RUNNING" | "TASK_KILLING",
 ): StatusFacts {
-  const { unreachable } = run;
+  const { unreachable, warning } = run;
   const checks = checkStatus(run);
   return {
     state: taskState,
@@ -93,7 +93,7 @@ export function aliveStatus(
     container_status: containerStatus(state, run),
     ...(run.healthy !== undefined && { healthy: run.healthy }),
     ...checks,
-    ...(unreachable !== undefined && { rimrock: { ...checks.rimrock, unreachable } }),
+    ...(unreachable !== undefined && { rimrock: { ...checks.rimrock, unreachable, warning } }),
   };
 }
 

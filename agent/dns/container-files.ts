@@ -202,7 +202,9 @@ export class ContainerFiles implements Resolvers {
   }
 
   /** A tenant's short names must not lead to another tenant's services. */
-  #domainOf({ environment, confinement, group }: ContainerSpec): string | undefined {
+  #domainOf({ environment, confinement, group, network }: ContainerSpec): string | undefined {
+    const member = network?.membership;
+    if (member) return searchDomainOf(member.service, member.role);
     const { MARATHON_APP_ID: id, MESOS_ALLOCATION_ROLE: role = "*" } = environment;
     if (id !== undefined) return searchDomainOf(id, confinement && role, role);
     if (group === undefined) return undefined;
@@ -359,7 +361,7 @@ function startsWith(path: string, text: string): boolean {
 }
 
 /** Never leaves the file empty, which would fail a lookup at that moment. */
-function overwrite(path: string, text: string): void {
+export function overwrite(path: string, text: string): void {
   const file = fs.openSync(path, fs.constants.O_WRONLY | fs.constants.O_CREAT);
   try {
     // Overrides the agent's umask.

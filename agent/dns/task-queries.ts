@@ -4,6 +4,7 @@
  */
 
 import { BlockList } from "node:net";
+import type { Answer } from "dns-packet";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { Recent } from "../../worker/std/recent.ts";
 import { ignoreErrors } from "../containerizer/host/files.ts";
@@ -11,14 +12,17 @@ import type { RoutedNetwork } from "../containerizer/resolvers.ts";
 import { type Forward, forwarderOf, type Transport } from "./forwarder.ts";
 import { HostResolver } from "./host-resolver.ts";
 import { HostsFile } from "./hosts-file.ts";
-import { refuseMessage } from "./message.ts";
+import { decoded, refuseMessage, replyMessage } from "./message.ts";
 import { resolverIps } from "./own-address.ts";
+import { typedNameOf } from "./search-domain.ts";
 import { answerTask, type Upstream } from "./task-answer.ts";
+import type { ProjectNames } from "./task-server.ts";
 import type { Find } from "./zone.ts";
 
 const HOSTS_KEPT = 1_000;
 
 export class TaskQueries {
+  projects: readonly ProjectNames[] = [];
   readonly #address: () => Address | undefined;
   readonly #host = new HostResolver(() => resolverIps(this.#address()));
   readonly #file = new HostsFile();
@@ -51,6 +55,9 @@ export class TaskQueries {
     from: string,
     find: Find,
   ): Promise<Buffer | undefined> {
+    const project = this.projects.find(({ clients }) => clients.includes(from));
+    const answers = project && projectAnswers(project, bytes);
+    if (answers) return await replyMessage(bytes, transport, { flags: 0, answers });
     const network = this.#sources.find(([list]) => list.check(from))?.[1];
     const address = this.#address();
     return network || ["127.0.0.1", address?.ip, ...resolverIps(address)].includes(from)
@@ -68,4 +75,13 @@ export class TaskQueries {
     if (network === undefined || network.triesBareNamesFirst) return plain;
     return { ...plain, forward: this.#file.before(forward), isListed: this.#file.isListed };
   }
+}
+
+/** Undefined for other names. nginx's own resolver asks without a search domain. */
+function projectAnswers({ names }: ProjectNames, query: Buffer): Answer[] | undefined {
+  const { name = "", type } = decoded(query).questions?.[0] ?? {};
+  const typed = typedNameOf(name.toLowerCase()) ?? name.toLowerCase();
+  const data = names.find(([own]) => own === typed)?.[1];
+  if (data === undefined) return undefined;
+  return type === "A" ? [{ type, name, data, ttl: 5 }] : [];
 }

@@ -19,7 +19,14 @@ import type { Find } from "./zone.ts";
 /** For `--dns`, for tasks on the host's network, and for those with their own. */
 export type DnsRole = "dns" | "tasks" | "routed";
 
+/** What names mean to the members of one project of the private network. */
+export interface ProjectNames {
+  readonly clients: readonly string[];
+  readonly names: readonly (readonly [name: string, ip: string])[];
+}
+
 export interface TaskSettings {
+  readonly projects?: readonly ProjectNames[];
   /** One for each container that has its own. */
   readonly networks?: readonly RoutedNetwork[];
   /** Set once a container has a resolv.conf there. */

@@ -25,6 +25,7 @@ const READS =
 
 export interface Listed extends Pick<Service, "id" | "number" | "role" | "routes"> {
   readonly service: Service | typeof UNKNOWN;
+  readonly private?: ServiceEntry["private"];
 }
 
 export class EndpointCopy implements EndpointFollower {
@@ -205,7 +206,8 @@ function listedOf(
     if (addresses !== undefined) instances.push({ id: key, ...host, addresses });
     if (isMember) members.push({ id: key, ...host });
   }
-  return { ...outline, service: { ...outline, ports, instances, members } };
+  const service = { ...outline, ports, instances, members };
+  return { ...outline, service, ...(own.private && { private: own.private }) };
 }
 
 /** Undefined if a text is not a list of changes. */

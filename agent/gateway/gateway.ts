@@ -101,12 +101,17 @@ export class Gateway implements DnsHost {
     return this.#status.mark;
   }
 
+  get publishedPorts(): Status["published"] {
+    return this.#status.published;
+  }
+
   /** Returns the port. Without an address, it closes what an earlier agent process has opened. */
   async listen(role: Role, address: Address | undefined): Promise<Result<number, string>> {
     const reply = await this.#inTurn(() => this.#call({ type: "LISTEN", role, address }));
     if (!reply.ok) return reply;
     const bound = reply.value.addresses[role];
     if (bound) this.#addresses.set(role, bound);
+    else this.#addresses.delete(role);
     return ok(bound?.port ?? 0);
   }
 

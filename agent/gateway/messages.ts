@@ -5,7 +5,7 @@
 
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
-import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
 import type { Result } from "../../worker/std/result.ts";
 import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
@@ -15,7 +15,11 @@ import type { Trust } from "../shell/trusted-proxies.ts";
 
 export const VERSION = 1;
 
-export type Role = "router" | DnsRole;
+export type Role = "router" | DnsRole | PortKey;
+
+export function isPortKey(role: string): role is PortKey {
+  return role.includes("/");
+}
 
 export interface Settings extends TaskSettings {
   readonly master?: string;
@@ -46,6 +50,8 @@ export interface Status {
   /** Identifies the resolv.conf files that rely on this gateway or its predecessors. */
   readonly mark: string;
   readonly hasCopy: boolean;
+  /** Absent: its release cannot publish ports. */
+  readonly published?: readonly PortKey[];
   readonly metrics: Record<string, number>;
   readonly addresses: { readonly [R in Role]?: Address };
 }

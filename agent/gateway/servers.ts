@@ -35,13 +35,15 @@ import type {
   Status,
   Update,
 } from "./messages.ts";
+import { isPortKey } from "./messages.ts";
+import { PortServer } from "./port-server.ts";
 
 /** c-ares may give up after 250 ms, and then stays with the machine's server. */
 const PATIENCE_MS = 150;
 
 interface Listener {
   readonly address: Address;
-  readonly server: RouterServer | DnsServer;
+  readonly server: RouterServer | DnsServer | PortServer;
 }
 
 export class Servers {
@@ -80,7 +82,7 @@ export class Servers {
     const server = this.#listeners.get(role)?.server ?? this.#newServer(role);
     this.#listeners.set(role, { address, server });
     if (handle instanceof Server) server.adopt(handle);
-    else if (server instanceof DnsServer) server.adoptUdp(handle);
+    else if ("adoptUdp" in server) server.adoptUdp(handle);
   }
 
   /** Call it once this process alone answers for the sockets. */
@@ -112,6 +114,7 @@ export class Servers {
     return {
       mark: this.#mark,
       hasCopy: this.table.services !== undefined,
+      published: [...this.#listeners.keys()].filter(isPortKey),
       metrics: this.counts.metrics(),
       addresses: Object.fromEntries([...this.#listeners].map(([role, it]) => [role, it.address])),
     };
@@ -121,6 +124,7 @@ export class Servers {
     const { settings, services } = update;
     if (settings.master && settings.master !== this.settings.master)
       this.#leader = leaderOf(new URL(settings.master));
+    if (settings.projects) this.#tasks.projects = settings.projects;
     if (settings.networks) this.#tasks.admit(settings.networks);
     if (settings.hasLocalNames !== undefined) this.table.setLocalNames(settings.hasLocalNames);
     if (settings.trust) this.#trust(settings.trust);
@@ -158,6 +162,8 @@ export class Servers {
   }
 
   #newServer(role: Role): Listener["server"] {
+    if (isPortKey(role))
+      return new PortServer(role, () => this.table.published(role), limitsOfProcess());
     if (role === "router")
       return new RouterServer(this.table, limitsOfProcess(), this.counts, this.#proxies);
     const answer: Answerer = (bytes, transport, from, serverIp) => {

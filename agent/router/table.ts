@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from "node:http";
 import { localHostOf } from "../../worker/protocol/router.ts";
-import { type Address, teamOf } from "../../worker/protocol/services/endpoints.ts";
+import { type Address, type PortKey, teamOf } from "../../worker/protocol/services/endpoints.ts";
 import { type Claim, defaultPortOf, HostTable } from "../../worker/protocol/services/hosts.ts";
 import { DOT_SEGMENT } from "../../worker/protocol/services/http-rules.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
@@ -34,6 +34,7 @@ export function changeBetween(before: Services, now: Services): TableChange {
 interface Tables {
   readonly named: HostTable<Listed>;
   readonly local: ReadonlyMap<string, Claim<Listed>>;
+  readonly published: ReadonlyMap<PortKey, readonly Address[]>;
   readonly targets: Map<Claim<Listed>, Target>;
 }
 
@@ -87,6 +88,10 @@ export class RouteTable {
     return target;
   }
 
+  published(key: PortKey): readonly Address[] {
+    return this.#current()?.published.get(key) ?? [];
+  }
+
   /** Built at the first request after a change. */
   #current(): Tables | undefined {
     if (this.#tables !== undefined || this.#services === undefined) return this.#tables;
@@ -94,6 +99,7 @@ export class RouteTable {
     this.#tables = {
       named: HostTable.of(services),
       local: localClaims(this.#hasLocalNames ? services : []),
+      published: new Map(services.flatMap(publishedTargets)),
       targets: new Map(),
     };
     return this.#tables;
@@ -116,4 +122,10 @@ function localClaims(services: readonly Listed[]): Map<string, Claim<Listed>> {
       claims.set(host, { service: listed, route: { host, path: "/", port } });
   }
   return claims;
+}
+
+function publishedTargets({ service, private: own }: Listed): [PortKey, readonly Address[]][] {
+  if (own === undefined || service === UNKNOWN) return [];
+  const at = (port: number) => service.instances.flatMap(({ addresses }) => addresses[port] ?? []);
+  return own.published.map(({ key, port }) => [key, at(port)]);
 }

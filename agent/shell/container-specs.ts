@@ -4,12 +4,13 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { builtInOfPrincipal } from "../../worker/api/built-ins.ts";
 import {
   type Confinement,
   confinementOf,
   UNPRIVILEGED_USER,
 } from "../../worker/protocol/isolation.ts";
-import { BRIDGE_NETWORK } from "../../worker/protocol/networks.ts";
+import { BRIDGE_NETWORK, isOnPrivateNetwork, projectOf } from "../../worker/protocol/networks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert } from "../../worker/std/assert.ts";
 import {
@@ -20,6 +21,7 @@ import {
 import type { NamedNetwork } from "../containerizer/network/spec.ts";
 import { launchOf } from "../core/container-launch.ts";
 import {
+  allocationRole,
   commandEnvironment,
   containerCommand,
   containerSpec,
@@ -99,7 +101,7 @@ export class ContainerSpecs {
       user: userOf(launch, taskDefaults),
       traceparent: launch.traceparent,
       confinement: confinementFor(launch),
-      network: withPreviousAddresses(this.#networkOf(launch), launch),
+      network: withMembership(withPreviousAddresses(this.#networkOf(launch), launch), launch),
       ...this.#shared(launch),
     });
   }
@@ -150,6 +152,21 @@ function withPreviousAddresses(
     return had ? { ...info, ip_addresses: had.addresses.map(ipAddressOf) } : info;
   });
   return { ...spec, networks };
+}
+
+const SERVICE_TASK = /^((.+)\.instance-[\da-f-]{36})\.[^.]+(\.\d+)$/;
+
+/** Uses only what no user can choose: the framework's principal, and its task's ID and role. */
+function withMembership(
+  spec: ContainerSpec["network"],
+  { framework, task, restart }: Launch,
+): ContainerSpec["network"] {
+  if (spec === undefined || !isOnPrivateNetwork(spec)) return spec;
+  const [, instance, path, incarnation] = SERVICE_TASK.exec(task.task_id.value) ?? [];
+  if (path === undefined || builtInOfPrincipal(framework.principal) !== "services") return spec;
+  const [service, role] = [`/${path.replaceAll("_", "/")}`, allocationRole(framework, task)];
+  const [project, launch] = [projectOf({ id: service, role }), `${instance}${incarnation}`];
+  return { ...spec, membership: { project, service, role, launch, isRestart: Boolean(restart) } };
 }
 
 /** Undefined if the group is in no CNI network. */

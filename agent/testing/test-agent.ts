@@ -1,5 +1,5 @@
 /** The agents of a `TestCluster`: what a test may ask for, and what it can do to them. */
-import { BRIDGE_NETWORK } from "../../worker/protocol/networks.ts";
+import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "../../worker/protocol/networks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { renderResources } from "../../worker/resources/render.ts";
@@ -32,7 +32,7 @@ export interface AgentOptions {
   readonly region?: string;
   /** The zone within `region`. */
   readonly zone?: string;
-  /** The names of its container networks, besides the bridge that every agent has. */
+  /** The names of its container networks, besides the built-in ones that every agent has. */
   readonly networks?: readonly string[];
   /** As `rimrock-agent --keep-secrets`. */
   readonly keepSecrets?: boolean;
@@ -88,7 +88,7 @@ export class SimulatedAgent extends MemoryAgent {
   constructor(context: AgentContext, name: string, number: number, given: string | AgentOptions) {
     const options = typeof given === "string" ? { resources: given } : given;
     const info = agentInfo(name, options);
-    const networks = [BRIDGE_NETWORK, ...(options.networks ?? [])];
+    const networks = [BRIDGE_NETWORK, PRIVATE_NETWORK, ...(options.networks ?? [])];
     const { world, tasks, link } = context;
     const keepsSecrets = options.keepSecrets ?? false;
     super(world, {

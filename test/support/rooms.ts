@@ -143,6 +143,14 @@ export const mayImport = {
     "agent/shell",
     "agent/endpoints",
   ],
+  "agent/private-network": [
+    "worker/std",
+    "worker/protocol",
+    "agent/containerizer",
+    "agent/shell",
+    "agent/endpoints",
+    "agent/dns",
+  ],
   "agent/router": [
     "worker/std",
     "worker/protocol",
@@ -212,6 +220,7 @@ export const mayImport = {
     "agent/shell",
     "agent/endpoints",
     "agent/dns",
+    "agent/private-network",
     "agent/gateway",
     "agent/options",
     "agent/forward",

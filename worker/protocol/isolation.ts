@@ -5,7 +5,7 @@
  */
 
 import { readParameters } from "./docker/parameters.ts";
-import { BRIDGE_NETWORK } from "./networks.ts";
+import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "./networks.ts";
 import { checkCommandsOf } from "./task-checks.ts";
 import type * as mesos from "./v1/mesos.ts";
 
@@ -135,7 +135,7 @@ export function strictRefusal(
 /** A named network may lead into a segment that the agent's own network does not reach. */
 export function networkProblem(container: mesos.ContainerInfo | undefined): string | undefined {
   const named = container?.network_infos?.find(
-    ({ name = BRIDGE_NETWORK }) => name !== BRIDGE_NETWORK,
+    ({ name = BRIDGE_NETWORK }) => name !== BRIDGE_NETWORK && name !== PRIVATE_NETWORK,
   );
   return named && `the network '${named.name}'; use bridge mode or the host's network`;
 }

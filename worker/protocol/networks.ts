@@ -2,6 +2,7 @@
 
 import { cutText } from "../std/cut-text.ts";
 import type { AgentLimits, AgentNetwork } from "./rimrock/checks.ts";
+import { teamOf } from "./services/endpoints.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 /** The CNI network of bridge mode. It has Marathon's default name. */
@@ -39,8 +40,9 @@ export function networkLack(
   const [kind, name] = ability.split(":");
   const which = name === BRIDGE_NETWORK ? "bridge mode" : `the network '${name}'`;
   if (lacks_cgroups) return `unable to use ${which} (needs --containerizer cgroups)`;
-  if (networks.length === 0) return `too old to use ${which} (see rimrock agent upgrade)`;
   const found = networks.find((network) => network.name === name);
+  if (networks.length === 0 || (name === PRIVATE_NETWORK && found === undefined))
+    return `too old to use ${which} (see rimrock agent upgrade)`;
   if (found === undefined) {
     return `without ${which} (define it in --network-cni-config-dir, and restart the agent)`;
   }
@@ -65,4 +67,17 @@ export function describeNetworks(networks: readonly AgentNetwork[] = []): string
   return networks
     .map(({ name, problem }) => (problem ? `${name} (unusable: ${problem})` : name))
     .join(", ");
+}
+
+export function isOnPrivateNetwork({
+  networks,
+}: {
+  readonly networks: readonly Pick<mesos.NetworkInfo, "name">[];
+}): boolean {
+  return networks.some(({ name }) => name === PRIVATE_NETWORK);
+}
+
+/** Equal for the services that may connect to each other: those of one group and role. */
+export function projectOf({ id, role }: { readonly id: string; readonly role?: string }): string {
+  return `${id.slice(0, id.lastIndexOf("/"))} ${teamOf(role)}`;
 }

@@ -29,6 +29,7 @@ import { findNetwork, findPlugin } from "./networks.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn, mapsUdp, pluginInputs, requestedAddresses } from "./plugin-messages.ts";
 import { type RunProgram, withPrograms } from "./plugin-runner.ts";
+import type { Member } from "./projects.ts";
 import { currentRules, type KeptRules, repairsFor } from "./repairs.ts";
 import type { NamedNetwork, NetworkError } from "./spec.ts";
 
@@ -46,6 +47,8 @@ export interface AttachmentRecord {
   readonly hasRules: boolean;
   /** What `repair` restores. Absent in the records of earlier releases. */
   rules?: KeptRules;
+  /** Set on the private network, before a container starts. */
+  member?: Member;
 }
 
 interface Attachment {

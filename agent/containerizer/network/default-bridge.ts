@@ -13,6 +13,9 @@ import { type PluginList, PORTMAP } from "./network-file.ts";
 
 /** Outside the default ranges of Docker, Podman, Kubernetes, Nomad and the large clouds. */
 export const DEFAULT_BRIDGE_SUBNET = "10.237.0.0/20";
+/** For the members of the private network, and for their services' stable addresses. */
+export const PRIVATE_SUBNET = "10.238.0.0/20";
+export const SERVICE_SUBNET = "10.239.0.0/16";
 
 /** The error completes a sentence that starts with the option's name. */
 export function parseSubnet(text: string): Result<string, string> {
@@ -21,8 +24,7 @@ export function parseSubnet(text: string): Result<string, string> {
   if (!isAddress || Number(length) < 8 || Number(length) > 30) {
     return err(`'${text}' is not an IPv4 subnet from /8 to /30; write one like 10.50.0.0/24`);
   }
-  const { first } = rangeOf(text);
-  const subnet = `${[24, 16, 8, 0].map((shift) => (first >>> shift) & 255).join(".")}/${length}`;
+  const subnet = `${addressIn(text, 0)}/${length}`;
   return subnet === text ? ok(text) : err(`'${text}' is not the start of a subnet; use ${subnet}`);
 }
 
@@ -35,6 +37,7 @@ export function parseMtu(text: string): Result<number, string> {
 /** The name of the interface, at most 15 characters. */
 export function bridgeDevice(subnet: string): string {
   if (subnet === DEFAULT_BRIDGE_SUBNET) return "rimrock0";
+  if (subnet === PRIVATE_SUBNET) return "rimrock1";
   return `rr-${rangeOf(subnet).first.toString(16)}-${subnet.split("/")[1]}`;
 }
 
@@ -70,10 +73,19 @@ export function subnetConflict(
     for (const { family, cidr } of addresses) {
       const other = family === "IPv4" && cidr !== null ? rangeOf(cidr) : undefined;
       if (other === undefined || other.last < own.first || own.last < other.first) continue;
-      return `its subnet ${subnet} overlaps ${cidr} of ${device}; set --network-bridge-subnet`;
+      const isFixed = subnet === PRIVATE_SUBNET || subnet === SERVICE_SUBNET;
+      const advice = isFixed ? "give that device other addresses" : "set --network-bridge-subnet";
+      return `its subnet ${subnet} overlaps ${cidr} of ${device}; ${advice}`;
     }
   }
   return undefined;
+}
+
+/** Wraps around at the subnet's end. */
+export function addressIn(subnet: string, index: number): string {
+  const { first, last } = rangeOf(subnet);
+  const address = first + (index % (last - first + 1));
+  return [24, 16, 8, 0].map((shift) => (address >>> shift) & 255).join(".");
 }
 
 function rangeOf(cidr: string): { readonly first: number; readonly last: number } {

@@ -9,8 +9,11 @@
  */
 
 import { readdirSync, readlinkSync } from "node:fs";
+import { isIPv4 } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../worker/protocol/networks.ts";
+import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
   ContainerId,
@@ -32,6 +35,7 @@ import type { MachineView } from "./machine-view.ts";
 import { withResolver, writeNameFiles } from "./name-files.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn } from "./plugin-messages.ts";
+import type { Member, WithProjects } from "./projects.ts";
 import type { NetworkAddresses, NetworkSpec } from "./spec.ts";
 
 /** In the runtime directory. */
@@ -56,6 +60,7 @@ interface Launching {
 
 export interface NetworkedOptions
   extends Pick<ContainerizerOptions, "runtimeDirectory" | "log">,
+    WithProjects,
     WithResolvers {
   readonly networks: NetworkOptions;
 }
@@ -65,6 +70,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
   readonly #attachments: Attachments;
   readonly #log: (line: string) => void;
   readonly #resolvers: WithResolvers["resolvers"];
+  readonly #projects: WithProjects["projects"];
   /** Those that have members. */
   readonly #namespaces = new Map<ContainerId, Namespace>();
   /** By member. */
@@ -84,6 +90,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     this.#attachments = new Attachments({ ...options.networks, directory, log });
     this.#log = log;
     this.#resolvers = options.resolvers;
+    this.#projects = options.projects;
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
@@ -92,15 +99,17 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
       recovery.containers.flatMap((it) => (it.state === "RUNNING" ? it.containerId : [])),
     );
     const addresses = new Map<ContainerId, Addresses>();
-    const releases: Promise<void>[] = [];
+    const unused: ContainerId[] = [];
+    const joined: Member[] = [];
     for (const id of this.#attachments.list()) {
       // The release reports an unreadable record, and keeps it.
       const record = ignoreErrors(() => this.#attachments.read(id));
       const members = new Set(record?.members.filter((member) => running.has(member)));
       if (record === undefined || members.size === 0) {
-        releases.push(this.#release(id));
+        unused.push(id);
         continue;
       }
+      if (record.member) joined.push(record.member);
       const namespace = { id, members, attached: Promise.resolve(ok(record)) };
       this.#namespaces.set(id, namespace);
       for (const member of members) {
@@ -109,6 +118,8 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
         addresses.set(member, addressesOf(record));
       }
     }
+    await this.#projects?.recover(joined);
+    const releases = unused.map((id) => this.#release(id));
     if (releases.length > 0) await atMost(RELEASE_WAIT_MS, Promise.all(releases));
     const containers = recovery.containers.map((container) => ({
       ...container,
@@ -226,8 +237,10 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
 
   async #attach(
     member: ContainerId,
-    { id, networks }: NetworkSpec,
+    { id, networks, membership }: NetworkSpec,
   ): Promise<Result<AttachmentRecord, LaunchError>> {
+    if (isOnPrivateNetwork({ networks }) && !(membership && this.#projects))
+      return failed({ name: PRIVATE_NETWORK }, "it is only for services; use bridge mode");
     // An interrupted launch is repeated under the same id.
     const cleared = await this.#attachments.release(id);
     if (!cleared.ok)
@@ -259,7 +272,9 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     if (!resolving.ok) return resolving;
     const files = writeNameFiles(folder, resolving.value, record);
     if (!files.ok) return files;
+    const joined = await this.#joinProject(record, resolving.value, signal);
     if (signal.aborted) return err({ code: "LAUNCH_CANCELLED" });
+    if (!joined.ok) return failed({ name: PRIVATE_NETWORK }, joined.error);
     const prepared = { holder: record.holder, files: files.value };
     const joining = { ...withAddress(resolving.value, record), network: { ...network, prepared } };
     const launched = await this.#inner.launch(joining);
@@ -267,6 +282,31 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     this.#follow(id);
     await this.#entered(id, launched.value.pid);
     return ok({ ...launched.value, ...addressesOf(record) });
+  }
+
+  async #joinProject(
+    record: AttachmentRecord,
+    { network, resolver }: ContainerSpec,
+    signal: AbortSignal,
+  ): Promise<Result<void, string>> {
+    if (network?.membership === undefined) return ok(undefined);
+    const { id, holder } = record;
+    const folder = this.#attachments.folderOf(id);
+    const ip = defined(addressesOf(record).ipAddresses[0], "the bridge assigns an address");
+    const openPorts: Member["openPorts"] = (network.networks[0]?.port_mappings ?? []).map((it) => ({
+      port: it.container_port,
+      protocol: it.protocol === "udp" ? "udp" : "tcp",
+    }));
+    const dnsIp = resolver?.servers.find(isIPv4);
+    const member = { ...network.membership, id, holder, folder, ip, openPorts, dnsIp };
+    record.member = member;
+    const join = async (): Promise<Result<void, string>> => {
+      await this.#attachments.save(record);
+      return await defined(this.#projects, "#attach has checked it").join(member, signal);
+    };
+    return await this.#turns
+      .run(id, join)
+      .catch((cause) => err(`cannot write to ${folder}: ${errnoOf(cause)}`));
   }
 
   #recordMembers({ members }: Namespace, record: AttachmentRecord, id: ContainerId): Promise<void> {
@@ -300,6 +340,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     namespace.members.delete(member);
     if (namespace.members.size > 0) return;
     this.#namespaces.delete(namespace.id);
+    await this.#turns.run(namespace.id, async () => this.#projects?.leave(namespace.id));
     await this.#release(namespace.id);
   }
 

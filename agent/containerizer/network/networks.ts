@@ -5,12 +5,12 @@
 
 import { constants, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { BRIDGE_NETWORK } from "../../../worker/protocol/networks.ts";
+import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "../../../worker/protocol/networks.ts";
 import type { AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { canAccess, ignoreErrors, tryFile } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
-import { defaultBridge, subnetConflict } from "./default-bridge.ts";
+import { defaultBridge, PRIVATE_SUBNET, SERVICE_SUBNET, subnetConflict } from "./default-bridge.ts";
 import {
   addressPluginOf,
   mapsPorts,
@@ -51,6 +51,10 @@ export function readNetworks(options: NetworkOptions): Networks {
       conflict ? err(conflict) : ok(defaultBridge(options.bridgeSubnet, options.bridgeMtu)),
     );
   }
+  const clash = subnetConflict(PRIVATE_SUBNET) ?? subnetConflict(SERVICE_SUBNET);
+  const own = { ...defaultBridge(PRIVATE_SUBNET, options.bridgeMtu), name: PRIVATE_NETWORK };
+  if (byName.has(own.name)) skipped.push(`Skipped the file for ${own.name}, which is built in`);
+  byName.set(own.name, clash ? err(clash) : ok(own));
   for (const [name, list] of byName) {
     const missing = list.ok ? missingProgram(list.value, options) : undefined;
     if (missing !== undefined) byName.set(name, err(missing));
@@ -69,10 +73,11 @@ export function findNetwork(options: NetworkOptions, name: string): Result<Plugi
   return err([unknown, ...skipped].join(". "));
 }
 
-/** What the agent reports to the master. The bridge comes first, as the master cuts a long list. */
+/** What the agent reports to the master. Built-in networks come first, as it cuts a long list. */
 export function reportedNetworks({ byName }: Networks): readonly AgentNetwork[] {
+  const rank = (name: string): number => [PRIVATE_NETWORK, BRIDGE_NETWORK].indexOf(name);
   return [...byName]
-    .sort(([a], [b]) => Number(b === BRIDGE_NETWORK) - Number(a === BRIDGE_NETWORK))
+    .sort(([a], [b]) => rank(b) - rank(a))
     .map(([name, list]) =>
       list.ok ? { name, maps_ports: mapsPorts(list.value) } : { name, problem: list.error },
     );

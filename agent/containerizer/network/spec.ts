@@ -14,8 +14,21 @@ export interface NetworkSpec {
    * removed, so that a task that starts late gets the address of one that has finished.
    */
   readonly peers?: readonly ContainerId[];
+  /** Required for the private network. */
+  readonly membership?: Membership | undefined;
   /** Only `networked-containerizer.ts` sets it. */
   readonly prepared?: PreparedNetwork;
+}
+
+export interface Membership {
+  /** From `projectOf`. */
+  readonly project: string;
+  readonly service: string;
+  readonly role: string;
+  /** As in `PrivateEntry`. */
+  readonly launch: string;
+  /** The agent starts it by itself, so no endpoints will arrive. */
+  readonly isRestart: boolean;
 }
 
 export interface PreparedNetwork {

@@ -6,7 +6,7 @@
  * leads from one version to another. The whole table is just the steps from `NO_VERSION`.
  */
 
-import type { Address, InstanceHost, ServiceEndpoints } from "../services/endpoints.ts";
+import type { Address, InstanceHost, PortRoute, ServiceEndpoints } from "../services/endpoints.ts";
 import type { EndpointChanges } from "./messages.ts";
 
 /** The version of a reader that has nothing. */
@@ -22,7 +22,17 @@ const HISTORY_LENGTH = 2_000_000;
 
 /** Without `ports`, the table has no room for the service, and readers must fetch it themselves. */
 export type ServiceEntry = Pick<ServiceEndpoints, "number" | "role" | "routes"> &
-  Partial<Pick<ServiceEndpoints, "ports">>;
+  Partial<Pick<ServiceEndpoints, "ports">> & { readonly private?: PrivateEntry | undefined };
+
+/** For a service on the private network. */
+export interface PrivateEntry {
+  readonly aliases: readonly string[];
+  readonly published: readonly PortRoute[];
+  /** Those of its instances, each as the instance's ID, a dot and its incarnation. */
+  readonly launches: readonly string[];
+  /** The launches that its stable address prefers. */
+  readonly ready: readonly string[];
+}
 
 export interface InstanceEntry extends Omit<InstanceHost, "id"> {
   /** Set while it is an endpoint. */

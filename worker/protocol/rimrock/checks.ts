@@ -37,6 +37,7 @@ export interface CheckResults {
   readonly readiness_checks?: readonly ReadinessResult[];
   readonly ready?: boolean;
   readonly unreachable?: string;
+  readonly warning?: string;
   readonly gauges?: GaugeResults;
   readonly restart?: RestartStatus;
 }

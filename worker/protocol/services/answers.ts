@@ -3,7 +3,7 @@
 import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
 import type { TaskState } from "../v1/mesos.ts";
-import type { OfflineMode } from "./policies.ts";
+import type { OfflineMode, PublishedPort } from "./policies.ts";
 import type { RunSpec } from "./run-spec.ts";
 import type { Labels, Sizes } from "./task-fields.ts";
 import type { Volume } from "./volumes.ts";
@@ -280,6 +280,8 @@ export interface PlannedService {
   readonly warnings?: readonly string[] | undefined;
   /** Where routers and proxies serve it, if anywhere: its `.localhost` name, then its hosts. */
   readonly urls?: readonly string[] | undefined;
+  /** The fixed ports that it opens on machines. */
+  readonly publish?: readonly PublishedPort[] | undefined;
   readonly misfit?: Misfit | undefined;
 }
 

@@ -1,4 +1,5 @@
 /** Where services can be reached: the answers of `/services/endpoints` (guides/networking.md). */
+import type { PublishedPort } from "./policies.ts";
 
 export interface EndpointFilter {
   /** Services or groups. Absent or empty: all services. */
@@ -49,6 +50,21 @@ export interface HostRoute {
   readonly isTextPrefix?: true | undefined;
   /** An index into the service's `ports`, and into each instance's `addresses`. */
   readonly port: number;
+}
+
+export type PortKey = `${number}/${"tcp" | "udp"}`;
+
+export function portKeyOf({ port, protocol }: PublishedPort): PortKey {
+  return `${port}/${protocol}`;
+}
+
+export function publishedText(ports: readonly PublishedPort[] = []): string {
+  return ports.map((it) => `${portKeyOf(it)} -> ${it.containerPort}`).join(", ");
+}
+
+/** The connections to a published port. */
+export interface PortRoute extends Pick<HostRoute, "port"> {
+  readonly key: PortKey;
 }
 
 export interface InstanceHost {

@@ -1,6 +1,7 @@
 /** Prints what a change does to each service. */
 
 import type { Plan, PlannedService } from "../../../../worker/protocol/services/answers.ts";
+import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
 import { fieldLines, MARKS } from "../../toolkit/change-text.ts";
 import type { Terminal } from "../../toolkit/command.ts";
 import { counted, paint, printable } from "../../toolkit/print.ts";
@@ -31,6 +32,7 @@ function serviceLines(terminal: Terminal, service: PlannedService): readonly str
   for (const warning of warnings)
     lines.push(`${paint(terminal, "yellow", "warning:")} ${printable(warning)}`);
   for (const url of urls) lines.push(`URL: ${printable(url)}`);
+  if (service.publish?.length) lines.push(`Published ports: ${publishedText(service.publish)}`);
   // The summaries of older masters do not name the service.
   const title = summary.includes(id) ? summary : `${id}  ${summary}`;
   const head = `${paint(terminal, ...MARKS[action])} ${title}`;

@@ -4,6 +4,7 @@ import type {
   Service,
   ServiceVersion,
 } from "../../../../worker/protocol/services/answers.ts";
+import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
@@ -86,6 +87,7 @@ function factsOf(service: Service): Page["facts"] {
       .concat(service.author ? `, saved by ${service.author}` : ""),
     ready: `${counts.ready} of ${counts.wanted}`,
     URL: service.urls?.join(" "),
+    published: publishedText(service.definition.rimrock.publish),
     ...poolFacts(service.pool),
     command: scriptLines(programOf(service.definition)),
     files: isPod(service.definition)

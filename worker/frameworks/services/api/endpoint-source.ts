@@ -1,12 +1,15 @@
 /** The endpoints as entries of the table that agents follow. It shows no more than the API does. */
 
-import type { InstanceEntry } from "../../../protocol/link/endpoint-log.ts";
+import type { InstanceEntry, PrivateEntry } from "../../../protocol/link/endpoint-log.ts";
+import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import { portsOf } from "../../../protocol/services/run-spec.ts";
 import type { EndpointSource } from "../../built-in.ts";
-import type { InstanceRow } from "../core/rows.ts";
-import { rowsOf } from "../core/selectors.ts";
+import { isDone } from "../core/instances/instance-facts.ts";
+import type { InstanceRow, ServiceRow } from "../core/rows.ts";
+import { instancesOfService, rowsOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { routesOf } from "../model/hosts.ts";
+import { publishedOf } from "../model/private-network.ts";
 import { endpointsOf, outlineOf } from "./endpoints-of.ts";
 
 /** Typical lengths as JSON, without the service's id. */
@@ -28,11 +31,13 @@ export const endpointSource: EndpointSource<State> = {
     if (spec === undefined) return 0;
     const entries = 1 + state.index.instancesOfService.get(id).size;
     const entryLength = ENTRY_LENGTH + 2 * id.length + PORT_LENGTH * portsOf(spec).length;
-    return entries * entryLength + JSON.stringify(routesOf(spec)).length;
+    const { aliases = [], publish = [] } = spec.rimrock;
+    const lists = JSON.stringify([...routesOf(spec), ...aliases, ...publish]);
+    return entries * entryLength * (isOnPrivateNetwork(spec) ? 2 : 1) + lists.length;
   },
   service(state, id) {
     const row = state.services.get(id);
-    return row && { number: row.seq, ...outlineOf(row.spec) };
+    return row && { number: row.seq, ...outlineOf(row.spec), private: privateEntry(state, row) };
   },
   instances(state, id) {
     const row = state.services.get(id);
@@ -44,3 +49,16 @@ export const endpointSource: EndpointSource<State> = {
     return entries;
   },
 };
+
+function privateEntry(state: State, { id, spec }: ServiceRow): PrivateEntry | undefined {
+  if (!isOnPrivateNetwork(spec)) return undefined;
+  const launched = instancesOfService(state, id).filter(({ launch }) => launch);
+  const nameOf = (instance: InstanceRow): string => `${instance.id}.${instance.incarnation}`;
+  return {
+    aliases: spec.rimrock.aliases ?? [],
+    published: publishedOf(spec),
+    launches: launched.map(nameOf).sort(),
+    // Unlike a router, the kernel cannot try another instance if a new one does not listen yet.
+    ready: launched.filter(isDone).map(nameOf).sort(),
+  };
+}

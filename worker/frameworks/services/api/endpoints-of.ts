@@ -15,6 +15,7 @@ import { addressesOf, definitionOf, hostOf, instancesOfService } from "../core/s
 import type { State } from "../core/state.ts";
 import { numberOf, routesOf } from "../model/hosts.ts";
 import { shownPortsOf } from "../model/ports.ts";
+import { isPrivatePort } from "../model/private-network.ts";
 
 export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): ServiceEndpoints {
   const ports = portsOf(spec);
@@ -28,7 +29,9 @@ export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): Servic
     if (!isServing(instance)) continue;
     const own = definitionOf(state, instance).spec;
     const ownPorts = own === spec ? ports : portsOf(own);
-    const all = addressesOf(instance, ownPorts, host);
+    const all = addressesOf(instance, ownPorts, host).map((it, at) =>
+      isPrivatePort(own, at) ? null : it,
+    );
     if (own !== spec && !places.has(own)) places.set(own, placesIn(own, spec));
     const addresses = places.get(own)?.map((at) => all[at] ?? null) ?? all;
     instances.push({ ...host, addresses });

@@ -97,7 +97,8 @@ function withUrls(
   urls: ServiceUrls,
 ): PlannedService {
   if (spec === undefined || service.action === "scale") return service;
-  return withWarnings({ ...service, urls: urls.of(spec) }, urls.planWarnings(spec));
+  const { publish } = spec.rimrock;
+  return withWarnings({ ...service, urls: urls.of(spec), publish }, urls.planWarnings(spec));
 }
 
 function withWarnings(service: PlannedService, added: readonly string[]): PlannedService {

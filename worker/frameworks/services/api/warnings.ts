@@ -6,7 +6,7 @@ import { KnownSecrets } from "../../fit/secrets.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
 import { budgetBytesMax, unprotectedServices } from "../core/placing/preemption.ts";
 import type { InstanceRow } from "../core/rows.ts";
-import { definitionOf, instancesOfService } from "../core/selectors.ts";
+import { agentOf, definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { poolWarnings } from "./pool.ts";
@@ -67,6 +67,10 @@ export function serviceWarnings(
         "'rimrock.keep' from services that do not need it, or delete services.",
     );
   }
-  warnings.push(...poolWarnings(state, spec.id, visit.nowMs()));
+  const reported = instances.flatMap((it) => {
+    const warning = it.launch?.tasks.find((task) => task.warning)?.warning;
+    return warning ? `On ${agentOf(state, it)?.hostname}: ${warning}` : [];
+  });
+  warnings.push(...new Set(reported), ...poolWarnings(state, spec.id, visit.nowMs()));
   return warnings.length > 0 ? warnings : undefined;
 }

@@ -289,6 +289,8 @@ export interface Task {
   readonly readiness?: readonly ReadinessResult[] | undefined;
   /** Why clients cannot reach it at its published address, as its agent has reported. */
   readonly unreachable?: string | undefined;
+  /** Sentences from its agent, such as why a published port is not open. */
+  readonly warning?: string | undefined;
   /** The last result of the definition's `check`. */
   readonly check?: mesos.CheckStatusInfo | undefined;
   /** As last reported before its launch was stopped. `number` counts the agent's reports. */

@@ -22,6 +22,7 @@ import { name, word } from "../../task/task-schema.ts";
 import { hostsSchema } from "./hosts.ts";
 import { segmentsOf } from "./ids.ts";
 import { poolSchema } from "./pool.ts";
+import { aliasesSchema, publishSchema } from "./private-network.ts";
 
 /** A task's id has 255 bytes, and also holds a UUID, a container's name and a count. */
 export const ID_LENGTH = 180;
@@ -126,6 +127,8 @@ export const rimrock = fields({
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
   hosts: v.optional(hostsSchema),
   plainEnvironment: v.optional(flag),
+  aliases: v.optional(aliasesSchema),
+  publish: v.optional(publishSchema),
   checkHeaders: v.optional(checkHeaders),
   portVariable: v.optional(oneOf("container", "host")),
 });

@@ -23,6 +23,7 @@ import { enforcedRole, isSingleInstance } from "./defaults.ts";
 import { hostProblems } from "./hosts.ts";
 import { podProblems } from "./pod-rules.ts";
 import { hasCustomExecutor, mostInstancesOf, poolProblems } from "./pool.ts";
+import { privateNetworkProblems } from "./private-network.ts";
 import { INSTANCES_MAX } from "./shared-schema.ts";
 import type { Reading, Tree } from "./tree.ts";
 
@@ -44,6 +45,7 @@ export function* specProblems(spec: RunSpec, reading: Reading): Problems {
   yield* poolProblems(spec);
   yield* countProblems(spec);
   yield* policyProblems(spec);
+  yield* privateNetworkProblems(spec);
   yield* hostProblems(spec, reading);
   if (spec.rimrock.placement === "pack") yield* packingProblems(spec);
   if (stored !== undefined) yield* updateProblems(stored, spec, dialect);

@@ -8,6 +8,7 @@ import {
   dnsLabelOf,
   dnsNameOf,
   type HostRoute,
+  portKeyOf,
   teamOf,
 } from "../../../../protocol/services/endpoints.ts";
 import {
@@ -140,6 +141,27 @@ export function takeoverRefusal(state: State, change: TreeChange): string | unde
       );
       if (taken !== undefined)
         return `${spec.id} would take ${taken}, which a service in another role has. Remove the host from that service first, or choose another.`;
+    }
+  }
+  return portClash(state, change, changedIds);
+}
+
+function portClash(
+  state: State,
+  { specs }: TreeChange,
+  changedIds: ReadonlySet<string>,
+): string | undefined {
+  if (!specs.some(({ rimrock }) => rimrock.publish)) return undefined;
+  const kept = state.services.rows().flatMap(({ id, spec }) => (changedIds.has(id) ? [] : spec));
+  const owners = new Map<string, RunSpec>();
+  for (const spec of [...kept, ...specs]) {
+    for (const key of spec.rimrock.publish?.map(portKeyOf) ?? []) {
+      const owner = owners.get(key);
+      owners.set(key, spec);
+      if (owner === undefined) continue;
+      const name =
+        teamOf(owner.role) === teamOf(spec.role) ? owner.id : "a service in another role";
+      return `${spec.id} cannot publish port ${key}, because ${name} does. Choose another port, or give both services hostnames with rimrock.hosts.`;
     }
   }
   return undefined;

@@ -1,6 +1,8 @@
 /** What a change would do, and whether its caller may make it. Nothing here writes. */
 
 import type { Identity } from "../../../../api/identity.ts";
+import { isTenant } from "../../../../api/identity.ts";
+import { forbidden } from "../../../../protocol/isolation.ts";
 import {
   instancesOf,
   isPod,
@@ -260,9 +262,14 @@ function strictProblem(
   const isShrunk =
     before !== undefined &&
     instancesOf(spec) < instancesOf(before.spec) &&
+    isSameJson(spec.rimrock.publish, before.spec.rimrock.publish) &&
     isSameJson(confinablesOf(spec), confinablesOf(before.spec));
   if (isShrunk) return undefined;
   const author = nextAuthor(caller, before?.author);
+  // On the host's network, a tenant can listen on the other ports anyway.
+  const low = spec.rimrock.publish?.find(({ port }) => port < 1_024);
+  if (low && author.strict && isTenant(author))
+    return `${forbidden(`publishing port ${low.port}; publish a port above 1023, or use rimrock.hosts`)}.`;
   return isolationRefusal(author, () => confinablesOf(spec), { isInGroup: isPod(spec) });
 }
 

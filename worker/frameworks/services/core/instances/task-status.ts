@@ -69,6 +69,7 @@ function withResults(task: Task, status: mesos.TaskStatus, nowMs: number): Task 
     readiness: results?.readiness_checks ?? task.readiness,
     unreachable:
       cutText(results?.unreachable ?? task.unreachable ?? "", MESSAGE_LENGTH) || undefined,
+    warning: cutText(results?.warning ?? task.warning ?? "", MESSAGE_LENGTH) || undefined,
     check: status.check_status ?? task.check,
   };
 }

@@ -1,0 +1,31 @@
+/** How a namespace becomes a member of the private network. See `agent/private-network`. */
+
+import type { Result } from "../../../worker/std/result.ts";
+import type { ContainerId } from "../containerizer.ts";
+import type { ProcessIdentity } from "../supervisor/records.ts";
+import type { Membership } from "./spec.ts";
+
+/** Stored with its namespace's record. */
+export interface Member extends Membership {
+  /** The namespace's. */
+  readonly id: ContainerId;
+  readonly holder: ProcessIdentity;
+  /** Has its containers' hosts files. */
+  readonly folder: string;
+  readonly ip: string;
+  readonly dnsIp: string | undefined;
+  /** The container ports that have a host port, and so are open to everyone. */
+  readonly openPorts: readonly { readonly port: number; readonly protocol: "tcp" | "udp" }[];
+}
+
+export interface Projects {
+  /** Before each of its containers starts, which must not happen after an error (a clause). */
+  join(member: Member, signal: AbortSignal): Promise<Result<void, string>>;
+  /** Before its address is released. */
+  leave(id: ContainerId): Promise<void>;
+  recover(members: readonly Member[]): Promise<void>;
+}
+
+export interface WithProjects {
+  readonly projects?: Projects | undefined;
+}

@@ -1,0 +1,109 @@
+/** Has the gateway open the ports of `rimrock.publish` that belong on this machine. */
+
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type Server } from "node:net";
+import type { PortKey } from "../../worker/protocol/services/endpoints.ts";
+import { readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
+import { Semaphore } from "../containerizer/host/waiting.ts";
+import type { Listed } from "../endpoints/copy.ts";
+import { busyPorts } from "../shell/busy-ports.ts";
+import type { Log } from "../shell/log.ts";
+import type { Gateway } from "./gateway.ts";
+
+/** Otherwise sshd would lose its port when it restarts, or starts after the agent. */
+const FREE_MS = 60_000;
+const ANY_IP = "0.0.0.0";
+const REASONS: Readonly<Record<string, string>> = {
+  EADDRINUSE:
+    "another program uses it. Publish another port, or stop that program and wait a minute",
+  EACCES: "the agent does not run as root. Publish a port above 1023",
+};
+
+interface Options {
+  readonly gateway: Pick<Gateway, "listen" | "publishedPorts">;
+  /** Those whose ports belong here. Undefined: not known yet. */
+  services(): readonly Listed[] | undefined;
+  readonly master: URL;
+  /** Lists the ports of other programs, for the next agent process. */
+  readonly file: string;
+  monotonicMs(): number;
+  readonly log: Log;
+}
+
+export class Publisher {
+  readonly #options: Options;
+  readonly #turns = new Semaphore(1);
+  /** When another program last had each port. */
+  readonly #busyMs = new Map<string, number>();
+  /** Abstract sockets, which show the cluster's other agents on this machine that a port is open. */
+  readonly #markers = new Map<PortKey, Server>();
+  #warnings = new Map<string, string>();
+
+  constructor(options: Options) {
+    this.#options = options;
+    for (const key of readIfReadable(options.file)?.match(/\S+/g) ?? [])
+      this.#busyMs.set(key, options.monotonicMs());
+  }
+
+  /** Sentences, if one of the service's ports is not open. */
+  warningOf(service: string): string | undefined {
+    return this.#warnings.get(service);
+  }
+
+  /** Call it after each change, and regularly. */
+  update(): Promise<void> {
+    return this.#turns.run(async () => {
+      const { gateway, services, file, log } = this.#options;
+      const [open, listed] = [gateway.publishedPorts, services()];
+      if (open === undefined || listed === undefined) return;
+      const wanted = new Map(
+        listed.flatMap((it) => it.private?.published.map(({ key }) => [key, it.id] as const) ?? []),
+      );
+      for (const key of new Set([...open, ...this.#markers.keys()]))
+        if (!wanted.has(key)) await this.#close(key);
+      const wasBusy = [...this.#busyMs.keys()].join(" ");
+      const warnings = new Map<string, string>();
+      for (const [key, id] of wanted) {
+        if (open.includes(key)) await this.#mark(key);
+        const errno = open.includes(key) ? undefined : await this.#open(key);
+        if (errno) warnings.set(id, `Port ${key} is not open: ${REASONS[errno] ?? errno}.`);
+      }
+      for (const [id, text] of warnings) if (text !== this.warningOf(id)) log(`${id}: ${text}`);
+      this.#warnings = warnings;
+      const busy = [...this.#busyMs.keys()].join(" ");
+      if (busy !== wasBusy && !replacePrivate(file, busy, ".new").ok) log(`cannot write ${file}`);
+    });
+  }
+
+  /** Returns the errno, unless this agent or another one now serves the port. */
+  async #open(key: PortKey): Promise<string | undefined> {
+    const { gateway, monotonicMs } = this.#options;
+    if (!(await this.#mark(key))) return void this.#busyMs.delete(key);
+    const port = Number.parseInt(key, 10);
+    const protocol = key.slice(-3);
+    if ((await busyPorts([{ port, protocol }], ANY_IP)).length > 0)
+      this.#busyMs.set(key, monotonicMs());
+    const isFree = monotonicMs() - (this.#busyMs.get(key) ?? -FREE_MS) >= FREE_MS;
+    const opened = isFree ? await gateway.listen(key, { ip: ANY_IP, port }) : undefined;
+    if (opened?.ok) return void this.#busyMs.delete(key);
+    await this.#close(key);
+    return opened?.error ?? "EADDRINUSE";
+  }
+
+  async #close(key: PortKey): Promise<void> {
+    await this.#options.gateway.listen(key, undefined);
+    this.#markers.get(key)?.close();
+    this.#markers.delete(key);
+  }
+
+  /** False if another agent has the marker. */
+  async #mark(key: PortKey): Promise<boolean> {
+    if (this.#markers.has(key)) return true;
+    const name = createHash("sha256").update(`${this.#options.master} ${key}`).digest("hex");
+    const marker = createServer((socket) => socket.destroy()).on("error", () => {});
+    await once(marker.unref().listen(`\0rimrock-${name}`), "listening").catch(() => {});
+    if (marker.listening) this.#markers.set(key, marker);
+    return marker.listening;
+  }
+}

@@ -1,0 +1,68 @@
+/** `rimrock.aliases` and `rimrock.publish`, and the rules for services on the private network. */
+
+import * as v from "valibot";
+import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../protocol/networks.ts";
+import { type PortRoute, portKeyOf } from "../../../protocol/services/endpoints.ts";
+import { portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { Problems } from "../../task/refusal.ts";
+import { fields, listOf, oneOf, textThat, whole } from "../../task/schema.ts";
+import { routesOf } from "./hosts.ts";
+import { hasCustomExecutor } from "./pool.ts";
+
+const ALIAS = /^(?=.{1,253}$)(?![\d.]+$)\w[\w-]{0,62}(?:\.[\w-]{1,63})*$/;
+const ALIAS_RULE =
+  "must be a name of letters, digits, hyphens, underscores and dots, like api.local";
+
+export const aliasesSchema = listOf(
+  textThat((alias) => ALIAS.test(alias), ALIAS_RULE),
+  32,
+);
+
+export const publishSchema = listOf(
+  fields({
+    port: whole(1, 65_535),
+    containerPort: whole(1, 65_535),
+    protocol: v.optional(oneOf("tcp", "udp"), "tcp"),
+  }),
+  256,
+);
+
+/** In an invalid definition, `port` may be -1. */
+export function publishedOf(spec: RunSpec): readonly PortRoute[] {
+  return (spec.rimrock.publish ?? []).map((entry) => ({
+    key: portKeyOf(entry),
+    port: portsOf(spec).findIndex(
+      ({ containerPort, hostPort, protocols }) =>
+        containerPort === entry.containerPort &&
+        hostPort === 0 &&
+        protocols.includes(entry.protocol),
+    ),
+  }));
+}
+
+/** Whether only the service's project can connect to the port at `index`. */
+export function isPrivatePort(spec: RunSpec, index: number): boolean {
+  return isOnPrivateNetwork(spec) && portsOf(spec)[index]?.hostPort === undefined;
+}
+
+export function* privateNetworkProblems(spec: RunSpec): Problems {
+  if (!isOnPrivateNetwork(spec)) {
+    for (const field of ["aliases", "publish"] as const)
+      if (spec.rimrock[field]?.length)
+        yield [`/rimrock/${field}`, `needs 'networks: [{name: ${PRIVATE_NETWORK}}]'`];
+    return;
+  }
+  if (spec.networks.length > 1)
+    yield ["/networks", `cannot combine ${PRIVATE_NETWORK} with other networks; remove them`];
+  if (hasCustomExecutor(spec))
+    yield ["/executor", `cannot join ${PRIVATE_NETWORK}; remove it, or use bridge mode`];
+  if (routesOf(spec).some(({ port }) => isPrivatePort(spec, port)))
+    yield ["/rimrock/hosts", "leads to a port that routers cannot reach; give it 'hostPort: 0'"];
+  const published = publishedOf(spec);
+  for (const [index, entry] of (spec.rimrock.publish ?? []).entries()) {
+    const [path, key] = [`/rimrock/publish(${index})`, portKeyOf(entry)];
+    if (published.findIndex((it) => it.key === key) < index) yield [path, `repeats ${key}`];
+    const needed = `{port: ${entry.containerPort}, hostPort: 0, protocol: ${entry.protocol}}`;
+    if (published[index]?.port === -1) yield [path, `needs ${needed} in 'ports'`];
+  }
+}
