@@ -108,6 +108,8 @@ export interface AgentFolder {
   readonly readOnly: boolean;
   /** The container's user becomes its owner, as with the sandbox. */
   readonly isHandedOver?: true;
+  /** While it is empty, it is filled from this path of the image: see `fill-volumes.ts`. */
+  readonly fill?: { readonly from: string; readonly scratch: string; readonly staged: string };
 }
 
 /** Containers that share a sandbox, /tmp and, unless they ask for their own, shared memory. */

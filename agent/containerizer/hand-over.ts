@@ -19,7 +19,7 @@ import {
 } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Account, ContainerSpec } from "./containerizer.ts";
-import { errnoOf } from "./host/files.ts";
+import { errnoOf, isEmptyDirectory } from "./host/files.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
 /** Yield to the event loop after this many entries. */
@@ -46,7 +46,9 @@ export async function handOver(
   } finally {
     closeSync(sandbox);
   }
-  for (const { path, isHandedOver } of agentFolders) {
+  for (const { path, isHandedOver, fill } of agentFolders) {
+    // Another container may have filled it during the pull.
+    if (fill !== undefined && !isEmptyDirectory(path)) continue;
     // Root needs no ownership, and the next task may run as the previous owner.
     if (isHandedOver === true && account.userId !== 0) giveFolder(path, account);
   }

@@ -14,7 +14,7 @@ import type { ExecutorTimes } from "./limits.ts";
 import { type ExecutorRow, isLive, type RunRow, volumeKey } from "./rows.ts";
 import type { AgentState } from "./state.ts";
 import { decodeStored } from "./stored.ts";
-import { volumesOf } from "./volumes.ts";
+import { volumesOf, volumesOfTask } from "./volumes.ts";
 
 function executorLaunch(state: AgentState, row: ExecutorRow): Pick<Launch, "task" | "custom"> {
   const info = decodeStored("mesos.v1.ExecutorInfo", row.info);
@@ -97,15 +97,15 @@ export function volumesOfRun(state: AgentState, containerId: ContainerId): reado
   const run = state.run.get(containerId);
   if (run === undefined) return [];
   const executor = run.parentId === undefined ? undefined : state.executor.get(run.parentId);
-  const own = taskInfo(state, run).resources;
+  const own = taskInfo(state, run);
   const group = executor && decodeStored("mesos.v1.ExecutorInfo", executor.info).resources;
-  return [...volumesOf(own), ...volumesOf(group)].map(volumeKey);
+  return [...volumesOfTask(own), ...volumesOf(group)].map(volumeKey);
 }
 
 /** Marks the launch's volumes that earlier runs are still using. */
 export function withVolumesInUse(state: AgentState, launch: Launch): Launch {
   const { containerId, task, executor } = launch;
-  const wanted = [...volumesOf(task.resources), ...volumesOf(executor?.info.resources)];
+  const wanted = [...volumesOfTask(task), ...volumesOf(executor?.info.resources)];
   const keys = new Set(wanted.map(volumeKey));
   if (keys.size === 0) return launch;
   const used = new Set<string>();
@@ -114,7 +114,7 @@ export function withVolumesInUse(state: AgentState, launch: Launch): Launch {
     // The volumes of a custom executor's tasks belong to the executor itself.
     if (!isLive(run) || run.parentId === containerId) continue;
     // Most tasks have no volume, and searching their text is cheaper than decoding it.
-    if (run.parentId === undefined && !run.info.includes('"persistence"')) continue;
+    if (run.parentId === undefined && !/"(?:persistence|shared_volumes)"/.test(run.info)) continue;
     for (const key of volumesOfRun(state, run.containerId)) if (keys.has(key)) used.add(key);
   }
   return used.size === 0 ? launch : { ...launch, volumesInUse: [...used] };

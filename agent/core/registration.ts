@@ -34,6 +34,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
       agentId === undefined ? facts.agentInfo : { ...facts.agentInfo, id: { value: agentId } },
     ip: facts.ip,
     version: facts.version,
+    mounts_shared_volumes: true,
     resolves_secrets: true,
     runs_several_checks: true,
     runs_launcher: true,

@@ -12,6 +12,8 @@ export interface MountedVolume extends VolumeName {
   readonly readOnly: boolean;
   /** Other tasks are using it, so its owner must not change. */
   readonly isInUse: boolean;
+  /** It belongs to a group of services, and is not among the task's resources. */
+  readonly isShared?: true;
 }
 
 /** In order, without duplicates. By default every volume counts as in use. */
@@ -30,6 +32,19 @@ export function volumesOf(
     volumes.set(key, { ...name, containerPath, readOnly, isInUse: isInUse(key) });
   }
   return [...volumes.values()];
+}
+
+/** With its shared volumes, once for each path. */
+export function volumesOfTask(
+  task: mesos.TaskInfo,
+  isInUse: (key: string) => boolean = () => true,
+): readonly MountedVolume[] {
+  const shared = (task.rimrock_terms?.shared_volumes ?? []).map((it): MountedVolume => {
+    const name = { role: it.role, persistenceId: it.id };
+    const mount = { containerPath: it.path, readOnly: it.read_only };
+    return { ...name, ...mount, isInUse: isInUse(volumeKey(name)), isShared: true };
+  });
+  return [...volumesOf(task.resources, isInUse), ...shared];
 }
 
 /** The innermost reservation's role, in either format. */

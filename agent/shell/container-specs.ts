@@ -32,7 +32,7 @@ import { type ContainerOwner, containerOf, liveRunsOf } from "../core/facts.ts";
 import { hasImage } from "../core/mesos-image.ts";
 import { ipAddressOf, namedNetworks } from "../core/networks.ts";
 import type { AgentState } from "../core/state.ts";
-import { volumesOf } from "../core/volumes.ts";
+import { volumesOf, volumesOfTask } from "../core/volumes.ts";
 import { type SandboxPlace, sandboxPath, taskSandboxPath } from "./sandbox.ts";
 import { volumeMounts } from "./volumes.ts";
 
@@ -225,7 +225,7 @@ export function confinementFor({
 export function volumesFor({ task, executor, volumesInUse = [] }: Launch) {
   const isInUse = (key: string): boolean => volumesInUse.includes(key);
   return {
-    own: volumesOf(task.resources, isInUse),
+    own: volumesOfTask(task, isInUse),
     group: volumesOf(executor?.info.resources, isInUse),
   };
 }

@@ -5,6 +5,7 @@
  *   <work directory>/volumes/roles/<role>/<persistence id>
  *   <work directory>/volumes/removed/<uuid>                 destroyed, or an unfinished upload
  *   <work directory>/volumes/incoming/<role>/<persistence id>   an upload, about to replace it
+ *   <work directory>/volumes/filling/<persistence id>       an image's files, about to move in
  *
  * A rename destroys a volume atomically. Its content is deleted afterwards, or at the next start
  * after a crash, without following links. Tasks own no folder above a volume, so they cannot plant
@@ -24,7 +25,12 @@ import { readdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Account, ContainerSpec } from "../containerizer/containerizer.ts";
-import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
+import {
+  errnoOf,
+  ignoreErrors,
+  isEmptyDirectory,
+  makeDirectory,
+} from "../containerizer/host/files.ts";
 import type { VolumeName } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
 import { folderNames, isFolderName, makeFolders } from "./folders.ts";
@@ -134,19 +140,23 @@ export function linkVolumes(
   { volumes, account }: { volumes: readonly MountedVolume[]; account: Account | undefined },
 ): Result<void, string> {
   for (const volume of volumes) {
-    const { containerPath, persistenceId, isInUse } = volume;
+    const { containerPath, persistenceId } = volume;
     const isElsewhere = containerPath.startsWith("/");
     const names = isElsewhere ? [] : folderNames(containerPath);
     if (names === undefined) {
       const why = "a relative path must stay inside the task's sandbox";
       return err(`the volume '${persistenceId}' cannot be mounted at '${containerPath}': ${why}`);
     }
-    const made = makeVolume(workDirectory, volume);
+    const made = (volume.isShared ? volumePath : makeVolume)(workDirectory, volume);
     if (!made.ok) return made;
+    if (volume.isShared && !existsSync(made.value))
+      return err(
+        `the shared volume ${made.value} is missing; restore it with 'rimrock volume upload'`,
+      );
     const link = join(sandbox, ...names);
     try {
       // As in Mesos: chown only the folder, and not while other tasks could lose access to it.
-      if (!isInUse && account !== undefined) {
+      if (changesOwner(volume, made.value) && account !== undefined) {
         chownSync(made.value, account.userId, account.groupId);
       }
       // A path outside the sandbox needs a mount in the container.
@@ -171,10 +181,18 @@ export function volumeMounts(
   });
   const elsewhere = found.filter(({ containerPath }) => containerPath.startsWith("/"));
   return {
-    agentFolders: found.map(({ path, readOnly, isInUse }) => ({
-      path,
-      readOnly,
-      ...(!isInUse && { isHandedOver: true }),
+    agentFolders: found.map((it) => ({
+      path: it.path,
+      readOnly: found.every(({ path, readOnly }) => readOnly || path !== it.path),
+      ...(changesOwner(it, it.path) && { isHandedOver: true }),
+      ...(it.isShared &&
+        elsewhere.includes(it) && {
+          fill: {
+            from: it.containerPath,
+            scratch: removedPath(workDirectory),
+            staged: join(workDirectory, "volumes", "filling", it.persistenceId),
+          },
+        }),
     })),
     volumes: elsewhere.map(({ path, containerPath, readOnly }) => ({
       containerPath,
@@ -182,6 +200,14 @@ export function volumeMounts(
       source: { kind: "AGENT", path },
     })),
   };
+}
+
+/** A shared volume goes to a writer only while it is as the agent created it. */
+function changesOwner({ isInUse, isShared, readOnly }: MountedVolume, path: string): boolean {
+  if (!isShared) return !isInUse;
+  return (
+    !readOnly && ignoreErrors(() => lstatSync(path).uid === 0 && isEmptyDirectory(path)) === true
+  );
 }
 
 function isLinkTo(link: string, target: string): boolean {

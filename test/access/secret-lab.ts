@@ -57,6 +57,7 @@ export async function addAgent(site: TestDeployment, more = {}) {
     await machine.register({
       agent_info: { hostname: machine.hostname, resources: resources(100) },
       resolves_secrets: true,
+      mounts_shared_volumes: true,
       runs_several_checks: true,
       runs_launcher: true,
       ...more,

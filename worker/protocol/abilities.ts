@@ -19,6 +19,7 @@ import type * as mesos from "./v1/mesos.ts";
 export const AGENT_FEATURES = [
   "secrets",
   "several_checks",
+  "shared_volumes",
   "mesos",
   "cgroups",
   "images",
@@ -35,6 +36,7 @@ export type AgentFeature = (typeof AGENT_FEATURES)[number];
 export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   secrets: "secrets",
   several_checks: "several checks",
+  shared_volumes: "shared volumes",
   mesos: "tasks outside Docker",
   cgroups: "cgroups",
   images: "images without Docker",
@@ -55,6 +57,7 @@ export type Ability = AgentFeature | "any_image" | "bridged_image" | NetworkAbil
 const PHRASES: { readonly [A in AgentFeature | "any_image"]: string } = {
   secrets: "too old to support secrets (see rimrock agent upgrade)",
   several_checks: "too old to support these health checks (see rimrock agent upgrade)",
+  shared_volumes: "too old to mount shared volumes (see rimrock agent upgrade)",
   mesos:
     "limited to Docker containers (use a Docker image, or add mesos to the agent's --containerizers)",
   cgroups: "unable to mount volumes or isolate tasks (needs --containerizer cgroups)",

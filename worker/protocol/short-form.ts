@@ -34,6 +34,18 @@ export interface ShortPersistentVolume {
   readonly path?: string;
 }
 
+/** A persistent directory that the services of a group mount together. Services only. */
+export interface ShortSharedVolume {
+  /** Its name within the group and role. */
+  readonly shared: string;
+  /** Where it is mounted. While it is empty, it is filled from this directory of the image. */
+  readonly path: string;
+  /** Read-only or read-write. Default: `RW`. */
+  readonly mode?: "RO" | "RW";
+  /** The disk space to reserve when it is created. Default: 256 MiB. */
+  readonly size?: Size;
+}
+
 export interface ShortSecretVolume {
   /** The name of a stored secret. `NAME:KEY` picks one key of a secret that is a JSON object. */
   readonly secret: string;
@@ -70,7 +82,13 @@ export interface ShortTask {
    */
   readonly ports?: readonly (number | string | ShortPort)[];
   /** Host paths (`/srv/site:/site:ro`), persistent volumes, and secrets as files. */
-  readonly volumes?: readonly (string | ShortPersistentVolume | ShortSecretVolume | RunVolume)[];
+  readonly volumes?: readonly (
+    | string
+    | ShortPersistentVolume
+    | ShortSharedVolume
+    | ShortSecretVolume
+    | RunVolume
+  )[];
   /**
    * Files or folders to copy into the sandbox: `PATH` or `PATH:NAME`, relative to the definition
    * file. The `rimrock` command reads them; the API takes only `{name, base64}`. A run's files are

@@ -135,8 +135,14 @@ export class Services extends RouteGroup {
     return this.routes.call("POST /services/rollback", { ...options, id });
   }
 
-  /** Deletes a service or a whole group, including its versions and persistent volumes. */
-  delete(id: string, options: ChangeOptions = {}): Promise<Changed> {
+  /**
+   * Deletes a service or a whole group, including its versions and its instances' volumes. Shared
+   * volumes are kept, unless `volumes` is true.
+   */
+  delete(
+    id: string,
+    options: ChangeOptions & { readonly volumes?: boolean | undefined } = {},
+  ): Promise<Changed> {
     return this.routes.call("POST /services/delete", { ...options, id });
   }
 

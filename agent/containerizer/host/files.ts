@@ -3,6 +3,7 @@
 import {
   accessSync,
   mkdirSync,
+  opendirSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -140,4 +141,14 @@ export function describeTransferError(cause: unknown): string {
   const errno = errnoOf(cause);
   const isCut = errno === "ECONNRESET" || errno === "ERR_STREAM_PREMATURE_CLOSE";
   return isCut ? "the connection closed before the transfer was complete" : errno;
+}
+
+/** Reads one entry at most. Throws file system errors. */
+export function isEmptyDirectory(path: string): boolean {
+  const directory = opendirSync(path);
+  try {
+    return directory.readSync() === null;
+  } finally {
+    directory.closeSync();
+  }
 }

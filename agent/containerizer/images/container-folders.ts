@@ -24,6 +24,7 @@ import { fileError, ignoreErrors, readIfExists } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
 import { BOX_FOLDERS, makeToolbox } from "../supervisor/root-change.ts";
 import { accountIn, homeIn } from "./accounts.ts";
+import { fillVolumes } from "./fill-volumes.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
 import type { StopSignal } from "./spec.ts";
@@ -76,6 +77,8 @@ export class ContainerFolders {
     } catch (cause) {
       return err(fileError("make", folder, cause));
     }
+    const filled = await fillVolumes(tree, spec.agentFolders);
+    if (!filled.ok) return filled;
     const place = { tree, upper: join(folder, "upper") };
     const implied = makeImplied(place, layers);
     if (!implied.ok) return unusable(implied.error);

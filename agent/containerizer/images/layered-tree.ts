@@ -7,6 +7,7 @@ import {
   chownSync,
   lstatSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   readlinkSync,
   type Stats,
@@ -39,7 +40,7 @@ interface Part {
 
 type Entry =
   | { readonly kind: "FOLDER"; readonly parts: readonly Part[]; readonly found: FoundInImage }
-  | { readonly kind: "LINK"; readonly target: string }
+  | { readonly kind: "LINK"; readonly target: string; readonly found: FoundInImage }
   | { readonly kind: "FILE" | "OTHER"; readonly found: FoundInImage };
 
 const LINKS_MAX = 40;
@@ -89,6 +90,14 @@ export class LayeredTree {
     return readFileSync(resolved.found.path, "utf8");
   }
 
+  /** All that is below a resolved directory, by relative path, parents first. Follows no symlink. */
+  walk({ names }: ResolvedPath): Iterable<readonly [string, FoundInImage]> {
+    return entriesBelow(
+      names.reduce((at, name) => partsOf(entryIn(at, name)) ?? [], this.#top()),
+      "",
+    );
+  }
+
   #top(): readonly Part[] {
     return this.#layers.map((layer) => ({ layer, names: [] }));
   }
@@ -98,6 +107,19 @@ export class LayeredTree {
     if (layer === undefined) return undefined;
     const found: FoundInImage = { kind: "FOLDER", path: layer.path, stat: lstatSync(layer.path) };
     return { kind: "FOLDER", parts: this.#top(), found };
+  }
+}
+
+function* entriesBelow(
+  folder: readonly Part[],
+  at: string,
+): Iterable<readonly [string, FoundInImage]> {
+  for (const name of new Set(
+    folder.flatMap((it) => readdirSync(join(it.layer.path, ...it.names))),
+  )) {
+    const entry = entryIn(folder, name);
+    if (entry !== undefined) yield [join(at, name), entry.found];
+    yield* entriesBelow(partsOf(entry) ?? [], join(at, name));
   }
 }
 
@@ -142,7 +164,8 @@ function folderEntry(parts: readonly Part[], found: FoundInImage | undefined): E
 }
 
 function fileEntry(path: string, stat: Stats): Entry | undefined {
-  if (stat.isSymbolicLink()) return { kind: "LINK", target: readlinkSync(path) };
+  if (stat.isSymbolicLink())
+    return { kind: "LINK", target: readlinkSync(path), found: { kind: "OTHER", path, stat } };
   // A whiteout.
   if (stat.isCharacterDevice() && stat.rdev === 0) return undefined;
   const kind = stat.isFile() ? "FILE" : "OTHER";

@@ -57,6 +57,7 @@ export class PaperAgent {
         ip: "127.0.0.1",
         version: "1.12.0",
         capabilities: [{ type: "MULTI_ROLE" }],
+        mounts_shared_volumes: true,
         runs_several_checks: true,
         runs_launcher: true,
         last_command: this.#acknowledged,

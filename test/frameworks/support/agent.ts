@@ -137,6 +137,7 @@ export class TestAgent {
       version: "1.12.0",
       capabilities: agentCapabilities.map((type) => ({ type })),
       resolves_secrets: true,
+      mounts_shared_volumes: !this.limits?.lacks_shared_volumes,
       runs_several_checks: true,
       runs_launcher: true,
       limits: this.limits,

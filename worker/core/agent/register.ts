@@ -207,6 +207,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     port: info.port ?? 5051,
     version: request.version,
     resolvesSecrets: request.resolves_secrets,
+    mountsSharedVolumes: request.mounts_shared_volumes,
     runsSeveralChecks: request.runs_several_checks,
     runsLauncher: request.runs_launcher,
     enforcesStrictIsolation: request.enforces_strict_isolation,

@@ -105,16 +105,18 @@ export function registeredAgents({ tables }: MasterState): readonly AgentRow[] {
 /** What the agent cannot run, because of its release or its configuration. */
 export function lacksOf({
   resolvesSecrets,
+  mountsSharedVolumes,
   runsSeveralChecks,
   runsLauncher,
   lacks = [],
 }: Pick<
   AgentRow,
-  "resolvesSecrets" | "runsSeveralChecks" | "runsLauncher" | "lacks"
+  "resolvesSecrets" | "runsSeveralChecks" | "mountsSharedVolumes" | "runsLauncher" | "lacks"
 >): readonly AgentFeature[] {
   return [
     ...(resolvesSecrets ? [] : (["secrets"] as const)),
     ...(runsSeveralChecks ? [] : (["several_checks"] as const)),
+    ...(mountsSharedVolumes ? [] : (["shared_volumes"] as const)),
     ...lacks,
     ...(runsLauncher ? [] : (["launcher"] as const)),
   ];

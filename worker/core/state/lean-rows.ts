@@ -37,6 +37,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     version: shared.text(row.version),
     capabilities: shared.json(row.capabilities),
     resolvesSecrets: row.resolvesSecrets,
+    mountsSharedVolumes: row.mountsSharedVolumes,
     runsSeveralChecks: row.runsSeveralChecks,
     runsLauncher: row.runsLauncher,
     enforcesStrictIsolation: row.enforcesStrictIsolation,

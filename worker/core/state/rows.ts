@@ -147,6 +147,7 @@ export interface AgentRow extends Row {
   readonly resolvesSecrets?: boolean | undefined;
   /** It runs the checks in a task's `rimrock` field; agents of older releases do not. */
   readonly runsSeveralChecks?: boolean | undefined;
+  readonly mountsSharedVolumes?: boolean | undefined;
   /** It starts the launcher for the members of a gang; agents of older releases do not. */
   readonly runsLauncher?: boolean | undefined;
   readonly enforcesStrictIsolation?: boolean | undefined;

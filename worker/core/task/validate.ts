@@ -18,6 +18,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { formatResources } from "../../resources/text.ts";
 import { describeError, type ErrorOf } from "../../std/error-table.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { runsServices } from "../facts/framework.ts";
 import type { Pool } from "../offer/offer.ts";
 import { validateTerms } from "../request/terms.ts";
 import type { FrameworkRow } from "../state/rows.ts";
@@ -43,6 +44,7 @@ export function validateTaskItself(
     validateAgent(task, pool) ??
     validateTimes(task) ??
     validateTerms(task) ??
+    validateSharedVolumes(framework, task, pool) ??
     validateChecks(task) ??
     validateAgentRunsChecks(task, pool);
   if (failure !== undefined) return err(failure);
@@ -53,6 +55,19 @@ export function validateTaskItself(
     validateContainer("Task", task.container) ??
     validateLimits(task, resources.value, pool);
   return later === undefined ? resources : err(later);
+}
+
+/** They are not among the task's resources, so only the services framework checks who owns them. */
+function validateSharedVolumes(
+  framework: FrameworkRow,
+  task: mesos.TaskInfo,
+  { agent }: Pool,
+): string | undefined {
+  if (!task.rimrock_terms?.shared_volumes?.length) return undefined;
+  if (!runsServices(framework))
+    return "Only services can use rimrock_terms.shared_volumes; add the volume to the task's resources";
+  if (agent.mountsSharedVolumes) return undefined;
+  return `Agent ${agent.hostname} is too old to mount shared volumes; upgrade and restart it`;
 }
 
 function validateAgentRunsChecks(task: mesos.TaskInfo, { agent }: Pool): string | undefined {

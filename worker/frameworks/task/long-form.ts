@@ -154,10 +154,14 @@ function withVolumes(document: Document, { volumes }: Short): Document {
   const own = volumes.map((volume) => {
     if ("secret" in volume) return { containerPath: volume.path, secret: volume.secret };
     if ("hostPath" in volume) return { ...volume, mode: volume.mode ?? "RW" };
+    if ("shared" in volume) {
+      const { shared: name, path: containerPath, mode = "RW", size } = volume;
+      return { containerPath, mode, shared: { name, ...(size && { size }) } };
+    }
     return { containerPath: volume.name, mode: "RW", persistent: { size: volume.size } };
   });
   const mounted = volumes.flatMap((volume) =>
-    "size" in volume && volume.path !== undefined && volume.path !== volume.name
+    "name" in volume && volume.path !== undefined && volume.path !== volume.name
       ? { containerPath: volume.path, hostPath: volume.name, mode: "RW" }
       : [],
   );

@@ -8,7 +8,7 @@ import { isObject } from "../../protocol/wire/descriptor.ts";
 import { ok, type Result } from "../../std/result.ts";
 import { hasDuplicates, type Problems, type Refusal, refuse } from "./refusal.ts";
 import { fields, listOf, megabytes, oneOf, spelled, textThat, whole } from "./schema.ts";
-import { name, path, port, secretSource, word } from "./task-schema.ts";
+import { name, path, port, secretSource, volumeName, word } from "./task-schema.ts";
 
 export interface Port extends HostPort {
   readonly hostPort?: number | undefined;
@@ -16,6 +16,7 @@ export interface Port extends HostPort {
 
 export type Mount =
   | RunVolume
+  | v.InferOutput<typeof sharedMount>
   | { readonly secret: string; readonly path: string }
   | { readonly name: string; readonly size: number; readonly path?: string | undefined };
 
@@ -113,11 +114,14 @@ const mountText = v.pipe(
 );
 
 const secretMount = fields({ secret: secretSource, path });
+const sharedMount = fields({
+  shared: volumeName,
+  path,
+  mode: v.optional(oneOf("RO", "RW")),
+  size: v.optional(megabytes(whole(1))),
+});
 const persistentMount = fields({
-  name: textThat(
-    (given) => /^(?!\.\.?$)[\w.-]{1,63}$/.test(given),
-    "must be a directory name of up to 63 letters, digits, '_', '.' and '-'",
-  ),
+  name: volumeName,
   size: megabytes(whole(1)),
   path: v.optional(path),
 });
@@ -126,6 +130,7 @@ export const volumes: v.GenericSchema<unknown, Mount[]> = listOf(
   v.lazy((given) => {
     if (!isObject(given)) return mountText;
     if ("secret" in given) return secretMount;
+    if ("shared" in given) return sharedMount;
     return "name" in given || "size" in given ? persistentMount : hostMount;
   }),
 );
@@ -133,7 +138,7 @@ export const volumes: v.GenericSchema<unknown, Mount[]> = listOf(
 /** For jobs and runs. */
 export function* persistentProblems(mounts: readonly Mount[] = []): Problems {
   for (const [index, mount] of mounts.entries()) {
-    if (!("size" in mount)) continue;
+    if (!("size" in mount || "shared" in mount)) continue;
     const advice = "mount a host path instead, like /srv/data:/data";
     yield [`/volumes(${index})`, `only a service can have a persistent volume; ${advice}`];
   }

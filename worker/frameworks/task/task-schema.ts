@@ -18,6 +18,7 @@ import {
   refused,
   spelled,
   text,
+  textThat,
   whole,
 } from "./schema.ts";
 
@@ -136,11 +137,17 @@ const externalDisk = v.lazy((given) =>
       }),
 );
 
+export const volumeName = textThat(
+  (given) => /^(?!\.\.?$)[\w.-]{1,63}$/.test(given),
+  "must be a directory name of up to 63 letters, digits, '_', '.' and '-'",
+);
+
 const volume = fields({
   containerPath: path,
   mode: v.optional(oneOf("RO", "RW")),
   hostPath: v.optional(path),
   persistent: v.optional(persistentDisk),
+  shared: v.optional(fields({ name: volumeName, size: v.optional(megabytes(whole(1))) })),
   external: v.optional(externalDisk),
   secret: v.optional(filledText),
 });

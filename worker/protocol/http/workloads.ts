@@ -93,7 +93,10 @@ export interface ServiceRoutes {
     response: services.Changed;
   };
   /** Delete a service or a group, with its versions and volumes */
-  "POST /services/delete": { query: ServiceChange; response: services.Changed };
+  "POST /services/delete": {
+    query: ServiceChange & { readonly volumes?: boolean | undefined };
+    response: services.Changed;
+  };
   /** Kill instances, orphaned tasks or orphaned volumes */
   "POST /services/kill": {
     query: Omit<ServiceChange, "anyway"> & {

@@ -18,6 +18,7 @@ export interface RegisterRequest {
   readonly resources?: readonly mesos.Resource[];
   readonly executors?: readonly AgentExecutor[];
   readonly standing?: Standing;
+  readonly mounts_shared_volumes?: boolean;
   readonly resolves_secrets?: boolean;
   readonly runs_several_checks?: boolean;
   readonly runs_launcher?: boolean;

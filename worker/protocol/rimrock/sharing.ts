@@ -53,4 +53,13 @@ export interface TaskTerms {
   readonly budget?: string;
   readonly restart?: checks.RestartPolicy;
   readonly limit_grace_seconds?: number;
+  readonly shared_volumes?: readonly SharedVolume[];
+}
+
+/** `rimrock.sharing.SharedVolume` */
+export interface SharedVolume {
+  readonly role: string;
+  readonly id: string;
+  readonly path: string;
+  readonly read_only: boolean;
 }

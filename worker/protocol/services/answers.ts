@@ -20,6 +20,9 @@ export const serviceStates = [
   "deploying",
   /** An instance has no place. */
   "waiting",
+  /** A step that has ended. */
+  "failed",
+  "completed",
   /** Fewer instances are ready than it wants. */
   "degraded",
   /** It is scaled to 0. */
@@ -101,6 +104,8 @@ export interface Service extends ListedService {
   /** The one under way, or else the last. */
   readonly last_deployment?: Deployment | undefined;
   readonly last_failure?: Failure | undefined;
+  /** For a step: the task of its last run that has ended. */
+  readonly step_task_id?: string | undefined;
   /** While instances wait: what keeps them off the agents. */
   readonly obstacles: readonly Obstacle[];
   /** Earlier releases omit this and `launched_versions`. */

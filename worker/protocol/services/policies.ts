@@ -22,6 +22,13 @@ export interface RimrockOptions {
   /** Runs one instance on every agent where it fits. `instances` is then 1, or 0 to stop it. */
   readonly everyAgent: boolean;
   /**
+   * Runs once to completion, whenever it or a service of its group that depends on it changes. If
+   * it fails, so does the deployment. Default: false.
+   */
+  readonly step?: boolean | undefined;
+  /** A shell command, such as a migration, that runs as a step before each new version starts. */
+  readonly before?: string | undefined;
+  /**
    * The disruption budget: preemption and drains leave at least this many healthy instances.
    * Default: all but one for a `set`, otherwise none.
    */

@@ -6,7 +6,14 @@
 import type { App, AppFile } from "./app.ts";
 import type { GroupFile } from "./group.ts";
 import type { Pod, PodFile, Scheduling } from "./pod.ts";
-import type { Constraint, Labels, PersistentDisk, Sizes } from "./task-fields.ts";
+import type {
+  Constraint,
+  Labels,
+  PersistentDisk,
+  SharedDisk,
+  Sizes,
+  Volume,
+} from "./task-fields.ts";
 
 export type RunSpec = App | Pod;
 
@@ -125,6 +132,11 @@ export function persistentVolumesOf(spec: RunSpec): readonly PersistentVolume[] 
   return volumes.flatMap(({ containerPath, persistent }) =>
     persistent === undefined ? [] : [{ ...persistent, containerPath }],
   );
+}
+
+export function sharedVolumesOf(spec: RunSpec): readonly (Volume & SharedDisk)[] {
+  const volumes = isPod(spec) ? [] : (spec.container?.volumes ?? []);
+  return volumes.flatMap((it) => (it.shared ? { ...it, ...it.shared } : []));
 }
 
 /** Whether its instances keep reservations and volumes. */

@@ -130,7 +130,14 @@ export interface ExternalDisk {
   readonly shared: boolean;
 }
 
-/** Has exactly one of `hostPath`, `persistent`, `external` and `secret`. */
+export interface SharedDisk {
+  /** Services of one group and role that give the same name get the same directory. */
+  readonly name: string;
+  /** The MiB to reserve when the volume is created. Default: 256. */
+  readonly size?: number | undefined;
+}
+
+/** Has exactly one of `hostPath`, `persistent`, `shared`, `external` and `secret`. */
 export interface Volume {
   /** Where the volume appears in the task. A relative path is in the sandbox. */
   readonly containerPath: string;
@@ -140,6 +147,8 @@ export interface Volume {
   readonly hostPath?: string | undefined;
   /** Makes it a persistent volume, which ties the instance to its agent. */
   readonly persistent?: PersistentDisk | undefined;
+  /** Mounts a persistent volume of the service's group, which ties its users to one agent. */
+  readonly shared?: SharedDisk | undefined;
   /** Mounts a Docker volume. */
   readonly external?: ExternalDisk | undefined;
   /** The secret whose value becomes the file's content. */

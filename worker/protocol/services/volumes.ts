@@ -21,8 +21,10 @@ export interface Volume {
   readonly id: string;
   /** A short form of the id, such as `4c1f09ab/data`. */
   readonly name: string;
-  /** The service may no longer exist. */
+  /** The service may no longer exist. For a shared volume, this is its group. */
   readonly service: string;
+  /** For a shared volume: the services that mount it. */
+  readonly shared_by?: readonly string[] | undefined;
   /** The volumes with one instance id are created, attached and deleted together. */
   readonly instance_id: string;
   /** Its instance's number in a set. */

@@ -175,6 +175,14 @@ export class Placer {
     return undefined;
   }
 
+  /** Returns an agent that fits one instance now, and leaves the offers as they were. */
+  peek(): Site | undefined {
+    const copies = new Map(Array.from(this.#lots, ([id, lot]) => [id, { ...lot }]));
+    const site = new Placer(copies, this.#wish, this.#circumstances).all(1)?.[0]?.site;
+    if (site !== undefined) this.#wish.spread.remove(site);
+    return site;
+  }
+
   #placeOn(lot: Lot, { agentId, reservation }: Claim): Placement | undefined {
     const { needs, spread, rejections, failures } = this.#wish;
     const { nowMs, random, principal } = this.#circumstances;

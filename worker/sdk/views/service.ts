@@ -51,6 +51,8 @@ export const serviceStateViews: Readonly<Record<ServiceState, ServiceStateView>>
     phrase: "has pending instances",
     urgency: 2,
   },
+  failed: { mark: "failed", meaning: "a step did not complete", phrase: "has failed", urgency: 4 },
+  completed: { mark: "done", meaning: "a step has run to its end", phrase: "has completed" },
   degraded: {
     mark: "unhealthy",
     meaning: "fewer instances are ready than desired",

@@ -58,10 +58,12 @@ export function otherMountsOf(spec: RunSpec): readonly (readonly [string, string
   const volumes = spec.container?.volumes ?? [];
   const isPersistent = (path: string) =>
     volumes.some(({ containerPath, persistent }) => persistent && containerPath === path);
-  return volumes.flatMap(({ containerPath, hostPath, external, mode }) => {
+  return volumes.flatMap(({ containerPath, hostPath, external, shared, mode }) => {
     const source = external
       ? `Docker volume ${external.name}`
-      : hostPath && `${isPersistent(hostPath) ? "Persistent volume" : "Host path"} ${hostPath}`;
+      : shared
+        ? `Shared volume ${shared.name}`
+        : hostPath && `${isPersistent(hostPath) ? "Persistent volume" : "Host path"} ${hostPath}`;
     return source
       ? [[containerPath, mode === "RO" ? `${source}, read-only` : source] as const]
       : [];

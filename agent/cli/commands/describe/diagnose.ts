@@ -93,7 +93,9 @@ const DIAGNOSERS: {
   },
   group: async ({ operator }, id) => {
     const services = (await servicesOf(operator, id)).filter((it) => it.id.startsWith(`${id}/`));
-    const troubled = services.filter(({ state }) => state !== "running" && state !== "suspended");
+    const troubled = services.filter(
+      ({ state }) => !["running", "suspended", "completed"].includes(state),
+    );
     return {
       state: troubled.length === 0 ? "running" : "degraded",
       healthy: troubled.length === 0,
@@ -246,10 +248,13 @@ const VOLUME_STATES = {
 function ofService(service: Service, setback: string | undefined): Diagnosis {
   const { id, state, why, counts, warnings = [], obstacles } = service;
   const { last_failure: failure } = service;
-  const ready = `Instances ready: ${counts.ready} of ${counts.wanted}.`;
+  const ready =
+    state === "completed"
+      ? "The step has nothing left to run."
+      : `Instances ready: ${counts.ready} of ${counts.wanted}.`;
   return {
     state: stateWord(state),
-    healthy: state === "running" && warnings.length === 0,
+    healthy: (state === "running" || state === "completed") && warnings.length === 0,
     reason: why ?? (state === "suspended" ? "The service is scaled to 0 instances." : ready),
     facts: {
       ready: why && `${counts.ready} of ${formatCount(counts.wanted, "instance")}`,

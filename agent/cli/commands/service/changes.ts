@@ -224,11 +224,21 @@ were rolled back are skipped. To roll back a deployment that is still in progres
 
 export const remove = defineCommand({
   name: "service delete",
-  summary: "Delete a service or a group, with its volumes",
-  description: "Its versions are kept for 30 days.",
-  flags: { ...changeFlags, ...yesFlag },
+  summary: "Delete a service or a group, with its instances' volumes",
+  description:
+    "Its versions are kept for 30 days. Shared volumes are kept, unless you add --volumes.",
+  flags: {
+    volumes: { kind: "switch", help: "also destroy shared volumes that no other service uses" },
+    ...changeFlags,
+    ...yesFlag,
+  },
   operands: serviceOperand,
   examples: ["rimrock service delete web", "rimrock service delete /shop --plan"],
   run: (values, context) =>
-    change(context, values, (how) => context.operator.services.delete(serviceIn(context), how)),
+    change(context, values, (how) =>
+      context.operator.services.delete(serviceIn(context), {
+        ...how,
+        volumes: values.volumes || undefined,
+      }),
+    ),
 });

@@ -90,7 +90,17 @@ async function showFailure(
   id: string,
   choice: Choice & { readonly failed: boolean },
 ): Promise<number> {
-  const { last_failure: failure, why = "" } = await context.operator.services.get(id);
+  const {
+    last_failure: failure,
+    step_task_id: step,
+    why = "",
+  } = await context.operator.services.get(id);
+  if (step !== undefined && !choice.failed)
+    return await showLogs(
+      context,
+      { ...choice, task: await lookUpTask(context, step) },
+      choice.signal,
+    );
   if (failure === undefined)
     fail(`${id} has no ${choice.failed ? "" : "running or "}failed tasks. ${why}`.trim());
   warn(

@@ -61,7 +61,7 @@ function* jobTaskProblems(job: Job): Problems {
   else if (cmd?.trim() || (cmd === undefined && (args.length > 0 || container?.docker))) {
     yield* taskProblems(job);
   } else yield ["", "A job needs a command or an image"];
-  if (container?.volumes.some(({ persistent }) => persistent)) {
+  if (container?.volumes.some(({ persistent, shared }) => persistent || shared)) {
     yield ["/container/volumes", "persistent volumes are only for services; use a hostPath"];
   }
   if (container?.docker && ("network" in container.docker || "portMappings" in container.docker)) {

@@ -1,6 +1,6 @@
 /** The routes that change definitions. */
 
-import { anyText, wholeNumber } from "../../../api/parameters.ts";
+import { anyText, truth, wholeNumber } from "../../../api/parameters.ts";
 import type { Changed } from "../../../protocol/services/answers.ts";
 import { instancesOf, type RunSpec, withInstances } from "../../../protocol/services/run-spec.ts";
 import { bodyOf, parametersOf, refuse, required, valid } from "../../route.ts";
@@ -95,7 +95,7 @@ export function rollback(asking: Asking<"POST /services/rollback">): Promise<Cha
 
 export function remove(asking: Asking<"POST /services/delete">): Promise<Changed> {
   const { env: visit } = asking;
-  const { id: given, ...how } = parametersOf(asking, OF_ONE);
+  const { id: given, volumes, ...how } = parametersOf(asking, { ...OF_ONE, volumes: truth });
   const id = idOf(given);
   // A script with an unset variable would send "/".
   if (id === ROOT)
@@ -104,6 +104,7 @@ export function remove(asking: Asking<"POST /services/delete">): Promise<Changed
       "The root group '/' cannot be deleted. Delete its services and groups individually.",
     );
   return apply(visit, how, () => ({
+    destroysShared: volumes,
     change: groupOf(visit.state(), id)
       ? removeGroup(id, treeOf(visit.state()))
       : { ...NO_CHANGE, removedSpecs: [serviceNamed(visit, id).id] },

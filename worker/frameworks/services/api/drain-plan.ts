@@ -11,6 +11,7 @@ import { type Fleet, fleetOf } from "../core/instances/fleet.ts";
 import { isServing } from "../core/instances/instance-facts.ts";
 import { canMove } from "../core/instances/moves.ts";
 import { forbidsOverlap, staysInPlace } from "../core/placing/bounds.ts";
+import { homeText } from "../core/placing/home.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { agentOf, findService, rowsOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
@@ -52,6 +53,14 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
   const elsewhere = launched.filter(({ site }) => !planning.drained.has(site?.agentId));
   if (here.length === 0) return undefined;
   const subject = { id: target.id, instances: here.length };
+  if (spec.rimrock.step) {
+    const message = "The drain waits for this step until its deadline.";
+    return { ...subject, action: "stop", disrupted: false, message };
+  }
+  if (fleet.home?.isPinned) {
+    const message = `${homeText(planning.state, spec)}They are stopped until the agent is reactivated.`;
+    return { ...subject, action: "stop", disrupted: true, message };
+  }
   const { keep = 0 } = spec.rimrock;
   const isMoved = canMove(spec, target.count);
   // A moved instance is replaced before the next one stops.

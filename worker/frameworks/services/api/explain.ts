@@ -1,12 +1,15 @@
 /** Says why a service waits: for a delay of its own, or for an offer. */
 
+import { shortId } from "../../../protocol/ids.ts";
 import { sizesOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
 import { isWaiting } from "../core/instances/instance-facts.ts";
 import { claimIdOf } from "../core/placing/claims.ts";
+import { homeOf, homeText } from "../core/placing/home.ts";
 import { offerStatisticsOf } from "../core/placing/queue.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { pinnedText, whyWaiting } from "../core/why.ts";
+import { isInProject } from "../model/project.ts";
 import type { ServicesVisit } from "./asking.ts";
 
 const NO_OFFER = "Waiting for an agent with enough free resources.";
@@ -30,14 +33,25 @@ export async function explain(
   const own = whyWaiting(state, id, visit.nowMs());
   if (own !== undefined || !spec || !waitsForOffers(visit, id)) return { why: own, obstacles: [] };
   const { latest, sentence = NO_OFFER } = offerStatisticsOf(state, id);
+  const [home, together] = [homeOf(state, spec), homeText(state, spec)];
   const pinned = instancesOfService(state, id).find((it) => isWaiting(it) && it.site);
   const agentState = pinned?.site && (await explainer.inactiveState(pinned.site.agentId));
   if (pinned && agentState)
     return { why: pinnedText(pinned, agentState.toLowerCase()), obstacles: [] };
+  if (isInProject(spec)) {
+    const inactive = home && (await explainer.inactiveState(home.agentId));
+    const phrase = latest.find(({ site }) => site.agentId === home?.agentId)?.misfit?.phrase;
+    const why = inactive
+      ? `That agent is ${inactive.toLowerCase()}. Run: rimrock agent reactivate ${shortId(home.agentId)}`
+      : home
+        ? phrase && `That agent is ${phrase}.`
+        : latest.length > 0 && sentence;
+    if (why) return { why: together + why, obstacles: [] };
+  }
   // Services of one role and size share a question.
   const needs = { role: spec.role, parts: [{ scalars: { ...sizesOf(spec) } }] };
   const { why, obstacles } = await explainer.declined(needs, latest, sentence);
-  return { why: await explainer.withHold(claimIdOf(id), why), obstacles };
+  return { why: await explainer.withHold(claimIdOf(id), together + why), obstacles };
 }
 
 function waitsForOffers(visit: ServicesVisit, id: string): boolean {

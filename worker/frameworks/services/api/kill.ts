@@ -14,6 +14,7 @@ import { parametersOf, refuse, required } from "../../route.ts";
 import { scaleDownRequest } from "../core/deploying/plan.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
+import { isShared } from "../core/volumes/shared-rows.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
 import { shownInstance, shownStray } from "./shapes.ts";
@@ -59,7 +60,7 @@ export function seenStrays(visit: ServicesVisit): readonly Stray[] {
   return visit
     .state()
     .strays.rows()
-    .filter(({ role }) => maySee(visit.caller, { role }))
+    .filter((it) => !isShared(it) && maySee(visit.caller, { role: it.role }))
     .map(shownStray);
 }
 

@@ -6,6 +6,7 @@ import {
   instancesOf,
   isResident,
   type RunSpec,
+  sharedVolumesOf,
 } from "../../../protocol/services/run-spec.ts";
 import { PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
@@ -17,8 +18,12 @@ import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { nextNumber } from "../core/deploying/version-numbers.ts";
 import { rollingBounds } from "../core/placing/bounds.ts";
 import { unprotectedServices } from "../core/placing/preemption.ts";
+import type { StrayRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { volumesLeftBy } from "../core/volumes/shared.ts";
+import { findShared, mounts, nameOf } from "../core/volumes/shared-rows.ts";
+import { ownedOfStray } from "../core/volumes/strays.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
@@ -52,7 +57,7 @@ export function wishesOf({ services }: ChangePlan): readonly Wish[] {
 export function shownPlan(
   visit: ServicesVisit,
   plan: ChangePlan,
-  { change, isRollBack }: Pick<ChangeRequest, "change" | "isRollBack">,
+  { change, isRollBack, destroysShared }: Omit<ChangeRequest, "force">,
   { misfits, unchecked, secrets }: Fit,
   urls: ServiceUrls,
 ): Plan {
@@ -60,6 +65,12 @@ export function shownPlan(
   const { specs } = change;
   const ofDependencies = dependencyWarnings(state, visit.caller, change, plan);
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
+  const left = volumesLeftBy(state, change).filter(
+    (it) =>
+      maySee(visit.caller, ownedOfStray(state, it)) &&
+      !specs.some((spec) => mounts(state, spec, it)),
+  );
+  const lastDeleted = plan.services.findLast(({ kind }) => kind === "DELETE");
   const changed = plan.services
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
     .map((change) => ({
@@ -83,12 +94,33 @@ export function shownPlan(
   const specsById = new Map(specs.map((spec) => [spec.id, spec]));
   return {
     services: [...changed, ...unchanged]
+      .map((it) => (it.id === lastDeleted?.id ? withShared(it, left, destroysShared) : it))
       .map((it) => withUrls(it, specsById.get(it.id), urls))
       .map((it) => withWarnings(it, ofDependencies.get(it.id) ?? [])),
     locked_by: plan.lockedBy,
     replaces: plan.replaces,
     unchecked,
   };
+}
+
+function withShared(
+  service: PlannedService,
+  left: readonly StrayRow[],
+  destroys = false,
+): PlannedService {
+  if (left.length === 0) return service;
+  const volumes = `${formatCount(left.length, "shared volume")} (${left.map(nameOf).join(", ")})`;
+  const summary = `${service.summary.replace(/\.$/, "")}. ${destroys ? "Destroys" : "Keeps"} ${volumes}.`;
+  return { ...service, summary, destroys_data: service.destroys_data || destroys };
+}
+
+function sizeWarnings(state: State, spec: RunSpec): readonly string[] {
+  return sharedVolumesOf(spec).flatMap(({ name, size = 0 }) => {
+    const reserved = findShared(state, spec, name)?.volumes?.[0]?.sizeMb ?? size;
+    return size > reserved
+      ? `The shared volume '${name}' keeps its reservation of ${reserved} MiB: 'size' applies only to a new volume.`
+      : [];
+  });
 }
 
 function withUrls(
@@ -116,7 +148,8 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const data = volumeEffects(state, change);
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
-  if (spec && kind !== "SCALE") warnings.push(...headerWarnings(spec, before?.spec));
+  if (spec && kind !== "SCALE")
+    warnings.push(...headerWarnings(spec, before?.spec), ...sizeWarnings(state, spec));
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const facts = { outdated: stopped, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";
@@ -160,7 +193,7 @@ function volumeEffects(
 }
 
 function titleOf(
-  { id, kind, before, isRollBack }: Described,
+  { id, kind, before, isRollBack, run }: Described,
   spec: RunSpec,
   { outdated, isEdited }: { readonly outdated: number; readonly isEdited: boolean },
 ): string {
@@ -168,6 +201,8 @@ function titleOf(
   const { set, everyAgent, pool } = spec.rimrock;
   const fixed = everyAgent && to > 0 ? "one instance per agent" : counted(to);
   const size = pool && to > 0 ? `autoscaled from ${pool.min} to ${counted(pool.max)}` : fixed;
+  if (run === "NEW" && to > 0) return `Run the step ${id} once`;
+  if (run === "NONE") return `Roll back the step ${id} without running it`;
   if (kind === "CREATE") return `Create ${id} (${size})`;
   if (kind === "RESTART") {
     const verb = isRollBack ? "Roll back" : isEdited ? "Update" : "Restart";

@@ -43,7 +43,7 @@ import { seenStrays } from "./kill.ts";
 import { offlineStatus } from "./offline-status.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
 import { readRouters, ServiceUrls } from "./urls.ts";
-import { seenVolumes } from "./volumes.ts";
+import { volumesBelow } from "./volumes.ts";
 import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
 const LIST_PARAMETERS = {
@@ -62,11 +62,13 @@ const LIST_PARAMETERS = {
 const STATE_RANKS: Readonly<Record<ServiceState, number>> = {
   stopped: 0,
   failing: 0,
+  failed: 0,
   degraded: 1,
   waiting: 1,
   paused: 2,
   deploying: 3,
   running: 3,
+  completed: 3,
   suspended: 4,
 };
 
@@ -130,7 +132,7 @@ function withUrls(urls: ServiceUrls, spec: RunSpec, others: readonly string[] = 
 }
 
 function isSettled(state: ServiceState): boolean {
-  return state === "running" || state === "suspended";
+  return state === "running" || state === "suspended" || state === "completed";
 }
 
 function matcher({ group = "/", text = "", role, label = [], secret }: ServiceFilter) {
@@ -156,9 +158,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   const state = visit.state();
   const failure = state.targets.get(service.id)?.lastFailure;
   const [deployment] = recentDeployments(visit, { serviceId: service.id, limit: 1 });
-  const volumes = seenVolumes(visit, (id) => id === service.id)
-    .slice(0, DEFAULT_PAGE_SIZE)
-    .map(({ volume }) => volume);
+  const volumes = volumesBelow(visit, service.id).slice(0, DEFAULT_PAGE_SIZE);
   const known = {
     ...listedService(state, service, visit.nowMs()),
     ...withUrls(urls, service.spec, serviceWarnings(visit, secrets, service.spec)),
@@ -168,6 +168,9 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
     framework_id: visit.frameworkId(),
     last_deployment: deployment && listedDeployment(visit, deployment, service.id),
     last_failure: failure && shownFailure(failure),
+    step_task_id: service.spec.rimrock.step
+      ? state.targets.get(service.id)?.lastRun?.taskId
+      : undefined,
     ...(volumes.length > 0 && { volumes }),
     checks: checkStatuses(state, service),
     offline: offlineStatus(service.spec, instancesOfService(state, service.id)),

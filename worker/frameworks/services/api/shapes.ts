@@ -11,6 +11,7 @@ import type {
   Stray,
 } from "../../../protocol/services/answers.ts";
 import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/services/run-spec.ts";
+import { needsRetry } from "../core/deploying/step-plan.ts";
 import {
   healthOf,
   isRunning,
@@ -20,6 +21,7 @@ import {
   startedMsOf,
   taskHealth,
 } from "../core/instances/instance-facts.ts";
+import { runStateOf } from "../core/instances/steps.ts";
 import { wantedCount } from "../core/placing/queue.ts";
 import type * as rows from "../core/rows.ts";
 import { containerIpOf, instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
@@ -63,6 +65,11 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
     isWaiting(it) && !it.site && nowMs - it.sinceMs >= STUCK_MS;
   if (lockOf(state, id) && !instancesOfService(state, id).some(isStuck)) return "deploying";
   if (waiting > 0 || awaits) return "waiting";
+  const service = state.services.get(id);
+  if (service?.spec.rimrock.step && instancesOf(service.spec) > 0) {
+    if (needsRetry(state, id)) return "failed";
+    return wanted > 0 ? "deploying" : "completed";
+  }
   if (ready < wanted) return "degraded";
   return wanted === 0 && !pool?.isOn ? "suspended" : "running";
 }
@@ -71,8 +78,10 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
 export function countsOf(state: State, id: string, isReady = isServing): InstanceCounts {
   const instances = instancesOfService(state, id);
   const count = (holds: (instance: rows.InstanceRow) => unknown) => instances.filter(holds).length;
-  const [spec, target] = [state.services.get(id)?.spec, state.targets.get(id)];
-  const defined = spec ? instancesOf(spec) : 0;
+  const [service, target] = [state.services.get(id), state.targets.get(id)];
+  const spec = service?.spec;
+  const hasEnded = service?.spec.rimrock.step && runStateOf(service, target) !== "DUE";
+  const defined = spec && !hasEnded ? instancesOf(spec) : 0;
   return {
     wanted:
       target && (spec?.rimrock.everyAgent || spec?.rimrock.pool)

@@ -9,8 +9,10 @@ import { hasVolumes, memberInId } from "../core/instances/instances.ts";
 import type { InstanceRow, StrayRow, VolumeSize } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf, straysOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { isOnLostAgent, isShared, mountedBy, usersOf } from "../core/volumes/shared-rows.ts";
 import { ownedOfStray } from "../core/volumes/strays.ts";
 import { volumeSizesOf } from "../core/volumes/volumes.ts";
+import { parentOf } from "../model/ids.ts";
 import { timeOf } from "./shapes.ts";
 
 export interface OwnedVolume {
@@ -62,12 +64,25 @@ function ofStray(state: State, stray: StrayRow): readonly OwnedVolume[] {
     instance_id: id,
     member: isOfSet && Number.isInteger(memberInId(id)) ? memberInId(id) : undefined,
     state: pending ? "creating" : "detached",
+    ...(isShared(stray) && ofShared(state, stray)),
     since: timeOf(sinceMs),
     role,
     agent_id: agentId,
     hostname,
-    why: pending && (misfit ?? WAITING),
+    ...(pending && { why: misfit ?? WAITING }),
   });
+}
+
+function ofShared(state: State, volume: StrayRow): Partial<Common> {
+  const users = usersOf(state, volume).map(({ id }) => id);
+  const atRest = users.length > 0 ? "idle" : "kept";
+  return {
+    service: parentOf(volume.serviceId),
+    shared_by: users,
+    ...(!volume.pending &&
+      !volume.isReplaced && { state: mountedBy(state, volume) ? "in-use" : atRest }),
+    why: isOnLostAgent(state, volume) ? `Agent ${volume.hostname} is unreachable.` : undefined,
+  };
 }
 
 function shown(sizes: readonly VolumeSize[], owned: Owned, common: Common): OwnedVolume[] {

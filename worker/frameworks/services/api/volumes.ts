@@ -22,9 +22,11 @@ import {
 import { cutText } from "../../../std/cut-text.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
-import { absoluteId, isBelow } from "../model/ids.ts";
+import { holderOf } from "../core/volumes/shared-rows.ts";
+import { absoluteId, isBelow, parentOf } from "../model/ids.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { instanceNamed } from "./kill.ts";
+import { countsOf } from "./shapes.ts";
 import { type OwnedVolume, volumesOfService } from "./volume-shapes.ts";
 
 const NAMES_SHOWN = 10;
@@ -49,9 +51,9 @@ export function listVolumes(asking: Asking<"GET /volumes">): VolumePage {
     const searched = `${id} ${name} ${service} ${hostname}`.toLowerCase();
     return words.every((word) => searched.includes(word));
   };
-  const seen = seenVolumes(asking.env, (id) => id === group || isBelow(id, group))
-    .map(({ volume }) => volume)
-    .filter((it) => (!agent || agent === it.agent_id || agent === it.hostname) && hasWords(it));
+  const seen = volumesBelow(asking.env, group).filter(
+    (it) => (!agent || agent === it.agent_id || agent === it.hostname) && hasWords(it),
+  );
   const states: { [S in VolumeState]?: number } = {};
   for (const { state } of seen) states[state] = (states[state] ?? 0) + 1;
   const matches = seen.filter(({ state }) => filter.state?.includes(state) ?? true);
@@ -112,11 +114,11 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
     const { name, service, instance_id } = volume;
     if (!mayChange(visit.caller, owned)) refuse(403, `Not authorized to delete volume ${name}.`);
     const instance = visit.state().instances.get(instance_id);
-    if (instance?.goal === "RUNNING" || (instance?.launch && !instance.lostSinceMs))
-      refuse(
-        409,
-        `Volume ${name} is in use. Stop the service first: rimrock service stop ${service} --wait`,
-      );
+    const isWanted = volume.shared_by?.some((user) => countsOf(visit.state(), user).wanted > 0);
+    const isShared =
+      volume.shared_by && volume.state !== "creating" && (isWanted || volume.state === "in-use");
+    if (isShared || instance?.goal === "RUNNING" || (instance?.launch && !instance.lostSinceMs))
+      refuse(409, `Volume ${name} is in use. Stop the service first: ${stopCommand(volume)}`);
     const siblings = volumesOfInstance(visit, service, instance_id).volumes;
     if (siblings.some((it) => !volumes.has(it.id)))
       refuse(
@@ -129,7 +131,20 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
   return { volumes: [...volumes.values()] };
 }
 
-export function seenVolumes(
+/** Of a group, or of a service with the shared volumes that it mounts. */
+export function volumesBelow(visit: ServicesVisit, id: string): readonly Volume[] {
+  const isOwn = (each: string): boolean => each === id || isBelow(each, id);
+  return seenVolumes(visit, (each) => isOwn(each) || each === holderOf(parentOf(id)))
+    .map(({ volume }) => volume)
+    .filter((it) => isOwn(it.service) || it.shared_by?.includes(id));
+}
+
+function stopCommand({ service, shared_by: users = [] }: Volume): string {
+  const ids = users.length > 0 ? users : [service];
+  return ids.map((id) => `rimrock service stop ${id} --wait`).join("; ");
+}
+
+function seenVolumes(
   visit: ServicesVisit,
   isWanted: (serviceId: string) => boolean,
 ): readonly OwnedVolume[] {
@@ -155,9 +170,11 @@ function volumeNamed(
   const word = required(parameter, "id");
   const all = seenVolumes(visit, () => true);
   const exact = all.filter(({ volume }) => volume.id === word || volume.name === word);
-  const ofService = all.filter(({ volume }) => volume.service === absoluteId(word));
-  const attached = ofService.filter(({ volume }) =>
-    visit.state().instances.has(volume.instance_id),
+  const ofService = all.filter(({ volume }) =>
+    [volume.service, ...(volume.shared_by ?? [])].includes(absoluteId(word)),
+  );
+  const attached = ofService.filter(
+    ({ volume }) => visit.state().instances.has(volume.instance_id) || volume.shared_by?.length,
   );
   const matches = [exact, isReading ? attached : [], ofService].find(({ length }) => length) ?? [];
   const [found, other] = matches;
@@ -175,15 +192,12 @@ function namesOf(volumes: readonly Volume[]): string {
 
 /** Seeing a service is not enough to read its data: that takes the right to change it. */
 function checkUse({ caller }: ServicesVisit, { volume, owned }: OwnedVolume, use: VolumeUse): void {
-  const { name, service, state, why } = volume;
+  const { name, state, why } = volume;
   const { owner, user = "" } = owned;
   if (!mayChange(caller, owned) || !isAuthorized(caller, { type: "ACCESS_SANDBOX", owner, user }))
     refuse(403, `Not authorized to access the data of volume ${name}.`);
   if (state === "creating") refuse(409, `Volume ${name} has not been created yet. ${why}`);
   if (state !== "in-use" || use === "download-live") return;
   const live = use === "download" ? " To copy files that may be changing, add --live." : "";
-  refuse(
-    409,
-    `Volume ${name} is in use.${live} To stop the service, run: rimrock service stop ${service} --wait`,
-  );
+  refuse(409, `Volume ${name} is in use.${live} To stop the service, run: ${stopCommand(volume)}`);
 }

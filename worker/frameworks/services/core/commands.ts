@@ -20,6 +20,8 @@ export interface ChangeRequest {
   readonly isRollBack?: boolean | undefined;
   /** The services that it removes keep their volumes. */
   readonly keepsVolumes?: boolean | undefined;
+  /** Also destroys the shared volumes that its removals leave unused. */
+  readonly destroysShared?: boolean | undefined;
   /** Makes no deployment if there is no step. */
   readonly isSilent?: boolean | undefined;
 }

@@ -7,6 +7,8 @@ import { defined } from "../../../std/assert.ts";
 import { least } from "../../../std/least.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
+import { parentOf } from "../model/ids.ts";
+import { isInProject } from "../model/project.ts";
 import { gaugeTimesOf, setGauges } from "./autoscaling/gauges.ts";
 import { poolTimesOf, steerPool } from "./autoscaling/pool.ts";
 import { hasPassed } from "./deploying/deadlines.ts";
@@ -27,6 +29,7 @@ import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.
 import { replace, updateInPlace } from "./instances/rolling.ts";
 import { isInformed, scale } from "./instances/scale.ts";
 import { keepMembers } from "./instances/sets.ts";
+import { failedRunText, runStateOf, runStep } from "./instances/steps.ts";
 import { announceStuck } from "./instances/stuck.ts";
 import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
 import { staysInPlace } from "./placing/bounds.ts";
@@ -34,7 +37,7 @@ import { keepOnePerAgent } from "./placing/every-agent.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import type { Rollout } from "./rows.ts";
 import { lockOf, ownedOf } from "./selectors.ts";
-import { announce, notify, type Turn } from "./turn.ts";
+import { announce, notify, type Turn, wakeGroup } from "./turn.ts";
 import { adoptFromStrayTasks } from "./volumes/reservations.ts";
 import { detachUnusable } from "./volumes/volumes.ts";
 import { whyUnfinished } from "./why.ts";
@@ -77,14 +80,15 @@ function awaitDependencies(turn: Turn, { target }: Fleet): void {
 
 function keepCount(turn: Turn, fleet: Fleet): void {
   const { spec } = fleet.definition;
-  if (spec.rimrock.everyAgent) keepOnePerAgent(turn, fleet);
+  if (spec.rimrock.step) runStep(turn, fleet);
+  else if (spec.rimrock.everyAgent) keepOnePerAgent(turn, fleet);
   else if (spec.rimrock.set !== undefined) keepMembers(turn, fleet);
   else if (!fleet.isUpdating && fleet.displaced.size > 0) move(turn, fleet);
   else if (!fleet.isUpdating || staysInPlace(spec)) scale(turn, fleet);
 }
 
 function updateOld(turn: Turn, fleet: Fleet): void {
-  if (!fleet.isUpdating) return;
+  if (!fleet.isUpdating || fleet.definition.spec.rimrock.step) return;
   if (staysInPlace(fleet.definition.spec)) updateInPlace(turn, fleet);
   else replace(turn, fleet);
 }
@@ -100,6 +104,9 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
     if (fleet.isUpdating) dropLostOld(turn, fleet);
     state.targets.put({ ...target, rollout: undefined });
     advanceDeployment(turn, deployment);
+  } else if (target.count > 0 && !target.awaits && runStateOf(definition, target) === "FAILED") {
+    const reason = `${id}: ${failedRunText(target)}`;
+    failDeployment(turn, deployment, { culprit: definition, reason });
   } else if (target.backoff?.isCrashLoop) {
     failDeployment(turn, deployment, {
       culprit: definition,
@@ -120,7 +127,8 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
     );
   } else if (hasPassed(state, rollout.deadlineMs)) {
     const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
-    const reason = `${id} did not become healthy within ${span}. ${whyUnfinished(state, id, nowMs)}`;
+    const goal = definition.spec.rimrock.step ? "complete" : "become healthy";
+    const reason = `${id} did not ${goal} within ${span}. ${whyUnfinished(state, id, nowMs)}`;
     failDeployment(turn, deployment, { culprit: definition, reason });
   } else return;
   turn.dirty.add(id);
@@ -129,6 +137,8 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
 function isReached(fleet: Fleet): boolean {
   const { target, definition, old, leaving, isUpdating } = fleet;
   if (target.awaits || leaving.length > 0 || (isUpdating && old.length > 0)) return false;
+  if (definition.spec.rimrock.step)
+    return target.count === 0 || runStateOf(definition, target) === "DONE";
   const counted = [...awaitedOf(fleet), ...old];
   // A pool's deployment waits neither for busy surplus instances, nor for room to grow.
   if (target.pool?.isOn) {
@@ -165,10 +175,15 @@ function rest(turn: Turn, fleet: Fleet): void {
   if (all.length === 0 && !state.services.has(id)) {
     state.targets.delete(id);
     schedulePurge(state, id);
+    if (isInProject(definition.spec)) wakeGroup(turn, parentOf(id));
+    // The release of a shared volume may have waited for this service's tasks.
+    if (state.index.releasesOfRole.has(definition.spec.role))
+      state.session.revive(definition.spec.role);
     notify(turn, scopes, { type: "SERVICE_TERMINATED", definition });
     return;
   }
-  const isQueued = fleet.pending.some(isWaiting) || (active.length === 0 && target.count > 0);
+  const isEmpty = active.length === 0 && target.count > 0 && !definition.spec.rimrock.step;
+  const isQueued = fleet.pending.some(isWaiting) || isEmpty;
   const queuedMs = isQueued ? (target.queuedMs ?? nowMs) : undefined;
   const gatheredMs = gatheringEndMs(fleet, queuedMs);
   const times = fleet.unsettled
@@ -182,6 +197,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const rested = {
     ...target,
     queuedMs,
+    home: isInProject(definition.spec) ? (fleet.home?.agentId ?? "") : undefined,
     isUninformed: isInformed(state) ? undefined : true,
     provedVersion: isProved ? target.version : target.provedVersion,
     want: wantOf(turn, fleet, { isGathering: nowMs < gatheredMs }),
@@ -189,6 +205,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   };
   if (isSameJson(target, rested)) return;
   state.targets.put(rested);
+  if (rested.home !== target.home) wakeGroup(turn, parentOf(id));
   if (!isQueued && target.queuedMs !== undefined) state.cold.offers.delete(id);
   if (rested.want?.digest !== target.want?.digest) {
     for (const role of rested.want?.roles ?? []) state.session.revive(role);

@@ -31,6 +31,7 @@ import {
   targetOf,
 } from "./selectors.ts";
 import { notify, type Turn } from "./turn.ts";
+import { replaceLostVolumes, volumesLeftBy } from "./volumes/shared.ts";
 import { endStray, ownedOfStray } from "./volumes/strays.ts";
 import { attachVolumes, createVolumes } from "./volumes/volume-commands.ts";
 import { detach } from "./volumes/volumes.ts";
@@ -81,14 +82,12 @@ function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   const full = state.index.usage.holdings.refusal(caller.value, { deployments });
   if (full !== undefined) return err({ code: "OVER_SHARE", reason: full });
   const superseded = rowsOf(state.deployments, [...plan.lockedBy, ...replaces]);
-  if (
-    !mayChangeAll(
-      caller,
-      superseded.flatMap(({ scopes }) => scopes),
-    )
-  )
+  const destroyed = command.destroysShared ? volumesLeftBy(state, command.change) : [];
+  const scopes = superseded.flatMap((it) => it.scopes);
+  if (!mayChangeAll(caller, [...scopes, ...destroyed.map((it) => ownedOfStray(state, it))]))
     return FORBIDDEN;
   const author = authorOf(caller);
+  for (const volume of destroyed) endStray(turn, volume, author);
   const version = savePlan(turn, plan, { author });
   for (const remark of remarks) passOn(turn, remark);
   if (isSilent && plan.steps.length === 0) return ok({});
@@ -172,6 +171,7 @@ function kill(
     else if (wipe) decommission(turn, instance, author);
     else stopInstance(turn, instance);
   }
+  if (wipe && keepsVolumes) for (const it of killed) replaceLostVolumes(turn, caller, it);
   const killedStrays = strays.filter(({ kind }) => wipe || kind === "TASK");
   for (const stray of killedStrays) endStray(turn, stray, author);
   return ok({ killed, killedStrays });

@@ -47,6 +47,8 @@ export interface Definition {
   readonly stoppedCount?: number | undefined;
   /** For a pool: the service of its demand command, as it was when the command was authorized. */
   readonly demandGrant?: Owned | undefined;
+  /** For a step: the version that last asked for a run. Absent after a rollback. */
+  readonly run?: Version | undefined;
 }
 
 /** The newest definition. The row goes as soon as a deletion is accepted. */
@@ -93,12 +95,22 @@ export interface TargetRow extends Row {
   readonly backoff?: Backoff | undefined;
   readonly lastFailure?: Failure | undefined;
   readonly failedOn?: FailedOn | undefined;
+  readonly lastRun?: StepRun | undefined;
+  /** In a project: its agent when the service was last looked at, or "" for none. */
+  readonly home?: string | undefined;
   readonly want?: Want | undefined;
   /** Since when it has had instances left to launch. */
   readonly queuedMs?: number | undefined;
   /** It was last looked at during a reconciliation, and needs another look after it. */
   readonly isUninformed?: boolean | undefined;
   readonly dueMs?: number | undefined;
+}
+
+/** How a step ended. It has completed unless there is a `problem`, which follows "The step". */
+export interface StepRun {
+  readonly run: Version | undefined;
+  readonly taskId?: string | undefined;
+  readonly problem?: string | undefined;
 }
 
 export interface ReadyMember {
@@ -408,7 +420,7 @@ export interface VolumeSize {
   readonly sizeMb: number;
 }
 
-/** A task or volumes without an instance: detached on purpose, or found after a restore. */
+/** A task or volumes without an instance: shared, detached on purpose, or found after a restore. */
 export interface StrayRow extends Row {
   /** A task's id, or for volumes their instance's. */
   readonly id: string;
@@ -425,6 +437,8 @@ export interface StrayRow extends Row {
   readonly owned?: Owned | undefined;
   /** The number of their instance's launches. */
   readonly incarnation?: number | undefined;
+  /** A shared volume that its group has given up with a lost machine. */
+  readonly isReplaced?: boolean | undefined;
   /** They are yet to be created. `misfit` says why the agent's last offer did not fit. */
   readonly pending?:
     | { readonly needs: Needs; readonly author: Author; readonly misfit?: string | undefined }

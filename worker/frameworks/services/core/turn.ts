@@ -20,6 +20,11 @@ export interface Turn extends CoreTurn<ServicesKinds> {
   readonly wasInformed: boolean;
 }
 
+/** A project's agent or volumes have changed. */
+export function wakeGroup({ state, dirty }: Turn, groupId: string): void {
+  for (const id of [...state.index.servicesOfGroup.get(groupId)].sort()) dirty.add(id);
+}
+
 export function notify(turn: Turn, scopes: readonly Owned[], body: NoticeBody): void {
   turn.effects.push({ type: "NOTIFY", notice: { ...body, scopes, atMs: turn.nowMs } });
 }

@@ -2,17 +2,20 @@
 
 import { shortId } from "../../../protocol/ids.ts";
 import { formatSpan } from "../../../std/readable.ts";
+import { needsRetry } from "./deploying/step-plan.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./instances/fleet.ts";
 import { isDone, isRunning, isWaiting } from "./instances/instance-facts.ts";
 import { hasVolumes } from "./instances/instances.ts";
 import { isInformed } from "./instances/scale.ts";
+import { failedRunText } from "./instances/steps.ts";
 import { instanceLabel, whyStuck } from "./instances/stuck.ts";
 import { expungeMsOf } from "./instances/tend.ts";
 import { offerStatisticsOf } from "./placing/queue.ts";
 import type { InstanceRow, Launch } from "./rows.ts";
 import { lockOf, pendingTargets } from "./selectors.ts";
 import type { State } from "./state.ts";
+import { whyNoVolumes } from "./volumes/shared.ts";
 
 /** Undefined if it waits for nothing, or for an offer that fits. */
 export function whyWaiting(state: State, serviceId: string, nowMs: number): string | undefined {
@@ -32,6 +35,12 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   if (target.rollout?.isPaused)
     return `The canaries are ready. Run "rimrock service promote ${serviceId}" to continue, or "rimrock service cancel ${serviceId}" to roll back.`;
   const fleet = fleetOf(state, serviceId, nowMs);
+  if (target.count > 0 && needsRetry(state, serviceId)) return failedRunText(target);
+  const step = fleet.definition.spec.rimrock.step && fleet.fresh.find(isRunning);
+  if (step) return `The step is running on ${step.site?.hostname}.`;
+  const [unready] = fleet.pending;
+  const ofVolumes = unready && whyNoVolumes(state, fleet.definition.spec, unready);
+  if (ofVolumes) return ofVolumes;
   const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
   const behind = [...fleet.fresh, ...fleet.leaving, ...stranded, ...fleet.old].filter(
     (it) => !isDone(it),
@@ -49,6 +58,8 @@ function awaitingText({ services }: State, id: string, awaited: string): string 
     services.get(id)?.spec.role !== services.get(awaited)?.spec.role
   )
     return "Waiting for a dependency in another role to become ready.";
+  if (services.get(awaited)?.spec.rimrock.step)
+    return `Waiting for the step ${awaited} to complete. See: rimrock service show ${awaited}`;
   return `Waiting for its dependency ${awaited} to become ready. See: rimrock service show ${awaited}`;
 }
 

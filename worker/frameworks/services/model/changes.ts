@@ -14,6 +14,7 @@ import { withServicePorts } from "./service-ports.ts";
 import { withStoredFractions } from "./shown.ts";
 import { sizeRefusal } from "./size.ts";
 import { exclusiveVolumesOf, specProblems } from "./spec-rules.ts";
+import { beforeIdOf } from "./steps.ts";
 import {
   changedTree,
   NO_CHANGE,
@@ -190,6 +191,14 @@ function* treeProblems({ specs, groups }: TreeChange, after: Tree): Problems {
       `Groups and ${isPod(spec) ? "Pods" : "Applications"} may not have the same identifier.`,
     ];
     yield ["/id", `'${id}' would be both a group and a service`];
+  }
+  for (const { id, rimrock } of specs) {
+    const step = beforeIdOf(id);
+    if (
+      rimrock.before &&
+      (after.group(step) || (after.spec(step) && !after.spec(step)?.rimrock.step))
+    )
+      yield ["/rimrock/before", `runs as the step '${step}', but that ID is in use; rename one`];
   }
   const cycle = findCycle(ids, after);
   if (cycle !== undefined) {

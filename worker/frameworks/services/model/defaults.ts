@@ -1,5 +1,6 @@
 /** The defaults of apps and pods that depend on other fields, on the tree, or on the dialect. */
 
+import { PRIVATE_NETWORK } from "../../../protocol/networks.ts";
 import type {
   RimrockOptions,
   UnreachableStrategy,
@@ -62,6 +63,7 @@ export function defaultInstances(
   const count = stored ? instancesOf(stored) : 1;
   const allowsOne =
     rimrock.everyAgent ||
+    rimrock.step ||
     rimrock.pool !== undefined ||
     isSingleInstance(labels) ||
     volumes.some((it) => it.external?.shared === false);
@@ -80,10 +82,12 @@ export function isSingleInstance(labels: Labels): boolean {
 interface Traits {
   readonly id: string;
   readonly labels: Labels;
+  readonly networks: readonly Network[];
   readonly rimrock: RimrockOptions;
   readonly acceptedResourceRoles: readonly string[] | undefined;
   readonly volumes: readonly {
     readonly persistent?: unknown;
+    readonly shared?: unknown;
     readonly external?: { readonly shared?: boolean | undefined } | undefined;
   }[];
   readonly instances: number;
@@ -98,10 +102,12 @@ interface Policies {
   readonly unreachableStrategy: UnreachableStrategy;
 }
 
-export function defaultPolicies(
-  { id, labels, rimrock, volumes, acceptedResourceRoles, instances, upgrade: given }: Traits,
-  { tree, defaultRole, dialect }: Reading,
-): Policies {
+export function defaultPolicies(traits: Traits, { tree, defaultRole, dialect }: Reading): Policies {
+  const { id, labels, rimrock, volumes, acceptedResourceRoles, instances, upgrade: given } = traits;
+  // The services of a project need one role, whichever of them have volumes.
+  const isInProject =
+    volumes.some(({ shared }) => shared) ||
+    traits.networks.some(({ name }) => name === PRIVATE_NETWORK);
   const staysPut = rimrock.set !== undefined || volumes.some(({ persistent }) => persistent);
   const isExclusive = staysPut || volumes.some(({ external }) => external);
   const [minimumHealthCapacity, maximumOverCapacity] = isExclusive ? [0.5, 0] : [1, 1];
@@ -119,7 +125,7 @@ export function defaultPolicies(
     upgrade.maximumOverCapacity === 0;
   const waits = staysPut || (mustNotRunTwice && dialect === "RIMROCK");
   return {
-    role: staysPut && role === "*" ? RESERVING_ROLE : role,
+    role: (staysPut || isInProject) && role === "*" ? RESERVING_ROLE : role,
     upgrade,
     unreachableStrategy: waits ? "disabled" : { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 },
   };

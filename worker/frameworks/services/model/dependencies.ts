@@ -5,6 +5,7 @@
 
 import { dependenciesOf } from "../../../protocol/services/run-spec.ts";
 import { ancestorsOf } from "./ids.ts";
+import { beforeIdOf } from "./steps.ts";
 import type { Tree } from "./tree.ts";
 
 /** Services by the length of their longest chain of dependencies, shortest first. */
@@ -54,5 +55,6 @@ export function awaitedBy(id: string, tree: Tree): string[] {
   const ofGroup = (groupId: string) => tree.group(groupId)?.dependencies ?? [];
   const spec = tree.spec(id);
   if (spec === undefined) return [...tree.children(id), ...ofGroup(id)];
-  return [...dependenciesOf(spec), ...ancestorsOf(id).flatMap(ofGroup)];
+  const own = spec.rimrock.before === undefined ? [] : [beforeIdOf(id)];
+  return [...own, ...dependenciesOf(spec), ...ancestorsOf(id).flatMap(ofGroup)];
 }

@@ -44,6 +44,8 @@ export function differences(before: RunSpec, after: RunSpec, diffs = 0): Differe
     const isInPlace = IN_PLACE.some(
       (field) => `${path}.`.startsWith(`${field}.`) || path.startsWith(`${field}[`),
     );
+    if (path === "rimrock.step")
+      return { ...change, restarts: !before.rimrock.step !== !after.rimrock.step };
     return { ...change, restarts: !isInPlace || path.startsWith("rimrock.checkHeaders") };
   });
 }

@@ -29,7 +29,12 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
   const { spec, placement, restart } = launch;
   const ports = bindPorts(portsOf(spec), hostPortsOf(launch));
   // Every task names the budget, so that adding one restarts nothing.
-  const rimrock_terms = { endless: true, budget: spec.id, ...(restart && { restart }) };
+  const rimrock_terms = {
+    endless: true,
+    budget: spec.id,
+    ...(restart && { restart }),
+    ...(launch.sharedVolumes?.length && { shared_volumes: launch.sharedVolumes }),
+  };
   if (!isPod(spec)) {
     yield { ...appTask(spec, launch, ports), rimrock_terms };
     return;

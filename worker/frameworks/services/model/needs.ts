@@ -10,6 +10,7 @@ import {
   persistentVolumesOf,
   portsOf,
   type RunSpec,
+  sharedVolumesOf,
   tasksOf,
 } from "../../../protocol/services/run-spec.ts";
 import type { Needs, PartNeeds } from "../../../sdk/placement/needs.ts";
@@ -40,6 +41,10 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
   const executor = executorSizesOf(spec);
   const abilities = [...new Set(runtimeAbilities(spec))];
   if (Object.keys(spec.secrets).length > 0) abilities.push("secrets");
+  const shared = sharedVolumesOf(spec);
+  if (shared.length > 0) abilities.push("shared_volumes");
+  if (shared.some((it) => it.containerPath.startsWith("/") || it.mode === "RO"))
+    abilities.push("cgroups");
   if (hasAgentChecks(spec)) abilities.push("several_checks");
   return {
     role: spec.role,

@@ -91,7 +91,7 @@ export function readApp(
   const rimrock = { ...(base?.rimrock ?? defaultOptions(dialect, stored)), ...update.rimrock };
   const volumes = app.container?.volumes ?? [];
   const { labels, acceptedResourceRoles } = app;
-  const traits = { id, labels, rimrock, volumes, acceptedResourceRoles };
+  const traits = { id, labels, rimrock, volumes, acceptedResourceRoles, networks: app.networks };
   const instances = update.instances ?? base?.instances ?? defaultInstances(traits, reading);
   const defaults = defaultPolicies({ ...traits, instances, upgrade: app.upgradeStrategy }, reading);
   const read: App = withoutUndefined({

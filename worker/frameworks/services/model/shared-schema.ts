@@ -112,6 +112,8 @@ const checkHeaders = v.pipe(
   }),
 );
 
+export const script = v.pipe(word, v.nonEmpty("must not be empty"));
+
 export const rimrock = fields({
   deadlineSeconds: v.optional(duration(amount(0))),
   rollBack: v.optional(flag),
@@ -120,6 +122,8 @@ export const rimrock = fields({
   proofSeconds: v.optional(duration(amount(0))),
   crashLimit: v.optional(whole(0)),
   everyAgent: v.optional(flag),
+  step: v.optional(flag),
+  before: v.optional(script),
   keep: v.optional(whole(0)),
   placement: v.optional(oneOf("spread", "pack")),
   offline: v.optional(oneOf("always", "crash", "never")),
@@ -132,8 +136,6 @@ export const rimrock = fields({
   checkHeaders: v.optional(checkHeaders),
   portVariable: v.optional(oneOf("container", "host")),
 });
-
-export const script = v.pipe(word, v.nonEmpty("must not be empty"));
 
 export const command = v.pipe(
   fields({

@@ -24,7 +24,9 @@ import { hostProblems } from "./hosts.ts";
 import { podProblems } from "./pod-rules.ts";
 import { hasCustomExecutor, mostInstancesOf, poolProblems } from "./pool.ts";
 import { privateNetworkProblems } from "./private-network.ts";
+import { projectProblems } from "./project.ts";
 import { INSTANCES_MAX } from "./shared-schema.ts";
+import { stepProblems } from "./steps.ts";
 import type { Reading, Tree } from "./tree.ts";
 
 /** Each member gets the list of all in one variable. */
@@ -43,6 +45,8 @@ export function* specProblems(spec: RunSpec, reading: Reading): Problems {
     yield* marathonProblems(spec);
   yield* roleProblems(spec, tree);
   yield* poolProblems(spec);
+  yield* stepProblems(spec);
+  yield* projectProblems(spec);
   yield* countProblems(spec);
   yield* policyProblems(spec);
   yield* privateNetworkProblems(spec);

@@ -38,9 +38,10 @@ const columns: readonly Column<Volume>[] = [
   { head: "Name", kind: "name", cell: ({ name }) => name },
   {
     head: "Service",
-    cell: ({ service, state, member }) => (
+    cell: ({ service, state, member, shared_by }) => (
       <span>
-        {state === "kept" ? service : <a href={serviceLink(service)}>{service}</a>}
+        {state === "kept" || shared_by ? service : <a href={serviceLink(service)}>{service}</a>}
+        {shared_by && " (shared)"}
         {member !== undefined && <span class="muted">{` member ${member}`}</span>}
       </span>
     ),

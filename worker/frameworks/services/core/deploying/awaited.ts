@@ -4,8 +4,10 @@ import type { Identity } from "../../../../api/identity.ts";
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../../std/cut-text.ts";
 import { awaitedBy } from "../../model/dependencies.ts";
+import { beforeIdOf } from "../../model/steps.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
-import type { Deployment } from "../rows.ts";
+import { runStateOf } from "../instances/steps.ts";
+import type { Action, Deployment } from "../rows.ts";
 import { affectedIds, findService, listServices, lockOf, treeOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 
@@ -30,7 +32,22 @@ export function unmetDependency(state: State, id: string): string | undefined {
 function isUnfinished({ services, targets }: State, id: string): boolean {
   const service = services.get(id);
   if (service === undefined || instancesOf(service.spec) === 0) return false;
-  return targets.get(id)?.provedVersion !== service.version;
+  const target = targets.get(id);
+  // Rolling a failed step back does not do its work.
+  if (service.spec.rimrock.step && target?.lastRun?.problem !== undefined) return true;
+  return target?.provedVersion !== service.version;
+}
+
+/** Whether an action also waits for the dependencies outside its deployment. */
+export function keepsOrder(state: State, deployment: Deployment, { id, type }: Action): boolean {
+  const { services, targets } = state;
+  const awaits = targets.get(id)?.awaits;
+  if (deployment.isRollBack) return !!awaits && !services.get(awaits)?.spec.rimrock.step;
+  if (awaits || type === "START") return !!awaits;
+  return [id, ...awaitedBy(id, treeOf(state))].some((each) => {
+    const service = services.get(each);
+    return service && runStateOf(service, targets.get(each)) !== "DONE";
+  });
 }
 
 /** By service: the dependencies that the change's deployment does not wait for. */
@@ -51,7 +68,7 @@ export function dependencyWarnings(
     return lateOf.get(id);
   };
   const warningsOf = (id: string): readonly string[] => {
-    const others = [...new Set(awaitedBy(id, tree))];
+    const others = [...new Set(awaitedBy(id, tree))].filter((it) => it !== beforeIdOf(id));
     const missing = cutText(
       others.filter((it) => !tree.spec(it) && !tree.group(it)).join(", "),
       NAMES_LENGTH,

@@ -6,6 +6,7 @@ import { uuid } from "../../../../std/uuid.ts";
 import { aimPool, releaseSource } from "../autoscaling/pool.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { decommission, putInstance, retire } from "../instances/instances.ts";
+import { recordRun, runStateOf } from "../instances/steps.ts";
 import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "../rows.ts";
 import {
   affectedIds,
@@ -18,7 +19,7 @@ import {
 import { announce, notify, type Turn } from "../turn.ts";
 import { endStray, killStrayTasks } from "../volumes/strays.ts";
 import { mayHaveData } from "../volumes/volumes.ts";
-import { unmetDependency } from "./awaited.ts";
+import { keepsOrder, unmetDependency } from "./awaited.ts";
 import { recordDeployment } from "./history.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
 
@@ -86,6 +87,9 @@ export function endDeployment(
     const isOrdered = ending.outcome !== "CANCELLED" && (later.has(id) || target?.awaits);
     if (!takenOver.has(id))
       state.targets.put(isOrdered ? aimedInOrder(turn, service) : aimedAt(turn, service));
+    // A new step must not run for services that have returned to their old versions.
+    if (ending.rolledBackBy && !takenOver.has(id) && runStateOf(service, target) === "DUE")
+      recordRun(turn, id, { run: service.run, problem: "was canceled by a rollback" });
     const type = ending.outcome === "FAILED" ? "service.failed" : "service.cancelled";
     announce(turn, service, type, ending.reason ?? "");
   }
@@ -130,7 +134,7 @@ export function beginAction(turn: Turn, deployment: Deployment, action: Action):
     return;
   }
   const service = defined(state.services.get(id), "a locked service keeps its definition");
-  const target = (state.targets.get(id)?.awaits ? aimedInOrder : aimedAt)(turn, service);
+  const target = (keepsOrder(state, deployment, action) ? aimedInOrder : aimedAt)(turn, service);
   if (target.awaits) {
     // The action begins again when the dependency is ready.
     const deadlineMs = deadlineOf(turn, service);

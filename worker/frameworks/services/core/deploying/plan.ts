@@ -8,6 +8,7 @@ import {
   isPod,
   isResident,
   type RunSpec,
+  sharedVolumesOf,
   tasksOf,
   withInstances,
 } from "../../../../protocol/services/run-spec.ts";
@@ -32,10 +33,12 @@ import {
   treeOf,
 } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { sharingRefusal } from "../volumes/shared.ts";
 import { volumeRefusal } from "../volumes/volume-commands.ts";
 import { overShares } from "./admission.ts";
 import { replacedDeployments } from "./failing.ts";
 import { takeoverRefusal } from "./host-claims.ts";
+import { withSteps } from "./step-plan.ts";
 
 /** A deployment is one row, and a row holds 2 MB. Ids are ASCII. */
 const STEPS_BYTES_MAX = 1_700_000;
@@ -48,6 +51,8 @@ export interface ServiceChange {
   readonly kind: "CREATE" | "DELETE" | "SCALE" | "IN_PLACE" | "RESTART";
   /** The revision that it keeps or returns to. Undefined for a new one. */
   readonly revision?: Version | undefined;
+  /** For a step. By default, the run that it last asked for still counts. */
+  readonly run?: "NEW" | "NONE" | undefined;
   /** For a deletion. */
   readonly keepsVolumes?: boolean | undefined;
 }
@@ -68,8 +73,9 @@ export interface ChangePlan {
 export function planChange(
   state: State,
   caller: Identity,
-  request: ChangeRequest,
+  asked: ChangeRequest,
 ): Result<ChangePlan, CommandError> {
+  const request = withSteps(state, caller, asked);
   const { change } = request;
   const plan = planOfRequest(state, caller, request);
   const reason = changeRefusal(state, caller, { ...change, groups: plan.groups });
@@ -91,6 +97,10 @@ export function planChange(
 function planOfRequest(state: State, caller: Identity, request: ChangeRequest): ChangePlan {
   const { change } = request;
   const restart = new Set(request.restart);
+  const withRun = (it: ServiceChange): ServiceChange => {
+    if (!it.spec?.rimrock.step) return it;
+    return { ...it, run: request.isRollBack ? "NONE" : restart.has(it.id) ? "NEW" : undefined };
+  };
   const planWithout = (replaced: readonly string[]): ChangePlan => {
     const changed = change.specs.flatMap(
       (spec) =>
@@ -98,7 +108,7 @@ function planOfRequest(state: State, caller: Identity, request: ChangeRequest): 
         newGrant(state, caller, spec, change) ??
         [],
     );
-    return planOf(state, change, changed, () => request.keepsVolumes);
+    return planOf(state, change, changed.map(withRun), () => request.keepsVolumes);
   };
   const first = planWithout([]);
   if (!request.replacesFailing || first.lockedBy.length === 0) return first;
@@ -238,13 +248,13 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
     return "Not authorized to change a service that belongs to another principal or role.";
   }
   for (const spec of change.specs) {
-    const ofVolumes = volumeRefusal(state, caller, spec);
+    const ofVolumes = volumeRefusal(state, caller, spec) ?? sharingRefusal(state, caller, spec);
     if (ofVolumes !== undefined) return ofVolumes;
     const refusal = saveRefusal(caller, {
       role: spec.role,
       users: tasksOf(spec).map(({ user }) => user),
       secrets: Object.values(spec.secrets).flatMap(({ source }) => source.split(":", 1)),
-      hasPersistentVolumes: isResident(spec),
+      hasPersistentVolumes: isResident(spec) || sharedVolumesOf(spec).length > 0,
     });
     if (refusal !== undefined) return refusal;
     const forbidden = strictProblem(caller, spec, state.services.get(spec.id));

@@ -6,13 +6,14 @@ import { isSameJson } from "../../../../std/plain-json.ts";
 import type { Author } from "../../../core/contract.ts";
 import { nextAuthor } from "../../../core/tenants.ts";
 import { changeKind } from "../../model/difference.ts";
-import { ancestorsOf, ROOT } from "../../model/ids.ts";
+import { ancestorsOf, parentOf, ROOT } from "../../model/ids.ts";
+import { isInProject } from "../../model/project.ts";
 import { hasSameCheckHosts } from "../../model/task-checks.ts";
 import { demandGrantOf } from "../autoscaling/pool-rights.ts";
 import type { Definition, Version } from "../rows.ts";
 import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { announce, notify, type Turn } from "../turn.ts";
+import { announce, notify, type Turn, wakeGroup } from "../turn.ts";
 import { dropUnlisted } from "./history.ts";
 import {
   dropDefinition,
@@ -58,6 +59,7 @@ export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version 
       state.services.put({ ...after, seq: state.services.get(id)?.seq ?? state.tables.newSeq() });
     }
     dropOldVersions(state, id);
+    if (before && isInProject(before.spec)) wakeGroup(turn, parentOf(id));
   }
   saveGroups(state, plan, version, saving.author);
   return version;
@@ -94,6 +96,7 @@ function nextDefinition(
   const isSameConfig =
     before?.revision === revision && changeKind(before.spec, spec) !== "IN_PLACE";
   const isSameCount = isSameConfig && instancesOf(before.spec) === instancesOf(spec);
+  const keepsRun = spec.rimrock.step && !restored && change.run === undefined;
   // Scaling or rolling back must not change the requests that a proven version has passed.
   const isSameRequest = before?.revision === revision && hasSameCheckHosts(before.spec, spec);
   const proven = restored ?? (isSameRequest ? before : undefined);
@@ -114,6 +117,7 @@ function nextDefinition(
     demandGrant: restored
       ? restored.demandGrant
       : demandGrantOf(state, saving.author, { spec, specs: saving.specs }),
+    run: change.run === "NEW" ? version : keepsRun ? before?.run : undefined,
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount

@@ -2,6 +2,7 @@
 
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
 import { staysInPlace } from "../placing/bounds.ts";
+import { type Home, homeOf } from "../placing/home.ts";
 import { delayedUntilMs } from "../placing/queue.ts";
 import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
@@ -33,7 +34,8 @@ export interface Fleet {
   readonly keepsUnreachable: boolean;
   /** They are on their way out, on unreachable agents. */
   readonly stranded: readonly InstanceRow[];
-  /** The active ones that should leave an agent before its maintenance. */
+  readonly home: Home | undefined;
+  /** The active ones that should leave an agent: before its maintenance, or to join their project. */
   readonly displaced: ReadonlySet<InstanceRow>;
   /** How many should run, but no longer count because they are unreachable. */
   readonly unreachable: number;
@@ -46,20 +48,22 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
   const definition = definitionAt(state, serviceId, target.version);
   const kinds = kindsOf(state, definition, nowMs);
   const { all, active, unsettled } = kinds;
-  const mayMove = state.maintenance.size > 0 && !staysInPlace(definition.spec);
-  const isClosedIn = ({ site }: InstanceRow) =>
-    site && state.index.closuresOfAgent.has(site.agentId);
+  const home = homeOf(state, definition.spec);
+  const mayMove = (state.maintenance.size > 0 || home) && !staysInPlace(definition.spec);
+  const mustLeave = ({ site }: InstanceRow) =>
+    site && (home ? site.agentId !== home.agentId : state.index.closuresOfAgent.has(site.agentId));
   const unwanted = unsettled.filter((it) => it.goal !== "RUNNING");
   const outgoing = unwanted.filter((it) => it.launch);
   return {
     nowMs,
     target,
     definition,
+    home,
     ...kinds,
     leaving: outgoing.filter((it) => it.lostSinceMs === undefined),
     keepsUnreachable: keepsUnreachable(state, serviceId),
     stranded: outgoing.filter((it) => it.lostSinceMs !== undefined),
-    displaced: new Set(mayMove ? active.filter(isClosedIn) : []),
+    displaced: new Set(mayMove ? active.filter(mustLeave) : []),
     unreachable: all.length - unwanted.length - active.length,
     isUpdating: target.rollout?.action === "RESTART",
   };

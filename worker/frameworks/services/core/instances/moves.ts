@@ -38,6 +38,11 @@ export function move(turn: Turn, fleet: Fleet): void {
 function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
   const { target, definition, active, displaced } = fleet;
   scale(turn, fleet);
+  // The rest of its project has moved, cannot reach it, and may need it to become healthy.
+  for (const it of fleet.home ? displaced : [])
+    if (!turn.dirty.has(target.id) && it.launch && !it.launch.stop && !it.lostSinceMs)
+      stopInstance(turn, it);
+  if (fleet.home) return;
   if (active.length !== target.count || !canMove(definition.spec, target.count)) return;
   const first = [...displaced].find((it) => !wasLastSeenBusy(it));
   const isSafe = isInformed(turn.state) && active.every(isDone);

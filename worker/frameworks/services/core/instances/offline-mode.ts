@@ -10,7 +10,7 @@ import { waitsForUnreachable } from "../placing/bounds.ts";
 /** A machine that boots offline cannot know whether its instances have been replaced. */
 export function offlineModeOf(spec: RunSpec): OfflineMode {
   const { offline, set } = spec.rimrock;
-  if (hasCustomExecutor(spec)) return "never";
+  if (hasCustomExecutor(spec) || spec.rimrock.step) return "never";
   if (offline !== undefined) return offline;
   if (!mustNotRunTwice(spec)) return "always";
   const isReplacedAutomatically =

@@ -29,7 +29,8 @@ export function setRestartPolicies(turn: Turn, { definition: { spec }, unsettled
   for (const instance of unsettled) {
     const { launch, site } = instance;
     if (!site || !launch?.tasks.some(isDue) || launch.stop) continue;
-    if (hasCustomExecutor(definitionOf(state, instance).spec)) continue;
+    const own = definitionOf(state, instance).spec;
+    if (hasCustomExecutor(own) || own.rimrock.step) continue;
     const tasks = launch.tasks.map((task): Task => {
       if (!isDue(task)) return task;
       const repeated = task.offline === offline ? task.policyRequest : undefined;

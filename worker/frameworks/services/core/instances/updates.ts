@@ -14,6 +14,7 @@ import { unknownTask } from "../volumes/strays.ts";
 import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
 import { shownState, taskHealth } from "./instance-facts.ts";
 import { hasVolumes, putInstance, removeInstance, stagedLaunch } from "./instances.ts";
+import { endRun } from "./steps.ts";
 import { announceCutOff } from "./stuck.ts";
 import { withReadings, withStatus } from "./task-status.ts";
 
@@ -57,6 +58,7 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
     const message = cause ? `Health check failed: ${cause}` : task.message;
     recordFailure(turn, instance, { ...task, message });
   }
+  if ((isLost || isTerminal(task.state)) && endRun(turn, instance, task, status)) return;
   if (tasks.every(({ state }) => isTerminal(state))) endLaunch(turn, instance, status);
   else putInstance(turn, instance);
 }

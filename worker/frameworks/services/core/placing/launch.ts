@@ -1,5 +1,6 @@
 /** Places one service's waiting instances on a batch of offers. */
 
+import { sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { precedes } from "../../../../sdk/placement/candidates.ts";
 import type { Failures } from "../../../../sdk/placement/failures.ts";
 import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";
@@ -15,6 +16,7 @@ import { needsFor } from "../../../core/tenants.ts";
 import { ancestorsOf } from "../../model/ids.ts";
 import { launchOperation } from "../../model/launch.ts";
 import { needsOf } from "../../model/needs.ts";
+import { isInProject } from "../../model/project.ts";
 import { failedLaunches } from "../instances/backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "../instances/fleet.ts";
 import { dropUnreserved, hasVolumes, putInstance, stagedLaunch } from "../instances/instances.ts";
@@ -24,11 +26,13 @@ import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, lockOf, ownedOf } from "../selectors.ts";
 import { notify, notifyOfAllTasks, type Turn } from "../turn.ts";
 import { newReservation } from "../volumes/reservations.ts";
+import { provideVolumes, sharedMountsOf } from "../volumes/shared.ts";
 import { nextIncarnation } from "../volumes/strays.ts";
 import { addressVariables } from "./address-variables.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
 import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
+import { homeOf, projectNeeds } from "./home.ts";
 import { withVerdicts } from "./offer-record.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
@@ -46,6 +50,8 @@ interface Placing {
   readonly definition: Definition;
   readonly verdicts: Verdict[];
   readonly budget: Budget;
+  /** The only agent that instances without a site may use. */
+  readonly homeId?: string;
 }
 
 /** Returns the work that it took, in looks at an offer. */
@@ -66,8 +72,9 @@ export function placeService(
   for (const version of new Set(placeable.map((it) => it.version))) {
     const definition = definitionAt(state, id, version);
     const instances = placeable.filter((it) => it.version === version);
+    const place = isInProject(definition.spec) ? placeInProject : placeAll;
     if (definition.spec.role === role)
-      placeAll(turn, { pool, fleet, definition, verdicts, budget }, instances);
+      place(turn, { pool, fleet, definition, verdicts, budget }, instances);
   }
   for (const { misfit, site } of verdicts)
     if (misfit?.isMomentary) state.index.line.used(role, site.agentId);
@@ -76,6 +83,24 @@ export function placeService(
     notify(turn, [ownedOf(fleet.definition)], { type: "WAIT_CHANGED", id });
   }
   return verdicts.reduce((work, { misfit }) => work + (misfit ? 1 : WORK_PER_LAUNCH), 0);
+}
+
+function placeInProject(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
+  const { pool, definition, verdicts } = placing;
+  const choose = (): Site | undefined => {
+    const rejections = { record: (it: Verdict) => it.misfit && verdicts.push(it) };
+    const wish = {
+      needs: projectNeeds(turn.state, definition),
+      spread: new Spread(),
+      instances: 1,
+    };
+    return pool.placer({ ...wish, rejections, failures: failuresOf(turn, placing) }).peek();
+  };
+  const home = homeOf(turn.state, definition.spec) ?? choose();
+  if (home === undefined || !provideVolumes(turn, definition, home)) return;
+  const isMounting = sharedVolumesOf(definition.spec).length > 0;
+  const able = instances.filter(({ site = home }) => !isMounting || site.agentId === home.agentId);
+  placeAll(turn, { ...placing, homeId: home.agentId }, able);
 }
 
 function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
@@ -110,7 +135,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections, failures });
     }
     const asked = verdicts.length;
-    const placement = placer.next(claimOf(definition, instance));
+    const placement = placer.next(claimOf(placing, instance));
     if (placement === undefined) {
       const isRefused = verdicts.length > asked;
       if (isRefused && instance.reservation?.isConfirmed === false) dropUnreserved(turn, instance);
@@ -159,7 +184,7 @@ function roamingPlacer(
  */
 function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
   const { pool, fleet, definition } = placing;
-  if (!fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
+  if (placing.homeId || !fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
   // Any agent that this batch lacks may be fuller.
   if (definition.spec.rimrock.placement === "pack") return true;
   const { spread } = peersOf(turn, placing);
@@ -203,11 +228,11 @@ function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
   };
 }
 
-function claimOf({ spec }: Definition, instance: InstanceRow): Claim {
+function claimOf({ definition: { spec }, homeId }: Placing, instance: InstanceRow): Claim {
   const { id: key, site, reservation } = instance;
   const volumes = reservation?.isConfirmed && hasVolumes(instance) ? "EXISTING" : "NEW";
   const held = { key, volumes, resizes: volumes === "EXISTING" } as const;
-  return { agentId: site?.agentId, reservation: reserves(spec) ? held : undefined };
+  return { agentId: site?.agentId ?? homeId, reservation: reserves(spec) ? held : undefined };
 }
 
 function withPlacement(
@@ -242,6 +267,7 @@ function launch(
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
     restart: restartPolicyOf(spec),
+    sharedVolumes: sharedMountsOf(state, spec),
     allowsLoopback: !definition.checksAddress,
     checksHost: definition.checksHost,
     enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,

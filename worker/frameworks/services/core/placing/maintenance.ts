@@ -16,6 +16,7 @@ import { definitionAt, definitionOf, rowsOf, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { reserves, rollingBounds, staysInPlace } from "./bounds.ts";
+import { homeOf } from "./home.ts";
 import { canSpareOne } from "./preemption.ts";
 
 const REFUSE_SECONDS = 86_400;
@@ -64,7 +65,8 @@ export function answerForVacated(turn: Turn): void {
     if (isBeingLeft(state, row)) continue;
     const rest = row.isDrain ? launchedOn(state, row) : [];
     for (const instance of rest) {
-      if (row.awaitsBatchWork && staysInPlace(definitionOf(state, instance).spec)) continue;
+      const { spec } = definitionOf(state, instance);
+      if (row.awaitsBatchWork && (staysInPlace(spec) || homeOf(state, spec)?.isPinned)) continue;
       if (isSpared(state, instance)) stopInstance(turn, instance);
     }
     if (rest.length === 0) answer(turn, row);
@@ -101,7 +103,8 @@ function isBeingLeft(state: State, { agentId }: MaintenanceRow): boolean {
     if (instance?.launch === undefined) continue;
     const { version, count } = targetOf(state, instance.serviceId);
     const { spec } = definitionAt(state, instance.serviceId, version);
-    if (instance.launch.stop || canMove(spec, count)) return true;
+    if (instance.launch.stop || spec.rimrock.step) return true;
+    if (canMove(spec, count) && homeOf(state, spec)?.agentId !== agentId) return true;
   }
   return false;
 }

@@ -2,10 +2,13 @@
 
 import { constraintsOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { textHash } from "../../../../std/text-hash.ts";
+import { parentOf } from "../../model/ids.ts";
+import { isInProject } from "../../model/project.ts";
 import { type Fleet, placeableOf } from "../instances/fleet.ts";
 import type { Want } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
+import { projectVolumes } from "../volumes/shared-rows.ts";
 
 /** A little longer than the master withholds an agent after two declines. */
 const GATHERING_MS = 1_500;
@@ -32,7 +35,15 @@ export function wantOf(
   ]);
   // An instance that goes may free a value of a constraint.
   const counts = [all.length, active.length, fleet.displaced.size, target.count];
-  const digest = textHash([target.version, isGathering, counts, waiting].join());
+  // What a project needs of an agent changes with any service of its group.
+  const project = isInProject(definition.spec)
+    ? [
+        fleet.home?.agentId,
+        state.groups.get(parentOf(target.id))?.version,
+        projectVolumes(state, definition.spec).map((it) => (it.pending ? "" : it.id)),
+      ]
+    : [];
+  const digest = textHash([target.version, isGathering, counts, waiting, ...project].join());
   return { roles: [...roles], digest };
 }
 

@@ -9,13 +9,14 @@ import type { Holding, OfferPool } from "../../../../sdk/placement/offer-pool.ts
 import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import type { Author } from "../../../core/contract.ts";
-import { parseTaskId, ROOT } from "../../model/ids.ts";
+import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
 import type { Fleet } from "../instances/fleet.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { createInstance, memberInId, putInstance, removeInstance } from "../instances/instances.ts";
 import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
 import { definitionOf, instancesOfService, rowsOf, straysOf } from "../selectors.ts";
-import type { Turn } from "../turn.ts";
+import { type Turn, wakeGroup } from "../turn.ts";
+import { hasStoppingUsers, isShared } from "./shared-rows.ts";
 import { endStray, noteStray } from "./strays.ts";
 
 type Found = Omit<Holding, "site"> & { readonly site: Omit<InstanceSite, "hostPorts"> };
@@ -67,25 +68,29 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
   const { state } = turn;
   const { key: id, role, site } = holding;
   const { agentId, hostname } = site;
+  const serviceId = parseTaskId(id)?.specId ?? ROOT;
   const wiper = state.cold.wiped.get(id);
   const known = state.strays.get(id);
   // The volumes of a known row may be in another offer, or yet to be created.
   if (holding.volumeIds.length < (known?.volumes?.length ?? 0)) return;
   if (wiper !== undefined || holding.volumeIds.length === 0) {
+    // The master does not know that the tasks of a deleted service still have it mounted.
+    if (isShared({ serviceId }) && hasStoppingUsers(state, serviceId, agentId)) return;
     const release = state.releases.get(id);
     const isSent = pool.release(holding, wiper ?? {});
     if (release !== undefined && isSent) state.releases.put({ ...release, agentId, isSent });
     return;
   }
-  const serviceId = parseTaskId(id)?.specId ?? ROOT;
   if (adopt(turn, serviceId, holding)) return;
   const volumes = pool.volumesOf(holding).map(({ disk, scalar }) => ({
     path: disk?.volume?.container_path ?? "",
     sizeMb: scalar?.value ?? 0,
   }));
   const seen = { agentId, hostname, volumes, pending: undefined };
+  if (isSameJson(known, { ...known, ...seen })) return;
+  if (isShared({ serviceId })) wakeGroup(turn, parentOf(serviceId));
   if (known === undefined) noteStray(turn, { id, kind: "VOLUME", serviceId, role, ...seen });
-  else if (!isSameJson(known, { ...known, ...seen })) state.strays.put({ ...known, ...seen });
+  else state.strays.put({ ...known, ...seen });
 }
 
 /** A stray task gives way, so that a waiting instance can start on its volumes. */

@@ -9,13 +9,14 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import type { Author } from "../../../core/contract.ts";
 import type { Owned } from "../../../core/rights.ts";
-import { parseTaskId, ROOT } from "../../model/ids.ts";
+import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
 import { askForRelease } from "../instances/instances.ts";
 import type { InstanceRow, StrayRow } from "../rows.ts";
 import { ownedOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { notify, type Turn } from "../turn.ts";
+import { notify, type Turn, wakeGroup } from "../turn.ts";
 import { recordAbandoned, recordWiped } from "./given-up.ts";
+import { isShared } from "./shared-rows.ts";
 
 export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
   const { state } = turn;
@@ -59,6 +60,7 @@ export function noteStray(turn: Turn, stray: Omit<StrayRow, "seq" | "sinceMs">):
   const { state } = turn;
   if (state.strays.has(stray.id)) return;
   state.strays.put({ ...stray, seq: state.tables.newSeq(), sinceMs: turn.nowMs });
+  if (isShared(stray)) return;
   const message =
     stray.kind === "TASK"
       ? `Found the orphaned task ${stray.id}, which belongs to no known instance. The task is left running. See: rimrock service orphans`
@@ -94,4 +96,5 @@ export function endStray(turn: Turn, stray: StrayRow, author: Author): void {
   recordWiped(turn, id, author);
   state.strays.delete(id);
   askForRelease(turn, { id, agentId, role, isSent: pending !== undefined });
+  if (isShared(stray)) wakeGroup(turn, parentOf(stray.serviceId));
 }

@@ -21,6 +21,7 @@ import {
 } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
+import { isShared } from "./shared-rows.ts";
 import { ownedOfStray } from "./strays.ts";
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./volumes.ts";
 
@@ -84,6 +85,10 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   if (stray?.kind !== "VOLUME")
     return conflict(
       "The volume is already attached to an instance. Only detached volumes can be attached.",
+    );
+  if (isShared(stray))
+    return conflict(
+      "A shared volume cannot be attached. Copy its data with 'rimrock volume download' and 'upload'.",
     );
   const { serviceId: id, role, volumes = [] } = stray;
   const service = findService(state, caller, id);

@@ -1,0 +1,83 @@
+/**
+ * Fills empty shared volumes from an image's directories, as Docker does. The copy is made aside,
+ * and one rename commits it. Its entries then move into the volume, which other containers may have
+ * mounted; after a crash, the next launch moves the rest.
+ */
+import {
+  chmodSync,
+  existsSync,
+  lchownSync,
+  lstatSync,
+  lutimesSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  type Stats,
+} from "node:fs";
+import { copyFile, mkdir, mkdtemp, readlink, rm, symlink } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import type { AgentFolder, LaunchError } from "../containerizer.ts";
+import { errnoOf, isEmptyDirectory, makeDirectory } from "../host/files.ts";
+import type { LayeredTree } from "./layered-tree.ts";
+
+export async function fillVolumes(
+  tree: LayeredTree,
+  folders: readonly AgentFolder[] = [],
+): Promise<Result<void, LaunchError>> {
+  for (const { path, fill } of folders) {
+    if (fill === undefined) continue;
+    try {
+      if (existsSync(fill.staged)) moveIn(fill.staged, path);
+      if (isEmptyDirectory(path)) await fillVolume(tree, path, fill);
+    } catch (cause) {
+      const why = `the image's files cannot be copied into it: ${errnoOf(cause)}`;
+      return err({ code: "VOLUME_REFUSED", containerPath: fill.from, why });
+    }
+  }
+  return ok(undefined);
+}
+
+async function fillVolume(
+  tree: LayeredTree,
+  volume: string,
+  { from, scratch, staged }: NonNullable<AgentFolder["fill"]>,
+): Promise<void> {
+  const source = tree.resolve(from);
+  if ("why" in source || source.found?.kind !== "FOLDER") return;
+  for (const folder of [scratch, dirname(staged)]) makeDirectory(folder, 0o700);
+  const copy = await mkdtemp(join(scratch, "fill-"));
+  try {
+    for (const [name, { kind, path, stat }] of tree.walk(source)) {
+      const target = join(copy, name);
+      if (kind === "FOLDER") await mkdir(target);
+      else if (kind === "FILE") await copyFile(path, target);
+      else if (stat.isSymbolicLink()) await symlink(await readlink(path, "buffer"), target);
+      // Devices and pipes hold no data.
+      else continue;
+      copyAttributes(stat, target);
+    }
+    // Another launch may have been faster. Nothing yields from here to the last move.
+    if (!isEmptyDirectory(volume)) return;
+    copyAttributes(source.found.stat, volume);
+    renameSync(copy, staged);
+    moveIn(staged, volume);
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
+}
+
+function moveIn(staged: string, volume: string): void {
+  for (const name of readdirSync(staged)) {
+    const target = join(volume, name);
+    if (!lstatSync(target, { throwIfNoEntry: false })) renameSync(join(staged, name), target);
+  }
+  rmSync(staged, { recursive: true });
+}
+
+/** An image must not put a setuid program where the machine's users could run it. */
+function copyAttributes(stat: Stats, path: string): void {
+  lchownSync(path, stat.uid, stat.gid);
+  if (!stat.isSymbolicLink()) chmodSync(path, stat.mode & (stat.isFile() ? 0o777 : 0o7777));
+  lutimesSync(path, stat.atime, stat.mtime);
+}

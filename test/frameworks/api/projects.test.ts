@@ -1,0 +1,135 @@
+/** Services with shared volumes or on the private network run together. */
+import { expect, test } from "vitest";
+import { machine, openProject } from "./project.ts";
+import { app } from "./shell.ts";
+
+const member = (cmd, more = {}) =>
+  app(cmd, { cmd, networks: [{ name: "rimrock-private" }], ports: [], ...more });
+const user = (cmd, more = {}) =>
+  app(cmd, { cmd, volumes: [{ shared: "media", path: "/m" }], ...more });
+const single = { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } };
+const mounted = (it) => [
+  ...new Set(
+    it.cluster
+      .tasks()
+      .flatMap(({ info }) => info.rimrock_terms.shared_volumes?.map(({ id }) => id) ?? []),
+  ),
+];
+const onDisk = (it) =>
+  it.cluster.agents.flatMap(({ resources = [] }) =>
+    resources.flatMap(({ disk }) => disk?.persistence?.id ?? []),
+  );
+
+test("a shared volume outlasts updates, omission and deletion, until --volumes", async () => {
+  const it = await openProject();
+  const apps = [user("web", { instances: 2 }), user("worker"), member("cache")];
+  await it.apply(...apps);
+  const [volume] = await it.volumes();
+  expect(volume).toMatchObject({
+    service: "/shop",
+    state: "in-use",
+    shared_by: ["/shop/web", "/shop/worker"],
+  });
+  expect([it.running().length, it.hosts(), mounted(it)]).toEqual([
+    4,
+    [volume.hostname],
+    [volume.id],
+  ]);
+  expect((await it.get("web")).volumes).toEqual([volume]);
+  expect((await it.cli(`volume delete ${volume.name} -y`)).err).toContain(
+    "service stop /shop/worker",
+  );
+  expect((await it.run("orphans")).out).not.toContain("shop");
+  await it.run("delete /shop/worker --volumes -y");
+  await it.apply(member("cache"));
+  expect((await it.run("delete /shop -y")).out).toContain("Keeps 1 shared volume (media)");
+  expect(await it.volumes()).toMatchObject([{ state: "kept" }]);
+  await it.apply(...apps);
+  expect(mounted(it)).toEqual([volume.id]);
+  it.cluster.onKill = () => {};
+  expect((await it.run("delete /shop --volumes -y")).out).toContain("Destroys 1 shared volume");
+  expect(onDisk(it)).toEqual([volume.id]);
+  for (const task of it.cluster.tasks()) task.end("TASK_KILLED");
+  await it.cluster.advance(10_000);
+  expect([onDisk(it), await it.volumes()]).toEqual([[], []]);
+});
+
+test("other groups and roles get other volumes, and a kept volume can be deleted", async () => {
+  const it = await openProject();
+  await it.apply(user("web"), user("other", { role: "other" }));
+  await it.deploy(user("/blog/web"));
+  expect(mounted(it)).toHaveLength(3);
+  await it.run("delete /blog -y");
+  expect((await it.cli("volume delete /blog -y")).code).toBe(0);
+  await it.cluster.advance(5_000);
+  expect(onDisk(it).sort()).toEqual(mounted(it).sort());
+});
+
+test("a project waits for the machine with its volumes, until an operator replaces it", async () => {
+  const it = await openProject();
+  await it.apply(user("db", single), member("web"));
+  const { agent } = it.task("db");
+  agent.disconnect();
+  await it.cluster.advance(300_000);
+  expect(it.launched).toHaveLength(2);
+  const [, command] = /with empty volumes: rimrock (.*)/.exec((await it.get("web")).why);
+  expect((await it.cli(`${command} -y`)).code).toBe(0);
+  await it.cluster.advance(60_000);
+  agent.reconnect();
+  await it.cluster.advance(60_000);
+  expect([it.running(), it.hosts().includes(agent.hostname)]).toEqual([["db", "web"], false]);
+  expect((await it.volumes()).map(({ state }) => state).sort()).toEqual(["detached", "in-use"]);
+});
+
+test("a drain stops a project with volumes until its agent is reactivated", async () => {
+  const it = await openProject();
+  await it.apply(user("db", single), member("web"));
+  const [host] = it.hosts();
+  await it.cli(`agent drain ${host} -y`);
+  await it.cluster.advance(30_000);
+  expect(it.running()).toEqual([]);
+  expect((await it.get("web")).why).toMatch(/has their volumes.*agent reactivate/);
+  await it.cli(`agent reactivate ${host}`);
+  await it.cluster.advance(30_000);
+  expect([it.running(), it.hosts()]).toEqual([["db", "web"], [host]]);
+});
+
+test.each(["drain", "loss"])(
+  "a project without volumes moves as a whole after a %s",
+  async (cause) => {
+    const it = await openProject(["a", "b", "c", "d"].map((name) => machine(name)));
+    await it.apply(member("db", single), member("web", { instances: 2 }), member("worker"));
+    const { agent } = it.task("db");
+    if (cause === "drain") await it.cli(`agent drain ${agent.hostname} -y`);
+    else {
+      agent.disconnect();
+      await it.cluster.advance(200_000);
+      agent.reconnect();
+    }
+    await it.cluster.advance(60_000);
+    expect(it.running()).toEqual(["db", "web", "web", "worker"]);
+    expect(it.hosts()).toEqual([expect.not.stringMatching(agent.hostname)]);
+  },
+);
+
+test("the first service takes an agent that suits all, and says so while there is none", async () => {
+  const ssd = { attributes: "disk:ssd" };
+  const it = await openProject([
+    machine("small", 3, ssd),
+    machine("slow"),
+    machine("old", 8, { ...ssd, lacks: ["shared_volumes"] }),
+  ]);
+  const later = { dependencies: ["db"] };
+  await it.apply(
+    member("db"),
+    member("web", { ...later, instances: 2, constraints: [["disk", "IS", "ssd"]] }),
+    user("worker", later),
+  );
+  expect(it.running()).toEqual([]);
+  expect((await it.get("db")).why).toMatch(/must fit them all.*too old to mount shared volumes/);
+  await it.cluster.addAgent(machine("right", 4, ssd));
+  await it.cluster.advance(20_000);
+  expect([it.running().length, it.hosts()]).toEqual([4, ["right"]]);
+  await it.run("scale /shop/web 3");
+  expect((await it.get("web")).why).toContain("run together on agent right");
+});

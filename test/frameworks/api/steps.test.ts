@@ -1,0 +1,199 @@
+/** Steps run once, before the services that await them. */
+import { describe, expect, test } from "vitest";
+import { openProject } from "./project.ts";
+import { app, WITH_VOLUME } from "./shell.ts";
+
+const db = app("db", { cmd: "db" });
+const migrate = (rimrock) =>
+  app("migrate", { cmd: "migrate", dependencies: ["db"], rimrock: { step: true, ...rimrock } });
+const withStep = (cmd, rimrock) => [
+  db,
+  migrate(rimrock),
+  app("web", { cmd, dependencies: ["migrate"] }),
+];
+const withBefore = (cmd, rimrock) => [
+  db,
+  app("web", { cmd, dependencies: ["db"], rimrock: { before: "migrate", ...rimrock } }),
+];
+const runs = (it) => it.launched.filter((cmd) => cmd === "migrate").length;
+
+async function deployed(file) {
+  const it = await openProject();
+  await it.apply(...file("v1"));
+  expect(it.launched).toEqual(["db", "migrate"]);
+  expect(it.task("migrate").info.rimrock_terms.restart.mode).toBe("never");
+  await it.end("migrate");
+  expect(it.running()).toEqual(["db", "v1"]);
+  return it;
+}
+
+describe.each([
+  ["migrate", withStep],
+  ["web.before", withBefore],
+])("the step %s", (name, file) => {
+  test("runs for a new version, but not for the same file, scaling, restarts or rollbacks", async () => {
+    const it = await deployed(file);
+    expect(await it.get(name)).toMatchObject({
+      state: "completed",
+      step_task_id: expect.any(String),
+    });
+    expect(await it.cli(`why /shop/${name}`)).toMatchObject({
+      code: 0,
+      out: expect.stringContaining("completed"),
+    });
+    expect((await it.cli("status")).out).not.toContain(name);
+    expect(await it.apply(...file("v1"))).toMatch(/^(= No changes.*\n)+$/);
+    expect(await it.apply(...file("v2"))).toContain(`Run the step /shop/${name} once`);
+    expect(it.running()).toEqual(["db", "migrate", "v1"]);
+    await it.end("migrate");
+    expect(it.running()).toEqual(["db", "v2"]);
+    for (const line of ["scale % 2", "restart %", "stop %", "start %", "rollback %"])
+      expect((await it.run(line.replace("%", "/shop/web"))).code).toBe(0);
+    await it.cluster.advance(10_000);
+    expect([runs(it), it.running()]).toEqual([2, ["db", "v1", "v1"]]);
+    await it.run(`restart /shop/${name}`);
+    expect(runs(it)).toBe(3);
+  });
+
+  test.each([true, false])(
+    "that fails leaves the old version serving (rollBack: %s)",
+    async (rollBack) => {
+      const it = await deployed(file);
+      const old = it.task("v1");
+      await it.apply(...file("v2", { rollBack }));
+      const waiting = it.start("service wait /shop/web");
+      await waiting.says("ready");
+      await it.end("migrate", "TASK_FAILED");
+      await it.cluster.advance(100_000);
+      expect(await waiting.end()).toMatchObject({
+        code: 1,
+        err: expect.stringContaining("The step failed on"),
+      });
+      expect([old.isLive, it.running(), runs(it)]).toEqual([true, ["db", "v1"], 2]);
+      await it.apply(...file("v2", { rollBack }));
+      expect(it.running()).toEqual(["db", "migrate", "v1"]);
+      await it.end("migrate");
+      expect(it.running()).toEqual(["db", "v2"]);
+    },
+    20_000,
+  );
+
+  test("that fails in the first deployment holds its service back until the next", async () => {
+    const it = await openProject();
+    await it.apply(...file("v1"));
+    await it.end("migrate", "TASK_FAILED");
+    expect([(await it.get(name)).state, it.running()]).toEqual(["failed", ["db"]]);
+    await it.apply(...file("v1"));
+    await it.end("migrate");
+    expect(it.running()).toEqual(["db", "v1"]);
+  });
+
+  test("is not overtaken by a forced change, and stops with a cancellation", async () => {
+    const it = await deployed(file);
+    await it.apply(...file("v2"));
+    await it.run("scale /shop/web 2 --force");
+    expect(it.running()).toEqual(["db", "migrate", "v1"]);
+    await it.end("migrate");
+    expect(it.running()).toEqual(["db", "v2", "v2"]);
+    await it.apply(...file("v3"));
+    await it.run("cancel /shop/web");
+    expect([runs(it), it.running()]).toEqual([3, ["db", "v2", "v2"]]);
+  });
+});
+
+test("a step whose machine is lost fails the deployment, and is not repeated", async () => {
+  const it = await openProject();
+  await it.apply(...withStep("v1"));
+  const { agent } = it.task("migrate");
+  agent.disconnect();
+  await it.cluster.advance(200_000);
+  expect(await it.get("migrate")).toMatchObject({
+    why: expect.stringContaining("lost its agent"),
+    last_deployment: { state: "failed" },
+  });
+  agent.reconnect();
+  await it.cluster.advance(60_000);
+  expect([runs(it), it.running()]).toEqual([1, ["db"]]);
+});
+
+test("a step is stopped at its deadline", async () => {
+  const it = await deployed(withStep);
+  await it.apply(...withStep("v2", { deadlineSeconds: 30 }));
+  await it.cluster.advance(60_000);
+  expect(it.running()).toEqual(["db", "v1"]);
+});
+
+test("a new service does not start on the rollback of its failed step", async () => {
+  const it = await deployed(withStep);
+  const apps = [...withStep("v1"), app("new", { cmd: "new", dependencies: ["migrate"] })];
+  await it.apply(...apps);
+  await it.end("migrate", "TASK_FAILED");
+  expect(it.running()).toEqual(["db", "v1"]);
+  await it.apply(...apps);
+  await it.end("migrate");
+  expect(it.running()).toEqual(["db", "new", "v1"]);
+});
+
+test("the step of `before` goes with the field, or with its service", async () => {
+  for (const remove of [
+    (it) => it.deploy(app("/shop/web")),
+    (it) => it.run("delete /shop/web -y"),
+  ]) {
+    const it = await deployed(withBefore);
+    await remove(it);
+    await expect(it.get("web.before")).rejects.toThrow(/web.before/);
+  }
+});
+
+test.each(["before", "after"])(
+  "a crash %s any call runs a step once, on one volume",
+  async (when) => {
+    for (let crashAt = 0, calls = 1; crashAt < calls; crashAt++) {
+      const it = await openProject();
+      const { cluster } = it;
+      const { onLaunch } = cluster;
+      cluster.onLaunch = (task) => {
+        onLaunch(task);
+        if (task.info.command.value === "migrate") task.end("TASK_FINISHED");
+      };
+      calls = 0;
+      let hasCrashed = false;
+      cluster.network = async (call) => {
+        if (hasCrashed) throw new Error("down");
+        if (calls++ !== crashAt) return await call();
+        if (when === "after") await call();
+        hasCrashed = true;
+        throw new Error("down");
+      };
+      const apps = withStep("v1").map((each) => ({
+        ...each,
+        volumes: [{ shared: "d", path: "d" }],
+      }));
+      await cluster.request("POST", "/services", { id: "/shop", apps });
+      await cluster.advance(5_000);
+      hasCrashed = false;
+      cluster.network = (call) => call();
+      if (calls > crashAt) calls++;
+      cluster.restartFramework();
+      await cluster.restartMaster();
+      await cluster.advance(120_000);
+      expect([crashAt, it.launched, (await it.volumes()).length]).toEqual([
+        crashAt,
+        ["db", "migrate", "v1"],
+        1,
+      ]);
+    }
+  },
+  60_000,
+);
+
+test.each([
+  [[{ ...migrate(), instances: 2 }], "must be 1 for a step"],
+  [[{ ...migrate(), ...WITH_VOLUME }], "write {shared"],
+  [[migrate({ offline: "always" })], "must be 'never'"],
+  [[migrate({ everyAgent: true })], "cannot be used in a step"],
+  [[...withBefore("v1"), app("web.before")], "that ID is in use"],
+])("a definition that could not run once is rejected (%#)", async (apps, message) => {
+  const it = await openProject();
+  expect((await it.deploy({ id: "/shop", apps })).err).toContain(message);
+});

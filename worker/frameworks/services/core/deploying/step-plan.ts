@@ -1,0 +1,65 @@
+/** Which steps a change adds, removes and runs. */
+
+import type { Identity } from "../../../../api/identity.ts";
+import { instancesOf, isPod, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { mayChange } from "../../../core/rights.ts";
+import { awaitedBy } from "../../model/dependencies.ts";
+import { changeKind } from "../../model/difference.ts";
+import { parentOf } from "../../model/ids.ts";
+import { beforeIdOf, beforeStepOf } from "../../model/steps.ts";
+import { changedTree, type TreeChange } from "../../model/tree.ts";
+import type { ChangeRequest } from "../commands.ts";
+import { runStateOf } from "../instances/steps.ts";
+import { ownedOf, treeOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+
+/** A step runs if and only if the returned request restarts it. */
+export function withSteps(state: State, caller: Identity, request: ChangeRequest): ChangeRequest {
+  const change = withBeforeSteps(state, request);
+  if (request.isRollBack) return { ...request, change };
+  const tree = changedTree(treeOf(state), change);
+  const specs = new Map(change.specs.map((spec) => [spec.id, spec]));
+  const restart = new Set(request.restart);
+  for (const spec of change.specs) {
+    const awaited = awaitedBy(spec.id, tree).filter((id) => parentOf(id) === parentOf(spec.id));
+    for (const step of [spec, ...awaited.flatMap((id) => tree.spec(id) ?? [])]) {
+      if (!step.rimrock.step || (step !== spec && instancesOf(step) === 0)) continue;
+      const stored = state.services.get(step.id);
+      if (stored && !mayChange(caller, ownedOf(stored))) continue;
+      const isRetried = specs.has(step.id) && needsRetry(state, step.id);
+      if (kindOf(state, spec) !== "RESTART" && !isRetried) continue;
+      specs.set(step.id, step);
+      restart.add(step.id);
+    }
+  }
+  return { ...request, change: { ...change, specs: [...specs.values()] }, restart: [...restart] };
+}
+
+function kindOf({ services }: State, spec: RunSpec): ReturnType<typeof changeKind> {
+  const before = services.get(spec.id);
+  return before ? changeKind(before.spec, spec) : "RESTART";
+}
+
+/** A rollback settles a failure, unless it has left new services that wait for the step. */
+export function needsRetry({ services, targets, index }: State, id: string): boolean {
+  const [step, target] = [services.get(id), targets.get(id)];
+  if (step === undefined || target?.lastRun?.problem === undefined) return false;
+  return step.run ? runStateOf(step, target) === "FAILED" : index.waitersOfService.has(id);
+}
+
+/** The step of `rimrock.before` follows its service, except when that is scaled or restarted. */
+function withBeforeSteps(state: State, { change, restart }: ChangeRequest): TreeChange {
+  const specs = new Map(change.specs.map((spec) => [spec.id, spec]));
+  const removed = new Set(change.removedSpecs);
+  for (const ownerId of [...specs.keys(), ...removed]) {
+    const [id, owner] = [beforeIdOf(ownerId), specs.get(ownerId)];
+    if (owner?.rimrock.before === undefined || isPod(owner)) {
+      if (state.services.get(id)?.spec.rimrock.step && !specs.has(id)) removed.add(id);
+      continue;
+    }
+    removed.delete(id);
+    if (kindOf(state, owner) !== "SCALE" && !restart?.includes(ownerId))
+      specs.set(id, beforeStepOf(owner));
+  }
+  return { ...change, specs: [...specs.values()], removedSpecs: [...removed] };
+}

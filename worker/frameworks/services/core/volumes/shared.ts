@@ -1,0 +1,144 @@
+/**
+ * Creates, mounts and gives up shared volumes. Tasks name them in their terms instead of holding
+ * them as resources, so any offer of the agent will do, and a task can mount one at several paths.
+ */
+
+import type { Identity } from "../../../../api/identity.ts";
+import type { SharedVolume } from "../../../../protocol/rimrock/sharing.ts";
+import { instanceName } from "../../../../protocol/services/instance-name.ts";
+import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import { persistenceId } from "../../../../sdk/placement/reservations.ts";
+import { defined } from "../../../../std/assert.ts";
+import { mayChange } from "../../../core/rights.ts";
+import { parentOf } from "../../model/ids.ts";
+import { isInProject } from "../../model/project.ts";
+import type { TreeChange } from "../../model/tree.ts";
+import { newInstanceId } from "../instances/instances.ts";
+import type { Definition, InstanceRow, InstanceSite, StrayRow } from "../rows.ts";
+import { definitionOf, instancesOfService, ownedOf, straysOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { type Turn, wakeGroup } from "../turn.ts";
+import {
+  DEFAULT_SIZE_MB,
+  findShared,
+  holderOf,
+  isOnLostAgent,
+  mounts,
+  nameOf,
+  projectVolumes,
+  siblingsOf,
+  usersOf,
+} from "./shared-rows.ts";
+import { endStray, ownedOfStray } from "./strays.ts";
+import { detach } from "./volumes.ts";
+
+/** Asks for the volumes that do not exist yet. Returns whether the agent has them all. */
+export function provideVolumes(
+  turn: Turn,
+  definition: Definition,
+  { agentId, hostname }: Omit<InstanceSite, "hostPorts">,
+): boolean {
+  const { state, nowMs: sinceMs } = turn;
+  const { spec, author } = definition;
+  const { role } = spec;
+  const rows = sharedVolumesOf(spec).map(({ name }) => {
+    const known = findShared(state, spec, name);
+    if (known && !known.pending) return known;
+    const sizes = siblingsOf(state, spec)
+      .flatMap((it) => sharedVolumesOf(it.spec))
+      .map((it) => (it.name === name && it.size) || 0);
+    const sizeMb = Math.max(0, ...sizes) || DEFAULT_SIZE_MB;
+    if (known?.agentId === agentId && known.volumes?.[0]?.sizeMb === sizeMb) return known;
+    // No task has used a pending volume, so it holds no data.
+    if (known) endStray(turn, known, author);
+    const serviceId = holderOf(parentOf(spec.id));
+    const volumes = [{ containerPath: name, type: "root", sizeMb }] as const;
+    state.session.revive(role);
+    return state.strays.put({
+      ...{ serviceId, agentId, hostname, role, sinceMs },
+      seq: state.tables.newSeq(),
+      id: newInstanceId(turn, serviceId, undefined),
+      kind: "VOLUME",
+      owned: ownedOf(definition),
+      volumes: [{ path: name, sizeMb }],
+      pending: { needs: { role, parts: [], volumes }, author },
+    });
+  });
+  return rows.every((it) => !it.pending && it.agentId === agentId);
+}
+
+export function sharedMountsOf(state: State, spec: RunSpec): readonly SharedVolume[] {
+  return sharedVolumesOf(spec).map(({ name, containerPath, mode }) => {
+    const { id, role } = defined(findShared(state, spec, name), "a launch waits for its volumes");
+    return { role, id: persistenceId(id, name), path: containerPath, read_only: mode === "RO" };
+  });
+}
+
+/** A message, if the service would share a volume with someone whose data the caller may not use. */
+export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
+  const foreign = sharedVolumesOf(spec).find(({ name }) => {
+    const row = findShared(state, spec, name);
+    const users = siblingsOf(state, spec).filter((it) =>
+      sharedVolumesOf(it.spec).some((volume) => volume.name === name),
+    );
+    const scopes = row ? [ownedOfStray(state, row)] : users.map(ownedOf);
+    return !scopes.every((owned) => mayChange(caller, owned));
+  });
+  return (
+    foreign &&
+    `Not authorized to mount the shared volume '${foreign.name}' of ${parentOf(spec.id)}, which belongs to another principal.`
+  );
+}
+
+/** The volumes of the removed groups, and those that only the removed services use. */
+export function volumesLeftBy(
+  state: State,
+  { removedSpecs, removedGroups }: TreeChange,
+): StrayRow[] {
+  const groups = new Set([...removedGroups, ...removedSpecs.map(parentOf)]);
+  return [...groups].flatMap((group) =>
+    straysOf(state, holderOf(group)).filter((volume) => {
+      const users = usersOf(state, volume);
+      const isLeft = users.length > 0 && users.every(({ id }) => removedSpecs.includes(id));
+      return isLeft || removedGroups.includes(group);
+    }),
+  );
+}
+
+/** Lets the instance's project start elsewhere with empty volumes. The old ones are kept. */
+export function replaceLostVolumes(turn: Turn, caller: Identity, instance: InstanceRow): void {
+  const { state } = turn;
+  const { spec } = definitionOf(state, instance);
+  const lost = (isInProject(spec) ? projectVolumes(state, spec) : []).filter(
+    (it) => isOnLostAgent(state, it) && mayChange(caller, ownedOfStray(state, it)),
+  );
+  for (const volume of lost) {
+    for (const { id } of usersOf(state, volume).filter((it) => mayChange(caller, ownedOf(it))))
+      for (const it of instancesOfService(state, id)) if (it.lostSinceMs) detach(turn, it);
+    state.strays.put({ ...volume, isReplaced: true });
+    wakeGroup(turn, parentOf(spec.id));
+  }
+}
+
+export function whyNoVolumes(
+  state: State,
+  spec: RunSpec,
+  instance: InstanceRow,
+): string | undefined {
+  const volumes = isInProject(spec) ? projectVolumes(state, spec) : [];
+  for (const volume of volumes.filter((it, at) => at === 0 || mounts(state, spec, it))) {
+    const { hostname, pending, agentId } = volume;
+    const subject = `The shared volume '${nameOf(volume)}' of ${parentOf(spec.id)}`;
+    if (pending?.misfit)
+      return `${subject} cannot be created: agent ${hostname} is ${pending.misfit}.`;
+    if (pending) continue;
+    if (isOnLostAgent(state, volume))
+      return (
+        `${subject} is on agent ${hostname}, which is unreachable. If the machine is permanently down, ` +
+        `start the group elsewhere with empty volumes: rimrock service kill ${spec.id} ${instanceName(instance)} --replace`
+      );
+    if (!instance.launch && agentId !== (instance.site ?? volumes[0])?.agentId)
+      return `${subject} is on agent ${hostname}, but other volumes tie the service to another agent. See: rimrock volume list`;
+  }
+  return undefined;
+}

@@ -1,0 +1,26 @@
+/**
+ * A project is the services of one group and role that use the private network or shared volumes.
+ * Neither reaches beyond a machine, so they run on one agent.
+ */
+
+import { PRIVATE_NETWORK } from "../../../protocol/networks.ts";
+import { type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
+import type { Problems } from "../../task/refusal.ts";
+import { hasCustomExecutor } from "./pool.ts";
+
+export function isInProject(spec: RunSpec): boolean {
+  return (
+    spec.networks.some(({ name }) => name === PRIVATE_NETWORK) || sharedVolumesOf(spec).length > 0
+  );
+}
+
+export function* projectProblems(spec: RunSpec): Problems {
+  if (spec.rimrock.everyAgent && isInProject(spec))
+    yield [
+      "/rimrock/everyAgent",
+      `cannot be used with shared volumes or the network ${PRIVATE_NETWORK}, which are on one agent`,
+    ];
+  if (sharedVolumesOf(spec).length === 0) return;
+  if (spec.role === "*") yield ["/role", "must not be '*' for a service with a shared volume"];
+  if (hasCustomExecutor(spec)) yield ["/executor", "cannot be used with a shared volume"];
+}
