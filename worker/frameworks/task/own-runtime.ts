@@ -39,11 +39,12 @@ const TRANSLATED: ReadonlyMap<string, RegExp> = new Map([
 ]);
 
 export function usesOwnRuntime({ container, networks }: TaskFields): boolean {
+  if (container?.type === "DOCKER" && container.volumes.some(({ shared }) => shared)) return true;
   return container?.type === "DOCKER" && networks.some(({ name }) => name === PRIVATE_NETWORK);
 }
 
 export function* ownRuntimeProblems(docker: Docker, { container }: TaskFields): Problems {
-  const why = `needs Docker, which runs neither images that the cluster stores nor containers on the network ${PRIVATE_NETWORK}`;
+  const why = `needs Docker, which runs neither images that the cluster stores nor containers with shared volumes or on the network ${PRIVATE_NETWORK}`;
   if (docker.privileged) yield ["/privileged", why];
   if (container?.volumes.some(({ external }) => external)) yield ["", `an external volume ${why}`];
   const networks = docker.parameters.filter(({ key }) => key === "net" || key === "network");

@@ -1,6 +1,6 @@
 /** The defaults of apps and pods that depend on other fields, on the tree, or on the dialect. */
 
-import { PRIVATE_NETWORK } from "../../../protocol/networks.ts";
+import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import type {
   RimrockOptions,
   UnreachableStrategy,
@@ -105,9 +105,7 @@ interface Policies {
 export function defaultPolicies(traits: Traits, { tree, defaultRole, dialect }: Reading): Policies {
   const { id, labels, rimrock, volumes, acceptedResourceRoles, instances, upgrade: given } = traits;
   // The services of a project need one role, whichever of them have volumes.
-  const isInProject =
-    volumes.some(({ shared }) => shared) ||
-    traits.networks.some(({ name }) => name === PRIVATE_NETWORK);
+  const isInProject = volumes.some(({ shared }) => shared) || isOnPrivateNetwork(traits);
   const staysPut = rimrock.set !== undefined || volumes.some(({ persistent }) => persistent);
   const isExclusive = staysPut || volumes.some(({ external }) => external);
   const [minimumHealthCapacity, maximumOverCapacity] = isExclusive ? [0.5, 0] : [1, 1];

@@ -3,15 +3,13 @@
  * Neither reaches beyond a machine, so they run on one agent.
  */
 
-import { PRIVATE_NETWORK } from "../../../protocol/networks.ts";
+import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../protocol/networks.ts";
 import { type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { hasCustomExecutor } from "./pool.ts";
 
 export function isInProject(spec: RunSpec): boolean {
-  return (
-    spec.networks.some(({ name }) => name === PRIVATE_NETWORK) || sharedVolumesOf(spec).length > 0
-  );
+  return isOnPrivateNetwork(spec) || sharedVolumesOf(spec).length > 0;
 }
 
 export function* projectProblems(spec: RunSpec): Problems {
