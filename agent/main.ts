@@ -62,6 +62,7 @@ import { createDialer, socketRuntime } from "./shell/link/dialer.ts";
 import { pollTransport } from "./shell/link/poll.ts";
 import { createPoster } from "./shell/link/poster.ts";
 import { SocketTransport } from "./shell/link/socket-transport.ts";
+import type { TokenPoster } from "./shell/link/token-poster.ts";
 import { stderrLog } from "./shell/log.ts";
 import { LogFile } from "./shell/log-file.ts";
 import { claimWorkDirectory, thisMachine } from "./shell/machine-identity.ts";
@@ -160,10 +161,10 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   log(`agent ${id} starting in ${work.path}, ${describeAgent(config, port)}`);
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
-  const transport = await connect(setup, state, isolators);
+  const link = await connect(setup, state, isolators);
   const tailBytes = (): number | undefined => runner.host.session.outputTailBytes;
   const logsSettled = (): Promise<void> => upkeep.logsSettled();
-  const uploader = makeUploader(setup, { state, transport, tailBytes, logsSettled });
+  const uploader = makeUploader(setup, { state, ...link, tailBytes, logsSettled });
   const upkeep = makeUpkeep(setup, parts, clock, uploader);
   const view: AgentView = {
     ...parts,
@@ -182,7 +183,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     ...parts,
     clock,
     checkpoint,
-    transport,
+    ...link,
     usageFile: join(metaDirectory, "usage.json"),
     executorStreams: streams,
     executorApi: { endpoint, tokens },
@@ -261,12 +262,12 @@ function serveUpgrades(
   return upgrader;
 }
 
-/** The link and the DNS server share the machine's token. */
+/** The link, downloads and the DNS server share the machine's token. */
 async function connect(
   setup: Setup,
   state: AgentState,
   isolators: readonly Isolator[],
-): Promise<Transport> {
+): Promise<{ transport: Transport; poster: TokenPoster }> {
   const { config, endpoints, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
   const mounts = {
@@ -274,12 +275,13 @@ async function connect(
     docker: config.containerizers.includes("docker") && process.geteuid?.() === 0,
   };
   orRefuse(await setup.dns.listen({ endpoints, poster, log }, mounts));
-  return new SocketTransport({
+  const transport = new SocketTransport({
     mode: config.link,
     http: pollTransport(config.master, poster),
     dialer: createDialer({ ...config, outward: setup.outward }, poster),
     runtime: socketRuntime(log),
   });
+  return { transport, poster };
 }
 
 function orRefuse<T, E>(result: Result<T, E>, describe: (error: E) => string = String): T {

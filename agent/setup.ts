@@ -17,6 +17,8 @@ import { CGROUP_ROOT_FILE, delegatedRoot } from "./containerizer/cgroups/systemd
 import { type ComposingContainerizer, composeContainerizers } from "./containerizer/composing.ts";
 import type { ContainerizerOptions, GpuDevice } from "./containerizer/containerizer.ts";
 import { ignoreErrors, readIfReadable, tryFile } from "./containerizer/host/files.ts";
+import { machineFacts } from "./containerizer/images/machine.ts";
+import { platformsOf } from "./containerizer/images/platforms.ts";
 import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
 import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
@@ -251,6 +253,7 @@ export function agentFacts(
     version: MESOS_VERSION,
     capabilities: agentCapabilities,
     limits: limitsOf(setup),
+    platform: `linux/${platformsOf(machineFacts())[0]?.architecture}`,
     enforcesStrictIsolation: unable === undefined,
     keepsSecrets: config.keepsSecrets,
     sessionId: randomUUID(),

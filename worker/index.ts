@@ -72,6 +72,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     build: master.build,
     frontDoorKey,
     bucket,
+    blobs: env.IMAGES,
     assets: env.ASSETS,
     probeObjects: probeObjects(env),
     hookNetwork: hookNetworkOf(env, config.value.hookReach),

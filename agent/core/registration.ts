@@ -35,6 +35,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     ip: facts.ip,
     version: facts.version,
     mounts_shared_volumes: true,
+    platform: facts.platform ?? "linux/amd64",
     resolves_secrets: true,
     runs_several_checks: true,
     runs_launcher: true,

@@ -36,6 +36,8 @@ export interface AgentFacts {
   /** What it cannot run. */
   readonly limits?: AgentLimits;
   readonly enforcesStrictIsolation?: boolean;
+  /** As images name it. Simulated machines have none, and report linux/amd64. */
+  readonly platform?: string;
   /** It stores the secrets of the tasks that it may restart. */
   readonly keepsSecrets?: boolean;
   /** Unique to this process. */

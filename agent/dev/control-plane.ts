@@ -208,6 +208,7 @@ class MiniflareControlPlane implements ControlPlane {
       modulesRoot: dirname(script),
       bindings: { ...variables, ...(strictScript && { RIMROCK_VERSION: this.#version }) },
       defaultPersistRoot: folder,
+      r2Buckets: { IMAGES: "images" },
       serviceBindings: {
         HOOK_NETWORK: hookNetworkBinding(variables.RIMROCK_HOOK_ALLOW ?? ""),
         ASSETS: (request) => this.#asset(request),

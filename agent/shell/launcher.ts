@@ -1,6 +1,7 @@
 /** Performs FETCH and LAUNCH: creates a sandbox, fetches into it, then starts a container in it. */
 
 import { closeSync, rmSync } from "node:fs";
+import { storedDigestOf } from "../../worker/protocol/blobs.ts";
 import { busyPortsText } from "../../worker/protocol/busy-ports.ts";
 import { UNPRIVILEGED_USER } from "../../worker/protocol/isolation.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
@@ -18,6 +19,7 @@ import { handOver } from "../containerizer/hand-over.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
+import type { ImageSpec, RoleBlobs } from "../containerizer/images/spec.ts";
 import { runImageTool } from "../containerizer/images/unpack.ts";
 import type { PortUnmapper } from "../containerizer/network/spec.ts";
 import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
@@ -42,6 +44,8 @@ import { type ExecutorApiPlace, executorEnvironment } from "./executor-tokens.ts
 import type { FetchCache } from "./fetcher/cache.ts";
 import { fetchUris } from "./fetcher/fetcher.ts";
 import { hasGangLauncher, withGangLauncher } from "./gang-launcher.ts";
+import { blobsOf } from "./link/blobs.ts";
+import type { Poster } from "./link/poster.ts";
 import {
   isSecretReplaced,
   linkLatest,
@@ -71,6 +75,8 @@ export interface LauncherOptions {
   /** The user namespace's id range, for all but Docker containers. Undefined: the machine's ids. */
   readonly users: UserRange | undefined;
   readonly outward: Outward;
+  /** Reaches the control plane as this machine. */
+  readonly poster: Poster;
   readonly fetchCache: FetchCache;
   readonly secretFiles: SecretFiles;
   readonly executorApi: ExecutorApiPlace;
@@ -146,7 +152,10 @@ export class Launcher {
     const made = withSecretMounts(specs.launch(launch), files.value);
     const environment = { ...made.environment, ...own.value, ...addresses.value, ...named };
     // The fetch has already contacted the registry.
-    const image = fetched !== undefined && made.image && { ...made.image, cached: true };
+    const image = made.image && {
+      ...this.#withBlobs(made.image, launch),
+      ...(fetched !== undefined && { cached: true }),
+    };
     const docker = launch.restart &&
       made.docker && { ...made.docker, forcePull: false, isRestart: true };
     const plain = { ...made, environment, ...(image && { image }), ...(docker && { docker }) };
@@ -235,6 +244,7 @@ export class Launcher {
       account: account.value,
       outward: this.#options.outward,
       cache: this.#options.fetchCache,
+      blobs: this.#blobsOf(launch),
       say: (line) => tellTask(directory, line, account.value),
     });
     const returned = isLent && fetched.ok && (await giveSandbox(directory, owner.value));
@@ -251,15 +261,25 @@ export class Launcher {
 
   /** Runs after the URIs are fetched, because they may include the registry credentials. */
   async #fetchImage(
-    { task }: Launch,
+    launch: Launch,
     { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
   ): Promise<Result<string, string>> {
     const { containerizer } = this.#options;
-    const image = imageOf(task.container);
+    const image = imageOf(launch.task.container);
     if (image === undefined) return ok(directory);
-    const request = { image, sandboxDirectory: directory, signal };
+    const request = { image: this.#withBlobs(image, launch), sandboxDirectory: directory, signal };
     const fetched = await containerizer.fetchImage?.(request);
     return fetched?.ok === false ? err(describeLaunchError(fetched.error)) : ok(directory);
+  }
+
+  #withBlobs(image: ImageSpec, launch: Launch): ImageSpec {
+    return storedDigestOf(image.name) ? { ...image, blobs: this.#blobsOf(launch) } : image;
+  }
+
+  /** The master has checked the role of the resources. A framework may serve several teams. */
+  #blobsOf({ task }: Launch): RoleBlobs | undefined {
+    const role = task.resources?.[0]?.allocation_info?.role;
+    return role === undefined ? undefined : blobsOf(this.#options.poster, role);
   }
 
   #makeSandbox(launch: Launch): Result<string, string> {

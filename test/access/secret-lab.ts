@@ -59,6 +59,7 @@ export async function addAgent(site: TestDeployment, more = {}) {
       resolves_secrets: true,
       mounts_shared_volumes: true,
       runs_several_checks: true,
+      platform: "linux/amd64",
       runs_launcher: true,
       ...more,
     }),

@@ -6,6 +6,7 @@
  * 3. A caller with a proof but no kind has no rights.
  */
 
+import { ANY_ROLE } from "../resources/roles.ts";
 import type { Identity } from "./identity.ts";
 import {
   type AclRequest,
@@ -28,6 +29,16 @@ export function isAuthorized(identity: Identity, action: Action): boolean {
 /** Whether the caller's kind may make a call that takes this action on some object. */
 export function mayAttempt(identity: Identity, type: Action["type"]): boolean {
   return holds(identity, type) && !(identity.kind === "framework" && rights[type].needsOffer);
+}
+
+export function mayUseRole(caller: Identity, role: string): boolean {
+  return isAuthorized(caller, { type: "REGISTER_FRAMEWORK", roles: [role] });
+}
+
+/** The role of a definition that names none: `*`, unless the caller is held to other roles. */
+export function defaultRoleOf(caller: Identity): string {
+  const roles = [ANY_ROLE, ...(caller.roles ?? [])].filter((role) => !role.endsWith("/%"));
+  return roles.find((role) => mayUseRole(caller, role)) ?? ANY_ROLE;
 }
 
 /** An event stream asks in every turn. */

@@ -10,6 +10,7 @@ import { relayedCalls } from "./agent-calls.ts";
 import { forwardErrors, upgradeErrors, volumeErrors } from "./agent-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { backupErrors } from "./backup-errors.ts";
+import { blobErrors } from "./blob-errors.ts";
 import type { BuiltInName } from "./built-ins.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
@@ -70,6 +71,8 @@ const administer = {
   isAtEdge: true,
 } as const;
 
+const upload = { ...BUILT_IN_CHANGE, errors: [blobErrors] } as const;
+
 const portForward = {
   kind: "CHANGE",
   permission: relayedCalls.LAUNCH_NESTED_CONTAINER_SESSION.permission,
@@ -123,6 +126,11 @@ export const masterEndpoints = {
     errors: [linkErrors, outputErrors],
   },
   "/agent-link/v1/secrets": { ...bySession, kind: "READ", permission: mayWith("REGISTER_AGENT") },
+  "/agent-link/v1/blob": {
+    kind: "READ",
+    permission: mayWith("REGISTER_AGENT"),
+    errors: [linkErrors, blobErrors],
+  },
   "/agent-link/*": open,
   "/ui/*": open,
   "/openapi.json": open,
@@ -212,6 +220,10 @@ export const masterEndpoints = {
     errors: [relayErrors, volumeErrors],
   },
   "/volumes/*": definitions("services"),
+  "/blobs/check": upload,
+  "/blobs/part": upload,
+  "/blobs/commit": upload,
+  "/blobs/prune": upload,
   "/runs/*": definitions("runs"),
   "/jobs/*": definitions("jobs"),
   "/ping": open,

@@ -27,6 +27,7 @@ import type { writeLog } from "../runtime/log.ts";
 import { Reservation } from "../runtime/reservation.ts";
 import { type Runtime, stackOf, systemRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
+import type { BlobBucket } from "./blobs/store.ts";
 import type { Bucket } from "./bucket.ts";
 import {
   discardBody,
@@ -34,6 +35,7 @@ import {
   type EdgeContext,
   type EdgeEnv,
   type Route,
+  readOnly,
   toResponse,
   withReadAt,
 } from "./context.ts";
@@ -46,6 +48,7 @@ import { agentApiRoute, agentUpgradeRoutes, withDelivery } from "./routes/agent-
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkRoutes } from "./routes/agent-link.ts";
 import { backupRoutes } from "./routes/backup.ts";
+import { blobRoutes, downloadBlob } from "./routes/blobs.ts";
 import { builtInRoute } from "./routes/built-in.ts";
 import { mesosCallRoutes } from "./routes/call-endpoints.ts";
 import { callRoutes } from "./routes/calls.ts";
@@ -82,6 +85,7 @@ export interface AppOptions extends EntranceOptions {
   readonly build?: BuildFacts | undefined;
   readonly hookNetwork?: HookNetwork | undefined;
   readonly bucket?: Bucket | undefined;
+  readonly blobs?: BlobBucket | undefined;
   /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
   readonly assets?: Assets | undefined;
@@ -106,6 +110,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     context.set("log", options.log);
     context.set("database", options.database);
     context.set("bucket", options.bucket);
+    context.set("blobs", options.blobs);
     const metered = deployment.meter?.(context.req.raw);
     context.set("metered", metered);
     const reservation = new Reservation(runtime);
@@ -185,6 +190,7 @@ function handlersOf({ hookNetwork = NO_NETWORK, assets, probeObjects }: AppOptio
     ...aclRoutes,
     ...agentUpgradeRoutes,
     ...backupRoutes,
+    ...blobRoutes,
     ...callRoutes,
     ...credentialRoutes,
     ...directoryRoutes,
@@ -213,6 +219,7 @@ function routesOf(
     "/agent/:agent/api/v1/*": agentApiRoute,
     "/agent-link/v1/output": signUploads,
     "/agent-link/v1/secrets": deliverSecrets,
+    "/agent-link/v1/blob": readOnly("GET", downloadBlob),
     "/ui/*": uiRoute(assets),
     "/help/*": helpRoute,
     "/version/*": versionRoute(versionFacts(version, build)),

@@ -18,6 +18,7 @@ import type { writeLog } from "../runtime/log.ts";
 import { readRequestBody } from "../runtime/request-body.ts";
 import type { Reservation } from "../runtime/reservation.ts";
 import type { Authenticator } from "./authenticator.ts";
+import type { BlobBucket } from "./blobs/store.ts";
 import type { Bucket } from "./bucket.ts";
 
 export interface EdgeEnv {
@@ -48,6 +49,8 @@ export interface EdgeEnv {
     mayHaveReachedAgent: boolean | undefined;
     /** Keeps the last output of tasks. */
     bucket: Bucket | undefined;
+    /** Keeps built images and large files. */
+    blobs: BlobBucket | undefined;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */
     disk: { isFull: boolean };
   };

@@ -20,6 +20,8 @@ export interface Env extends Variables {
   readonly ASSETS?: Fetcher;
   /** Set by `rimrock start`. A deployed Worker's own `fetch` reaches only public addresses. */
   readonly HOOK_NETWORK?: Fetcher;
+  /** Added by `npm run deploy -- --images`, because R2 needs a subscription. */
+  readonly IMAGES?: R2Bucket;
 }
 
 /** Relay names come from requests, so a client could fill an unbounded cache. */

@@ -4,6 +4,7 @@
  * Networks are the exception: an agent lists those that it has.
  */
 
+import { storedDigestOf } from "./blobs.ts";
 import { readParameters } from "./docker/parameters.ts";
 import {
   BRIDGE_NETWORK,
@@ -27,6 +28,7 @@ export const AGENT_FEATURES = [
   "privileged",
   "relative_uris",
   "strict_isolation",
+  "blobs",
   "launcher",
 ] as const;
 
@@ -43,6 +45,7 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   docker: "Docker",
   privileged: "privileged containers",
   relative_uris: "relative URIs",
+  blobs: "built images and large files",
   strict_isolation: "strict isolation",
   launcher: "gangs with a launcher",
 };
@@ -68,6 +71,7 @@ const PHRASES: { readonly [A in AgentFeature | "any_image"]: string } = {
   privileged: "not allowed to run privileged containers (needs --docker-allow-privileged)",
   relative_uris:
     "unable to fetch a relative path (use a full URL, or start rimrock-agent with --frameworks-home BASE_DIR)",
+  blobs: "too old to download built images and large files (see rimrock agent upgrade)",
   strict_isolation: "unable to enforce strict isolation (see rimrock isolation show)",
   launcher: "too old to run a gang with a launcher (see rimrock agent upgrade)",
 };
@@ -112,7 +116,12 @@ export function limitsLacking(
 }
 
 export function uriAbilities(uris: readonly { readonly uri: string }[]): readonly Ability[] {
-  return uris.every(({ uri }) => ABSOLUTE_URI.test(uri)) ? [] : ["relative_uris"];
+  const stored = blobAbilities(uris.map(({ uri }) => uri));
+  return uris.every(({ uri }) => ABSOLUTE_URI.test(uri)) ? stored : ["relative_uris", ...stored];
+}
+
+function blobAbilities(names: readonly (string | undefined)[]): readonly Ability[] {
+  return names.some(storedDigestOf) ? ["blobs"] : [];
 }
 
 /** Always has `mesos`, `docker` or a kind of image. An executor of type DOCKER needs Docker. */
@@ -130,7 +139,8 @@ export function containerAbilities(
     return isPrivileged ? ["docker", "privileged"] : ["docker"];
   }
   const networks = networkAbilities(container);
-  if (container?.mesos?.image !== undefined) return ["mesos", "images", ...networks];
+  const image = container?.mesos?.image;
+  if (image) return ["mesos", "images", ...blobAbilities([image.docker?.name]), ...networks];
   const { seccomp, ipc_mode } = container?.linux_info ?? {};
   const isIsolated =
     seccomp?.profile_name !== undefined ||

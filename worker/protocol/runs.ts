@@ -58,8 +58,10 @@ export interface RunVolume {
 export interface RunFile {
   /** The file's path, relative to the sandbox. */
   readonly name: string;
-  /** The content. It is required in a request, and left out of responses about runs. */
+  /** The content. It is left out of responses about runs. */
   readonly base64?: string;
+  /** Instead of `base64`: the digest of a blob that was uploaded for the task's role. */
+  readonly digest?: string;
   /** Default: false. */
   readonly executable?: boolean;
   /** Unpacks the file, an archive such as `app.tgz`, into the sandbox. Default: false. */

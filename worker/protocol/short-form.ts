@@ -3,6 +3,7 @@
  * each kind's own. The comments here are what editors show and what the reference lists.
  */
 
+import type { Build } from "./image-build.ts";
 import type { Job, Schedule } from "./jobs/job.ts";
 import type { RunFile, RunSettings, RunTask, RunVolume } from "./runs.ts";
 import type { App } from "./services/app.ts";
@@ -60,6 +61,11 @@ export interface ShortTask {
    * `container: {type: MESOS}`. A run always uses `cgroups`.
    */
   readonly image?: string;
+  /**
+   * Instead of `image`: a folder with a Dockerfile. The `rimrock` command builds it with Docker, and
+   * uploads the image to the cluster. The API does not take this field.
+   */
+  readonly build?: string | Build;
   /**
    * A line for `sh -c`, or a list of a program and its arguments. It replaces the image's
    * entrypoint. Required without `image`.

@@ -3,6 +3,7 @@
  * they belong to the version, and one of them can replace a file of a downloaded archive.
  */
 
+import { STORED_FILE, storedDigestOf } from "./blobs.ts";
 import type { DefinitionKind } from "./definition-kind.ts";
 import { RUN_FILES_BYTES, type RunFile } from "./runs.ts";
 import type { Artifact } from "./services/task-fields.ts";
@@ -42,8 +43,9 @@ export function shownName({ name, extract }: RunFile): string {
 }
 
 export function artifactOf(file: RunFile): Artifact {
-  const { name, base64 = "", executable = false, extract = false } = file;
-  return { uri: INLINE + base64, extract, executable, cache: false, destPath: name };
+  const { name, digest, base64 = "", executable = false, extract = false } = file;
+  const uri = digest ? STORED_FILE + digest : INLINE + base64;
+  return { uri, extract, executable, cache: false, destPath: name };
 }
 
 /** Separates what `artifactOf` appended from the entries before it. */
@@ -52,11 +54,13 @@ export function splitFetch(fetch: readonly Artifact[]): {
   readonly files: readonly RunFile[];
 } {
   const isDownload = ({ uri, extract, destPath = "" }: Artifact): boolean =>
-    !uri.startsWith(INLINE) || (extract && !ARCHIVE.test(destPath));
+    !(uri.startsWith(INLINE) || storedDigestOf(uri)) || (extract && !ARCHIVE.test(destPath));
   const count = fetch.findLastIndex(isDownload) + 1;
   const files = fetch.slice(count).map(({ uri, destPath = "", executable, extract }) => ({
     name: destPath,
-    base64: uri.slice(INLINE.length),
+    ...(uri.startsWith(INLINE)
+      ? { base64: uri.slice(INLINE.length) }
+      : { digest: uri.slice(STORED_FILE.length) }),
     executable,
     extract,
   }));

@@ -86,9 +86,11 @@ function isSameFile(a: RunFile, b: RunFile): boolean {
 /** The checksum only shows the reader that two files of one size differ. */
 function fileText(file: RunFile): string {
   const checksum =
-    archiveParts(file.name)?.digest.slice(0, 8) ?? textHash(file.base64 ?? "").toString(16);
+    archiveParts(file.name)?.digest.slice(0, 8) ??
+    textHash(file.base64 ?? file.digest ?? "").toString(16);
   const mode = file.executable ? ", executable" : "";
-  return `${formatBytes(bytesOfFiles([file]))}${mode}, checksum ${checksum.padStart(8, "0")}`;
+  const size = file.digest ? "uploaded" : formatBytes(bytesOfFiles([file]));
+  return `${size}${mode}, checksum ${checksum.padStart(8, "0")}`;
 }
 
 function* changesBetween(before: unknown, after: unknown, field: string): Iterable<Change> {

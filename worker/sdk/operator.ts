@@ -11,6 +11,7 @@ import { UNROTATED_TYPE } from "../protocol/task-output.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { Acls, Isolation, Issuers, Secrets, Sessions, Tokens } from "./access.ts";
+import { Blobs } from "./blobs.ts";
 import type { Clock, ClockOptions } from "./clock.ts";
 import { Allocation, Backups, Clusters } from "./cluster.ts";
 import type { AccessOptions } from "./credentials.ts";
@@ -61,6 +62,8 @@ export class Operator extends UntypedCalls {
   readonly services: Services;
   /** The persistent volumes of services. */
   readonly volumes: Volumes;
+  /** Built images and large files. */
+  readonly blobs: Blobs;
   /** The allocation policy, role priorities, and the `why` and `what-if` explanations. */
   readonly allocation: Allocation;
   /** Tokens and other credentials. */
@@ -102,6 +105,7 @@ export class Operator extends UntypedCalls {
     this.jobs = new Jobs(routes);
     this.services = new Services(routes);
     this.volumes = new Volumes(routes);
+    this.blobs = new Blobs(routes);
     this.allocation = new Allocation(routes);
     this.tokens = new Tokens(routes);
     this.secrets = new Secrets(routes);

@@ -6,7 +6,6 @@ import {
   type BodyOf,
   type JsonRoute,
   type ParametersOf,
-  type RawRoute,
   type ResponseOf,
   type RouteName,
   splitRoute,
@@ -96,7 +95,7 @@ export class Routes {
   }
 
   /** Leaves the body unread. The caller bounds the wait. */
-  open<R extends RawRoute>(
+  open<R extends RouteName>(
     route: R,
     ...[{ signal, ...parameters }, body]: [ParametersOf<R> & Required<CallOptions>, BodyOf<R>?]
   ): Promise<Response> {

@@ -2,6 +2,7 @@
 
 import type { RunDefinition, RunFile, RunTask } from "../protocol/runs.ts";
 import { SECRET_NAME } from "../protocol/secrets.ts";
+import { artifactOf } from "../protocol/task-files.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 
 /** Leaves room in a task id for the instance, run and launch suffixes. */
@@ -128,9 +129,9 @@ function urisOf(files: readonly RunFile[]): readonly mesos.CommandInfoURI[] {
   return [
     // An old agent quotes the first URI in its error, so keep that one short.
     { value: FIRST_URI, output_file: files[0]?.name, extract: false },
-    ...files.map(({ name, base64 = "", executable = false, extract = false }) => ({
-      value: `data:;base64,${base64}`,
-      output_file: name,
+    ...files.map(artifactOf).map(({ uri, destPath, executable, extract }) => ({
+      value: uri,
+      output_file: destPath,
       extract,
       executable,
     })),

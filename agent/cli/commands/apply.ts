@@ -15,7 +15,12 @@ import {
   fail,
   failUsage,
 } from "../toolkit/command.ts";
-import { type Definition, joinedJson, readEachDefinition } from "../toolkit/definition-file.ts";
+import {
+  type Definition,
+  joinedJson,
+  readEachDefinition,
+  registryFlag,
+} from "../toolkit/definition-file.ts";
 import { printJson } from "../toolkit/print.ts";
 import { saveJobs } from "./job/save.ts";
 import { anywayFlag, change, changeFlags } from "./service/changes.ts";
@@ -33,6 +38,7 @@ const flags = {
   },
   ...changeFlags,
   ...anywayFlag,
+  ...registryFlag,
   ...yesFlag,
 } as const satisfies Flags;
 
@@ -67,7 +73,8 @@ ${WAIT_HELP}`,
     if (paths.length === 0) failUsage("name a file or directory: rimrock apply -f web.yaml");
     if (values.plan && (values.wait || values.timeout))
       failUsage("--dry-run changes nothing, so it cannot be combined with --wait or --timeout");
-    const parts = partsOf(await readEachDefinition(context, [...new Set(paths.flatMap(filesAt))]));
+    const files = [...new Set(paths.flatMap(filesAt))];
+    const parts = partsOf(await readEachDefinition(context, files, undefined, values));
     if (parts.length > 1 && !values.plan) {
       const check = { ...values, plan: true, wait: false, timeout: undefined };
       for (const part of parts) await part.apply(withOutput(context, []), check);

@@ -13,6 +13,7 @@ import { runStateText, runSteps, runTable } from "../../../worker/sdk/views/run.
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
 import { repeatedKey } from "../../../worker/std/repeated-key.ts";
+import type { PublishOptions } from "../toolkit/build/publish.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -21,7 +22,7 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
-import { readDefinitions } from "../toolkit/definition-file.ts";
+import { readDefinitions, registryFlag } from "../toolkit/definition-file.ts";
 import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
@@ -89,14 +90,15 @@ writes a file to start from. To run several tasks together on one agent, list th
       placeholder: "KEY",
       help: "idempotency key: submitting it again returns the same run",
     },
+    ...registryFlag,
   },
   operands: { kind: "words", placeholder: "DEFINITION" },
   examples: [
     "rimrock runs submit group.yaml --plan",
     "rimrock runs submit migrate.json --key release-42",
   ],
-  run: async ({ plan, key }, context) => {
-    const definition = await readDefinition(context);
+  run: async ({ plan, key, registry }, context) => {
+    const definition = await readDefinition(context, { plan, registry });
     if (!plan) return submitRun(context, definition, key);
     const fit = await context.operator.runs.plan(definition);
     printDone(context, printable(fit.sentence), fit);
@@ -104,12 +106,13 @@ writes a file to start from. To run several tasks together on one agent, list th
   },
 });
 
-async function readDefinition(context: CommandContext): Promise<string> {
+async function readDefinition(context: CommandContext, options: PublishOptions): Promise<string> {
   const given = oneOperand(
     context,
     'specify one run definition: a file, "-" for standard input, or inline JSON',
   );
-  if (!given.trimStart().startsWith("{")) return await readDefinitions(context, [given], "run");
+  if (!given.trimStart().startsWith("{"))
+    return await readDefinitions(context, [given], "run", options);
   const repeated = repeatedKey(given);
   return repeated === undefined ? given : fail(repeated);
 }

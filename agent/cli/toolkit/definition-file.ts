@@ -12,9 +12,10 @@ import { parseYaml } from "../../../worker/sdk/definition-yaml.ts";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { decodeText, parseJsonFile } from "../../options/text-files.ts";
-import { type CommandContext, fail, type Keyboard } from "./command.ts";
+import type { PublishOptions } from "./build/publish.ts";
+import { type CommandContext, type Flags, fail, type Keyboard } from "./command.ts";
 import { runModule } from "./definition-module.ts";
-import { type Origin, withLocalFiles } from "./files/local-files.ts";
+import { type LocalContent, type Origin, withLocalFiles } from "./files/local-files.ts";
 import { readAll } from "./hidden-input.ts";
 import { printable, warn } from "./print.ts";
 
@@ -24,7 +25,18 @@ interface Input {
   readonly keyboard: Pick<Keyboard, "bytes">;
 }
 
-type Context = Input & Pick<CommandContext, "terminal">;
+export const registryFlag = {
+  registry: {
+    kind: "text",
+    placeholder: "REPOSITORY",
+    help: "push built images to this repository instead of the cluster",
+  },
+} as const satisfies Flags;
+
+export interface WrittenDefinition extends Omit<Definition, "json"> {
+  /** The base of its relative paths. Default: the current folder. */
+  readonly folder: string | undefined;
+}
 
 export interface Definition {
   /** The file's path, or "standard input". */
@@ -35,11 +47,12 @@ export interface Definition {
 
 /** The definitions of all files, as one JSON text. */
 export async function readDefinitions(
-  context: Context,
+  context: CommandContext,
   paths: readonly string[],
   kind: DefinitionKind,
+  options: PublishOptions,
 ): Promise<string> {
-  return joinedJson(await readEachDefinition(context, paths, kind));
+  return joinedJson(await readEachDefinition(context, paths, kind, options));
 }
 
 export function joinedJson(definitions: readonly Definition[]): string {
@@ -48,11 +61,12 @@ export function joinedJson(definitions: readonly Definition[]): string {
 }
 
 export async function readEachDefinition(
-  context: Context,
+  context: CommandContext,
   paths: readonly string[],
-  kind?: DefinitionKind,
+  kind: DefinitionKind | undefined,
+  options: PublishOptions,
 ): Promise<readonly Definition[]> {
-  const definitions: Definition[] = [];
+  const definitions: WrittenDefinition[] = [];
   for (const path of paths) {
     const source = path === "-" ? "standard input" : path;
     const text = await readText(context, path, REQUEST_BYTES);
@@ -64,20 +78,35 @@ export async function readEachDefinition(
     // Standard input and pipes, such as /dev/fd/63, have no folder of their own.
     const folder =
       path === "-" || /^\/(dev\/(stdin$|fd\/)|proc\/)/.test(path) ? undefined : dirname(path);
+    for (const value of values) {
+      const foreign = foreignFormat(value);
+      if (foreign !== undefined) fail(`${source}: ${foreign}`);
+      definitions.push({ source, value, folder });
+    }
+  }
+  return await resolveDefinitions(context, definitions, { ...options, kind });
+}
+
+/** Reads `files`, and replaces `build` with `image`. With `plan`, it builds and uploads nothing. */
+export async function resolveDefinitions(
+  context: CommandContext,
+  definitions: readonly WrittenDefinition[],
+  { kind, ...options }: PublishOptions & { readonly kind?: DefinitionKind | undefined },
+): Promise<readonly Definition[]> {
+  const pending: LocalContent[] = [];
+  const read = definitions.map(({ source, value, folder }) => {
     const origin: Origin = {
       folder,
       kind,
       refuse: (reason) => fail(`${source}: ${reason}`),
       warn: (message) => warn(context, printable(`${source}: ${message}`)),
     };
-    for (const value of values) {
-      const foreign = foreignFormat(value);
-      if (foreign !== undefined) fail(`${source}: ${foreign}`);
-      const filled = withLocalFiles(JSON.parse(jsonOf(value, source)), origin);
-      definitions.push({ source, value, json: JSON.stringify(filled) });
-    }
-  }
-  return definitions;
+    const filled = withLocalFiles(JSON.parse(jsonOf(value, source)), origin, pending);
+    return { source, value, filled };
+  });
+  if (pending.length > 0)
+    await (await import("./build/publish.ts")).publish(context, pending, options);
+  return read.map(({ filled, ...rest }) => ({ ...rest, json: JSON.stringify(filled) }));
 }
 
 /** The path "-" stands for standard input. */

@@ -3,8 +3,9 @@
  * share a pull, which is aborted only when all of them are cancelled.
  */
 import { randomUUID } from "node:crypto";
-import { open, rm } from "node:fs/promises";
+import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { storedDigestOf } from "../../../worker/protocol/blobs.ts";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { findLogin, type RegistryLogin } from "../docker/credentials.ts";
@@ -12,12 +13,13 @@ import { describeDockerError } from "../docker/errors.ts";
 import { errnoOf } from "../host/files.ts";
 import { SharedJobs } from "../host/waiting.ts";
 import { importArchive } from "./archive.ts";
+import { privateLayerId, readBuiltConfig } from "./built-image.ts";
 import { machineFacts } from "./machine.ts";
-import { chooseImage, type Descriptor, parseConfig } from "./manifest.ts";
+import { chooseImage, parseConfig } from "./manifest.ts";
 import type { ImageOptions } from "./options.ts";
 import { platformsOf } from "./platforms.ts";
 import { placeOf, Registry, type RegistryPlace } from "./registry.ts";
-import type { ImageSpec } from "./spec.ts";
+import type { ImageSpec, RoleBlobs } from "./spec.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
 import { unpackLayer } from "./unpack.ts";
 
@@ -31,6 +33,7 @@ export interface PullRequest {
   readonly report: (line: string) => void;
 }
 
+type PullJob = Pick<PullRequest, "signal" | "report"> & { readonly startMs: number };
 type Pulled = Result<StoredImage, string>;
 
 /** Concurrent downloads per image. */
@@ -51,39 +54,41 @@ export class Pulls {
   /** Pins the image's layers until `ImageStore.unpin`. The error is a clause. */
   async get(request: PullRequest): Promise<Pulled> {
     const { name, spec } = request;
-    const stored = spec.cached ? this.#stored(spec.name) : undefined;
+    const stored = spec.cached ? this.#stored(spec.name, spec.blobs?.role) : undefined;
     if (stored !== undefined) {
       this.#store.pin(stored.config.diffIds);
       return ok(stored);
     }
     const { source, dockerConfig } = this.#options;
-    const login = await loginFor(this.#placeOf(name), request, dockerConfig);
+    const { blobs } = spec;
+    if (storedDigestOf(spec.name) && !blobs)
+      return err("only a task with resources can use an image that the cluster stores");
+    const login = blobs
+      ? ok(undefined)
+      : await loginFor(this.#placeOf(name), request, dockerConfig);
     if (!login.ok) return login;
+    const pull = (job: PullJob): Promise<Pulled> => {
+      if (blobs) return this.#pullBuilt(name, blobs, job);
+      if (source.kind === "REGISTRY") return this.#pull(name, login.value, job);
+      return importArchive(name, source.path, { store: this.#store, signal: job.signal });
+    };
     // Share a pull only between equal credentials: others might be denied the image.
-    const key = JSON.stringify([spec.name, login.value]);
-    const pulled = await this.#pulls.join(key, request, ({ signal }, report) => {
-      const pulling =
-        source.kind === "FOLDER"
-          ? importArchive(name, source.path, { store: this.#store, signal })
-          : this.#pull(name, login.value, { signal, report });
-      return pulling.catch((cause) => err(errnoOf(cause)));
-    });
+    const key = JSON.stringify([spec.name, login.value, blobs?.role]);
+    const pulled = await this.#pulls.join(key, request, ({ signal }, report) =>
+      pull({ signal, report, startMs: performance.now() }).catch((cause) => err(errnoOf(cause))),
+    );
     if (pulled?.ok === true) this.#store.pin(pulled.value.config.diffIds);
     return pulled ?? err("the pull was canceled");
   }
 
   /** The stored image, if all its layers are present. */
-  #stored(name: string): StoredImage | undefined {
-    const image = this.#store.image(name);
+  #stored(name: string, role?: string): StoredImage | undefined {
+    const image = this.#store.image(name, role);
     return image !== undefined && this.#store.layersOf(image) !== undefined ? image : undefined;
   }
 
-  async #pull(
-    name: ImageName,
-    login: RegistryLogin | undefined,
-    { signal, report }: { readonly signal: AbortSignal; readonly report: (line: string) => void },
-  ): Promise<Pulled> {
-    const startMs = performance.now();
+  async #pull(name: ImageName, login: RegistryLogin | undefined, job: PullJob): Promise<Pulled> {
+    const { signal } = job;
     const registry = new Registry({ ...this.#options, ...this.#placeOf(name), login, signal });
     const platforms = platformsOf(machineFacts());
     const chosen = await chooseImage(registry, name.version, { platforms });
@@ -95,22 +100,55 @@ export class Pulls {
     if (!content.ok) return content;
     const config = parseConfig(content.value, layers.length);
     if (!config.ok) return config;
-    const { diffIds } = config.value;
+    const sources = layers.map((from, index): WantedLayer => {
+      const diffId = config.value.diffIds[index] ?? "";
+      return {
+        id: diffId,
+        diffId,
+        size: from.size,
+        download: (file, progress) => registry.blob(from, file, progress),
+      };
+    });
+    return await this.#add({ name: name.text, digest, config: config.value }, sources, job);
+  }
+
+  async #pullBuilt(name: ImageName, blobs: RoleBlobs, job: PullJob): Promise<Pulled> {
+    const [{ role }, { signal }, platforms] = [blobs, job, platformsOf(machineFacts())];
+    const read = await readBuiltConfig(blobs, name.version, { platforms, signal });
+    if (!read.ok) return read;
+    const sources = read.value.diffIds.map(
+      (diffId): WantedLayer => ({
+        id: privateLayerId(role, diffId),
+        diffId,
+        download: (file, progress) =>
+          blobs.download(
+            diffId,
+            (part) => file.appendFile(part).then(() => progress(part.length)),
+            signal,
+          ),
+      }),
+    );
+    const config = { ...read.value, diffIds: sources.map(({ id }) => id) };
+    return await this.#add({ name: name.text, role, digest: name.version, config }, sources, job);
+  }
+
+  async #add(
+    image: StoredImage,
+    layers: readonly WantedLayer[],
+    { signal, report, startMs }: PullJob,
+  ): Promise<Pulled> {
+    const { diffIds } = image.config;
     // Keep the stored layers from being pruned while the rest download.
     this.#store.pin(diffIds);
     try {
-      const wanted = diffIds.flatMap((diffId, index): WantedLayer[] => {
-        const from = layers[index];
-        // An image may list a layer more than once.
-        const isFirst = diffIds.indexOf(diffId) === index;
-        const isThere = from === undefined || this.#store.layer(diffId) !== undefined;
-        return isThere || !isFirst ? [] : [{ diffId, from }];
-      });
-      const sizes = wanted.map(({ from }) => from.size);
-      const progress = new Progress(name.text, sizes, report);
-      const fetched = await this.#fetchAll(wanted, { registry, progress, signal });
+      // An image may list a layer more than once.
+      const wanted = layers.filter(
+        ({ id }, index) => diffIds.indexOf(id) === index && this.#store.layer(id) === undefined,
+      );
+      const sizes = wanted.map(({ size = 0 }) => size);
+      const progress = new Progress(image.name, sizes, report);
+      const fetched = await this.#fetchAll(wanted, { progress, signal });
       if (!fetched.ok) return fetched;
-      const image = { name: name.text, digest, config: config.value };
       await this.#store.writeImage(image);
       progress.end();
       if (wanted.length > 0) this.#options.pulled?.(performance.now() - startMs);
@@ -146,27 +184,27 @@ export class Pulls {
   /** Waits for another image's download of the same layer, and takes over if that fails. */
   async #fetchOnce(layer: WantedLayer, fetch: LayerFetch): Promise<Result<void, string>> {
     for (;;) {
-      const other = this.#layers.get(layer.diffId);
+      const other = this.#layers.get(layer.id);
       if (other === undefined) break;
       if ((await other).ok) return ok(undefined);
     }
-    const done = this.#fetchLayer(layer, fetch).finally(() => this.#layers.delete(layer.diffId));
-    this.#layers.set(layer.diffId, done);
+    const done = this.#fetchLayer(layer, fetch).finally(() => this.#layers.delete(layer.id));
+    this.#layers.set(layer.id, done);
     return await done;
   }
 
   async #fetchLayer(
-    { diffId, from }: WantedLayer,
-    { registry, progress, signal }: LayerFetch,
+    { id, diffId, download }: WantedLayer,
+    { progress, signal }: LayerFetch,
   ): Promise<Result<void, string>> {
     if (signal.aborted) return err("the pull was canceled");
-    if (this.#store.layer(diffId) !== undefined) return ok(undefined);
+    if (this.#store.layer(id) !== undefined) return ok(undefined);
     const path = join(this.#store.directory, "tmp", randomUUID());
     const file = await open(path, "wx", 0o600);
     try {
-      const fetched = await registry.blob(from, file, (bytes) => progress.add(bytes));
+      const fetched = await download(file, (bytes) => progress.add(bytes));
       if (!fetched.ok) return fetched;
-      const unpacked = await unpackLayer(path, diffId, { store: this.#store, signal });
+      const unpacked = await unpackLayer(path, diffId, { store: this.#store, signal }, id);
       if (unpacked.ok) progress.layerDone();
       return unpacked;
     } finally {
@@ -177,12 +215,14 @@ export class Pulls {
 }
 
 interface WantedLayer {
+  /** Its name in the store. */
+  readonly id: string;
   readonly diffId: string;
-  readonly from: Descriptor;
+  readonly size?: number;
+  download(file: FileHandle, progress: (bytes: number) => void): Promise<Result<void, string>>;
 }
 
 interface LayerFetch {
-  readonly registry: Registry;
   readonly progress: Progress;
   readonly signal: AbortSignal;
 }
@@ -212,14 +252,15 @@ class Progress {
   #bytes = 0;
   #done = 0;
 
-  /** `sizes`: bytes of each layer to download. */
+  /** `sizes`: bytes of each layer to download, or 0 if unknown. */
   constructor(image: string, sizes: readonly number[], report: (line: string) => void) {
     this.#image = image;
     this.#total = sizes.reduce((sum, size) => sum + size, 0);
     this.#layers = sizes.length;
     this.#report = report;
     if (sizes.length > 0) {
-      report(`Fetching the image '${image}': ${sizes.length} layers, ${megabytes(this.#total)}`);
+      const total = this.#total > 0 ? `, ${megabytes(this.#total)}` : "";
+      report(`Fetching the image '${image}': ${sizes.length} layers${total}`);
     }
   }
 
@@ -227,9 +268,10 @@ class Progress {
     this.#bytes += bytes;
     if (performance.now() - this.#reportedMs < EVERY_MS) return;
     this.#reportedMs = performance.now();
+    const total = this.#total > 0 ? ` of ${megabytes(this.#total)}` : "";
     this.#report(
-      `Fetching the image '${this.#image}': ${megabytes(this.#bytes)} of ` +
-        `${megabytes(this.#total)}, ${this.#done} of ${this.#layers} layers done`,
+      `Fetching the image '${this.#image}': ${megabytes(this.#bytes)}${total}, ` +
+        `${this.#done} of ${this.#layers} layers done`,
     );
   }
 

@@ -1,5 +1,6 @@
 /** What a container's spec says about its image. No Node types: the pure core imports it. */
 import type { ImageOverrides } from "../../../worker/protocol/docker/image-overrides.ts";
+import type { Result } from "../../../worker/std/result.ts";
 
 /** An OCI or Docker image. */
 export interface ImageSpec {
@@ -11,6 +12,8 @@ export interface ImageSpec {
   readonly credentials?: string;
   /** The working directory if the image has none. Default: the sandbox. */
   readonly defaultDirectory?: string;
+  /** Set for an image that the cluster stores. */
+  readonly blobs?: RoleBlobs | undefined;
   /** Set if the container is to behave as it would in Docker. */
   readonly overrides?: ImageOverrides;
 }
@@ -20,4 +23,15 @@ export interface StopSignal {
   readonly name?: string | undefined;
   /** As in Docker, the main program stops its own children. */
   readonly sparesChildren?: boolean | undefined;
+}
+
+/** The images and files that the cluster stores for a task's role. */
+export interface RoleBlobs {
+  readonly role: string;
+  /** Verifies the digest after the last `write`. The error is a clause. */
+  download(
+    digest: string,
+    write: (part: Uint8Array) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<Result<void, string>>;
 }

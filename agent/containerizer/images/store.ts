@@ -25,6 +25,8 @@ import type { ImageConfig } from "./manifest.ts";
 export interface StoredImage {
   /** As tasks name it. */
   readonly name: string;
+  /** Set for an image that the cluster stores. Other roles must not get it from here. */
+  readonly role?: string | undefined;
   /** The manifest's digest. */
   readonly digest: string;
   readonly config: ImageConfig;
@@ -66,8 +68,8 @@ export class ImageStore {
     return join(this.directory, "tmp");
   }
 
-  image(name: string): StoredImage | undefined {
-    return this.#readImage(join(this.directory, "images", imageFile(name)));
+  image(name: string, role?: string): StoredImage | undefined {
+    return this.#readImage(join(this.directory, "images", imageFile({ name, role })));
   }
 
   images(): readonly StoredImage[] {
@@ -76,7 +78,7 @@ export class ImageStore {
   }
 
   async writeImage(image: StoredImage): Promise<void> {
-    const path = join(this.directory, "images", imageFile(image.name));
+    const path = join(this.directory, "images", imageFile(image));
     await this.#writeWhole(path, JSON.stringify(image));
   }
 
@@ -156,7 +158,7 @@ export class ImageStore {
     for (const image of all.filter((each) => !gone.includes(each))) {
       for (const diffId of image.config.diffIds) used.add(diffId);
     }
-    const files = gone.map(({ name }) => join(this.directory, "images", imageFile(name)));
+    const files = gone.map((image) => join(this.directory, "images", imageFile(image)));
     const unused = this.#layers().filter(({ diffId }) => !used.has(diffId));
     // Metadata first: without it, the data counts as absent.
     await Promise.all(files.map((path) => this.discard(path)));
@@ -208,7 +210,8 @@ export class ImageStore {
     const [name, digest] = [text(json?.name), text(json?.digest)];
     if (json === undefined || name === undefined || digest === undefined) return undefined;
     // Only `writeImage` writes these files, and a torn one would not parse.
-    return { name, digest, config: objectOf(json.config) as unknown as ImageConfig };
+    const config = objectOf(json.config) as unknown as ImageConfig;
+    return { name, role: text(json.role), digest, config };
   }
 
   async #writeWhole(path: string, content: string): Promise<void> {
@@ -223,8 +226,9 @@ export class ImageStore {
 }
 
 /** Hashes the name, which has slashes and may be too long for a file name. */
-function imageFile(name: string): string {
-  return `${createHash("sha256").update(name).digest("hex").slice(0, 32)}.json`;
+function imageFile({ name, role }: Pick<StoredImage, "name" | "role">): string {
+  const key = role === undefined ? name : `${name} ${role}`;
+  return `${createHash("sha256").update(key).digest("hex").slice(0, 32)}.json`;
 }
 
 function readJson(path: string): Json | undefined {

@@ -34,6 +34,7 @@ export async function unpackLayer(
   path: string,
   diffId: string,
   { store, signal }: { readonly store: ImageStore; readonly signal: AbortSignal },
+  storedAs = diffId,
 ): Promise<Result<void, string>> {
   const folder = await store.temporaryFolder();
   const layer = new LayerMembers();
@@ -50,7 +51,7 @@ export async function unpackLayer(
     if (!finished.ok) return finished;
     const synced = await runImageTool(["sync", "-f", folder], { directory: folder, signal });
     if (!synced.ok) return synced;
-    await store.addLayer(folder, { diffId, ...layer.facts });
+    await store.addLayer(folder, { diffId: storedAs, ...layer.facts });
     return ok(undefined);
   } catch (cause) {
     return err(cause instanceof LayerError ? `a layer: ${cause.message}` : errnoOf(cause));

@@ -14,6 +14,7 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account } from "../../containerizer/containerizer.ts";
 import { errnoOf, withFile } from "../../containerizer/host/files.ts";
 import { runProgram, SYSTEM_PATH } from "../../containerizer/host/programs.ts";
+import type { RoleBlobs } from "../../containerizer/images/spec.ts";
 import { findOwnFiles } from "../../containerizer/own-files.ts";
 import type { Outward } from "../../outward/outward.ts";
 import { proxyFor } from "../../outward/proxy.ts";
@@ -34,6 +35,7 @@ export interface FetchRequest {
   readonly signal: AbortSignal;
   readonly outward: Outward;
   readonly cache: FetchCache;
+  readonly blobs?: RoleBlobs | undefined;
   readonly places?: FetchPlaces;
   /** Writes a progress line to the task's stderr. */
   readonly say: (line: string) => void;
@@ -117,7 +119,7 @@ async function fetchOne(fetch: Fetch): Promise<Result<void, string>> {
     return ok(undefined);
   }
   // As in Mesos, an archive from the cache does not stay in the sandbox.
-  if (extracted.ok && plan.cached) await rm(path, { force: true });
+  if (extracted.ok && (plan.cached || plan.source.kind === "BLOB")) await rm(path, { force: true });
   return extracted;
 }
 
@@ -135,6 +137,13 @@ async function get(fetch: Fetch): Promise<Result<void, string>> {
     case "DATA":
       await withFile(createFile(path, request.account), (file) => file.writeFile(source.bytes));
       return ok(undefined);
+    case "BLOB": {
+      const { blobs, account, signal } = request;
+      if (blobs === undefined) return err("only a task with resources can use uploaded files");
+      return await withFile(createFile(path, account), (file) =>
+        blobs.download(source.digest, (part) => file.appendFile(part), signal),
+      );
+    }
     case "TOOL":
       await rm(path, { force: true });
       return await fetchByTool(source, fetch);

@@ -1,4 +1,6 @@
 /** Plans the fetch of one URI: source, file name, unpacking (semantics.md#fetching). Pure. */
+
+import { storedDigestOf } from "../../../worker/protocol/blobs.ts";
 import { withoutUriPasswords } from "../../../worker/protocol/secrets.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -33,6 +35,7 @@ export interface FetchPlan {
     | { readonly kind: "FILE"; readonly path: string }
     /** A data: URI. */
     | { readonly kind: "DATA"; readonly bytes: Uint8Array }
+    | { readonly kind: "BLOB"; readonly digest: string }
     | ToolSource;
   /** The components of the file's path in the sandbox. */
   readonly names: readonly string[];
@@ -101,6 +104,8 @@ function sourceOf(
       ? ok({ kind: "DATA", bytes })
       : err("the data URI is malformed; use the form data:;base64,...");
   }
+  const digest = storedDigestOf(value);
+  if (digest !== undefined) return ok({ kind: "BLOB", digest });
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(value)?.[1]?.toLowerCase();
   switch (scheme) {
     case undefined:

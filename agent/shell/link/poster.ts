@@ -32,6 +32,8 @@ export type PostError =
 
 export interface PostOptions {
   readonly method?: "GET";
+  /** For a binary response: one character per byte. */
+  readonly encoding?: "latin1";
   /** Until the whole answer is there. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
@@ -76,7 +78,7 @@ export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = 
       const sent = request(
         urlBelow(base, path),
         { method: options.method ?? "POST", agent, headers, signal: options.signal },
-        (response) => void readAnswer(response, base).then(settle),
+        (response) => void readAnswer(response, base, options.encoding).then(settle),
       );
       const timer = setTimeout(() => sent.destroy(new Error("ETIMEDOUT")), options.timeoutMs);
       const connectTimer = setTimeout(() => {
@@ -118,7 +120,11 @@ interface Attempt {
   readonly stale: boolean;
 }
 
-export function readAnswer(response: IncomingMessage, base: URL): Promise<Posted> {
+export function readAnswer(
+  response: IncomingMessage,
+  base: URL,
+  encoding: BufferEncoding = "utf8",
+): Promise<Posted> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = [];
     let length = 0;
@@ -128,8 +134,8 @@ export function readAnswer(response: IncomingMessage, base: URL): Promise<Posted
       if (length > ANSWER_BYTES_MAX) response.destroy(new Error("the response is too large"));
     });
     response.on("end", () => {
-      const body = Buffer.concat(chunks).toString("utf8");
       const status = response.statusCode ?? 0;
+      const body = Buffer.concat(chunks).toString(status === 200 ? encoding : "utf8");
       const { location, "retry-after": retryAfter } = response.headers;
       const blocked = explainBlock({ status, mitigated: response.headers[MITIGATED_HEADER], body });
       if (status >= 200 && status < 300) resolve(ok(body));

@@ -59,6 +59,7 @@ export class PaperAgent {
         capabilities: [{ type: "MULTI_ROLE" }],
         mounts_shared_volumes: true,
         runs_several_checks: true,
+        platform: "linux/amd64",
         runs_launcher: true,
         last_command: this.#acknowledged,
         resources: this.#resources,

@@ -139,6 +139,7 @@ export class TestAgent {
       resolves_secrets: true,
       mounts_shared_volumes: !this.limits?.lacks_shared_volumes,
       runs_several_checks: true,
+      platform: "linux/amd64",
       runs_launcher: true,
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,

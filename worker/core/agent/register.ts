@@ -211,6 +211,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     runsSeveralChecks: request.runs_several_checks,
     runsLauncher: request.runs_launcher,
     enforcesStrictIsolation: request.enforces_strict_isolation,
+    platform: request.platform?.slice(0, 64),
     lacks: request.limits && lackedFeatures({ ...request.limits, lacks_strict_isolation: false }),
     networks: boundedNetworks(request.limits?.networks),
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],

@@ -108,16 +108,23 @@ export function lacksOf({
   mountsSharedVolumes,
   runsSeveralChecks,
   runsLauncher,
+  platform,
   lacks = [],
 }: Pick<
   AgentRow,
-  "resolvesSecrets" | "runsSeveralChecks" | "mountsSharedVolumes" | "runsLauncher" | "lacks"
+  | "resolvesSecrets"
+  | "runsSeveralChecks"
+  | "runsLauncher"
+  | "mountsSharedVolumes"
+  | "platform"
+  | "lacks"
 >): readonly AgentFeature[] {
   return [
     ...(resolvesSecrets ? [] : (["secrets"] as const)),
     ...(runsSeveralChecks ? [] : (["several_checks"] as const)),
     ...(mountsSharedVolumes ? [] : (["shared_volumes"] as const)),
     ...lacks,
+    ...(platform ? [] : (["blobs"] as const)),
     ...(runsLauncher ? [] : (["launcher"] as const)),
   ];
 }

@@ -39,6 +39,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     resolvesSecrets: row.resolvesSecrets,
     mountsSharedVolumes: row.mountsSharedVolumes,
     runsSeveralChecks: row.runsSeveralChecks,
+    platform: row.platform,
     runsLauncher: row.runsLauncher,
     enforcesStrictIsolation: row.enforcesStrictIsolation,
     lacks: row.lacks && shared.json(row.lacks),

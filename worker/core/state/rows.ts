@@ -150,6 +150,8 @@ export interface AgentRow extends Row {
   readonly mountsSharedVolumes?: boolean | undefined;
   /** It starts the launcher for the members of a gang; agents of older releases do not. */
   readonly runsLauncher?: boolean | undefined;
+  /** Such as "linux/amd64". An agent that reports it can download blobs. */
+  readonly platform?: string | undefined;
   readonly enforcesStrictIsolation?: boolean | undefined;
   /** What else it cannot run; agents of older releases do not say. */
   readonly lacks?: readonly AgentFeature[] | undefined;

@@ -3,11 +3,10 @@
  * definition like a framework that belongs to the definition's owner.
  */
 
-import { isAuthorized, mayAttempt, sightOf } from "../../api/authorizer.ts";
+import { isAuthorized, mayAttempt, mayUseRole, sightOf } from "../../api/authorizer.ts";
 import type { Identity } from "../../api/identity.ts";
 import { coversRole } from "../../api/rights/acls.ts";
 import { seesDefinition } from "../../api/rights/seen-records.ts";
-import { ANY_ROLE } from "../../resources/roles.ts";
 import type { Author } from "./contract.ts";
 
 /** A saved definition, as far as rights concern it. */
@@ -95,10 +94,6 @@ export function mayChange(caller: Identity, owned: Owned): boolean {
   return maySee(caller, owned) && isAuthorized(caller, { type: "TEARDOWN_FRAMEWORK", owner });
 }
 
-function mayUseRole(caller: Identity, role: string): boolean {
-  return isAuthorized(caller, { type: "REGISTER_FRAMEWORK", roles: [role] });
-}
-
 function mayKeepVolumes(caller: Identity, role: string): boolean {
   return (
     isAuthorized(caller, { type: "RESERVE_RESOURCES", role }) &&
@@ -110,10 +105,4 @@ export function mayUseSecret({ secrets }: Identity, name: string, role: string):
   if (secrets === undefined) return true;
   const grant = secrets.find((each) => each.name === name);
   return grant !== undefined && (grant.roles === undefined || coversRole(grant.roles, role));
-}
-
-/** The role of a definition that names none: `*`, unless the caller is held to other roles. */
-export function defaultRoleOf(caller: Identity): string {
-  const roles = [ANY_ROLE, ...(caller.roles ?? [])].filter((role) => !role.endsWith("/%"));
-  return roles.find((role) => mayUseRole(caller, role)) ?? ANY_ROLE;
 }

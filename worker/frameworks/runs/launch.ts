@@ -73,6 +73,7 @@ export function needsOf(definition: RunDefinition): Needs {
     return { ...commonNeeds({ ...task, cpus, mem, disk, gpus }), ...(ports && { ports }) };
   });
   const allPorts = tasksOf(definition).flatMap((task) => portsOf(task, definition));
+  const hasUploads = tasksOf(definition).some(({ files }) => files?.some(({ digest }) => digest));
   const needs: Needs = {
     role,
     parts: "tasks" in definition ? [...parts, EXECUTOR_NEEDS] : parts,
@@ -85,6 +86,7 @@ export function needsOf(definition: RunDefinition): Needs {
       ...new Set(tasksOf(definition).flatMap((task) => containerAbilities(containerInfo(task)))),
       ...networkAbilities(withNetworks(undefined, definition, bindAnyPorts(allPorts))),
       ...(secretsOf(definition).length > 0 ? (["secrets"] as const) : []),
+      ...(hasUploads ? (["blobs"] as const) : []),
     ],
     ...(definition.placement && { placement: definition.placement }),
   };

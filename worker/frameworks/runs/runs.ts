@@ -1,6 +1,6 @@
 /** The built-in framework that runs commands once: `<cluster>/runs`. */
 
-import { sightOf } from "../../api/authorizer.ts";
+import { defaultRoleOf, sightOf } from "../../api/authorizer.ts";
 import { anyText, oneOf, pageSize, single } from "../../api/parameters.ts";
 import { pathParameter } from "../../api/router.ts";
 import type { RunRoutes } from "../../protocol/http/workloads.ts";
@@ -13,7 +13,6 @@ import {
 } from "../../protocol/runs.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
-import { defaultRoleOf } from "../core/rights.ts";
 import { needsFor } from "../core/tenants.ts";
 import { fitOf, gangFitOf } from "../fit/fit.ts";
 import { KnownSecrets } from "../fit/secrets.ts";

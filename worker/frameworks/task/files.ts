@@ -1,6 +1,7 @@
 /** The field `files` as the API takes it: names with their content. */
 
 import * as v from "valibot";
+import { DIGEST } from "../../protocol/blobs.ts";
 import type { RunFile } from "../../protocol/runs.ts";
 import {
   archiveParts,
@@ -15,7 +16,7 @@ import { formatBytes, formatNumber } from "../../std/readable.ts";
 import type { Problems } from "./refusal.ts";
 import { fields, flag, listOf, textThat } from "./schema.ts";
 
-const file = fields({
+const entries = {
   name: v.pipe(
     textThat(
       (given) => isInSandbox(given) && !isOutputFile(given.split("/", 1).join()),
@@ -23,12 +24,19 @@ const file = fields({
     ),
     v.maxBytes(FILE_NAME_BYTES, `must not be longer than ${FILE_NAME_BYTES} bytes`),
   ),
+  executable: v.optional(flag),
+  extract: v.optional(flag),
+};
+const file = fields({
+  ...entries,
   base64: textThat(
     (data) => data.length % 4 === 0 && /^[A-Za-z\d+/]*={0,2}$/.test(data),
     "must be base64",
   ),
-  executable: v.optional(flag),
-  extract: v.optional(flag),
+});
+const uploaded = fields({
+  ...entries,
+  digest: textThat((text) => DIGEST.test(text), "must be sha256: and 64 hexadecimal digits"),
 });
 
 const localPath = v.never(
@@ -36,7 +44,10 @@ const localPath = v.never(
 );
 
 export const files = listOf(
-  v.lazy((given) => (typeof given === "string" ? localPath : file)),
+  v.lazy((given) => {
+    if (typeof given === "string") return localPath;
+    return "digest" in Object(given) ? uploaded : file;
+  }),
   FILES_MAX,
 );
 

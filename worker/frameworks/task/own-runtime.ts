@@ -4,6 +4,7 @@
  * agent's options apply as usual, and the agent applies the others to the image.
  */
 
+import { storedDigestOf } from "../../protocol/blobs.ts";
 import {
   AS_DOCKER,
   imageOverrides,
@@ -39,8 +40,10 @@ const TRANSLATED: ReadonlyMap<string, RegExp> = new Map([
 ]);
 
 export function usesOwnRuntime({ container, networks }: TaskFields): boolean {
-  if (container?.type === "DOCKER" && container.volumes.some(({ shared }) => shared)) return true;
-  return container?.type === "DOCKER" && networks.some(({ name }) => name === PRIVATE_NETWORK);
+  if (container?.type !== "DOCKER") return false;
+  if (container.volumes.some(({ shared }) => shared)) return true;
+  const isStored = storedDigestOf(container.docker?.image) !== undefined;
+  return isStored || networks.some(({ name }) => name === PRIVATE_NETWORK);
 }
 
 export function* ownRuntimeProblems(docker: Docker, { container }: TaskFields): Problems {

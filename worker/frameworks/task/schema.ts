@@ -126,6 +126,8 @@ function unknownField(key: string, known: readonly string[]): string {
     known.some((it) => /^port[IN]/.test(it))
   )
     return "is not a known field; a service sets its checks' headers in 'rimrock.checkHeaders'";
+  if (key === "build" && known.includes("cpus"))
+    return "needs Docker on your computer; give the definition to the rimrock command as a file, or use 'image'";
   if (key === "readinessProbe" && known.includes("healthChecks"))
     return "is not a known field; use 'healthChecks' with 'maxConsecutiveFailures: 0'";
   const other = OTHER_NAMES.get(key);

@@ -12,6 +12,7 @@ import type { ClusterEntry } from "../../ports/ports.ts";
 import { ClusterDeleted } from "../../ports/ports.ts";
 import { DEFAULT_CLUSTER } from "../../protocol/deployment.ts";
 import { err } from "../../std/result.ts";
+import { deleteBelow } from "../blobs/store.ts";
 import type { EdgeContext } from "../context.ts";
 import { type ContextOf, EMPTY, type Reply, readName } from "../handler.ts";
 import { rescueOutbox } from "../history-database.ts";
@@ -39,6 +40,7 @@ export async function deleteCluster(
     await wipe(cluster.relay(relayId));
     await deployment.directory.removeRelay(id, relayId);
   }
+  if (context.var.blobs) await deleteBelow(context.var.blobs, `${id}/`);
   // The cluster's own audit log is gone.
   const audited = appliedAnswer(
     await deployment.cluster(DEFAULT_CLUSTER).master.apply(principal, {

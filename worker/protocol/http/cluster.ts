@@ -1,5 +1,6 @@
 /** The routes that operate a cluster. `contract.ts` explains the entries. */
 
+import type { BlobContents, MissingBlob, OfBlob, OfRole } from "../blobs.ts";
 import type * as link from "../link/messages.ts";
 import type { ProbeQuery, ProbeResult } from "../probe.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
@@ -83,6 +84,21 @@ export interface ClusterRoutes {
     upload: "application/octet-stream";
     response: Uploaded;
   };
+  /** Find which blobs (image layers and large files) a role lacks, and keep the others for a day */
+  "POST /blobs/check": {
+    query: OfRole;
+    body: { readonly digests: readonly string[] };
+    response: { readonly missing: readonly MissingBlob[] };
+  };
+  /** Store up to 8,000,000 bytes of a blob, gzipped; `part` is the digest of the body */
+  "PUT /blobs/part": {
+    query: OfBlob & { readonly part: string };
+    upload: "application/octet-stream";
+  };
+  /** Verify a blob's parts, and make it available to agents */
+  "POST /blobs/commit": { query: OfBlob; body: BlobContents };
+  /** Delete the unused blobs of all roles, at most once an hour */
+  "POST /blobs/prune": { query: OfRole; response: { readonly deleted: number } };
   /** List webhooks */
   "GET /hooks": { response: HookList };
   /** Add a webhook */

@@ -24,6 +24,7 @@ export interface RegisterRequest {
   readonly runs_launcher?: boolean;
   readonly enforces_strict_isolation?: boolean;
   readonly limits?: checks.AgentLimits;
+  readonly platform?: string;
 }
 
 /** `rimrock.link.RegisterResponse` */

@@ -133,6 +133,7 @@ export interface AgentLimits {
   readonly lacks_privileged?: boolean;
   readonly lacks_relative_uris?: boolean;
   readonly lacks_shared_volumes?: boolean;
+  readonly lacks_blobs?: boolean;
   readonly lacks_strict_isolation?: boolean;
   readonly lacks_launcher?: boolean;
   readonly networks?: readonly AgentNetwork[];

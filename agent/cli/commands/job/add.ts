@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { scheduleOf } from "../../../../worker/protocol/jobs/job.ts";
 import { defineCommand, failUsage, oneOperand } from "../../toolkit/command.ts";
-import { readDefinitions } from "../../toolkit/definition-file.ts";
+import { readDefinitions, registryFlag } from "../../toolkit/definition-file.ts";
 import { printJson } from "../../toolkit/print.ts";
 import { definitionFlags, definitionOf, zoneFlag } from "./definition.ts";
 import { wordsBeforeDashes } from "./operands.ts";
@@ -28,7 +28,7 @@ file, which is read once, now). --retries and --limit apply to each instance.
 A file defines a job or a list of jobs. It can be YAML, JSON, or a TypeScript or JavaScript
 module, which is executed to get its default export. Use - to read standard input. If any job
 is invalid, none are saved. Replacing a job keeps its history, and a paused job stays paused.`,
-  flags: { ...definitionFlags, ...saveFlags },
+  flags: { ...definitionFlags, ...saveFlags, ...registryFlag },
   operands: { kind: "words", placeholder: "NAME -- COMMAND... | FILE..." },
   examples: [
     "rimrock job add backup --schedule '30 2 * * *' --zone Europe/Paris -- /opt/backup --all",
@@ -48,7 +48,7 @@ is invalid, none are saved. Replacing a job keeps its history, and a paused job 
       if (flag) failUsage(`--${flag} needs a command after --, or --cmd; ${USAGE}`);
       if (/^\w[\w-]*$/.test(name) && !existsSync(name))
         failUsage(`"${name}" is not a file; ${USAGE}`);
-      return await saveJobs(context, values, await readDefinitions(context, words, "job"));
+      return await saveJobs(context, values, await readDefinitions(context, words, "job", values));
     }
     if (extra !== undefined) failUsage(`unexpected argument "${extra}"; ${USAGE}`);
     if (args.length > 0 && values.cmd !== undefined) failUsage("use --cmd or -- COMMAND, not both");

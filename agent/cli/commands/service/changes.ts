@@ -16,7 +16,7 @@ import {
   failUsage,
   someOperands,
 } from "../../toolkit/command.ts";
-import { readDefinitions } from "../../toolkit/definition-file.ts";
+import { readDefinitions, registryFlag } from "../../toolkit/definition-file.ts";
 import { lastOf } from "../../toolkit/names.ts";
 import { printJson } from "../../toolkit/print.ts";
 import { openSpareConnections } from "../../toolkit/spare-connections.ts";
@@ -113,6 +113,7 @@ ${WAIT_HELP}`,
     },
     ...changeFlags,
     ...anywayFlag,
+    ...registryFlag,
     ...yesFlag,
   },
   operands: { kind: "words", placeholder: "FILE..." },
@@ -127,6 +128,7 @@ ${WAIT_HELP}`,
       context,
       files ?? someOperands(context, "file, or - for standard input"),
       "service",
+      values,
     );
     const sent = values.host.length > 0 ? withHosts(text, values.host) : text;
     return await change(context, values, (how) => context.operator.services.deploy(sent, how));

@@ -19,13 +19,17 @@ import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { isInSandbox, isOutputFile } from "../../../../worker/sdk/run-task.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
-import { ENTRIES_MAX, pack, UNPACKED_BYTES } from "./pack.ts";
+import {
+  type LargeArchive,
+  pack,
+  packLarge,
+  UNPACKED_BYTES,
+  UPLOADED_ENTRIES_MAX,
+} from "./pack.ts";
 import { type Entry, entriesAt, type Place, type Walk } from "./walk.ts";
 
 /** The lists in which a group holds its services, a pod its containers, and a run its tasks. */
 const NESTED = ["apps", "groups", "pods", "containers", "tasks"];
-/** Listing goes on beyond the limit, to find the largest entries, but not through a whole disk. */
-const LISTED_MAX = 5 * ENTRIES_MAX;
 
 export interface Origin {
   /** The folder of the definition's file. Without one, paths are relative to the current folder. */
@@ -34,21 +38,66 @@ export interface Origin {
   readonly kind: DefinitionKind | undefined;
   readonly refuse: (reason: string) => never;
   readonly warn: (message: string) => void;
+  /** Of the enclosing service, pod or group. */
+  readonly serviceId?: string | undefined;
+  readonly isPod?: boolean | undefined;
+  readonly role?: string | undefined;
+  /** The default role that a top-level group enforces. */
+  readonly groupRole?: string | undefined;
 }
 
-export function withLocalFiles(definition: unknown, origin: Origin): unknown {
+/** A part of a definition that needs an upload before the cluster can run it. */
+export interface LocalContent {
+  /** Its `build` is replaced in place. */
+  readonly task: Record<string, unknown>;
+  readonly origin: Origin;
+  /** `problem` says why the files do not fit into the definition. */
+  archive?: (LargeArchive & { readonly problem: string }) | undefined;
+}
+
+/** Adds what is left to build and upload to `pending`. */
+export function withLocalFiles(
+  definition: unknown,
+  outer: Origin,
+  pending: LocalContent[],
+): unknown {
   if (!isObject(definition)) return definition;
-  const kind = origin.kind ?? kindOfDefinition(definition) ?? "service";
-  const filled = Object.entries(definition).map(([field, value]) => {
-    if (!Array.isArray(value)) return [field, value];
+  const kind = outer.kind ?? kindOfDefinition(definition) ?? "service";
+  const origin = { ...outer, kind, ...ownerOf(definition, { ...outer, kind }) };
+  const content: LocalContent = { task: { ...definition }, origin };
+  const upload: Source["upload"] = (archive) => {
+    content.archive = archive;
+  };
+  for (const [field, value] of Object.entries(definition)) {
+    if (!Array.isArray(value)) continue;
     if (NESTED.includes(field))
-      return [field, value.map((it) => withLocalFiles(it, { ...origin, kind }))];
-    if (field !== "files") return [field, value];
+      content.task[field] = value.map((it) => withLocalFiles(it, origin, pending));
+    if (field !== "files") continue;
     const paths = value.filter((entry) => typeof entry === "string");
-    const source: Source = { ...origin, kind, label: "files:", mounts: mountsOf(definition) };
-    return [field, [...readPaths(paths, source), ...value.filter((it) => typeof it !== "string")]];
-  });
-  return Object.fromEntries(filled);
+    const source: Source = { ...origin, label: "files:", mounts: mountsOf(definition), upload };
+    content.task.files = [
+      ...readPaths(paths, source),
+      ...value.filter((it) => typeof it !== "string"),
+    ];
+  }
+  if (content.archive || definition.build != null) pending.push(content);
+  return content.task;
+}
+
+/** Uploads belong to the role in which the task will run. */
+function ownerOf(
+  { id, name, role, enforceRole, containers }: Record<string, unknown>,
+  outer: Origin,
+) {
+  const own = outer.kind === "service" && !outer.isPod ? (id ?? name) : undefined;
+  const serviceId =
+    typeof own === "string" ? posix.resolve(outer.serviceId ?? "/", own) : outer.serviceId;
+  return {
+    serviceId,
+    isPod: containers !== undefined || outer.isPod,
+    role: typeof role === "string" ? role : outer.role,
+    groupRole: enforceRole === true ? serviceId?.slice(1) : outer.groupRole,
+  };
 }
 
 /** The values of `--file`. The user has typed them, so no path needs a warning. */
@@ -67,6 +116,7 @@ interface Source extends Origin {
   readonly label: "files:" | "--file";
   /** The paths of the task's volumes. */
   readonly mounts: readonly string[];
+  readonly upload?: (archive: LocalContent["archive"]) => void;
 }
 
 function readPaths(texts: readonly string[], source: Source): readonly RunFile[] {
@@ -99,7 +149,13 @@ function readPaths(texts: readonly string[], source: Source): readonly RunFile[]
   if (conflict !== undefined) refuse(conflict);
   const contentOf = ({ local }: Entry): Buffer => piped.get(local) ?? readFileSync(local);
   const packed = orRefuse(() => pack(listing, kind, contentOf), refuse);
-  return packed.ok ? packed.value : refuse(packed.error);
+  if (packed.ok) return packed.value;
+  if (source.upload === undefined) return refuse(packed.error);
+  const read = (entry: Entry): Buffer => orRefuse(() => contentOf(entry), refuse);
+  const large = packLarge(listing, read);
+  if (!large.ok) return refuse(large.error);
+  source.upload({ ...large.value, problem: packed.error });
+  return [large.value.file];
 }
 
 /** Reads `PATH`, `PATH:NAME` or `PATH:FOLDER/`. A colon may be part of a file's own name. */
@@ -135,7 +191,7 @@ function listPlace(
   }
   warnIfOutside(realpathSync(place.local), walk.project, source);
   const entries: Entry[] = [];
-  for (const entry of entriesAt(place, walk)) if (entries.push(entry) > LISTED_MAX) break;
+  for (const entry of entriesAt(place, walk)) if (entries.push(entry) > UPLOADED_ENTRIES_MAX) break;
   // Another entry may have named the folder's only file.
   if (entries.length === 0 && !walk.hasNamedBelow(place))
     walk.refuse("the folder contains no files, or git ignores them all");

@@ -18,12 +18,15 @@ import {
 } from "../../../../worker/protocol/task-files.ts";
 import { formatBytes, formatCount, formatNumber } from "../../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { tarOf } from "./tar.ts";
+import { tarBlocks, tarOf } from "./tar.ts";
 import type { Entry } from "./walk.ts";
 
 /** Before compression. More than this could hardly fit afterwards, so it is not even read. */
 export const UNPACKED_BYTES = 16 * 1024 ** 2;
 export const ENTRIES_MAX = 10_000;
+/** Every task downloads and unpacks its own copy. */
+const UPLOADED_BYTES = 1024 ** 3;
+export const UPLOADED_ENTRIES_MAX = 50_000;
 const LARGEST_SHOWN = 5;
 /** So that the names of many files do not fill a run's definition. */
 const NAMES_BYTES = 32 * 1024;
@@ -61,6 +64,29 @@ export function pack(
   if (fits()) return ok(files());
   const packed = formatBytes(bytesOfFiles(files()));
   return err(tooLarge(`${total} (${packed} compressed), but ${limit}`, listing));
+}
+
+/** All files of a task, if they do not fit into its definition. */
+export interface LargeArchive {
+  readonly digest: string;
+  readonly file: RunFile;
+  read(): Iterable<Buffer>;
+}
+
+export function packLarge(
+  listing: Listing,
+  contentOf: (file: Entry) => Buffer,
+): Result<LargeArchive, string> {
+  const all = [...listing.values()].flat();
+  if (all.length > UPLOADED_ENTRIES_MAX || bytesOf(all) > UPLOADED_BYTES) {
+    const limit = `${formatBytes(UPLOADED_BYTES)} in ${formatCount(UPLOADED_ENTRIES_MAX, "file")}`;
+    return err(tooLarge(`the files exceed the limit of ${limit}`, listing));
+  }
+  const [read, hash] = [() => tarBlocks(all, contentOf), createHash("sha256")];
+  for (const block of read()) hash.update(block);
+  const hex = hash.digest("hex");
+  const digest = `sha256:${hex}`;
+  return ok({ digest, read, file: { name: archiveName(".", hex), digest, extract: true } });
 }
 
 /** Only an archive can hold links, empty folders and very long names. */

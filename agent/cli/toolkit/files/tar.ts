@@ -12,19 +12,25 @@ const TIME_SECONDS = 946_684_800;
 const NOTHING = Buffer.alloc(0);
 
 export function tarOf(entries: readonly Entry[], contentOf: (file: Entry) => Buffer): Buffer {
-  const blocks = entries.flatMap((entry) => {
+  return Buffer.concat([...tarBlocks(entries, contentOf)]);
+}
+
+/** Holds one file in memory at a time. */
+export function* tarBlocks(
+  entries: readonly Entry[],
+  contentOf: (file: Entry) => Buffer,
+): Iterable<Buffer> {
+  for (const entry of entries) {
     const name = Buffer.from(entry.name);
     const target = entry.kind === "LINK" ? Buffer.from(entry.target) : NOTHING;
     const content = entry.kind === "FILE" ? contentOf(entry) : NOTHING;
     const mode = entry.kind === "FILE" && !entry.executable ? 0o644 : 0o755;
     const type = { FILE: "0", LINK: "2", EMPTY_FOLDER: "5" }[entry.kind];
-    return [
-      ...longName("K", target),
-      ...longName("L", name),
-      ...member({ type, name, target, mode, content }),
-    ];
-  });
-  return Buffer.concat([...blocks, Buffer.alloc(2 * BLOCK)]);
+    yield* longName("K", target);
+    yield* longName("L", name);
+    yield* member({ type, name, target, mode, content });
+  }
+  yield Buffer.alloc(2 * BLOCK);
 }
 
 /** A member that holds the next one's name (L) or link target (K). */

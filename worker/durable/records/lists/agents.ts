@@ -69,6 +69,7 @@ export function* searchAgents(
           free: freeOf(entry, sees),
           holds: claims.holdsOn(entry.id),
           lacks: entry.row && lacksIn(state.tables, entry.row),
+          platform: entry.row?.platform,
           networks: entry.row?.networks,
           measured: query.fields?.includes("measured") === false ? undefined : measuredOf(entry),
         },

@@ -1,5 +1,6 @@
 /** Saves jobs, all of a request or none, and shows beforehand when they would run. */
 
+import { defaultRoleOf } from "../../../api/authorizer.ts";
 import { truth } from "../../../api/parameters.ts";
 import type { SavedJob, SavedJobs } from "../../../protocol/jobs/answers.ts";
 import type { Job, SchedulePreview } from "../../../protocol/jobs/job.ts";
@@ -7,7 +8,6 @@ import { ID_BYTES } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { definitionChanges, PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { cutText } from "../../../std/cut-text.ts";
-import { defaultRoleOf } from "../../core/rights.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { bodyOf, granted, parametersOf, refuse, valid } from "../../route.ts";
 import { secretNamesOf } from "../../task/secrets.ts";

@@ -1,9 +1,9 @@
 /** Creates and replaces jobs. What Chronos' fields cannot express stays as it is stored. */
 
+import { defaultRoleOf } from "../../../api/authorizer.ts";
 import type { Job } from "../../../protocol/jobs/job.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
-import { defaultRoleOf } from "../../core/rights.ts";
 import { bodyOf, refuse } from "../../route.ts";
 import { checked } from "../../task/refusal.ts";
 import { taskWarnings, unknownFieldWarnings, warningHeader } from "../../task/warnings.ts";

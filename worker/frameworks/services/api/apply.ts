@@ -1,9 +1,9 @@
 /** The one way from a change to its deployment: authorize, check the fit, describe, command. */
 
+import { defaultRoleOf } from "../../../api/authorizer.ts";
 import { truth } from "../../../api/parameters.ts";
 import type { Changed, ChangeParameters } from "../../../protocol/services/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
-import { defaultRoleOf } from "../../core/rights.ts";
 import { refuse } from "../../route.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import { type ChangePlan, planChange } from "../core/deploying/plan.ts";

@@ -1,7 +1,7 @@
 /** Hands a change to the core, and answers with its deployment. */
 
+import { defaultRoleOf } from "../../../api/authorizer.ts";
 import { defined } from "../../../std/assert.ts";
-import { defaultRoleOf } from "../../core/rights.ts";
 import { warningHeader } from "../../task/warnings.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import { dependencyWarnings } from "../core/deploying/awaited.ts";

@@ -1,0 +1,149 @@
+/** Builds and uploads what definitions need from this computer, and writes `image` for `build`. */
+
+import { STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
+import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
+import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { withFile } from "../../../containerizer/host/files.ts";
+import { digestOf } from "../../../containerizer/images/manifest.ts";
+import { type CommandContext, fail, failUsage } from "../command.ts";
+import type { LocalContent } from "../files/local-files.ts";
+import { printable, warn } from "../print.ts";
+import {
+  type BuildCommand,
+  type BuiltImage,
+  buildImage,
+  docker,
+  pushImage,
+  readBuild,
+} from "./docker.ts";
+import { openScratchFile, savedLayers } from "./saved-image.ts";
+import { Uploader } from "./upload.ts";
+
+export interface PublishOptions {
+  readonly plan?: boolean | undefined;
+  readonly registry?: string | undefined;
+}
+
+const NOT_BUILT = `sha256:${"0".repeat(64)}`;
+const ADD_STORAGE = "add storage to the cluster with: npm run deploy -- --images";
+
+export async function publish(
+  context: CommandContext,
+  contents: readonly LocalContent[],
+  { plan, registry }: PublishOptions,
+): Promise<void> {
+  const repository = registry === undefined ? undefined : imageName(registry);
+  if (repository && (!repository.ok || repository.value.repository !== registry))
+    failUsage("--registry takes a repository without a tag, such as ghcr.io/team/shop");
+  // A mistake in any definition must show before the first build, which may take minutes.
+  const targets = await Promise.all(contents.map((each) => prepare(context, each, registry)));
+  const built = new Map<string, BuiltImage>();
+  for (const { task, name, archive, build, uploader, running } of targets) {
+    if (archive && !plan) {
+      for (const blob of await uploader.missing([archive.digest]))
+        await uploader.upload(blob, { ...archive, name: `the files of ${name}` });
+    }
+    if (build === undefined) continue;
+    if (plan) {
+      warn(
+        context,
+        `the image of ${name} was not built, so the plan cannot show whether it changed`,
+      );
+      const prefix = registry ? `${registry}@` : STORED_IMAGE;
+      setImage(task, running?.startsWith(prefix) ? running : prefix + NOT_BUILT);
+      continue;
+    }
+    const key = JSON.stringify(build);
+    if (!built.has(key)) context.terminal.err(`Building the image of ${name}\n`);
+    const image = built.get(key) ?? (await buildImage(context, await forAgents(context, build)));
+    built.set(key, image);
+    const stored = registry
+      ? pushImage(context, image.id, registry)
+      : uploadImage(context, image, { name, uploader });
+    setImage(task, await stored);
+  }
+  for (const { uploader } of targets) await uploader.prune();
+}
+
+async function prepare(context: CommandContext, content: LocalContent, registry?: string) {
+  const { task, archive, origin } = content;
+  const name = printable(origin.serviceId ?? String(task.name ?? "the run"));
+  const refuse = (reason: string): never => origin.refuse(`${name}: ${reason}`);
+  const build =
+    task.build == null ? undefined : readBuild(task.build, origin.folder ?? ".", refuse);
+  if (build && origin.isPod) refuse("build: is not supported in a pod; use 'image'");
+  if (build && (task.image ?? dockerOf(task)?.image))
+    refuse("give either 'build' or 'image'; to push the image to a registry, use --registry");
+  const { services, blobs } = context.operator;
+  const service = origin.serviceId && (await services.get(origin.serviceId).catch(ifNotFound));
+  const saved = service ? service.definition : undefined;
+  // A service keeps its role unless the definition names another.
+  const role = origin.role ?? saved?.role ?? origin.groupRole;
+  // A release before the store has no such route.
+  if ((archive || !registry) && !(await blobs.check([], { role }).catch(ifNotFound))) {
+    if (archive) origin.refuse(`files: ${archive.problem}. Or ${ADD_STORAGE}`);
+    refuse(`this cluster cannot store images; use --registry REPOSITORY, or ${ADD_STORAGE}`);
+  }
+  const running = saved && "container" in saved ? saved.container?.docker?.image : undefined;
+  return { task, name, archive, build, running, uploader: new Uploader(context, role) };
+}
+
+function ifNotFound(error: unknown): undefined {
+  if (SchedulerError.is(error) && error.status === 404) return undefined;
+  throw error;
+}
+
+function dockerOf({ container }: LocalContent["task"]): Record<string, unknown> | undefined {
+  return isObject(container) && isObject(container.docker) ? container.docker : undefined;
+}
+
+function setImage(task: LocalContent["task"], image: string): void {
+  Object.assign(task, { build: undefined, image });
+}
+
+/** A laptop often has another processor than the cluster's machines. */
+async function forAgents(context: CommandContext, build: BuildCommand): Promise<BuildCommand> {
+  if (build.args.some((flag) => flag.startsWith("--platform="))) return build;
+  const { agents } = await context.operator.call("GET /agents/search");
+  const all = agents.flatMap(({ platform }) => platform ?? []);
+  const count = (platform: string): number => all.filter((each) => each === platform).length;
+  const [most, other] = [...new Set(all)].sort().sort((a, b) => count(b) - count(a));
+  if (other !== undefined)
+    warn(
+      context,
+      `building for ${most}; use constraints to avoid the ${other} agents, or set build.platform`,
+    );
+  if (most !== undefined) return { ...build, args: [`--platform=${most}`, ...build.args] };
+  warn(context, "no agent reports its platform, so the image is built for this computer's");
+  return build;
+}
+
+/** The configuration goes last, so an image that exists has all its layers. */
+async function uploadImage(
+  context: CommandContext,
+  { id, config, layers }: BuiltImage,
+  { name, uploader }: { readonly name: string; readonly uploader: Uploader },
+): Promise<string> {
+  const digest = digestOf(config);
+  const missing = await uploader.missing([...layers, digest]);
+  const newLayers = missing.filter((blob) => blob.digest !== digest);
+  if (newLayers.length > 0) {
+    await withFile(openScratchFile(), async (file) => {
+      await docker(context, ["save", id], { stdout: file.fd });
+      const saved = await savedLayers(file);
+      for (const blob of newLayers) {
+        const at = layers.indexOf(blob.digest);
+        const layer = saved[at] ?? fail(`the output of docker save lacks layer ${at + 1}`);
+        await uploader.upload(blob, {
+          ...layer,
+          name: `layer ${at + 1}/${layers.length} of ${name}`,
+        });
+      }
+    });
+  }
+  const own = missing.find((blob) => blob.digest === digest);
+  const read = (): Buffer[] => [Buffer.from(config)];
+  if (own) await uploader.upload(own, { name: `the image of ${name}`, layers, read });
+  return STORED_IMAGE + digest;
+}

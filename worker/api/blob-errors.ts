@@ -1,0 +1,20 @@
+/** Why a built image or a large file cannot be stored or read. */
+import { withStatus } from "./answer.ts";
+
+export const blobErrors = {
+  ...withStatus(400, {
+    BLOB_INVALID: (problem: string) => `The upload is not valid: ${problem}.`,
+  }),
+  ...withStatus(403, {
+    BLOB_ROLE_DENIED: (role: string) => `Not authorized to use the role '${role}'.`,
+  }),
+  ...withStatus(404, {
+    NO_BLOB_STORE: () =>
+      "This cluster has no storage for images and large files. Add it with: npm run deploy -- --images",
+    BLOB_NOT_FOUND: (role: string) =>
+      `The cluster does not store it for the role '${role}'. Apply the definition's file again.`,
+  }),
+  ...withStatus(503, {
+    BLOB_STORE_FAILED: (why: string) => `The storage for images failed (${why}). Try again.`,
+  }),
+};

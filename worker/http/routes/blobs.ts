@@ -1,0 +1,129 @@
+/**
+ * Built images and large files. Callers upload to the roles in which they may run tasks, and only
+ * agents download. The master authorizes each request, but no content passes a Durable Object.
+ */
+
+import * as v from "valibot";
+import { admissionErrors, entranceErrors } from "../../api/access-errors.ts";
+import type { ErrorAnswer } from "../../api/answer.ts";
+import { defaultRoleOf, mayUseRole } from "../../api/authorizer.ts";
+import { blobErrors } from "../../api/blob-errors.ts";
+import { edgeErrors } from "../../api/edge-errors.ts";
+import { rolesProblem } from "../../api/identity.ts";
+import { masterEndpoints } from "../../api/master-endpoints.ts";
+import { refusedCall } from "../../api/master-errors.ts";
+import { anyText } from "../../api/parameters.ts";
+import { type Checked, decoded } from "../../api/request.ts";
+import { linkError } from "../../ports/link-api.ts";
+import { DIGEST, IMAGE_BLOBS_MAX, type OfRole, PARTS_MAX } from "../../protocol/blobs.ts";
+import { REQUEST_BYTES, REQUEST_JSON } from "../../protocol/limits.ts";
+import { parseJson } from "../../protocol/wire/json-text.ts";
+import { NO_ROOM } from "../../runtime/reservation.ts";
+import { err, ok } from "../../std/result.ts";
+import { pruneBlobs } from "../blobs/prune.ts";
+import { type BlobBucket, StoredBlob } from "../blobs/store.ts";
+import { type EdgeAnswer, type EdgeContext, readText } from "../context.ts";
+import { EMPTY, type Handlers, NO_STORE, readQuery, reply } from "../handler.ts";
+import { isCrossSite } from "../shown.ts";
+
+const digest = v.pipe(v.string(), v.regex(DIGEST, "must be sha256: and 64 hexadecimal digits"));
+const digests = (max: number) => v.pipe(v.array(digest), v.maxLength(max));
+const OF_ROLE = { role: anyText };
+const OF_BLOB = { ...OF_ROLE, digest: anyText };
+
+export const blobRoutes = {
+  "POST /blobs/check": (context) =>
+    asUploader(context, readQuery(context, OF_ROLE), async (blobOf) => {
+      const body = await readValid(context, v.object({ digests: digests(IMAGE_BLOBS_MAX) }));
+      if (!body.ok) return body.error;
+      const missing = [...new Set(body.value.digests)].map(async (each) => {
+        if (await blobOf(each).keep(context.var.nowMs)) return [];
+        return { digest: each, parts: await blobOf(each).uploadedParts() };
+      });
+      return reply(context, { missing: (await Promise.all(missing)).flat() });
+    }),
+  "PUT /blobs/part": (context) =>
+    asUploader(context, readQuery(context, { ...OF_BLOB, part: anyText }), async (blobOf) => {
+      const query = valid(v.object({ digest, part: digest }), context.req.query());
+      if (!query.ok) return query.error;
+      const length = Number(context.req.header("Content-Length"));
+      if (length > REQUEST_BYTES) return edgeErrors.BODY_TOO_LARGE(REQUEST_BYTES);
+      if (!length) return blobErrors.BLOB_INVALID("a part needs a body with a Content-Length");
+      const put = await blobOf(query.value.digest).putPart(query.value.part, context.req.raw.body);
+      return put.ok ? EMPTY : put.error;
+    }),
+  "POST /blobs/commit": (context) =>
+    asUploader(context, readQuery(context, OF_BLOB), async (blobOf) => {
+      const query = valid(v.object({ digest }), context.req.query());
+      if (!query.ok) return query.error;
+      const contents = v.object({ parts: digests(PARTS_MAX), layers: digests(IMAGE_BLOBS_MAX) });
+      const body = await readValid(context, contents);
+      if (!body.ok) return body.error;
+      const [blob, { nowMs, reservation }] = [blobOf(query.value.digest), context.var];
+      if (await blob.keep(nowMs)) return EMPTY;
+      const committed = await blob.commit(body.value, async (bytes) => {
+        // Other large requests get their turn between two parts.
+        reservation?.release();
+        const isTaken = (await reservation?.take({ lane: "LARGE", bytes })) ?? true;
+        return isTaken ? ok(undefined) : err(admissionErrors.OVER_LIMIT(NO_ROOM));
+      });
+      return committed.ok ? EMPTY : committed.error;
+    }),
+  "POST /blobs/prune": (context) =>
+    asUploader(context, readQuery(context, OF_ROLE), async (_, bucket) => {
+      const { entry, cluster, nowMs } = context.var;
+      const deleted = await pruneBlobs(bucket, { id: entry.id, cluster, nowMs });
+      return reply(context, { deleted });
+    }),
+} satisfies Partial<Handlers>;
+
+/** Without `part`, the response lists the blob's parts. */
+export async function downloadBlob(context: EdgeContext): Promise<EdgeAnswer> {
+  const { cluster, principal, blobs, entry } = context.var;
+  const { permission } = masterEndpoints["/agent-link/v1/blob"];
+  const refused = await cluster.master.authorize(principal, "DOWNLOAD_BLOB", permission);
+  if (refused) return linkError(refusedCall(refused));
+  if (blobs === undefined) return linkError(blobErrors.NO_BLOB_STORE());
+  const schema = v.object({ role: v.string(), digest, part: v.optional(digest) });
+  const query = valid(schema, context.req.query());
+  if (!query.ok) return linkError(query.error);
+  const { part = "index", ...name } = query.value;
+  const body = await new StoredBlob(blobs, { ...name, cluster: entry.id }).read(part);
+  if (body === undefined) return linkError(blobErrors.BLOB_NOT_FOUND(name.role));
+  const headers = { "Content-Type": "application/octet-stream", ...NO_STORE };
+  return new Response(body, { headers });
+}
+
+async function asUploader<T>(
+  { req, var: { cluster, principal, blobs, entry } }: EdgeContext,
+  query: Checked<OfRole>,
+  handle: (blobOf: (digest: string) => StoredBlob, bucket: BlobBucket) => Promise<T>,
+): Promise<T | ErrorAnswer> {
+  if (principal.proof === undefined && isCrossSite(req.raw.headers, req.url))
+    return entranceErrors.CROSS_SITE_CHANGE();
+  const { permission } = masterEndpoints["/blobs/part"];
+  const caller = await cluster.master.admit(principal, "UPLOAD_BLOB", permission);
+  if (!caller.ok) return refusedCall(caller.error);
+  if (!query.ok) return query.error;
+  const role = query.value.role ?? defaultRoleOf(caller.value);
+  if (rolesProblem([role])) return blobErrors.BLOB_INVALID("'role' is not a valid role name");
+  if (!mayUseRole(caller.value, role)) return blobErrors.BLOB_ROLE_DENIED(role);
+  if (blobs === undefined) return blobErrors.NO_BLOB_STORE();
+  const blobOf = (each: string) => new StoredBlob(blobs, { cluster: entry.id, role, digest: each });
+  // R2 also throws when two uploads write one key within a second.
+  return await handle(blobOf, blobs).catch((cause) => blobErrors.BLOB_STORE_FAILED(String(cause)));
+}
+
+async function readValid<T>(context: EdgeContext, schema: v.GenericSchema<T>): Promise<Checked<T>> {
+  const text = await readText(context);
+  const json = text.ok ? decoded(parseJson(text.value, REQUEST_JSON)) : text;
+  return json.ok ? valid(schema, json.value) : json;
+}
+
+function valid<T>(schema: v.GenericSchema<T>, given: unknown): Checked<T> {
+  const parsed = v.safeParse(schema, given, { abortEarly: true });
+  if (parsed.success) return ok(parsed.output);
+  const [issue] = parsed.issues;
+  const problem = `${v.getDotPath(issue) ?? "the body"}: ${issue.message.slice(0, 200)}`;
+  return err(blobErrors.BLOB_INVALID(problem));
+}

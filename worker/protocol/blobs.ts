@@ -1,0 +1,47 @@
+/**
+ * What the cluster stores for a role: image layers, image configurations and archives of files.
+ * A blob is named by the digest of its uncompressed content, and travels as gzipped parts.
+ */
+
+/** Before compression. Even a part that does not compress stays within `REQUEST_BYTES`. */
+export const PART_BYTES = 8_000_000;
+/** One request verifies all parts, within the Worker's CPU limit. */
+export const PARTS_MAX = 500;
+export const BLOB_BYTES = PART_BYTES * PARTS_MAX;
+/** Docker's 127 layers, and a configuration. */
+export const IMAGE_BLOBS_MAX = 128;
+export const DIGEST = /^sha256:[\da-f]{64}$/;
+
+/** Precedes the digest of an image's configuration. The task's role decides whose image it is. */
+export const STORED_IMAGE = "rimrock.internal/build@";
+/** Precedes the digest of a file, as a URI. */
+export const STORED_FILE = "rimrock://files/";
+
+/** Undefined for an image or URI that comes from elsewhere. */
+export function storedDigestOf(name = ""): string | undefined {
+  const prefix = [STORED_IMAGE, STORED_FILE].find((each) => name.startsWith(each));
+  return prefix && DIGEST.exec(name.slice(prefix.length))?.[0];
+}
+
+export interface OfRole {
+  /** Default: the role of the caller's definitions that name none. */
+  readonly role?: string | undefined;
+}
+
+export interface OfBlob extends OfRole {
+  /** `sha256:…` of the uncompressed content. */
+  readonly digest: string;
+}
+
+export interface MissingBlob {
+  readonly digest: string;
+  /** The digests of the parts that an interrupted upload has stored. */
+  readonly parts: readonly string[];
+}
+
+export interface BlobContents {
+  /** The digests of the compressed parts, in order. */
+  readonly parts: readonly string[];
+  /** For an image's configuration: its layers, which are kept for as long as it is. */
+  readonly layers: readonly string[];
+}
