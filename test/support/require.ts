@@ -12,6 +12,8 @@ export type RequirementName =
   | "root"
   | "cgroups"
   | "docker"
+  | "compose"
+  | "django-app"
   | "qemu"
   | "postgres"
   | "redis"
@@ -70,6 +72,14 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     }
     return probes.cgroups();
   },
+  compose: () =>
+    onPath("docker-compose") ? undefined : "Compose missing; conda-forge has it as docker-compose",
+  "django-app": () =>
+    ["django", "psycopg2", "redis", "gunicorn"].every((name) =>
+      existsSync(`/usr/lib/python3/dist-packages/${name}`),
+    )
+      ? (probes.docker() ?? probes.postgres() ?? probes.redis() ?? probes.proxies())
+      : "Django missing; apt-get install python3-django python3-psycopg2 python3-redis gunicorn",
   qemu: () => {
     const tools = ["qemu-system-x86_64", "cpio", "busybox", "dpkg-deb", "apt-get"];
     const absent = tools.filter((name) => !onPath(name));

@@ -73,16 +73,8 @@ export function foreignFormat(document: unknown): string | undefined {
     const what = `a Kubernetes manifest (kind ${kind.slice(0, NAME_SHOWN)})`;
     return `This is ${what}, which Rimrock cannot read. ${advice}. ${GUIDE}.`;
   }
-  if (isObject(services) && document.id === undefined) {
-    const [first = "NAME"] = Object.keys(services);
-    return [
-      "This is a Docker Compose file, which Rimrock cannot read. Write one definition for each",
-      `service, starting with 'rimrock init service ${first.slice(0, NAME_SHOWN)}'. image and ports`,
-      "keep their names; environment becomes env, command becomes args, deploy.replicas becomes",
-      "instances, depends_on becomes dependencies, and a named volume becomes {name, size, path}.",
-      `Build and push images first. ${GUIDE}.`,
-    ].join(" ");
-  }
+  if (isObject(services) && document.id === undefined)
+    return "This is a Docker Compose file. Apply it by itself, with 'rimrock apply -f FILE'.";
   return isObject(Job) || Array.isArray(TaskGroups) ? NOMAD_JOB : undefined;
 }
 

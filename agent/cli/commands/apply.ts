@@ -22,6 +22,7 @@ import {
   registryFlag,
 } from "../toolkit/definition-file.ts";
 import { printJson } from "../toolkit/print.ts";
+import { isCompose } from "./compose/detect.ts";
 import { saveJobs } from "./job/save.ts";
 import { anywayFlag, change, changeFlags } from "./service/changes.ts";
 import { WAIT_HELP } from "./service/wait.ts";
@@ -36,6 +37,7 @@ const flags = {
     placeholder: "FILE|DIR",
     help: "a file, a directory, or - for standard input",
   },
+  print: { kind: "switch", help: "only print the services that a Compose file becomes" },
   ...changeFlags,
   ...anywayFlag,
   ...registryFlag,
@@ -64,15 +66,33 @@ the group no longer lists. Their persistent volumes are kept.
 
 If no field shows whether a definition is a service or a job, add "kind: service" or "kind: job".
 
+A Docker Compose file, or a directory with a compose.yaml, becomes the group of its project's
+name. Compose must be installed, and merges further files into the first. See
+docs/guides/compose.md.
+
 ${WAIT_HELP}`,
   flags,
   operands: { kind: "words", placeholder: "[FILE|DIR...]" },
-  examples: ["rimrock apply -f web.yaml --wait", "rimrock apply -f deploy/ --dry-run"],
+  examples: [
+    "rimrock apply -f web.yaml --wait",
+    "rimrock apply -f compose.yaml --wait",
+    "rimrock apply -f deploy/ --dry-run",
+  ],
   run: async (values, context) => {
     const paths = [...values.file, ...context.operands.words];
     if (paths.length === 0) failUsage("name a file or directory: rimrock apply -f web.yaml");
     if (values.plan && (values.wait || values.timeout))
       failUsage("--dry-run changes nothing, so it cannot be combined with --wait or --timeout");
+    const composed = paths.find(isCompose);
+    if (composed !== undefined) {
+      if (composed !== paths[0] || (paths.length > 1 && paths.some(isDirectory)))
+        failUsage(`${composed} is a Compose project; apply it by itself`);
+      const { applyCompose } = await import("./compose/apply-compose.ts");
+      const apply: Part["apply"] = (...given) => applyCompose(paths, ...given);
+      if (values.print) return await apply(context, values);
+      return await applyAll([{ kind: "services", apply }], context, values);
+    }
+    if (values.print) failUsage("--print needs a Compose file; use --dry-run to see the plan");
     const files = [...new Set(paths.flatMap(filesAt))];
     const parts = partsOf(await readEachDefinition(context, files, undefined, values));
     if (parts.length > 1 && !values.plan) {
@@ -83,8 +103,12 @@ ${WAIT_HELP}`,
   },
 });
 
+function isDirectory(path: string): boolean {
+  return path !== "-" && statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+}
+
 function filesAt(path: string): readonly string[] {
-  if (path === "-" || !statSync(path, { throwIfNoEntry: false })?.isDirectory()) return [path];
+  if (!isDirectory(path)) return [path];
   const files = readdirSync(path, { withFileTypes: true })
     .filter((entry) => !entry.isDirectory() && DEFINITION_FILE.test(entry.name))
     .map(({ name }) => join(path, name));

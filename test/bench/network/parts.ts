@@ -3,6 +3,7 @@ import { type BedOptions, TestBed } from "../../network/bed.ts";
 import { routerFlags } from "../../network/services.ts";
 import { requirement } from "../../support/require.ts";
 import type { Benchmark, Measured } from "../figure.ts";
+import { composeUpdates } from "./compose.ts";
 import { leaks } from "./leaks.ts";
 import { lostRequests } from "./lost-requests.ts";
 import { linkFlags, portForwarding } from "./port-forward.ts";
@@ -15,6 +16,7 @@ export const networkParts: readonly Benchmark[] = [
   part("ready", readiness, { agentFlags: routerFlags }),
   part("port-forward", portForwarding, { agentFlags: linkFlags }),
   part("leaks", leaks, {}),
+  part("compose", composeUpdates, { agentFlags: routerFlags }),
 ];
 
 function part(

@@ -77,7 +77,7 @@ export function judgePlan({ services, locked_by }: Plan, { force, anyway }: Valu
   return 0;
 }
 
-async function confirmDeletion(
+export async function confirmDeletion(
   context: CommandContext,
   { plan }: Changed,
   values: Values,

@@ -1,0 +1,100 @@
+/** Converts what a Compose service says about its image and container. */
+
+import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
+import type { Conversion, Service } from "./model.ts";
+import { secretNameOf } from "./mounts.ts";
+
+const SECURITY_LABEL = /^(?:apparmor|label)[:=]/;
+
+/** The fields `build`, `container` and `args` of a definition. */
+export function containerOf(
+  conversion: Conversion,
+  { tmpfs, imageSecret }: { readonly tmpfs: readonly string[]; readonly imageSecret: unknown },
+): object {
+  const { project, service, warn, reject } = conversion;
+  const { image, entrypoint, command, pull_policy = "missing", privileged } = service;
+  // Services often name the image that another service builds.
+  const siblings = Object.values(project.services).filter((it) => image && it.image === image);
+  const builder = [service, ...siblings].find(({ build }) => build);
+  if (builder || service.network_mode !== "host") {
+    const asked = { privileged, devices: service.devices[0], pid: service.pid };
+    const advice = "remove it, or use network_mode: host and an image from a registry";
+    for (const [key, value] of Object.entries(asked))
+      if (value) reject(key, `needs Docker, which cannot join the project's network; ${advice}`);
+  }
+  if (!builder && service.platform)
+    warn("platform", "has no effect: an agent pulls the image for its own platform");
+  if (!builder && !/^(?:always|missing|if_not_present)$/.test(pull_policy))
+    warn("pull_policy", "has no effect: an agent pulls an image that it lacks");
+  if (service.security_opt?.some((option) => SECURITY_LABEL.test(option)))
+    warn("security_opt", "AppArmor and SELinux options have no effect");
+  const pulled = !builder && {
+    image,
+    ...(pull_policy === "always" && { forcePullImage: true }),
+    ...(imageSecret !== undefined && { pullConfig: { secret: imageSecret } }),
+  };
+  const docker = { ...pulled, privileged, parameters: parametersOf(conversion, tmpfs) };
+  return {
+    build: builder && buildOf(conversion, builder),
+    container: { type: "DOCKER", docker },
+    args: [...(entrypoint?.slice(1) ?? []), ...(command ?? [])],
+  };
+}
+
+function parametersOf(conversion: Conversion, tmpfs: readonly string[]): object[] {
+  const { project, service, secretVersions } = conversion;
+  const versions = service.secrets.flatMap(
+    ({ source }) => secretVersions.get(secretNameOf(project, source)) ?? [],
+  );
+  const parameters = {
+    entrypoint: service.entrypoint && (service.entrypoint[0] ?? ""),
+    workdir: service.working_dir,
+    user: service.user,
+    hostname: service.hostname,
+    "add-host": service.extra_hosts?.map((host) => host.replace("=", ":")).sort(),
+    "stop-signal": service.stop_signal,
+    "pids-limit": service.pids_limit ?? service.deploy?.resources?.limits?.pids,
+    "shm-size": service.shm_size,
+    ulimit: Object.entries(service.ulimits).map(
+      ([name, limit]) => `${name}=${isObject(limit) ? `${limit.soft}:${limit.hard}` : limit}`,
+    ),
+    tmpfs,
+    "read-only": service.read_only,
+    init: service.init,
+    "cap-add": service.cap_add,
+    "cap-drop": service.cap_drop,
+    "security-opt": service.security_opt?.filter((option) => !SECURITY_LABEL.test(option)),
+    ipc: service.ipc,
+    pid: service.pid,
+    device: service.devices.map((it) => (isObject(it) ? Object.values(it).join(":") : it)),
+    // A changed parameter restarts the service, which then gets the new value.
+    label: versions.length > 0 ? `rimrock.secret-versions=${versions.join()}` : undefined,
+  };
+  return Object.entries(parameters).flatMap(([key, values]) =>
+    [values ?? []].flat().map((value) => ({ key, value: String(value) })),
+  );
+}
+
+function buildOf({ project }: Conversion, { build, platform, image }: Service): object {
+  const { args = {}, secrets = [], tags, ...rest } = build ?? {};
+  const renamed = Object.entries(rest).map(([key, value]) => [
+    key.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
+    value,
+  ]);
+  return {
+    ...Object.fromEntries(renamed),
+    platform,
+    args: withoutUnset(args),
+    // Another service's Dockerfile may start from this name.
+    tags: [...(tags ?? []), ...(image && !image.includes("@") ? [image] : [])],
+    secrets: secrets.map(({ source, target = source }) => {
+      const { file, environment } = project.secrets[source] ?? {};
+      return `id=${target},${file ? `src=${file}` : `env=${environment}`}`;
+    }),
+  };
+}
+
+/** Null marks a variable that is listed, but that the user's environment does not have. */
+export function withoutUnset(variables: Readonly<Record<string, string | null>>): object {
+  return Object.fromEntries(Object.entries(variables).filter(([, value]) => value !== null));
+}

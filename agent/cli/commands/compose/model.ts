@@ -1,0 +1,164 @@
+/**
+ * The keys of `docker compose config` that the converter reads. Parsing removes all others, and
+ * `unread-keys.ts` reports them. Source: the Compose Specification, in its long syntax.
+ */
+
+import * as v from "valibot";
+
+const text = v.optional(v.string());
+const flag = v.optional(v.boolean());
+/** Compose prints some numbers, such as sizes in bytes, as strings. */
+const word = v.pipe(v.union([v.string(), v.number(), v.boolean()]), v.transform(String));
+const number = v.optional(v.pipe(word, v.transform(Number), v.number()));
+const words = v.nullish(v.array(word));
+
+const listOf = <Item extends v.GenericSchema>(item: Item) => v.optional(v.array(item), []);
+const mapOf = <Item extends v.GenericSchema>(item: Item) =>
+  v.optional(v.record(v.string(), item), {});
+const part = <Entries extends v.ObjectEntries>(entries: Entries) => v.nullish(v.object(entries));
+
+const sizes = { cpus: number, memory: number };
+const grants = listOf(v.object({ source: v.string(), target: text }));
+const settings = mapOf(v.unknown());
+
+const build = part({
+  context: text,
+  dockerfile: text,
+  dockerfile_inline: text,
+  target: text,
+  network: text,
+  args: mapOf(v.nullable(word)),
+  labels: mapOf(word),
+  additional_contexts: mapOf(word),
+  secrets: grants,
+  ssh: words,
+  extra_hosts: words,
+  cache_from: words,
+  cache_to: words,
+  tags: words,
+  entitlements: words,
+  shm_size: v.optional(word),
+  no_cache: flag,
+  pull: flag,
+});
+
+const mount = v.object({
+  type: v.string(),
+  source: text,
+  target: v.string(),
+  read_only: flag,
+  tmpfs: part({ size: number, mode: number }),
+});
+
+const service = v.object({
+  build,
+  image: text,
+  platform: text,
+  pull_policy: text,
+  command: words,
+  entrypoint: words,
+  environment: mapOf(v.nullable(word)),
+  labels: mapOf(word),
+  user: text,
+  working_dir: text,
+  stop_signal: text,
+  stop_grace_period: text,
+  restart: text,
+  scale: number,
+  depends_on: mapOf(v.object({ condition: text })),
+  healthcheck: part({
+    test: words,
+    disable: flag,
+    interval: text,
+    timeout: text,
+    start_period: text,
+    retries: number,
+  }),
+  deploy: part({
+    replicas: number,
+    resources: part({ limits: part({ ...sizes, pids: number }), reservations: part(sizes) }),
+    update_config: part({ order: text }),
+  }),
+  cpus: number,
+  mem_limit: number,
+  mem_reservation: number,
+  pids_limit: number,
+  shm_size: number,
+  ulimits: mapOf(v.union([v.number(), v.object({ soft: v.number(), hard: v.number() })])),
+  network_mode: text,
+  networks: mapOf(part({ aliases: words })),
+  container_name: text,
+  hostname: text,
+  links: words,
+  extra_hosts: words,
+  expose: words,
+  ports: listOf(
+    v.object({ target: v.number(), published: v.optional(word), host_ip: text, protocol: text }),
+  ),
+  volumes: listOf(mount),
+  tmpfs: words,
+  configs: grants,
+  secrets: grants,
+  read_only: flag,
+  init: flag,
+  cap_add: words,
+  cap_drop: words,
+  security_opt: words,
+  ipc: text,
+  pid: text,
+  privileged: flag,
+  devices: listOf(
+    v.union([v.string(), v.object({ source: text, target: text, permissions: text })]),
+  ),
+  "x-rimrock": settings,
+});
+
+const content = { file: text, environment: text };
+
+export const projectSchema = v.object({
+  name: v.string(),
+  services: mapOf(service),
+  secrets: mapOf(v.object({ ...content, name: text, external: flag })),
+  configs: mapOf(v.object({ ...content, content: text })),
+  "x-rimrock": settings,
+});
+
+export type Project = v.InferOutput<typeof projectSchema>;
+export type Service = v.InferOutput<typeof service>;
+export type Mount = v.InferOutput<typeof mount>;
+
+/** `key` is a path in the file, like `services.web.ports`. */
+export interface Report {
+  warn(key: string, message: string): void;
+  reject(key: string, message: string): void;
+}
+
+/** What the conversion needs to know beyond the file. */
+export interface Surroundings {
+  readonly project: Project;
+  /** The folder that relative paths start from. */
+  readonly folder: string;
+  /** Whether the file names this source of a bind mount by a relative path. */
+  isRelative(source: string): boolean;
+  /** As Compose sees it, with `.env`. */
+  variable(name: string): string | undefined;
+  /** The group's shared volumes in the cluster. */
+  readonly volumes: ReadonlySet<string>;
+  /** The version of each stored secret that the project provides. */
+  readonly secretVersions: ReadonlyMap<string, number>;
+}
+
+/** The conversion of one service. The keys of its reports start below the service. */
+export interface Conversion extends Surroundings, Report {
+  readonly name: string;
+  readonly service: Service;
+}
+
+/** Compose also allows upper case, `_` and names that are routes of Marathon's API. */
+export function idOf(name: string): string {
+  const id = name
+    .toLowerCase()
+    .replace(/[^a-z0-9-]/g, "-")
+    .replace(/^-+|-+$/g, "");
+  return /^(?:restart|tasks|versions)$/.test(id) ? `${id}-service` : id;
+}

@@ -1,0 +1,134 @@
+/** Converts a Compose service's volumes, configs and secrets. */
+
+import { createHash } from "node:crypto";
+import { readdirSync, statSync } from "node:fs";
+import { basename, posix, relative } from "node:path";
+import type { RunFile } from "../../../../worker/protocol/runs.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
+import { type Conversion, idOf, type Mount, type Project } from "./model.ts";
+
+export interface Mounts {
+  readonly volumes: object[];
+  readonly files: (string | RunFile)[];
+  /** As values of Docker's `--tmpfs`. */
+  readonly tmpfs: string[];
+  /** It writes to storage that a second copy of it would write to as well. */
+  hasData: boolean;
+}
+
+const DATABASE = /(?:^|\/)(?:postgres(?:ql)?|postgis|mysql|mariadb|mongo(?:db)?)(?:[:@]|$)/;
+
+export function mountsOf(conversion: Conversion): Mounts {
+  const { project, service, secretVersions, warn } = conversion;
+  const mounts: Mounts = {
+    volumes: [],
+    files: [],
+    tmpfs: [...(service.tmpfs ?? [])],
+    hasData: false,
+  };
+  for (const mount of service.volumes) addMount(conversion, mounts, mount);
+  for (const { source, target = source } of service.configs) {
+    const { file, content, environment = "" } = project.configs[source] ?? {};
+    const place = { target: posix.resolve("/", target), read_only: true };
+    const text = file ?? content ?? conversion.variable(environment);
+    if (text === undefined) conversion.reject("configs", `set the variable ${environment}`);
+    else addCopy(mounts, place, file ? relative(conversion.folder, file) : Buffer.from(text));
+  }
+  for (const { source, target = source } of service.secrets) {
+    const secret = secretNameOf(project, source);
+    // A plan would report a secret that is yet to be stored as missing.
+    if (project.secrets[source]?.external || secretVersions.has(secret))
+      mounts.volumes.push({ secret, path: posix.resolve("/run/secrets", target) });
+  }
+  if (!mounts.hasData && DATABASE.test(service.image ?? ""))
+    warn("volumes", "without a volume, this database starts empty after every restart");
+  return mounts;
+}
+
+export function secretNameOf(project: Project, key: string): string {
+  const { external, name = key } = project.secrets[key] ?? {};
+  return external ? name : `${idOf(project.name)}/${key}`;
+}
+
+function addMount(conversion: Conversion, mounts: Mounts, mount: Mount): void {
+  const { name, service, warn, reject } = conversion;
+  const { type, source, target, read_only } = mount;
+  if (type === "tmpfs") {
+    const { size, mode } = mount.tmpfs ?? {};
+    const options = [size && `size=${size}`, mode && `mode=${mode.toString(8)}`];
+    mounts.tmpfs.push(`${target}:${options.filter(Boolean).join()}`);
+  } else if (type === "volume" && source === undefined) {
+    // Inside another mount, it serves to show the image's directory, such as node_modules.
+    const isInner = service.volumes.some((it) => it !== mount && isWithin(target, it.target));
+    mounts.volumes.push(sharedVolume(volumeNameOf(name + target), mount));
+    mounts.hasData ||= !isInner;
+  } else if (source === undefined || (type !== "volume" && type !== "bind")) {
+    reject("volumes", `the type ${type} is not supported; copy the files into the image`);
+  } else if (type === "volume") {
+    mounts.volumes.push(sharedVolume(source, mount));
+    mounts.hasData ||= !read_only;
+  } else if (conversion.isRelative(source)) {
+    addLocalPath(conversion, mounts, { ...mount, source });
+  } else {
+    const isDocker = source.endsWith("docker.sock");
+    const more = isDocker ? "; Docker does not see this project's containers" : "";
+    warn("volumes", `${source} is mounted from the agent's machine, and must exist there${more}`);
+    mounts.volumes.push({ hostPath: source, containerPath: target, mode: modeOf(mount) });
+    mounts.hasData ||= !read_only && !isDocker;
+  }
+}
+
+function addLocalPath(
+  { folder, volumes, warn }: Conversion,
+  mounts: Mounts,
+  mount: Mount & { readonly source: string },
+): void {
+  const { source, read_only } = mount;
+  const path = relative(folder, source) || ".";
+  const volume = volumeNameOf(path);
+  // A later `docker compose up` creates the folder, which must not replace the cluster's data.
+  if (volumes.has(volume) || isMissingOrEmpty(source)) {
+    warn("volumes", `${path} stands for the cluster's volume ${volume}; no local files are sent`);
+    mounts.volumes.push(sharedVolume(volume, mount));
+    mounts.hasData ||= !read_only;
+    return;
+  }
+  addCopy(mounts, mount, path);
+  if (read_only) return;
+  const advice = "use a named volume for data, or add :ro";
+  warn("volumes", `${path} is copied, and writes to it are lost at every restart; ${advice}`);
+}
+
+function isMissingOrEmpty(path: string): boolean {
+  try {
+    const found = statSync(path, { throwIfNoEntry: false });
+    const isPlaceholder = (name: string): boolean => /^\.(?:git)?(?:keep|ignore)$/.test(name);
+    return !found || (found.isDirectory() && readdirSync(path).every(isPlaceholder));
+  } catch {
+    // Copying it reports why it cannot be read.
+    return false;
+  }
+}
+
+/** `source`: a path from the project's folder, or the content. */
+function addCopy(mounts: Mounts, mount: Omit<Mount, "type">, source: string | Buffer): void {
+  const name = `mounts/${mounts.files.length}-${basename(mount.target).replace(/[^\w.-]/g, "-")}`;
+  mounts.files.push(
+    typeof source === "string" ? `${source}:${name}` : { name, base64: source.toString("base64") },
+  );
+  mounts.volumes.push({ hostPath: `./${name}`, containerPath: mount.target, mode: modeOf(mount) });
+}
+
+function sharedVolume(shared: string, mount: Mount): object {
+  return { shared, path: mount.target, mode: modeOf(mount) };
+}
+
+function modeOf({ read_only }: Pick<Mount, "read_only">): string {
+  return read_only ? "RO" : "RW";
+}
+
+/** The hash keeps it apart from named volumes, and from paths that differ only in punctuation. */
+function volumeNameOf(path: string): string {
+  const hash = createHash("sha256").update(path).digest("hex").slice(0, 6);
+  return `${idOf(path).slice(0, 50) || "volume"}-${hash}`;
+}

@@ -1,0 +1,83 @@
+/**
+ * Compose itself reads the files, so that variables, `.env`, profiles, `extends` and overrides mean
+ * what they do there. That needs no Docker daemon.
+ */
+
+import { spawnSync } from "node:child_process";
+import { statSync } from "node:fs";
+import { dirname, resolve, sep } from "node:path";
+import * as v from "valibot";
+import { parse } from "yaml";
+import { isWithin } from "../../../../worker/std/paths.ts";
+import { type CommandContext, fail } from "../../toolkit/command.ts";
+import { type Project, projectSchema, type Report, type Surroundings } from "./model.ts";
+import { reportUnread } from "./unread-keys.ts";
+
+export type ComposeFiles = Omit<Surroundings, "volumes" | "secretVersions">;
+
+const OUTPUT_BYTES = 64 * 1024 ** 2;
+const MISSING =
+  "reading a Compose file needs Docker Compose 2.28 or newer, as 'docker compose' or 'docker-compose'; install it from https://docs.docker.com/compose/install/ (the Docker daemon is needed only to build)";
+
+/** `paths`: files to merge in order, or one directory in which Compose finds its own. */
+export function readCompose(
+  { environment }: CommandContext,
+  paths: readonly string[],
+  report: Report,
+): ComposeFiles {
+  const [first = "."] = paths;
+  const isFolder = statSync(first).isDirectory();
+  const folder = resolve(isFolder ? first : dirname(first));
+  const files = isFolder ? ["--project-directory", folder] : paths.flatMap((it) => ["-f", it]);
+  const run = ([program = "", ...words]: readonly string[]) =>
+    spawnSync(program, words, { env: environment, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
+  const isUsable = (program: string[]): boolean =>
+    run([...program, "config", "--help"]).stdout?.includes("--environment") === true;
+  const compose = [["docker", "compose"], ["docker-compose"]].find(isUsable) ?? fail(MISSING);
+  const config = (...flags: string[]): string => {
+    const { status, stdout, stderr, error } = run([...compose, ...files, "config", ...flags]);
+    const messages = messagesIn(stderr ?? "");
+    if (status !== 0) fail(`Compose cannot read ${first}: ${error?.message ?? messages.join(" ")}`);
+    for (const message of messages) report.warn("Compose", message);
+    return stdout;
+  };
+  // The JSON form leaves out a service's x-rimrock.
+  const project = projectIn(config(), report);
+  let relative: readonly string[] | undefined;
+  return {
+    project,
+    folder,
+    isRelative(source) {
+      if (isWithin(source, folder, sep)) return true;
+      relative ??= Object.values(projectIn(config("--no-path-resolution"), report).services)
+        .flatMap(({ volumes }) => volumes.map(({ source = "" }) => source))
+        .flatMap((written) => (written.startsWith(".") ? resolve(folder, written) : []));
+      return relative.includes(resolve(source));
+    },
+    variable: (name) =>
+      environment[name] ??
+      config("--environment")
+        .replace(/\n$/, "")
+        // A value may have several lines. Base64 ends in "=", so a name needs more after that.
+        .split(/\n(?=[A-Za-z_][\w.-]*=[^=\n]|[A-Z_][A-Z\d_]*=(?:\n|$))/)
+        .find((line) => line.startsWith(`${name}=`))
+        ?.slice(name.length + 1),
+  };
+}
+
+function projectIn(output: string, report: Report): Project {
+  // Compose doubles every $, so that it could read its output again.
+  const given: unknown = parse(output.replaceAll("$$", "$"), { maxAliasCount: -1 });
+  const read = v.safeParse(projectSchema, given);
+  if (!read.success) {
+    const [issue] = read.issues;
+    fail(`cannot read ${v.getDotPath(issue)} in the output of Compose: ${issue.message}`);
+  }
+  reportUnread(given, read.output, report);
+  return read.output;
+}
+
+function messagesIn(stderr: string): string[] {
+  const lines = stderr.split("\n").filter(Boolean);
+  return lines.map((line) => / msg="(.*)"$/.exec(line)?.[1]?.replace(/\\(["\\])/g, "$1") ?? line);
+}

@@ -1,0 +1,191 @@
+/** `rimrock apply` of Compose files, read by the real Compose, on a cluster in memory. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { openProject } from "../frameworks/api/project.ts";
+import { requirement } from "../support/require.ts";
+
+const compose = requirement("compose");
+const web = (keys, rest = "") => `services:\n  web: {image: web, ${keys}}\n${rest}`;
+
+async function open(text, files = {}) {
+  const project = await openProject();
+  const top = mkdtempSync(join(tmpdir(), "rimrock-compose-"));
+  onTestFinished(() => rmSync(top, { recursive: true }));
+  const folder = join(top, "Shop");
+  const write = (path, content) => {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), content);
+  };
+  for (const [path, content] of Object.entries({ "compose.yaml": text, ...files }))
+    write(path, content);
+  const run = async (line, environment = {}) => {
+    const how = { environment: { PATH: process.env.PATH, HOME: top, ...environment } };
+    const result = await project.start(line.trim(), how).end();
+    await project.cluster.advance(30_000);
+    return result;
+  };
+  const apply = (flags = "", environment = {}) =>
+    run(`apply -f ${folder}/compose.yaml ${flags}`, environment);
+  const printed = async () => {
+    const { out, err } = await apply("--print --json");
+    expect(out, err).not.toBe("");
+    return Object.fromEntries(JSON.parse(out).apps.map((app) => [app.id, app]));
+  };
+  return { ...project, folder, write, run, apply, printed };
+}
+
+describe.skipIf(compose.missing)(compose.title("a Compose file"), () => {
+  test("every unsupported key is named with an alternative, and nothing is stored", async () => {
+    const { apply, cli } = await open(
+      web(
+        "networks: {lan: {ipv4_address: 10.1.0.2}}, volumes: [nfs:/a], privileged: true, uts: host, secrets: [key]",
+        `  side: {image: side, network_mode: "service:web", volumes_from: [web]}
+networks: {lan: {external: true}}
+volumes: {nfs: {driver: nfs}}
+secrets: {key: {file: key}}`,
+      ),
+      { key: "value" },
+    );
+    const { code, err } = await apply();
+    expect([code, err.match(/(?<=error: )\S+(?=: .*; )/gm)?.sort()]).toEqual([
+      1,
+      [
+        "networks.lan.external",
+        "services.side.network_mode",
+        "services.side.volumes_from",
+        "services.web.networks.lan.ipv4_address",
+        "services.web.privileged",
+        "services.web.uts",
+        "volumes.nfs.driver",
+      ],
+    ]);
+    expect((await cli("secret list")).out + (await cli("service list")).out).toBe("");
+  });
+
+  test("keys without an effect, and data that would be lost, get a warning", async () => {
+    const { apply, cluster } = await open(
+      web(
+        'tty: true, logging: {driver: none}, ports: ["127.0.0.1:5:5"], volumes: [./site:/site], user: $NOBODY',
+        "  db: {image: 'postgres:17'}",
+      ),
+      { "site/index.html": "" },
+    );
+    const { code, out, err } = await apply("--dry-run");
+    expect([code, cluster.tasks()]).toEqual([0, []]);
+    expect(out).toContain("/shop/web");
+    for (const text of [
+      "services.web.tty: has no effect",
+      "services.web.logging: has no effect",
+      "rimrock port-forward /shop/web 5",
+      "site is copied, and writes to it are lost",
+      'The "NOBODY" variable is not set',
+      "services.db.volumes: without a volume",
+    ])
+      expect(err).toContain(text);
+  });
+
+  test.for([
+    [web("portz: []"), "Compose cannot read"],
+    [web("profiles: [debug]"), "services: none is enabled"],
+    [web("", "  Web: {image: a}"), "would have the same ID as Web"],
+    [web("x-rimrock: {hots: []}"), /service web: .*hots/],
+    [web("x-rimrock: {hosts: [a.example]}"), "needs the service's port"],
+    [web("cap_add: [FLY]"), /service web: .*cap-add=FLY/],
+    [web("tmpfs: ['/run:bind']"), /service web: .*'tmpfs' cannot be/],
+    [web("secrets: [a]", "secrets: {a: {file: gone}}"), "gone cannot be read (ENOENT)"],
+    [web("secrets: [a]", "secrets: {a: {environment: A}}"), "the variable A must have 1 to"],
+    [web("mem_reservation: 1t"), "cannot run on this cluster"],
+  ])("%j is rejected", async ([text, message]) => {
+    const { apply, cluster } = await open(text);
+    const { code, err } = await apply();
+    expect(err).toMatch(message);
+    expect([code, cluster.tasks()]).toEqual([1, []]);
+  });
+
+  test("without Compose, the message says how to install it", async () => {
+    const { apply } = await open(web(""));
+    expect((await apply("", { PATH: "/nowhere" })).err).toContain("docker.com/compose/install");
+  });
+
+  test("names, limits, updates and steps are converted", async () => {
+    const { printed } = await open(
+      web(
+        `links: ["my_db:pg"], expose: [80], x-rimrock: {hosts: [a.example], cpus: 2},
+    depends_on: {tasks: {condition: service_completed_successfully}}`,
+        `  my_db: {image: db, container_name: Main, volumes: [data:/data], mem_limit: 32m}
+  tasks: {image: web}
+  seed: {image: web, restart: "no"}
+  dev: {image: web, restart: "no", ports: ["53:53/udp"]}
+volumes: {data: }`,
+      ),
+    );
+    const apps = await printed();
+    expect(apps).toMatchObject({
+      web: {
+        cpus: 2,
+        ports: [{ port: 80 }],
+        resourceLimits: { mem: "unlimited" },
+        dependencies: ["my-db", "tasks-service"],
+        rimrock: { hosts: ["a.example"] },
+      },
+      "my-db": {
+        mem: 32,
+        resourceLimits: { mem: 32 },
+        upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 },
+        rimrock: { aliases: ["my_db", "main", "pg"], offline: "always" },
+      },
+      dev: { rimrock: { publish: [{ port: 53, protocol: "udp" }] } },
+    });
+    expect(Object.keys(apps).filter((id) => apps[id].rimrock.step)).toEqual([
+      "seed",
+      "tasks-service",
+    ]);
+  });
+
+  test("relative paths are copied, and absolute ones are on the agent", async () => {
+    const { printed } = await open(web("volumes: [../conf:/conf, /etc/hosts:/hosts]"), {
+      "../conf/a": "",
+    });
+    expect((await printed()).web).toMatchObject({
+      files: ["../conf:mounts/0-conf"],
+      volumes: [{ hostPath: "./mounts/0-conf" }, { hostPath: "/etc/hosts" }],
+    });
+  });
+
+  test("a missing folder stays a volume after Compose has filled it locally", async () => {
+    const { apply, write, volumes, launched } = await open(web("volumes: [./data:/data]"));
+    await apply();
+    write("data/local.db", "other data");
+    expect((await apply()).out).toContain("No changes");
+    expect([(await volumes()).length, launched.length]).toEqual([1, 1]);
+  });
+
+  test("only a changed secret restarts its services, and a plan stores none", async () => {
+    const { apply, write, launched, cli } = await open(
+      web("secrets: [key]", "  other: {image: a}\nsecrets: {key: {file: key}}"),
+      { key: "first value" },
+    );
+    expect([(await apply("--dry-run")).code, (await cli("secret list")).out]).toEqual([0, ""]);
+    await apply();
+    await apply();
+    expect(launched).toHaveLength(2);
+    write("key", "second value");
+    expect(JSON.stringify(await apply())).not.toContain("second value");
+    expect(launched).toHaveLength(3);
+  });
+
+  test("files are merged in order, and only a directory adds its override by itself", async () => {
+    const { run, apply, folder } = await open(
+      `\ufeff${web("ports: [80]").replaceAll("\n", "\r\n")}`,
+      {
+        "compose.override.yaml": "services: {web: {image: other, ports: !reset []}}",
+      },
+    );
+    expect((await apply("--print")).out).toContain("image: web");
+    const merged = await apply(`-f ${folder}/compose.override.yaml --print`);
+    expect(merged.out).toMatch(/image: other.*ports: \[\]/s);
+    expect(await run(`apply -f ${folder} --print`)).toEqual(merged);
+  });
+});
