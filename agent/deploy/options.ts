@@ -50,6 +50,10 @@ const FLAGS = {
     kind: "switch",
     help: "store history in the Neon PostgreSQL database at $DATABASE_URL",
   },
+  images: {
+    kind: "switch",
+    help: "store built images and large files in an R2 bucket; the account must have R2 enabled",
+  },
   "rotate-secret": {
     kind: "switch",
     help: "deploy with a new root secret (the key for tokens and secrets), and print a new admin token",

@@ -70,6 +70,12 @@ export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindi
   };
 }
 
+/** Undefined also if it was set in the dashboard, which leaves no record. */
+export function fixedJurisdiction(bindings: Deployed["bindings"] | undefined): string | undefined {
+  const fixed = bindings?.get("RIMROCK_JURISDICTION")?.text ?? bindings?.get(RECORD)?.text;
+  return fixed?.split(",").find((each) => JURISDICTIONS.includes(each));
+}
+
 /** Repeating the first run's flags is fine, so that one script can deploy and upgrade. */
 function refuseMove(place: Place, { bindings }: Deployed): void {
   for (const [flag, variable] of SECRETS) {

@@ -14,6 +14,7 @@ import { contextsAt, saveToken } from "./administrator.ts";
 import { bucketBindings, SOME_BUCKET_KEY } from "./bucket.ts";
 import { checkSteps } from "./check.ts";
 import { historySecrets } from "./history.ts";
+import { imageBucket } from "./images.ts";
 import { isolationSteps } from "./isolation.ts";
 import { nextCommands } from "./next-commands.ts";
 import { decideOpenness } from "./openness.ts";
@@ -52,6 +53,7 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
       ...bucket.variables,
     },
     domains: domainsToRepeat(survey),
+    images: imageBucket(survey, place),
   };
   const { subdomain } = options;
   const steps: Step[] = [];

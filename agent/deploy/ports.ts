@@ -43,6 +43,7 @@ export interface Configuration {
   readonly variables: Readonly<Record<string, unknown>>;
   readonly migrationTags: readonly string[];
   readonly hasWorkersDev: boolean;
+  readonly hasImageBucket?: boolean;
   readonly domains: readonly string[];
   /** The host names of routes that are not custom domains. */
   readonly routeHosts: readonly string[];
@@ -58,6 +59,10 @@ export interface Upload extends Required<Bindings> {
   readonly name: string;
   /** Wrangler takes these by force, so they must belong to the Worker already. */
   readonly domains: readonly string[];
+  /** The R2 bucket to bind as IMAGES. */
+  readonly images?:
+    | { readonly name: string; readonly jurisdiction: string | undefined }
+    | undefined;
 }
 
 export function revealAll(secrets: Readonly<Record<string, Secret>>): Record<string, string> {

@@ -38,6 +38,8 @@ export interface Binding {
   /** The value of a variable. A secret's cannot be read. */
   readonly text?: string;
   readonly class_name?: string;
+  readonly bucket_name?: string;
+  readonly jurisdiction?: string;
 }
 
 export async function surveyAccount(account: Account, wanted: Wanted): Promise<Survey> {

@@ -25,6 +25,7 @@ export function uploadStep(planned: Planned, ports: Ports): Step {
       : `create the Worker '${upload.name}'`,
     ...Object.keys(upload.secrets).map((name) => `set the secret ${name}`),
     ...Object.entries(upload.variables).map(([name, text]) => `set ${name}=${text}`),
+    ...(upload.images ? [`store built images in the R2 bucket '${upload.images.name}'`] : []),
     ...(root ? ["print a new admin token, and save it for the rimrock command"] : []),
   ];
   return {

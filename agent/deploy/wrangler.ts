@@ -1,7 +1,7 @@
 /** Runs the checkout's wrangler. Secrets reach it through a pipe, and never a file or its log. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -32,6 +32,7 @@ interface ParsedFile {
   readonly vars: Configuration["variables"];
   readonly migrations: readonly { readonly tag: string }[];
   readonly workers_dev?: boolean;
+  readonly r2_buckets: readonly { readonly binding: string }[];
   readonly route?: Route;
   readonly routes?: readonly Route[];
 }
@@ -49,6 +50,7 @@ function configuration(): Configuration {
     accountId: file.account_id,
     variables: file.vars,
     migrationTags: file.migrations.map(({ tag }) => tag),
+    hasImageBucket: file.r2_buckets.some(({ binding }) => binding === "IMAGES"),
     hasWorkersDev: file.workers_dev ?? routes.length === 0,
     domains: routes.filter((route) => route.custom_domain).map(({ pattern }) => pattern),
     routeHosts: routes.flatMap(
@@ -77,7 +79,7 @@ async function login(): Promise<Login | undefined> {
 }
 
 async function deploy(
-  { name, variables, secrets, domains }: Upload,
+  { name, variables, secrets, domains, images }: Upload,
   flags: readonly string[],
   environment: Run["environment"],
 ): Promise<Result<void, string>> {
@@ -86,16 +88,28 @@ async function deploy(
     ...Object.entries(variables).map(([variable, text]) => `--var=${variable}:${text}`),
     ...domains.map((domain) => `--domain=${domain}`),
   ];
+  const file = images && withBucket(images);
   const printed = await run(args, {
+    file,
     // This variable beats --name, and would send a new root secret to an unchecked Worker.
     environment: { ...environment, WRANGLER_CI_OVERRIDE_NAME: name },
     input: JSON.stringify(revealAll(secrets)),
     echo: (text) => process.stderr.write(text),
-  });
+  }).finally(() => file && rmSync(file));
   return printed.ok ? ok(undefined) : printed;
 }
 
+/** Wrangler has no flag for a binding. The copy stays here, because its paths are relative. */
+function withBucket({ name, jurisdiction }: NonNullable<Upload["images"]>): string {
+  const file = `wrangler-${process.pid}.tmp.toml`;
+  const fields = Object.entries({ binding: "IMAGES", bucket_name: name, jurisdiction });
+  const lines = fields.flatMap(([key, text]) => (text ? `${key} = ${JSON.stringify(text)}\n` : []));
+  writeFileSync(file, `${readFileSync(CONFIGURATION_FILE)}\n[[r2_buckets]]\n${lines.join("")}`);
+  return file;
+}
+
 interface Run {
+  readonly file?: string | undefined;
   readonly environment: Readonly<Record<string, string>>;
   readonly input?: string;
   readonly echo?: (text: string) => void;
@@ -104,7 +118,7 @@ interface Run {
 /** Returns standard output, or as the error standard error. A signal ends only wrangler. */
 async function run(
   args: readonly string[],
-  { environment, input, echo }: Run,
+  { environment, input, echo, file = CONFIGURATION_FILE }: Run,
 ): Promise<Result<string, string>> {
   // Not the package's `bin`, which exits with 0 when wrangler is killed.
   const wrangler = [process.execPath, "--no-warnings", require.resolve("wrangler")];
@@ -114,14 +128,10 @@ async function run(
     WRANGLER_HIDE_BANNER: "true",
   };
   // Node's pipes are sockets, which cannot be opened as /dev/stdin; the shell's can.
-  const child = spawn(
-    "sh",
-    ["-c", 'cat | "$@"', "sh", ...wrangler, ...args, `--config=${CONFIGURATION_FILE}`],
-    {
-      env: { ...process.env, ...logging, ...environment },
-      detached: true,
-    },
-  );
+  const child = spawn("sh", ["-c", 'cat | "$@"', "sh", ...wrangler, ...args, `--config=${file}`], {
+    env: { ...process.env, ...logging, ...environment },
+    detached: true,
+  });
   // The exit code reports a wrangler that ended before it read.
   child.stdin.on("error", () => {}).end(input);
   const printed = { stdout: "", stderr: "" };

@@ -31,6 +31,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/hostile-bytes": ["agent/proxy/"],
   "e2e/hostile-cluster": ["worker/http/", "worker/protocol/wire/"],
   "e2e/idle-supervisor": ["agent/dev/"],
+  "e2e/large-image": ["worker/http/blobs/", "agent/cli/toolkit/build/"],
   "e2e/large-tasks": ["worker/durable/", "worker/relay/", "agent/shell/link/"],
   "e2e/memory": ["worker/runtime/", "worker/http/", "worker/durable/"],
   "e2e/package-from-git": ["package.json", "agent/dev/"],

@@ -120,7 +120,7 @@ test("`npm run deploy` with the real wrangler saves the token at Ctrl-C, and lea
       WRANGLER_CI_OVERRIDE_NAME: "other",
     },
   };
-  const run = startProcess("npm", ["run", "deploy", "--", "--open", "agents"], { env });
+  const run = startProcess("npm", ["run", "deploy", "--", "--open", "agents", "--images"], { env });
   // Ctrl-C at wrangler's last call, and again while the command checks what has arrived.
   let subdomain: Promise<unknown> | undefined;
   platform.intercept = (request) => {
@@ -135,6 +135,13 @@ test("`npm run deploy` with the real wrangler saves the token at Ctrl-C, and lea
 
   const { RIMROCK_SECRET = "", ...variables } = platform.environment();
   expect(variables).toEqual({ RIMROCK_POLICY: "priority", RIMROCK_OPEN: "agents" });
+  expect(platform.buckets).toEqual(["rimrock-images"]);
+  expect(platform.workers.get("rimrock").bindings).toContainEqual({
+    name: "IMAGES",
+    type: "r2_bucket",
+    bucket_name: "rimrock-images",
+  });
+  expect(readdirSync(ROOT).filter((name) => name.endsWith(".toml"))).toEqual(["wrangler.toml"]);
   const steps = [{ new_sqlite_classes: ["DirectoryObject", "FrameworkObject"] }];
   expect(platform.workers.get("rimrock")).toMatchObject({
     metadata: { limits: { cpu_ms: 30_000 }, migrations: { old_tag: "v1", new_tag: "v2", steps } },

@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -18,6 +19,8 @@ import { Lab, TASK } from "../access/walk/lab.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";
 import { app, WITH_VOLUME } from "../frameworks/api/shell.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
+import { digestOf } from "../support/image-registry.ts";
+import { MemoryBucket } from "../support/memory-bucket.ts";
 import { documentedRoutes, OpenApiChecker, operations, problemsOfJson } from "./openapi-checker.ts";
 
 const master = "http://master.example";
@@ -69,7 +72,7 @@ test("the server knows the query parameters of the document, and no others", asy
 
 test("every route has an SDK method, and responds as the document says", async () => {
   const checker = new OpenApiChecker();
-  for (const tour of [services, volumes, jobsAndRuns, administration, agentRoutes, signIn])
+  for (const tour of [services, volumes, blobs, jobsAndRuns, administration, agentRoutes, signIn])
     await tour(checker);
   expect(checker.problems).toEqual([]);
   expect(documentedRoutes.filter((route) => !checker.seen.has(route))).toEqual([]);
@@ -308,6 +311,18 @@ async function agentRoutes(checker: OpenApiChecker) {
   await operator.upgradeAgent(agent, { sha256 });
   const forward = await operator.forwardPorts(agent, { framework_id: TASK, task_id: TASK });
   await forward.close();
+}
+
+async function blobs(checker: OpenApiChecker) {
+  const site = await TestDeployment.start();
+  site.options = { blobs: new MemoryBucket() };
+  const edge = site.newEdge();
+  const operator = operatorOf(checker, (request) => site.settle(edge.fetch(request)), site.admin);
+  const [data, digest, { signal }] = [gzipSync("a"), digestOf("a"), new AbortController()];
+  await operator.blobs.putPart(data, { digest, part: digestOf(data), signal });
+  const [{ parts }] = await operator.blobs.check([digest]);
+  await operator.blobs.commit({ parts, layers: [] }, { digest, signal });
+  await operator.blobs.prune({ signal });
 }
 
 /** The two redirects are for browsers, so they have paths in the SDK and no methods. */

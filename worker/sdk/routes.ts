@@ -153,7 +153,10 @@ function requestOf(route: RouteName, sent: unknown = {}): RequestInit {
   if (sent instanceof Uint8Array)
     return {
       method,
-      headers: { "Content-Type": "application/octet-stream" },
+      headers: {
+        "Content-Type": "application/octet-stream",
+        "Content-Length": String(sent.length),
+      },
       body: new Uint8Array(sent),
     };
   const name = codecs[route]?.body;

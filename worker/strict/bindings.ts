@@ -52,7 +52,22 @@ export function strictEnv(env: Env, caller: () => Caller): Env {
     const service = env[key];
     return [key, service && { fetch: countedFetch(service.fetch.bind(service)) }];
   });
-  return { ...env, ...Object.fromEntries([...namespaces, ...services]) };
+  const IMAGES = env.IMAGES && strictBucket(env.IMAGES, caller);
+  return { ...env, IMAGES, ...Object.fromEntries([...namespaces, ...services]) };
+}
+
+/** Each operation on R2 is a subrequest. */
+function strictBucket(bucket: R2Bucket, caller: () => Caller): R2Bucket {
+  const call = (method: string | symbol, args: unknown[]): Promise<unknown> => {
+    caller().admit(`r2.${String(method)}`);
+    return Reflect.get(bucket, method).apply(bucket, args).finally(tick);
+  };
+  return new Proxy(bucket, {
+    get:
+      (_, method) =>
+      (...args: unknown[]) =>
+        call(method, args),
+  });
 }
 
 /** Local workerd has no jurisdictions. */

@@ -110,7 +110,7 @@ export class Checkout {
   }
 
   /** What wrangler sends; test/e2e/wrangler.slow.test.ts runs the real one. */
-  async upload({ name, variables, secrets }: Upload): ReturnType<Wrangler["deploy"]> {
+  async upload({ name, variables, secrets, images }: Upload): ReturnType<Wrangler["deploy"]> {
     const { platform, configuration } = this;
     const typed = (type: string, texts: object) =>
       Object.entries(texts).map(([name, text]) => ({ name, type, text }));
@@ -118,6 +118,9 @@ export class Checkout {
       bindings: [
         { name: "MASTER", type: "durable_object_namespace", class_name: "MasterObject" },
         { name: "DIRECTORY", type: "durable_object_namespace", class_name: "DirectoryObject" },
+        ...(images
+          ? [{ ...images, name: "IMAGES", type: "r2_bucket", bucket_name: images.name }]
+          : []),
         ...typed("plain_text", { ...configuration.variables, ...variables }),
         ...typed("secret_text", revealAll(secrets)),
       ],

@@ -53,6 +53,7 @@ export class Platform {
   /** The Worker's name by host name. */
   readonly domains = new Map<string, string>();
   readonly dnsRecords = new Set<string>();
+  readonly buckets: string[] = [];
   /** May answer in place of the platform. */
   intercept: (request: Request) => Response | Promise<Response> | undefined = () => undefined;
   readonly api = new Hono()
@@ -64,6 +65,15 @@ export class Platform {
         : failure(403, 10_000, "Authentication error");
     })
     .get("/memberships", () => success(this.accounts.map((account) => ({ account }))))
+    .get("/accounts/account-1/r2/buckets", () =>
+      success({ buckets: this.buckets.map((name) => ({ name })) }),
+    )
+    .get("/accounts/account-1/r2/buckets/:name", ({ req }) =>
+      this.buckets.includes(req.param("name")) ? success({}) : failure(404, 10_006, "not found"),
+    )
+    .post("/accounts/account-1/r2/buckets", async ({ req }) =>
+      success(this.buckets.push((await req.json()).name)),
+    )
     .route(WORKERS, this.#accountRoutes())
     .route(`${WORKERS}/scripts`, this.#workerRoutes());
 

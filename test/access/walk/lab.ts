@@ -10,6 +10,7 @@ import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { Secret } from "../../../worker/std/secret.ts";
 import { addRun, paperView, responseOf } from "../../agent/api/paper-view.ts";
 import { type Sent, TestDeployment } from "../../control-plane/deployment.ts";
+import { MemoryBucket } from "../../support/memory-bucket.ts";
 import { Stream } from "./stream.ts";
 
 export const MARK = "topsecret";
@@ -83,7 +84,7 @@ async function siteWithBucket(): Promise<TestDeployment> {
       ? new Response(`${MARK}-output`, { headers })
       : new Response("<Code>NoSuchKey</Code>", { status: 404 }),
   );
-  site.options = { bucket };
+  site.options = { bucket, blobs: new MemoryBucket() };
   site.newEdge();
   return site;
 }

@@ -9,6 +9,7 @@ import {
   type Lab,
   MARK,
   OWNER,
+  ROLE,
   registration,
   reserved,
   ROLE as role,
@@ -98,6 +99,10 @@ export const agentParts: Parts = {
 };
 
 /** `path` is what follows the endpoint's own path. */
+/** The digest of no bytes. */
+const EMPTY = "sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+const BLOB = `?role=${ROLE}&digest=${EMPTY}`;
+
 const get = (path = ""): Asked => ({ path });
 const post = (body: unknown, path = ""): Asked => ({ path, body });
 const put = (body: unknown, path = ""): Asked => ({ path, body, method: "PUT" });
@@ -128,6 +133,10 @@ const builtInRequests: Requests = {
   "/marathon/ping": [get()],
   "/services/endpoints": [get()],
   "/services": [get(), post(app)],
+  "/blobs/check": [post({ digests: [EMPTY] }, `?role=${ROLE}`)],
+  "/blobs/part": [put("", `${BLOB}&part=${EMPTY}`)],
+  "/blobs/commit": [post({ parts: [], layers: [] }, BLOB)],
+  "/blobs/prune": [post({}, `?role=${ROLE}`)],
   "/volumes/archive": [get("?id=none"), put("", "?id=none")],
   "/volumes": [get()],
   "/runs": [get(), post({ command: "true", role })],
@@ -214,6 +223,7 @@ function linkRequests({ session, framework }: Lab): Requests {
     "/agent-link/v1/join": [post({ public_key: KEY, hostname: "new" })],
     "/agent-link/v1/token": [post({ agent_id: session.agent_id })],
     "/agent-link/v1/register": [post(registration(session.session_id, session.agent_id))],
+    "/agent-link/v1/blob": [get(BLOB)],
     "/agent-link/v1/output": [post(session)],
     "/agent-link/v1/secrets": [
       post({ ...session, framework_id: { value: framework.frameworkId }, names: ["s"] }),

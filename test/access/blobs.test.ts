@@ -1,0 +1,143 @@
+/** Who may store and read built images, what the store accepts, and when it deletes them. */
+import { gzipSync } from "node:zlib";
+import { expect, test, vi } from "vitest";
+import { PART_BYTES, STORED_IMAGE } from "../../worker/protocol/blobs.ts";
+import { Operator } from "../../worker/sdk/operator.ts";
+import { inProcessTransport } from "../../worker/sdk/transport.ts";
+import { app, openShell } from "../frameworks/api/shell.ts";
+import { digestOf } from "../support/image-registry.ts";
+import { MemoryBucket } from "../support/memory-bucket.ts";
+
+const { signal } = new AbortController();
+
+async function openStore(options = {}) {
+  const shell = await openShell({ secure: true, ...options });
+  const { site, url, fetch } = shell.cluster;
+  const bucket = new MemoryBucket();
+  site.options = { blobs: bucket };
+  site.newEdge();
+  const client = (token = site.admin, prefix = "") => {
+    const transport = inProcessTransport(fetch);
+    const { blobs } = new Operator({ master: url + prefix, transport, credentials: { token } });
+    const put = async (text, { layers = [], data = gzipSync(text), ...given } = {}) => {
+      const [blob, part] = [{ digest: digestOf(text), signal, ...given }, digestOf(data)];
+      await blobs.putPart(data, { ...blob, part });
+      await blobs.commit({ parts: [part], layers }, blob);
+      return blob.digest;
+    };
+    return { blobs, put, token };
+  };
+  const team = async (role: string) =>
+    client((await site.token({ kind: "framework", principal: role, roles: [role] })).token);
+  return { ...shell, ...client(), site, bucket, client, team };
+}
+
+test("a team can neither find, read nor replace another team's layers", async () => {
+  const { team, site, bucket } = await openStore();
+  const [red, blue] = [await team("red"), await team("blue")];
+  const digest = await red.put("layer");
+  expect(await red.blobs.check([digest])).toEqual([]);
+  expect(await blue.blobs.check([digest])).toEqual([{ digest, parts: [] }]);
+  const denied = "Not authorized to use the role 'red'";
+  await expect(blue.blobs.check([digest], { role: "red" })).rejects.toThrow(denied);
+  await expect(blue.put("other", { digest, role: "red" })).rejects.toThrow(denied);
+  await expect(blue.put("other", { role: "blue/../red" })).rejects.toThrow("not a valid role");
+  const path = `/agent-link/v1/blob?role=red&digest=${digest}`;
+  expect(await site.status(path, { as: blue.token })).toBe(403);
+
+  const index = bucket.objects.get(`default/red/${digest}/index`).data;
+  await red.put("other", { digest });
+  expect(bucket.objects.get(`default/red/${digest}/index`).data).toEqual(index);
+});
+
+test("a blob exists only once its parts have given its digest", async () => {
+  const { put, blobs } = await openStore();
+  const digest = digestOf("layer");
+  await expect(put("other", { digest })).rejects.toThrow("does not have the digest");
+  await expect(put("layer", { data: Buffer.from("layer") })).rejects.toThrow("is not gzip");
+  await expect(put(Buffer.alloc(PART_BYTES + 1))).rejects.toThrow("at most 8000000 bytes");
+  await expect(put("layer", { digest: "../index" })).rejects.toThrow("digest: must be sha256:");
+  const absent = { parts: [digestOf("absent")], layers: [] };
+  await expect(blobs.commit(absent, { digest, signal })).rejects.toThrow("is missing");
+  expect(await blobs.check([digest])).toMatchObject([{ digest }]);
+  expect(await blobs.check([await put("layer"), await put(Buffer.alloc(PART_BYTES))])).toEqual([]);
+});
+
+test("pruning keeps what any version, job or run names, and what was checked within a day", async () => {
+  const { put, blobs, bucket, deploy, operator } = await openStore();
+  const image = async (name) =>
+    STORED_IMAGE + (await put(name, { layers: [await put(`${name} layer`)] }));
+  for (const name of ["old", "new"])
+    expect(await deploy(app("/web", { image: await image(name) }))).toMatchObject({ code: 0 });
+  await operator.call("POST /jobs", {}, { name: "job", image: await image("job") });
+  const files = [{ name: "a", digest: await put("file") }];
+  await operator.call("POST /runs", {}, { command: "true", files });
+  const checked = await put("checked");
+  const kept = [...bucket.objects.keys()];
+  await image("unused");
+  await expect(put("abandoned", { digest: digestOf("x") })).rejects.toThrow();
+
+  bucket.age(23);
+  expect(await blobs.prune({ signal })).toEqual({ deleted: 0 });
+  await blobs.check([checked]);
+  bucket.age(3);
+  expect(await blobs.prune({ signal })).toEqual({ deleted: 3 });
+  expect([...bucket.objects.keys()]).toEqual([...kept, "default/pruned"]);
+});
+
+test("pruning deletes nothing if the definitions cannot be read to the end", async () => {
+  const { put, blobs, bucket, cluster } = await openStore();
+  const digest = await put("layer");
+  bucket.age(48);
+  vi.spyOn(cluster.plane.cluster, "framework").mockReturnValue({
+    request: async () => new Response("{}\n"),
+  });
+  await expect(blobs.prune({ signal })).rejects.toThrow("could not be read to the end");
+  expect(await blobs.check([digest])).toEqual([]);
+});
+
+test("a cluster has blobs of its own, which are deleted with it", async () => {
+  const { put, site, client, bucket } = await openStore();
+  const digest = await put("layer");
+  const kept = [...bucket.objects.keys()];
+  await site.json("/clusters", { body: { name: "blue" } });
+  const blue = client(site.admin, "/c/blue");
+  expect(await blue.blobs.check([digest])).toHaveLength(1);
+  for (const text of ["layer", "second", "third"]) await blue.put(text);
+  await site.json("/clusters/blue", { method: "DELETE" });
+  expect([...bucket.objects.keys()]).toEqual(kept);
+});
+
+test("an agent that cannot download blobs gets no task that needs one", async () => {
+  const { deploy, put } = await openStore({ agents: [{ lacks: ["blobs"] }] });
+  const digest = await put("content");
+  for (const fields of [{ image: STORED_IMAGE + digest }, { files: [{ name: "a", digest }] }])
+    expect((await deploy(app("/web", fields))).err).toContain("too old to download built images");
+});
+
+test("without R2, build asks for a registry, and other definitions work", async () => {
+  const { deploy, services } = await openShell();
+  const built = app("/web", { build: "." });
+  expect((await deploy(built)).err).toContain("cannot store images; use --registry");
+  expect((await deploy(built, "--registry example.com/web --plan")).code).toBe(0);
+  expect((await deploy(built, "--registry example.com/web:1")).err).toContain("without a tag");
+  await expect(services.deploy(built)).rejects.toThrow("build: needs Docker on your computer");
+  expect((await deploy(app("/web", { image: "nginx" }))).code).toBe(0);
+});
+
+test.each([
+  [{ build: 1 }, "/web: build: must be a folder"],
+  [{ build: "absent" }, "absent is not a folder"],
+  [{ build: { dockerFile: "x" } }, "did you mean 'dockerfile'?"],
+  [{ build: { args: ["A=1"] } }, "build.args: must be a map of strings"],
+  [{ build: ".", image: "nginx" }, "either 'build' or 'image'"],
+  [{ build: "." }, "'build' needs the docker command"],
+])("%j changes nothing, and says why", async (fields, message) => {
+  const { run, services } = await openStore();
+  const result = await run("deploy -", {
+    input: app("/web", fields),
+    environment: { PATH: "/absent" },
+  });
+  expect(result).toMatchObject({ code: 1, err: expect.stringContaining(message) });
+  expect((await services.list()).services).toEqual([]);
+});
