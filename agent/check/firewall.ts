@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
-import { bridgeDevice } from "../containerizer/network/default-bridge.ts";
+import { bridgeDevice, PRIVATE_SUBNET } from "../containerizer/network/default-bridge.ts";
 import { readMachine, withDiscovered } from "../discovery/machine.ts";
 import type { Config } from "../options/config.ts";
 import type { Check, Finding } from "./machine.ts";
@@ -101,6 +101,7 @@ function needsOf(config: Config): readonly Need[] {
   }
   const bridges = [
     ...(config.containerizer === "cgroups" ? [bridgeDevice(config.networks.bridgeSubnet)] : []),
+    ...[bridgeDevice(PRIVATE_SUBNET)].filter((device) => device in networkInterfaces()),
     ...(existsSync("/sys/class/net/docker0") ? ["docker0"] : []),
   ];
   for (const bridge of config.servesTaskDns ? bridges : []) {

@@ -119,6 +119,34 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
 
   test("other groups, other roles, the bridge and the machine cannot connect", expectIsolation);
 
+  test("a pod's containers reach the project at once, and a run cannot join", async () => {
+    const containers = ["a", "b"].map((name) => ({
+      name,
+      resources: { cpus: 0.1, mem: 32 },
+      exec: { command: { shell: "redis-cli -h db incr pods; exec sleep 1000" } },
+    }));
+    const networks = [{ name: "rimrock-private" }];
+    const constraints = [{ fieldName: "hostname", operator: "IS", value: node.name }];
+    const scheduling = { placement: { constraints } };
+    bed.control.write(
+      "/tmp/pod.json",
+      JSON.stringify({ id: "/shop/pod", containers, networks, scheduling }),
+    );
+    await bed.sh("rimrock service deploy /tmp/pod.json --wait");
+    await soon(() => run(`${inDb} redis-cli get pods`)).toBe("2");
+    const submitted = await bed.sh("rimrock run --network rimrock-private -- true 2>&1 || :");
+    expect(submitted).toMatch(/only for services/);
+  });
+
+  test("a tenant's service reaches its own address under strict isolation", async () => {
+    await bed.operator.isolation.set({ mode: "strict" });
+    const healthChecks = [{ protocol: "COMMAND", command: { value: "redis-cli -h db -p 7 ping" } }];
+    bed.control.write("/tmp/db.json", JSON.stringify(redis("/team/db", 7, { healthChecks })));
+    await bed.sh(`token=$(rimrock token create --kind framework --principal team)
+      RIMROCK_TOKEN=$token rimrock service deploy /tmp/db.json --wait`);
+    expect(await run("pgrep -u nobody -cf '^redis-server'")).toBe("1");
+  });
+
   test("a published port opens on the service's machine and on routers only", async () => {
     expect(await get(router.address)).toBe("v1");
     expect(await run("curl -sS localhost")).toBe("v1");
@@ -164,9 +192,14 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
     await node.sh("nft flush ruleset");
     expect(await run(`${inDb} curl -sS front`)).toBe("v2");
     await expectIsolation();
-    bed.startAgent(node);
+    // As after an upgrade, a new gateway process takes over the published ports.
+    await node.sh(
+      `sed -i 's/"digest":"/&old/' /proc/$(pgrep -f 'rimrock-gateway[.]mjs')/cwd/process.json`,
+    );
+    await says(bed.startAgent(node), /gateway process \d+ now serves/);
     await deploy(bed, web("v3", 1));
     await soon(() => get(node.address)).toBe("v3");
+    await says(bed.start(process.execPath, "-e", UDP_CLIENT, node.address, "125"), /got v3/);
   });
 
   test("a project comes back after a reboot without the control plane", async () => {
@@ -174,7 +207,7 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
     node.powerOff();
     await bed.powerOn(node);
     await soon(() => get(`${node.address}/late`)).toBe("v3");
-    await soon(() => run("pgrep -cf '^redis-server .:'")).toBe("4");
+    await soon(() => run("pgrep -cf '^redis-server .:'")).toBe("5");
     await expectIsolation();
   });
 });

@@ -98,7 +98,7 @@ test("bad files and backups do not stop the other networks", () => {
   expect(findNetwork(options, "red")).toEqual({
     ok: false,
     error: expect.stringMatching(
-      /'red' is not defined .* has blue, mesos-bridge\. Skipped .*1.conf/,
+      /'red' is not defined .* has blue, mesos-bridge, rimrock-private\. Skipped .*1.conf/,
     ),
   });
 });

@@ -124,3 +124,20 @@ test("pending work starts on any agent once the cluster is trusted again", async
   await operator.isolation.set({ mode: "trusted" });
   expect(await places()).toEqual(["old free"]);
 });
+
+test("a tenant may use the private network, and publish only ports above 1023", async () => {
+  const { post, beStrict } = await withTenant();
+  await beStrict();
+  const publishing = (port: number) =>
+    post(
+      "/v2/apps",
+      app("web", {
+        role: "web",
+        networks: [{ mode: "container", name: "rimrock-private" }],
+        container: { type: "MESOS", portMappings: [{ containerPort: 80, hostPort: 0 }] },
+        rimrock: { publish: [{ port, containerPort: 80 }] },
+      }),
+    );
+  expect((await publishing(1023)).text).toContain("does not allow publishing port 1023");
+  expect((await publishing(1024)).status).toBe(201);
+});

@@ -256,3 +256,47 @@ test("plans still see the agents of an older master, which does not know network
   const { machines } = await surveyMachines(operator, { limit: 10, wantsDetails: false });
   expect(machines).toMatchObject([{ hostname: "old", lacks: NO_DOCKER }]);
 });
+
+const PRIVATE = { ...FULL, networks: [BRIDGE, { name: "rimrock-private", maps_ports: true }] };
+const HTTP = { port: 80, containerPort: 8000 };
+const member = (id: string, fields = {}) =>
+  app(id, {
+    ...on("rimrock-private"),
+    ports: [{ port: 8000, hostPort: 0 }, { port: 9000 }],
+    rimrock: { publish: [HTTP] },
+    ...fields,
+  });
+
+test("a published port is listed, and belongs to one service", async () => {
+  const { deploy, run, services } = await openShell({ agents: [PRIVATE] });
+  const plan = (input: object) => run("deploy - --dry-run", { input });
+  expect((await plan(member("/shop/web"))).out).toContain("Published ports: 80/tcp -> 8000");
+  await deploy(member("/shop/web"));
+  expect((await run("show /shop/web")).out).toMatch(/published.* 80\/tcp -> 8000/i);
+  expect((await services.endpoints())[0]?.instances[0]?.addresses).toMatchObject([
+    { port: 31_000 },
+    null,
+  ]);
+  expect((await plan(member("/blog/web"))).err).toContain("80/tcp, because /shop/web does");
+  expect((await plan(member("/x", { role: "x" }))).err).toContain("a service in another role does");
+  const moved = { id: "/shop", apps: [member("new"), member("web", { rimrock: {} })] };
+  expect((await plan(moved)).out).toContain("Published ports");
+});
+
+test.each([
+  [BRIDGED, "needs 'networks: [{name: rimrock-private}]'"],
+  [on("rimrock-private", "blue"), "cannot combine rimrock-private"],
+  [{ ports: [] }, "needs {port: 8000, hostPort: 0, protocol: tcp}"],
+  [{ rimrock: { publish: [{ ...HTTP, protocol: "udp" }] } }, "protocol: udp}"],
+  [{ rimrock: { publish: [HTTP, HTTP] } }, "repeats 80/tcp"],
+  [{ rimrock: { aliases: ["two\nlines"] } }, "must be a name"],
+  [{ rimrock: { aliases: ["10.0.0.1"] } }, "must be a name"],
+  [{ rimrock: { hosts: [{ host: "a.example.com", port: 9000 }] } }, "routers cannot reach"],
+  [{}, "too old to use the network 'rimrock-private'"],
+])("the plan explains why %j cannot use the private network", async (fields, message) => {
+  const { run } = await openShell({ agents: [FULL] });
+  const { out, err } = await run("deploy - --dry-run", {
+    input: member("/shop/web", fields),
+  });
+  expect(out + err).toContain(message);
+});

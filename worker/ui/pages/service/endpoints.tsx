@@ -3,6 +3,7 @@ import type { Service } from "../../../protocol/services/answers.ts";
 import {
   addressText,
   dnsNameOf,
+  publishedText,
   type ServiceEndpoints,
   type ServingInstance,
 } from "../../../protocol/services/endpoints.ts";
@@ -34,6 +35,7 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
               <Url url={url} />
             </div>
           )),
+          "Published ports": publishedText(service.definition.rimrock.publish),
           "DNS name": <Copyable text={dnsNameOf(id)} />,
           ...Object.fromEntries(addresses),
           "IP addresses": ports.length === 0 && <Some texts={instances.map(({ ip }) => ip)} />,

@@ -1,0 +1,117 @@
+/** Stable addresses and published ports. test/network has the same on real agents. */
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import type { Member } from "../../agent/containerizer/network/projects.ts";
+import type { Listed } from "../../agent/endpoints/copy.ts";
+import { PortServer } from "../../agent/gateway/port-server.ts";
+import { Publisher } from "../../agent/gateway/publisher.ts";
+import { describeProject } from "../../agent/private-network/project.ts";
+import { LIMITS } from "../../agent/router/limits.ts";
+import { projectOf } from "../../worker/protocol/networks.ts";
+import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
+import { ok } from "../../worker/std/result.ts";
+
+const SHOP = projectOf({ id: "/shop/web" });
+
+function listed(id: string, entry = {}, role = "*"): Listed {
+  const own = { aliases: [], published: [], launches: [], ready: [], ...entry };
+  return { id, role, number: 1, service: "UNKNOWN", private: own };
+}
+
+test("a stable address leads to ready instances, or else to running ones", () => {
+  const members = ["a", "b"].map(
+    (ip) => ({ service: "/shop/web", launch: `${ip}.1`, ip }) as Member,
+  );
+  const backends = (...services: Listed[]) => [
+    ...describeProject(SHOP, members, services).backends.values(),
+  ];
+  expect(backends(listed("/shop/web", { ready: ["b.1"] }))).toEqual([["b"]]);
+  expect(backends(listed("/shop/web", { ready: ["b.0"] }))).toEqual([["a", "b"]]);
+  expect(backends()).toEqual([["a", "b"]]);
+});
+
+test("services keep their own names and addresses, despite aliases and equal hashes", () => {
+  const { names } = describeProject(
+    SHOP,
+    [],
+    [
+      listed("/shop/an", { aliases: ["C0", "Both"] }),
+      listed("/shop/c0", { aliases: ["an", "both"] }, "marathon"),
+      listed("/shop/rival", {}, "rival"),
+      listed("/shop/inner/db"),
+    ],
+  );
+  expect([...names.keys()]).toEqual(["an", "c0", "both"]);
+  expect(names.get("c0")).not.toBe(names.get("an"));
+  expect(names.get("both")).toBe(names.get("an"));
+});
+
+async function program(serve: (socket: Socket) => void = () => {}) {
+  const server = createServer({ allowHalfOpen: true }, serve).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  onTestFinished(() => void server.close());
+  return { server, ip: "127.0.0.1", port: (server.address() as AddressInfo).port };
+}
+
+async function clientOf(targets: readonly Address[], limits = {}): Promise<Socket> {
+  const { server, ip, port } = await program();
+  const published = new PortServer("80/tcp", () => targets, { ...LIMITS, ...limits });
+  published.adopt(server);
+  return connect(port, ip);
+}
+
+test.each([0, 8_000_000])(
+  "a published port skips a stopped instance, and passes %d bytes and a half-close",
+  async (size) => {
+    const [stopped, echo] = [await program(), await program((it) => it.pipe(it))];
+    stopped.server.close();
+    const sent = randomBytes(size);
+    expect((await buffer((await clientOf([stopped, echo])).end(sent))).equals(sent)).toBe(true);
+  },
+);
+
+test("a published port resets a connection that breaks, has no instance or is one too many", async () => {
+  const crashing = await program((it) => it.once("data", () => it.resetAndDestroy()));
+  const client = await clientOf([crashing]);
+  client.write("request");
+  await expect(buffer(client)).rejects.toThrow("ECONNRESET");
+  await expect(buffer(await clientOf([], { emptyWaitMs: 0 }))).rejects.toThrow("ECONNRESET");
+  await expect(buffer(await clientOf([crashing], { connections: 0 }))).rejects.toThrow(
+    "ECONNRESET",
+  );
+});
+
+test("another program keeps its port while it or the agent restarts", async () => {
+  const { server, port } = await program();
+  const folder = mkdtempSync(join(tmpdir(), "publisher-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const key: PortKey = `${port}/tcp`;
+  let nowMs = 0;
+  function agent() {
+    const publishedPorts: PortKey[] = [];
+    const publisher = new Publisher({
+      gateway: { publishedPorts, listen: async (_, at) => ok(at ? publishedPorts.push(key) : 0) },
+      services: () => [listed("/web", { published: [{ key, port: 0 }] })],
+      master: new URL("http://cluster.test"),
+      file: join(folder, "busy"),
+      monotonicMs: () => nowMs,
+      log() {},
+    });
+    return () => publisher.update().then(() => publisher.warningOf("/web") ?? publishedPorts);
+  }
+  expect(await agent()()).toMatch(/another program uses it/);
+  server.close();
+  const restarted = agent();
+  nowMs = 59_999;
+  expect(await restarted()).toMatch(/another program uses it/);
+  nowMs = 60_000;
+  expect(await restarted()).toEqual([key]);
+  // A second agent of the cluster on this machine has nothing to open or report.
+  expect(await agent()()).toEqual([]);
+});
