@@ -36,7 +36,7 @@ export class Publisher {
   readonly #turns = new Semaphore(1);
   /** When another program last had each port. */
   readonly #busyMs = new Map<string, number>();
-  /** Abstract sockets, which show the cluster's other agents on this machine that a port is open. */
+  /** Abstract sockets, which show the cluster's other local agents that a port is open. */
   readonly #markers = new Map<PortKey, Server>();
   #warnings = new Map<string, string>();
 

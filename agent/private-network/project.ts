@@ -16,7 +16,7 @@ export interface Project {
 }
 
 /**
- * `listed`: all services, oldest first. It says only which instances are ready. Their addresses come
+ * `listed`: all services, oldest first. It says which instances are ready. Their addresses come
  * from `members`, because an outdated one may belong to another project by now.
  */
 export function describeProject(

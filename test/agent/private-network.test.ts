@@ -17,9 +17,9 @@ import { projectOf } from "../../worker/protocol/networks.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
 import { ok } from "../../worker/std/result.ts";
 
-const SHOP = projectOf({ id: "/shop/web" });
+const SHOP = projectOf({ id: "/shop/web", role: "marathon" });
 
-function listed(id: string, entry = {}, role = "*"): Listed {
+function listed(id: string, entry = {}, role = "marathon"): Listed {
   const own = { aliases: [], published: [], launches: [], ready: [], ...entry };
   return { id, role, number: 1, service: "UNKNOWN", private: own };
 }
@@ -42,8 +42,8 @@ test("services keep their own names and addresses, despite aliases and equal has
     [],
     [
       listed("/shop/an", { aliases: ["C0", "Both"] }),
-      listed("/shop/c0", { aliases: ["an", "both"] }, "marathon"),
-      listed("/shop/rival", {}, "rival"),
+      listed("/shop/c0", { aliases: ["an", "both"] }),
+      listed("/shop/rival", {}, "*"),
       listed("/shop/inner/db"),
     ],
   );

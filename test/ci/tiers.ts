@@ -51,6 +51,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "network/names": ["agent/dns/", "agent/endpoints/", "agent/containerizer/"],
   "simulator/built-ins": ["worker/frameworks/", "agent/core/", "test/simulator/"],
   "network/offline": ["agent/core/", "agent/shell/", "agent/endpoints/"],
+  "network/private-network": [
+    "agent/private-network/",
+    "agent/gateway/",
+    "agent/containerizer/network/",
+  ],
   "simulator/jobs": ["worker/frameworks/jobs/", "worker/frameworks/core/", "test/simulator/"],
   "simulator/large-teardown": ["worker/core/framework/", "test/simulator/"],
   "simulator/services": ["worker/frameworks/services/", "agent/core/", "test/simulator/"],

@@ -141,8 +141,11 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
   test("a tenant's service reaches its own address under strict isolation", async () => {
     await bed.operator.isolation.set({ mode: "strict" });
     const healthChecks = [{ protocol: "COMMAND", command: { value: "redis-cli -h db -p 7 ping" } }];
-    bed.control.write("/tmp/db.json", JSON.stringify(redis("/team/db", 7, { healthChecks })));
-    await bed.sh(`token=$(rimrock token create --kind framework --principal team)
+    bed.control.write(
+      "/tmp/db.json",
+      JSON.stringify(redis("/team/db", 7, { healthChecks, role: "team" })),
+    );
+    await bed.sh(`token=$(rimrock token create --kind framework --principal team --role team)
       RIMROCK_TOKEN=$token rimrock service deploy /tmp/db.json --wait`);
     expect(await run("pgrep -u nobody -cf '^redis-server'")).toBe("1");
   });

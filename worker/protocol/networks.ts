@@ -2,7 +2,6 @@
 
 import { cutText } from "../std/cut-text.ts";
 import type { AgentLimits, AgentNetwork } from "./rimrock/checks.ts";
-import { teamOf } from "./services/endpoints.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 /** The CNI network of bridge mode. It has Marathon's default name. */
@@ -79,5 +78,6 @@ export function isOnPrivateNetwork({
 
 /** Equal for the services that may connect to each other: those of one group and role. */
 export function projectOf({ id, role }: { readonly id: string; readonly role?: string }): string {
-  return `${id.slice(0, id.lastIndexOf("/"))} ${teamOf(role)}`;
+  // Not `teamOf`: a tenant may use `*`, and must not get into the projects of `marathon`.
+  return `${id.slice(0, id.lastIndexOf("/"))} ${role ?? "*"}`;
 }

@@ -132,7 +132,7 @@ test("a tenant may use the private network, and publish only ports above 1023", 
     post(
       "/v2/apps",
       app("web", {
-        role: "web",
+        role: "*",
         networks: [{ mode: "container", name: "rimrock-private" }],
         container: { type: "MESOS", portMappings: [{ containerPort: 80, hostPort: 0 }] },
         rimrock: { publish: [{ port, containerPort: 80 }] },
