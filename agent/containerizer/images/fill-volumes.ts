@@ -25,11 +25,12 @@ export async function fillVolumes(
   tree: LayeredTree,
   folders: readonly AgentFolder[] = [],
 ): Promise<Result<void, LaunchError>> {
-  for (const { path, fill } of folders) {
+  for (const folder of folders) {
+    const { path, fill } = folder;
     if (fill === undefined) continue;
     try {
       if (existsSync(fill.staged)) moveIn(fill.staged, path);
-      if (isEmptyDirectory(path)) await fillVolume(tree, path, fill);
+      if (isEmptyDirectory(path)) await fillVolume(tree, folder, fill);
     } catch (cause) {
       const why = `the image's files cannot be copied into it: ${errnoOf(cause)}`;
       return err({ code: "VOLUME_REFUSED", containerPath: fill.from, why });
@@ -40,7 +41,7 @@ export async function fillVolumes(
 
 async function fillVolume(
   tree: LayeredTree,
-  volume: string,
+  { path: volume, isHandedOver }: AgentFolder,
   { from, scratch, staged }: NonNullable<AgentFolder["fill"]>,
 ): Promise<void> {
   const source = tree.resolve(from);
@@ -59,6 +60,8 @@ async function fillVolume(
     }
     // Another launch may have been faster. Nothing yields from here to the last move.
     if (!isEmptyDirectory(volume)) return;
+    // An image that brings no files must not take the volume from the user who has it.
+    if (!isHandedOver && lstatSync(volume).uid !== 0 && isEmptyDirectory(copy)) return;
     copyAttributes(source.found.stat, volume);
     renameSync(copy, staged);
     moveIn(staged, volume);

@@ -133,3 +133,18 @@ test("the first service takes an agent that suits all, and says so while there i
   await it.run("scale /shop/web 3");
   expect((await it.get("web")).why).toContain("run together on agent right");
 });
+
+test("another principal cannot mount or destroy a volume that it finds kept", async () => {
+  const it = await openProject(undefined, { secure: true });
+  const post = async (principal, path, body) => {
+    const token = await it.cluster.token({ kind: "framework", principal });
+    const { status } = await it.cluster.request("POST", path, body, { token });
+    await it.cluster.advance(5_000);
+    return status;
+  };
+  await post("ann", "/services", user("/shop/web"));
+  await post("ann", "/services/delete?id=/shop/web");
+  expect(await post("bob", "/services", user("/shop/mine"))).toBe(403);
+  expect(await post("bob", "/services/delete?id=/shop&volumes=true")).toBe(403);
+  expect(await it.volumes()).toMatchObject([{ state: "kept" }]);
+});

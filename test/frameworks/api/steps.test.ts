@@ -197,3 +197,26 @@ test.each([
   const it = await openProject();
   expect((await it.deploy({ id: "/shop", apps })).err).toContain(message);
 });
+
+test("a failure that was rolled back does not hold up a later step", async () => {
+  const file = (cmd, first = "first") => [
+    app("db", { cmd: first, rimrock: { step: true } }),
+    ...withStep(cmd).slice(1),
+  ];
+  const it = await openProject();
+  await it.apply(...file("v1"));
+  for (const cmd of ["first", "migrate"]) await it.end(cmd);
+  await it.apply(...file("v1", "broken"));
+  await it.end("broken", "TASK_FAILED");
+  await it.apply(...file("v2"));
+  expect(it.running()).toEqual(["migrate", "v1"]);
+});
+
+test("a cancellation does not start the version whose step had failed before", async () => {
+  const it = await openProject();
+  await it.apply(...withStep("v1"));
+  await it.end("migrate", "TASK_FAILED");
+  await it.apply(...withStep("v2"));
+  await it.run("cancel /shop/web");
+  expect([(await it.get("migrate")).state, it.running()]).toEqual(["failed", ["db"]]);
+});

@@ -146,6 +146,30 @@ export const journeys: Journeys = {
     await secrets.remove("ledger/password");
   },
 
+  "a finished step is completed, and its group's volume is shared": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    const { services } = scene.operator;
+    await services.deploy({
+      id: "/wiki/setup",
+      cmd: "touch media/logo",
+      cpus: 0.1,
+      mem: 32,
+      volumes: [{ shared: "media", path: "media", size: 1 }],
+      rimrock: { step: true },
+    });
+    await visit("services/wiki/setup");
+    await shows(page, "completed", "Shared volume media");
+    await inspect("service-step");
+    await visit("volumes");
+    await shows(page, "/wiki (shared)");
+    await inspect("volumes-shared");
+    await services.delete("/wiki", { volumes: true });
+  },
+
   "troubled services say why, and the overview and the palette lead to them": async ({
     scene,
     page,

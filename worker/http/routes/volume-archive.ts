@@ -80,7 +80,12 @@ async function transfer(
       role: volume.role,
       persistence_id: volume.id,
       is_live: use === "download-live",
-      upload: part && { ...part, size_mb: volume.size_mb, keeps_set_id },
+      // A shared volume may outgrow its reservation, and its backup must still be restorable.
+      upload: part && {
+        ...part,
+        size_mb: volume.shared_by ? Number.MAX_SAFE_INTEGER : volume.size_mb,
+        keeps_set_id,
+      },
     },
     request_id: principal.requestId,
     ...(principal.proof && { proof: principal.proof }),

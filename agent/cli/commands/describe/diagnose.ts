@@ -215,14 +215,18 @@ const DIAGNOSERS: {
     };
   },
   volume: async ({ operator }, id) => {
-    const { state, why, service } = await operator.volumes.get(id);
+    const { state, why, service, shared_by } = await operator.volumes.get(id);
     return {
       state,
       healthy: state === "in-use" && why === undefined,
       reason: why ?? VOLUME_STATES[state].replace("SERVICE", service),
       next: applicable([
-        [state === "detached", `volume attach ${id}`, `attach it to ${service}`],
-        [state === "idle" || state === "creating", `why service ${service}`, "explain its service"],
+        [state === "detached" && !shared_by, `volume attach ${id}`, `attach it to ${service}`],
+        [
+          state === "idle" || state === "creating",
+          `why service ${shared_by?.[0] ?? service}`,
+          "explain its service",
+        ],
         [true, `volume show ${id}`, "show its size and agent"],
       ]),
     };

@@ -19,6 +19,7 @@ import {
   isResident,
   type RunSpec,
   schedulingOf,
+  sharedVolumesOf,
 } from "../../../../worker/protocol/services/run-spec.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import type { Change } from "../../../../worker/std/table.ts";
@@ -227,7 +228,8 @@ export class Rules {
     const agentId = this.#instances.get(instanceId)?.site?.agentId;
     const aim = this.#aims.get(spec.id);
     const { set, everyAgent } = (aim?.spec ?? spec).rimrock;
-    const isPinned = set !== undefined || everyAgent || isResident(spec);
+    const isPinned =
+      set !== undefined || everyAgent || isResident(spec) || sharedVolumesOf(spec).length > 0;
     return isPinned && [...this.#drains.values()].some((id) => id === agentId);
   }
 

@@ -18,6 +18,7 @@ import {
   type Shape,
 } from "./definitions.ts";
 import { PoolUser } from "./pool.ts";
+import { ProjectUser } from "./project.ts";
 import { Rules } from "./rules.ts";
 
 export class ServicesWorkload implements Workload<ServicesKinds> {
@@ -26,12 +27,15 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
   readonly #rules = new Rules();
   /** In one world of five. */
   readonly #pool: PoolUser | undefined;
+  /** In every other world. */
+  readonly #project: ProjectUser | undefined;
   /** Hasty users interrupt deployments; patient ones let them finish. */
   readonly #pauseSeconds: number;
 
   constructor(stage: Stage) {
     this.#stage = stage;
     this.#pool = stage.world.options.seed % 5 === 1 ? new PoolUser(stage) : undefined;
+    this.#project = stage.world.options.seed % 2 === 0 ? new ProjectUser(stage) : undefined;
     this.#shapes = randomShapes(stage.world);
     this.#pauseSeconds = stage.world.options.busyMs / 1_000 / stage.world.pick("user", [6, 10, 16]);
   }
@@ -41,6 +45,7 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     for (const { id } of fleet.agents) if (id && world.fault("agentDrained")) void fleet.drain(id);
     if (world.clock.nowMs === world.startMs) await this.#deploy(this.#shapes, "GOOD");
     if (this.#pool) await this.#pool.act();
+    if (this.#project) await this.#project.act();
     if (world.dice("user").below(this.#pauseSeconds) > 0) return;
     const shape = world.pick("user", this.#shapes);
     const service = await client.get<Service>("/services/service", { id: shape.id });
@@ -60,6 +65,7 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
 
   started(process: Process): void {
     this.#rules.started(process);
+    this.#project?.started(process);
   }
 
   signalled(process: Process): void {
@@ -70,6 +76,7 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     this.#rules.checkVolumes();
     const problems = this.#pool ? [await this.#pool.unsettled()] : [];
     for (const shape of this.#shapes) problems.push(await this.#unsettled(shape));
+    if (this.#project) problems.push(await this.#project.unsettled());
     problems.push(await this.#staleCopy());
     return problems.filter(Boolean).join("; ") || undefined;
   }
@@ -129,7 +136,9 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     const kill = () =>
       client.post("/services/kill", { id, mode, instance: world.pick("user", instances).id });
     const leaveOut = () => {
-      const others = [...this.#rules.specs.values()].filter((it) => it.id !== id);
+      const others = [...this.#rules.specs.values()].filter(
+        (it) => it.id !== id && !it.id.startsWith("/shop/"),
+      );
       const file = { id: "/", apps: others.filter((it) => !isPod(it)), pods: others.filter(isPod) };
       return others.length > 0 ? client.post("/services", how, file) : scale();
     };

@@ -15,6 +15,7 @@
  * 8. No two instances share a volume, or a number in a set. No instance's reservation is released.
  * 9. A service with a waiting instance wants offers, has a timer, is in a crash loop, or is a set.
  * 10. A pool stops no instance that was last seen busy in order to shrink.
+ * 11. A step has at most one instance that should run.
  */
 
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
@@ -24,7 +25,7 @@ import { wasLastSeenBusy } from "./autoscaling/pool-readings.ts";
 import { isWaiting } from "./instances/instance-facts.ts";
 import { hasVolumes, holdsItsPlace } from "./instances/instances.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
-import { agentOf, instancesOfService, lockOf } from "./selectors.ts";
+import { agentOf, definitionOf, instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 
 /** The first that is broken, as its number and a sentence. Reads every row. */
@@ -72,6 +73,9 @@ function* targetBreaches(state: State, target: TargetRow): Iterable<string> {
     ...(it.reservation?.volumeIds ?? []),
   ]);
   if (new Set(claims).size < claims.length) yield `8: instances of ${id} share a volume or number`;
+  const isStep = (it: InstanceRow) =>
+    it.goal === "RUNNING" && definitionOf(state, it).spec.rimrock.step;
+  if (instances.filter(isStep).length > 1) yield `11: the step ${id} runs twice`;
   const waits = instances.some((it) => isWaiting(it) && it.member === undefined);
   if (waits && !target.want && target.dueMs === undefined && !target.backoff?.isCrashLoop) {
     yield `9: nothing will launch the waiting instances of ${id}`;

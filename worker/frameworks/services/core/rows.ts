@@ -49,6 +49,8 @@ export interface Definition {
   readonly demandGrant?: Owned | undefined;
   /** For a step: the version that last asked for a run. Absent after a rollback. */
   readonly run?: Version | undefined;
+  /** A cancellation has returned to a run that never completed. It counts as failed. */
+  readonly isRunMissed?: true | undefined;
 }
 
 /** The newest definition. The row goes as soon as a deletion is accepted. */

@@ -180,6 +180,8 @@ function openCold(stored: Stored) {
     history: stored.cold<rows.PastDeployment>("history"),
     /** Keys of `history`: by a deployment's id, and by a service's id and the version. */
     historyKeys: stored.cold<rows.Version>("history_key"),
+    /** By id: the last run of a step that completed. It outlasts the step's deletion. */
+    completedRuns: stored.cold<rows.Version>("completed_run"),
     /** By service id, while it is queued. */
     offers: stored.cold<OfferRecord>("offers"),
     /** By instance or task id: when it was given up while it might still run. */

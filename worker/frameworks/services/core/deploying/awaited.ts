@@ -8,7 +8,14 @@ import { beforeIdOf } from "../../model/steps.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
 import { runStateOf } from "../instances/steps.ts";
 import type { Action, Deployment } from "../rows.ts";
-import { affectedIds, findService, listServices, lockOf, treeOf } from "../selectors.ts";
+import {
+  affectedIds,
+  definitionAt,
+  findService,
+  listServices,
+  lockOf,
+  treeOf,
+} from "../selectors.ts";
 import type { State } from "../state.ts";
 
 const NAMES_LENGTH = 300;
@@ -23,26 +30,35 @@ export function unmetDependency(state: State, id: string): string | undefined {
   if (known && ids.has(known.id) && instancesOf(known.spec) === 0) return known.id;
   // Within one deployment, the steps keep the order.
   const lock = lockOf(state, id);
+  // Rolling a failed step back does not do its work for the services that were waiting for it.
+  const hasFailed = (each: string) =>
+    (known || !lock) &&
+    state.services.get(each)?.spec.rimrock.step &&
+    state.targets.get(each)?.lastRun?.problem;
   // The last is likely to finish last, which saves looking again.
   return [...ids]
     .sort()
-    .findLast((each) => isUnfinished(state, each) && !(lock && lockOf(state, each) === lock));
+    .findLast(
+      (each) =>
+        (isUnfinished(state, each) || hasFailed(each)) && !(lock && lockOf(state, each) === lock),
+    );
 }
 
 function isUnfinished({ services, targets }: State, id: string): boolean {
   const service = services.get(id);
   if (service === undefined || instancesOf(service.spec) === 0) return false;
-  const target = targets.get(id);
-  // Rolling a failed step back does not do its work.
-  if (service.spec.rimrock.step && target?.lastRun?.problem !== undefined) return true;
-  return target?.provedVersion !== service.version;
+  return targets.get(id)?.provedVersion !== service.version;
 }
 
 /** Whether an action also waits for the dependencies outside its deployment. */
 export function keepsOrder(state: State, deployment: Deployment, { id, type }: Action): boolean {
   const { services, targets } = state;
-  const awaits = targets.get(id)?.awaits;
-  if (deployment.isRollBack) return !!awaits && !services.get(awaits)?.spec.rimrock.step;
+  const { awaits, provedVersion } = targets.get(id) ?? {};
+  const isProved = () =>
+    provedVersion && definitionAt(state, id, provedVersion).revision === services.get(id)?.revision;
+  // A rollback waits for no step, unless a cancellation returns to a version that never ran.
+  if (deployment.isRollBack && (!deployment.rollBackOf || isProved()))
+    return !!awaits && !services.get(awaits)?.spec.rimrock.step;
   if (awaits || type === "START") return !!awaits;
   return [id, ...awaitedBy(id, treeOf(state))].some((each) => {
     const service = services.get(each);

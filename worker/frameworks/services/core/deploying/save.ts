@@ -96,7 +96,6 @@ function nextDefinition(
   const isSameConfig =
     before?.revision === revision && changeKind(before.spec, spec) !== "IN_PLACE";
   const isSameCount = isSameConfig && instancesOf(before.spec) === instancesOf(spec);
-  const keepsRun = spec.rimrock.step && !restored && change.run === undefined;
   // Scaling or rolling back must not change the requests that a proven version has passed.
   const isSameRequest = before?.revision === revision && hasSameCheckHosts(before.spec, spec);
   const proven = restored ?? (isSameRequest ? before : undefined);
@@ -117,12 +116,24 @@ function nextDefinition(
     demandGrant: restored
       ? restored.demandGrant
       : demandGrantOf(state, saving.author, { spec, specs: saving.specs }),
-    run: change.run === "NEW" ? version : keepsRun ? before?.run : undefined,
+    ...(spec.rimrock.step && runOf(state, change, version, restored)),
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount
         : undefined,
   };
+}
+
+function runOf(
+  { cold }: State,
+  { id, run, before }: ServiceChange,
+  version: Version,
+  restored: Definition | undefined,
+): Pick<Definition, "run" | "isRunMissed"> {
+  if (restored?.run && restored.run > (cold.completedRuns.get(id) ?? ""))
+    return { run: restored.run, isRunMissed: true };
+  if (restored || run === "NONE") return {};
+  return run === "NEW" ? { run: version } : { run: before?.run, isRunMissed: before?.isRunMissed };
 }
 
 /** Checks that an earlier release stored go on passing on loopback, also after a rollback. */
@@ -199,6 +210,7 @@ function purgeDeleted({ state, nowMs }: Turn, limit: number): void {
     else
       for (const version of storedVersions(definitions, id, ALL_VERSIONS).filter(isPast))
         dropDefinition(state, id, version);
+    if (kind === "SERVICE" && state.cold.completedRuns.get(id)) state.cold.completedRuns.delete(id);
     dropUnlisted(state, dropVersions(historyKeys, id, isPast));
     for (const above of ancestorsOf(id)) dropVersions(groups, above, (it) => it < deletedAt);
   }

@@ -43,8 +43,12 @@ function kindOf({ services }: State, spec: RunSpec): ReturnType<typeof changeKin
 /** A rollback settles a failure, unless it has left new services that wait for the step. */
 export function needsRetry({ services, targets, index }: State, id: string): boolean {
   const [step, target] = [services.get(id), targets.get(id)];
-  if (step === undefined || target?.lastRun?.problem === undefined) return false;
-  return step.run ? runStateOf(step, target) === "FAILED" : index.waitersOfService.has(id);
+  if (step?.run) return runStateOf(step, target) === "FAILED";
+  return (
+    step?.spec.rimrock.step === true &&
+    target?.lastRun?.problem !== undefined &&
+    index.waitersOfService.has(id)
+  );
 }
 
 /** The step of `rimrock.before` follows its service, except when that is scaled or restarted. */

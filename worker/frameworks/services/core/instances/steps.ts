@@ -14,10 +14,11 @@ import { createInstance, decommission, removeInstance } from "./instances.ts";
 
 /** DONE also if there is nothing to run. */
 export function runStateOf(
-  { run }: Definition,
+  { run, isRunMissed }: Definition,
   target: TargetRow | undefined,
 ): "DUE" | "DONE" | "FAILED" {
   if (run === undefined) return "DONE";
+  if (isRunMissed) return "FAILED";
   if (target?.lastRun?.run !== run) return "DUE";
   return target.lastRun.problem === undefined ? "DONE" : "FAILED";
 }
@@ -54,6 +55,7 @@ export function endRun(
       : `lost its agent ${site?.hostname}, and may have run in part or in full`;
   const problem = task.state === "TASK_FINISHED" ? undefined : failure;
   if (problem !== undefined) recordFailure(turn, instance, task);
+  else turn.state.cold.completedRuns.put(serviceId, run);
   // A canceled run may end after its successor has been given up.
   if (run >= (targetOf(turn.state, serviceId).lastRun?.run ?? ""))
     recordRun(turn, serviceId, { run, taskId: task.id, problem });
@@ -62,5 +64,5 @@ export function endRun(
 }
 
 export function failedRunText({ lastRun }: TargetRow): string {
-  return `The step ${lastRun?.problem}. It is not repeated until you apply its file again.`;
+  return `The step ${lastRun?.problem ?? "was canceled"}. It is not repeated until you apply its file again.`;
 }
