@@ -19,6 +19,7 @@ import {
   readdirSync,
   readlinkSync,
   renameSync,
+  rmSync,
   symlinkSync,
 } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
@@ -54,6 +55,7 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
   const removed = join(removedPath(workDirectory), randomUUID());
   try {
     makeDirectory(removedPath(workDirectory), 0o700);
+    rmSync(fillingPath(workDirectory, volume), { recursive: true, force: true });
     renameSync(path.value, removed);
   } catch (cause) {
     if (errnoOf(cause) === "ENOENT" && !existsSync(path.value)) return ok(undefined);
@@ -190,7 +192,7 @@ export function volumeMounts(
           fill: {
             from: it.containerPath,
             scratch: removedPath(workDirectory),
-            staged: join(workDirectory, "volumes", "filling", it.persistenceId),
+            staged: fillingPath(workDirectory, it),
           },
         }),
     })),
@@ -213,6 +215,10 @@ function changesOwner({ isInUse, isShared, readOnly }: MountedVolume, path: stri
 function isLinkTo(link: string, target: string): boolean {
   const found = lstatSync(link, { throwIfNoEntry: false });
   return found?.isSymbolicLink() === true && readlinkSync(link) === target;
+}
+
+function fillingPath(workDirectory: string, { persistenceId }: VolumeName): string {
+  return join(workDirectory, "volumes", "filling", persistenceId);
 }
 
 function removedPath(workDirectory: string): string {

@@ -14,7 +14,7 @@ import {
   rmSync,
   type Stats,
 } from "node:fs";
-import { copyFile, mkdir, mkdtemp, readlink, rm, symlink } from "node:fs/promises";
+import { copyFile, link, mkdir, mkdtemp, readlink, rm, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { AgentFolder, LaunchError } from "../containerizer.ts";
@@ -48,10 +48,14 @@ async function fillVolume(
   if ("why" in source || source.found?.kind !== "FOLDER") return;
   for (const folder of [scratch, dirname(staged)]) makeDirectory(folder, 0o700);
   const copy = await mkdtemp(join(scratch, "fill-"));
+  const pathOfInode = new Map<number, string>();
   try {
     for (const [name, { kind, path, stat }] of tree.walk(source)) {
       const target = join(copy, name);
-      if (kind === "FOLDER") await mkdir(target);
+      const twin = pathOfInode.get(stat.ino);
+      if (kind === "FILE" && stat.nlink > 1) pathOfInode.set(stat.ino, target);
+      if (twin !== undefined) await link(twin, target);
+      else if (kind === "FOLDER") await mkdir(target);
       else if (kind === "FILE") await copyFile(path, target);
       else if (stat.isSymbolicLink()) await symlink(await readlink(path, "buffer"), target);
       // Devices and pipes hold no data.

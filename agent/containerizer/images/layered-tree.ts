@@ -90,7 +90,7 @@ export class LayeredTree {
     return readFileSync(resolved.found.path, "utf8");
   }
 
-  /** All that is below a resolved directory, by relative path, parents first. Follows no symlink. */
+  /** What is below a resolved directory, by relative path, parents first. Follows no symlink. */
   walk({ names }: ResolvedPath): Iterable<readonly [string, FoundInImage]> {
     return entriesBelow(
       names.reduce((at, name) => partsOf(entryIn(at, name)) ?? [], this.#top()),

@@ -73,7 +73,7 @@ test("a project waits for the machine with its volumes, until an operator replac
   await it.cluster.advance(300_000);
   expect(it.launched).toHaveLength(2);
   const [, command] = /with empty volumes: rimrock (.*)/.exec((await it.get("web")).why);
-  expect((await it.cli(`${command} -y`)).code).toBe(0);
+  expect((await it.cli(`${command} -y`)).out).toContain("empty shared volumes (media)");
   await it.cluster.advance(60_000);
   agent.reconnect();
   await it.cluster.advance(60_000);
@@ -104,7 +104,11 @@ test.each(["drain", "loss"])(
     else {
       agent.disconnect();
       await it.cluster.advance(200_000);
-      agent.reconnect();
+      // The database must not run twice, and the others are of no use without it.
+      const [, command] = /run: rimrock (agent gone .*)/.exec((await it.get("web")).why);
+      expect(it.launched).toHaveLength(4);
+      await it.cli(`${command} -y`);
+      agent.tasks.clear();
     }
     await it.cluster.advance(60_000);
     expect(it.running()).toEqual(["db", "web", "web", "worker"]);
@@ -120,11 +124,16 @@ test("the first service takes an agent that suits all, and says so while there i
     machine("old", 8, { ...ssd, lacks: ["shared_volumes"] }),
   ]);
   const later = { dependencies: ["db"] };
-  await it.apply(
-    member("db"),
-    member("web", { ...later, instances: 2, constraints: [["disk", "IS", "ssd"]] }),
-    user("worker", later),
-  );
+  const file = {
+    id: "/shop",
+    apps: [
+      member("db"),
+      member("web", { ...later, instances: 2, constraints: [["disk", "IS", "ssd"]] }),
+      user("worker", later),
+    ],
+  };
+  expect((await it.deploy(file)).err).toContain("must fit on one agent together");
+  await it.deploy(file, "--anyway");
   expect(it.running()).toEqual([]);
   expect((await it.get("db")).why).toMatch(/must fit them all.*too old to mount shared volumes/);
   await it.cluster.addAgent(machine("right", 4, ssd));
@@ -137,14 +146,59 @@ test("the first service takes an agent that suits all, and says so while there i
 test("another principal cannot mount or destroy a volume that it finds kept", async () => {
   const it = await openProject(undefined, { secure: true });
   const post = async (principal, path, body) => {
-    const token = await it.cluster.token({ kind: "framework", principal });
+    const token = await it.cluster.token({ kind: "framework", principal, roles: ["team"] });
     const { status } = await it.cluster.request("POST", path, body, { token });
     await it.cluster.advance(5_000);
     return status;
   };
   await post("ann", "/services", user("/shop/web"));
+  expect(it.running()).toEqual(["/shop/web"]);
   await post("ann", "/services/delete?id=/shop/web");
   expect(await post("bob", "/services", user("/shop/mine"))).toBe(403);
   expect(await post("bob", "/services/delete?id=/shop&volumes=true")).toBe(403);
   expect(await it.volumes()).toMatchObject([{ state: "kept" }]);
+});
+
+test("a project that has moved stays when its machine returns, whatever unused volume is there", async () => {
+  const it = await openProject();
+  await it.apply(user("db"), member("web"), member("worker"));
+  await it.apply(member("web"), member("worker"));
+  const { agent } = it.task("web");
+  agent.disconnect();
+  await it.cluster.advance(200_000);
+  agent.reconnect();
+  await it.cluster.advance(60_000);
+  expect([it.running(), it.hosts().includes(agent.hostname)]).toEqual([["web", "worker"], false]);
+});
+
+test("projects that start together take different agents", async () => {
+  const it = await openProject(["a", "b", "c"].map((name) => machine(name)));
+  const apps = [user("db", { cpus: 0.1 }), member("web", { cpus: 5, dependencies: ["db"] })];
+  await it.deploy(["/x", "/y", "/z"].map((id) => ({ id, apps })));
+  await it.cluster.advance(10_000);
+  expect(it.running()).toHaveLength(6);
+});
+
+test("a drain leaves a running step its database", async () => {
+  const it = await openProject();
+  await it.apply(member("db"), member("web", { dependencies: ["db"], rimrock: { before: "m" } }));
+  const [host] = it.hosts();
+  await it.cli(`agent drain ${host} -y`);
+  await it.cluster.advance(20_000);
+  expect([it.launched, it.hosts()]).toEqual([["db", "m"], [host]]);
+  await it.end("m");
+  expect([it.running(), it.hosts().includes(host)]).toEqual([["db", "web"], false]);
+});
+
+test("a service does not lose its data by a change of role, or by a sibling's deletion", async () => {
+  const it = await openProject();
+  await it.apply(user("db"), user("web"));
+  const moved = user("/shop/db", { role: "team" });
+  expect((await it.deploy(moved)).err).toContain("shared volumes are in the role 'marathon'");
+  await it.deploy(member("/shop/db", { rimrock: { canaries: 1 } }));
+  await it.run("delete /shop/web --volumes -y");
+  expect(onDisk(it)).toHaveLength(1);
+  await it.run("delete /shop --force -y");
+  expect((await it.run("delete /shop --volumes -y")).err).toContain("rimrock volume delete");
+  expect(JSON.stringify(await it.deploy(moved, "--plan"))).toContain("starts empty");
 });

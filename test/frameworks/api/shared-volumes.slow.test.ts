@@ -30,6 +30,7 @@ const layers = () => [
     { name: "data/", type: "5", mode: 0o751, ...own },
     { name: "data/sub/", type: "5", mode: 0o755, ...own },
     { name: "data/sub/seed", content: "seed\n", mode: 0o4644, ...own },
+    { name: "data/twin", type: "1", link: "data/sub/seed" },
     { name: "data/gone", content: "" },
     { name: "data/link", type: "2", link: "sub/seed" },
   ]),
@@ -95,7 +96,7 @@ test.skipIf(cgroups.missing).each(["trusted", "strict"])(
     startAgent(url, work, flags);
     await succeed(first);
     const look =
-      "cd /ro; cat link log; stat -c '%n %u %a' . sub/seed; test -d late -a ! -e gone && ! touch new";
+      "cd /ro; cat link log; stat -c '%n %u %a' . sub/seed; test twin -ef sub/seed -a -d late -a ! -e gone && ! touch new";
     const expectData = async () => {
       const text = await output("exec", "/shop/reader", "--", "sh", "-c", look);
       expect(text).toContain("seed\nran\n. 1234 751\nsub/seed 1234 644");

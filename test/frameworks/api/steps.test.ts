@@ -70,6 +70,7 @@ describe.each([
         err: expect.stringContaining("The step failed on"),
       });
       expect([old.isLive, it.running(), runs(it)]).toEqual([true, ["db", "v1"], 2]);
+      expect((await it.get(name)).state).toBe("failed");
       await it.apply(...file("v2", { rollBack }));
       expect(it.running()).toEqual(["db", "migrate", "v1"]);
       await it.end("migrate");
@@ -145,48 +146,6 @@ test("the step of `before` goes with the field, or with its service", async () =
   }
 });
 
-test.each(["before", "after"])(
-  "a crash %s any call runs a step once, on one volume",
-  async (when) => {
-    for (let crashAt = 0, calls = 1; crashAt < calls; crashAt++) {
-      const it = await openProject();
-      const { cluster } = it;
-      const { onLaunch } = cluster;
-      cluster.onLaunch = (task) => {
-        onLaunch(task);
-        if (task.info.command.value === "migrate") task.end("TASK_FINISHED");
-      };
-      calls = 0;
-      let hasCrashed = false;
-      cluster.network = async (call) => {
-        if (hasCrashed) throw new Error("down");
-        if (calls++ !== crashAt) return await call();
-        if (when === "after") await call();
-        hasCrashed = true;
-        throw new Error("down");
-      };
-      const apps = withStep("v1").map((each) => ({
-        ...each,
-        volumes: [{ shared: "d", path: "d" }],
-      }));
-      await cluster.request("POST", "/services", { id: "/shop", apps });
-      await cluster.advance(5_000);
-      hasCrashed = false;
-      cluster.network = (call) => call();
-      if (calls > crashAt) calls++;
-      cluster.restartFramework();
-      await cluster.restartMaster();
-      await cluster.advance(120_000);
-      expect([crashAt, it.launched, (await it.volumes()).length]).toEqual([
-        crashAt,
-        ["db", "migrate", "v1"],
-        1,
-      ]);
-    }
-  },
-  60_000,
-);
-
 test.each([
   [[{ ...migrate(), instances: 2 }], "must be 1 for a step"],
   [[{ ...migrate(), ...WITH_VOLUME }], "write {shared"],
@@ -219,4 +178,17 @@ test("a cancellation does not start the version whose step had failed before", a
   await it.apply(...withStep("v2"));
   await it.run("cancel /shop/web");
   expect([(await it.get("migrate")).state, it.running()]).toEqual(["failed", ["db"]]);
+});
+
+test("after a failure, the old version can be scaled, and the step can be skipped", async () => {
+  const it = await deployed(withStep);
+  const [, step, web] = withStep("v2", { rollBack: false });
+  await it.apply(db, step, web);
+  await it.end("migrate", "TASK_FAILED");
+  for (const line of ["rollback /shop/web", "scale /shop/web 2"]) await it.run(line);
+  expect(it.running()).toEqual(["db", "v1", "v1"]);
+  await it.apply(db, step, web);
+  await it.end("migrate", "TASK_FAILED");
+  await it.apply(db, { ...step, instances: 0 }, web);
+  expect(it.running()).toEqual(["db", "v2", "v2"]);
 });

@@ -105,7 +105,7 @@ export function* mountPointProblems(paths: readonly string[]): Problems {
 function* volumeProblems(volume: Volume, { container, secrets }: TaskFields): Problems {
   const { containerPath, mode, hostPath, persistent, external, secret } = volume;
   if (!isExactlyOne(hostPath, persistent, external, secret, volume.shared)) {
-    yield ["", "must have exactly one of hostPath, persistent, external and secret"];
+    yield ["", "must have exactly one of hostPath, persistent, shared, external and secret"];
   }
   if (mode === undefined && secret === undefined) yield ["/mode", "is required: RO or RW"];
   if (hostPath !== undefined && leadsOut(hostPath)) yield ["/hostPath", "must not contain '..'"];

@@ -368,6 +368,8 @@ export interface Stray {
 }
 
 export interface Killed {
+  /** The names of the shared volumes on a lost machine that `replace` detaches. */
+  readonly shared_volumes?: readonly string[] | undefined;
   readonly strays: readonly Stray[];
   readonly instances: readonly ServiceInstance[];
   readonly deployment?: Deployment | undefined;

@@ -52,8 +52,8 @@ instance is restarted and keeps its persistent volumes.`,
         );
     }
     if (values.replace && !values.yes && canAsk(context)) {
-      const { instances } = await services.kill(id, names, { mode, plan: true });
-      if (instances.some(({ volumes }) => volumes.length > 0))
+      const { instances, shared_volumes } = await services.kill(id, names, { mode, plan: true });
+      if (shared_volumes || instances.some(({ volumes }) => volumes.length > 0))
         await confirmOrFail(
           context,
           `Replace these instances of ${id} with new ones on other agents, with empty volumes? The old volumes are kept.`,
@@ -62,6 +62,11 @@ instance is restarted and keeps its persistent volumes.`,
     const killed = await services.kill(id, names, { mode, force: values.force });
     for (const instance of context.json ? [] : killed.instances)
       context.terminal.out(`Instance ${instanceName(instance)} ${OUTCOMES[mode]}.\n`);
+    if (killed.shared_volumes && !context.json)
+      context.terminal.out(
+        `The group restarts with empty shared volumes (${killed.shared_volumes.join(", ")}); the old ones are kept. ` +
+          "To repeat a step, run: rimrock service restart STEP\n",
+      );
     for (const stray of context.json ? [] : killed.strays)
       context.terminal.out(`The orphaned ${stray.kind} ${stray.id} is being removed.\n`);
     return await conclude(context, killed, values);

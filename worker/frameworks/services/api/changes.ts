@@ -15,6 +15,7 @@ import { NO_CHANGE, removeGroup, type TreeChange } from "../model/tree.ts";
 import { apply, CHANGE_PARAMETERS, readingOf } from "./apply.ts";
 import { type Asking, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
 import { seenVersion, versionNamed } from "./reads.ts";
+import { volumesBelow } from "./volumes.ts";
 
 const OF_ONE = { ...CHANGE_PARAMETERS, id: anyText };
 
@@ -102,6 +103,15 @@ export function remove(asking: Asking<"POST /services/delete">): Promise<Changed
     refuse(
       400,
       "The root group '/' cannot be deleted. Delete its services and groups individually.",
+    );
+  const kept = volumes && !groupOf(visit.state(), id) ? volumesBelow(visit, id) : [];
+  const names = kept
+    .flatMap((it) => (it.shared_by && it.state === "kept" ? it.name : []))
+    .join(" ");
+  if (names)
+    refuse(
+      404,
+      `'${id}' is already deleted. To destroy its volumes: rimrock volume delete ${names}`,
     );
   return apply(visit, how, () => ({
     destroysShared: volumes,

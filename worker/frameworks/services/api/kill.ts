@@ -14,7 +14,8 @@ import { parametersOf, refuse, required } from "../../route.ts";
 import { scaleDownRequest } from "../core/deploying/plan.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
-import { isShared } from "../core/volumes/shared-rows.ts";
+import { lostVolumes } from "../core/volumes/shared.ts";
+import { isShared, nameOf } from "../core/volumes/shared-rows.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
 import { shownInstance, shownStray } from "./shapes.ts";
@@ -43,7 +44,14 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
       "An orphaned task belongs to no service instance, so it can only be killed or wiped. " +
         "An orphaned volume can only be wiped (--wipe), which deletes its data.",
     );
-  const found = { instances: rows.map((row) => shownInstance(state, row)), strays };
+  const lost = mode === "replace" ? rows.flatMap((it) => lostVolumes(state, visit.caller, it)) : [];
+  const found = {
+    ...(lost.length > 0 && {
+      shared_volumes: [...new Set(lost.flatMap((it) => nameOf(it) ?? []))],
+    }),
+    instances: rows.map((row) => shownInstance(state, row)),
+    strays,
+  };
   if (plan) return found;
   const instanceIds = [...rows, ...strays].map((it) => it.id);
   const { deployment } = accepted(

@@ -27,12 +27,14 @@ import { ownedOfStray } from "../core/volumes/strays.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
+import { parentOf } from "../model/ids.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { countsOf } from "./shapes.ts";
 import type { ServiceUrls } from "./urls.ts";
+import { volumesBelow } from "./volumes.ts";
 import { serviceWarnings } from "./warnings.ts";
 
 const ACTIONS = {
@@ -114,9 +116,14 @@ function withShared(
   return { ...service, summary, destroys_data: service.destroys_data || destroys };
 }
 
-function sizeWarnings(state: State, spec: RunSpec): readonly string[] {
+function sharingWarnings(visit: ServicesVisit, spec: RunSpec): readonly string[] {
   return sharedVolumesOf(spec).flatMap(({ name, size = 0 }) => {
-    const reserved = findShared(state, spec, name)?.volumes?.[0]?.sizeMb ?? size;
+    const [known, group] = [findShared(visit.state(), spec, name), parentOf(spec.id)];
+    const other =
+      !known && volumesBelow(visit, group).find((it) => it.service === group && it.path === name);
+    if (other)
+      return `The shared volume '${name}' starts empty. Earlier data is in ${other.name}, in the role '${other.role}'.`;
+    const reserved = known?.volumes?.[0]?.sizeMb ?? size;
     return size > reserved
       ? `The shared volume '${name}' keeps its reservation of ${reserved} MiB: 'size' applies only to a new volume.`
       : [];
@@ -149,7 +156,7 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
   if (spec && kind !== "SCALE")
-    warnings.push(...headerWarnings(spec, before?.spec), ...sizeWarnings(state, spec));
+    warnings.push(...headerWarnings(spec, before?.spec), ...sharingWarnings(visit, spec));
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const facts = { outdated: stopped, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";

@@ -11,7 +11,6 @@ import type {
   Stray,
 } from "../../../protocol/services/answers.ts";
 import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/services/run-spec.ts";
-import { needsRetry } from "../core/deploying/step-plan.ts";
 import {
   healthOf,
   isRunning,
@@ -21,7 +20,7 @@ import {
   startedMsOf,
   taskHealth,
 } from "../core/instances/instance-facts.ts";
-import { runStateOf } from "../core/instances/steps.ts";
+import { hasFailed, runStateOf } from "../core/instances/steps.ts";
 import { wantedCount } from "../core/placing/queue.ts";
 import type * as rows from "../core/rows.ts";
 import { containerIpOf, instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
@@ -67,7 +66,7 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   if (waiting > 0 || awaits) return "waiting";
   const service = state.services.get(id);
   if (service?.spec.rimrock.step && instancesOf(service.spec) > 0) {
-    if (needsRetry(state, id)) return "failed";
+    if (hasFailed(service, state.targets.get(id))) return "failed";
     return wanted > 0 ? "deploying" : "completed";
   }
   if (ready < wanted) return "degraded";

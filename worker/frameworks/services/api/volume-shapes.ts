@@ -80,7 +80,7 @@ function ofShared(state: State, volume: StrayRow): Partial<Common> {
     service: parentOf(volume.serviceId),
     shared_by: users,
     ...(!volume.pending &&
-      !volume.isReplaced && { state: mountedBy(state, volume) ? "in-use" : atRest }),
+      !volume.isReplaced && { state: mountedBy(state, volume).length > 0 ? "in-use" : atRest }),
     why: isOnLostAgent(state, volume) ? `Agent ${volume.hostname} is unreachable.` : undefined,
   };
 }

@@ -127,8 +127,10 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
     );
   } else if (hasPassed(state, rollout.deadlineMs)) {
     const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
-    const goal = definition.spec.rimrock.step ? "complete" : "become healthy";
-    const reason = `${id} did not ${goal} within ${span}. ${whyUnfinished(state, id, nowMs)}`;
+    const goal = definition.spec.rimrock.step
+      ? `complete within ${span}; to allow more time, raise rimrock.deadlineSeconds`
+      : `become healthy within ${span}`;
+    const reason = `${id} did not ${goal}. ${whyUnfinished(state, id, nowMs)}`;
     failDeployment(turn, deployment, { culprit: definition, reason });
   } else return;
   turn.dirty.add(id);

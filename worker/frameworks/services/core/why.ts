@@ -2,15 +2,15 @@
 
 import { shortId } from "../../../protocol/ids.ts";
 import { formatSpan } from "../../../std/readable.ts";
-import { needsRetry } from "./deploying/step-plan.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./instances/fleet.ts";
 import { isDone, isRunning, isWaiting } from "./instances/instance-facts.ts";
 import { hasVolumes } from "./instances/instances.ts";
 import { isInformed } from "./instances/scale.ts";
-import { failedRunText } from "./instances/steps.ts";
+import { failedRunText, hasFailed } from "./instances/steps.ts";
 import { instanceLabel, whyStuck } from "./instances/stuck.ts";
 import { expungeMsOf } from "./instances/tend.ts";
+import { homeText } from "./placing/home.ts";
 import { offerStatisticsOf } from "./placing/queue.ts";
 import type { InstanceRow, Launch } from "./rows.ts";
 import { lockOf, pendingTargets } from "./selectors.ts";
@@ -35,12 +35,18 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   if (target.rollout?.isPaused)
     return `The canaries are ready. Run "rimrock service promote ${serviceId}" to continue, or "rimrock service cancel ${serviceId}" to roll back.`;
   const fleet = fleetOf(state, serviceId, nowMs);
-  if (target.count > 0 && needsRetry(state, serviceId)) return failedRunText(target);
+  if (target.count > 0 && hasFailed(fleet.definition, target)) return failedRunText(target);
   const step = fleet.definition.spec.rimrock.step && fleet.fresh.find(isRunning);
   if (step) return `The step is running on ${step.site?.hostname}.`;
   const [unready] = fleet.pending;
   const ofVolumes = unready && whyNoVolumes(state, fleet.definition.spec, unready);
   if (ofVolumes) return ofVolumes;
+  const home = state.agents.get(fleet.home?.agentId ?? "");
+  if (home?.isLost && unready && !unready.site)
+    return (
+      `${homeText(state, fleet.definition.spec)}That agent is unreachable. ` +
+      `If the machine is permanently down and powered off, run: rimrock agent gone ${shortId(home.agentId)}`
+    );
   const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
   const behind = [...fleet.fresh, ...fleet.leaving, ...stranded, ...fleet.old].filter(
     (it) => !isDone(it),

@@ -1,5 +1,6 @@
 /** Checks whether services fit in place of their instances, and whether an update would stall. */
 
+import { projectOf } from "../../../protocol/networks.ts";
 import type { Amounts } from "../../../protocol/records/records.ts";
 import type { Misfit } from "../../../protocol/services/answers.ts";
 import {
@@ -21,10 +22,12 @@ import { KnownSecrets } from "../../fit/secrets.ts";
 import { times } from "../../fit/survey.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
 import { rollingBounds } from "../core/placing/bounds.ts";
+import { jointNeeds, type Member } from "../core/placing/home.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { needsOf } from "../model/needs.ts";
 import { leastInstancesOf } from "../model/pool.ts";
+import { isInProject } from "../model/project.ts";
 import { noRoomToGrow } from "./growth.ts";
 
 /** Agents looked at plus instances placed, in one request. */
@@ -109,6 +112,7 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     const never =
       check.overQuota(needs, instancesOf(spec)) ??
       overCapacity(check, needs, spec) ??
+      overOneAgent(check, { spec, author }, wishes) ??
       noRoomToGrow(state, check, spec);
     // Both run, as each keeps count for the services that follow.
     const [room, quota] = never
@@ -153,6 +157,20 @@ function overCapacity(check: FitCheck, needs: Needs, spec: RunSpec): string | un
   const roles = check.survey.machines.flatMap(({ reserved }) => Object.keys(reserved));
   const other = roles.find((role) => !mayUse(spec.role, role));
   return other ? `${sentence} Resources reserved for role '${other}' are not counted.` : sentence;
+}
+
+/** Checked for the first service of each project. */
+function overOneAgent(
+  check: FitCheck,
+  { spec, author }: Member,
+  wishes: readonly Wish[],
+): string | undefined {
+  if (!isInProject(spec)) return undefined;
+  const [first, ...others] = wishes
+    .filter((it) => isInProject(it.spec) && projectOf(it.spec) === projectOf(spec))
+    .map((it) => ({ spec: it.spec, author }));
+  const why = first?.spec === spec ? check.overCapacity(jointNeeds(first, others), 1) : undefined;
+  return why && `The services of its group must fit on one agent together. ${why}`;
 }
 
 function takeRoom(

@@ -12,7 +12,7 @@ export function isInProject(spec: RunSpec): boolean {
   return isOnPrivateNetwork(spec) || sharedVolumesOf(spec).length > 0;
 }
 
-export function* projectProblems(spec: RunSpec): Problems {
+export function* projectProblems(spec: RunSpec, stored: RunSpec = spec): Problems {
   if (spec.rimrock.everyAgent && isInProject(spec))
     yield [
       "/rimrock/everyAgent",
@@ -20,5 +20,7 @@ export function* projectProblems(spec: RunSpec): Problems {
     ];
   if (sharedVolumesOf(spec).length === 0) return;
   if (spec.role === "*") yield ["/role", "must not be '*' for a service with a shared volume"];
+  if (stored.role !== spec.role && sharedVolumesOf(stored).length > 0)
+    yield ["/role", `cannot change: the service's shared volumes are in the role '${stored.role}'`];
   if (hasCustomExecutor(spec)) yield ["/executor", "cannot be used with a shared volume"];
 }

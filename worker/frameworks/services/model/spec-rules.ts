@@ -46,7 +46,7 @@ export function* specProblems(spec: RunSpec, reading: Reading): Problems {
   yield* roleProblems(spec, tree);
   yield* poolProblems(spec);
   yield* stepProblems(spec);
-  yield* projectProblems(spec);
+  yield* projectProblems(spec, stored);
   yield* countProblems(spec);
   yield* policyProblems(spec);
   yield* privateNetworkProblems(spec);

@@ -6,7 +6,7 @@ import { cutText } from "../../../../std/cut-text.ts";
 import { awaitedBy } from "../../model/dependencies.ts";
 import { beforeIdOf } from "../../model/steps.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
-import { runStateOf } from "../instances/steps.ts";
+import { hasFailed, runStateOf } from "../instances/steps.ts";
 import type { Action, Deployment } from "../rows.ts";
 import {
   affectedIds,
@@ -25,22 +25,23 @@ export function unmetDependency(state: State, id: string): string | undefined {
   const tree = treeOf(state);
   const ids = new Set(awaitedBy(id, tree));
   for (const each of ids) if (tree.group(each)) for (const it of awaitedBy(each, tree)) ids.add(it);
-  // Stopping the dependency that failed does not make it ready.
+  // Stopping the dependency that failed does not make it ready, but a step can be skipped.
   const known = state.services.get(state.targets.get(id)?.awaits ?? "");
-  if (known && ids.has(known.id) && instancesOf(known.spec) === 0) return known.id;
+  if (known && ids.has(known.id) && instancesOf(known.spec) === 0 && !known.spec.rimrock.step)
+    return known.id;
   // Within one deployment, the steps keep the order.
   const lock = lockOf(state, id);
   // Rolling a failed step back does not do its work for the services that were waiting for it.
-  const hasFailed = (each: string) =>
-    (known || !lock) &&
-    state.services.get(each)?.spec.rimrock.step &&
-    state.targets.get(each)?.lastRun?.problem;
+  const isFailed = (each: string) => {
+    const step = state.services.get(each);
+    return (known || !lock) && step && hasFailed(step, state.targets.get(each));
+  };
   // The last is likely to finish last, which saves looking again.
   return [...ids]
     .sort()
     .findLast(
       (each) =>
-        (isUnfinished(state, each) || hasFailed(each)) && !(lock && lockOf(state, each) === lock),
+        (isUnfinished(state, each) || isFailed(each)) && !(lock && lockOf(state, each) === lock),
     );
 }
 
@@ -54,10 +55,11 @@ function isUnfinished({ services, targets }: State, id: string): boolean {
 export function keepsOrder(state: State, deployment: Deployment, { id, type }: Action): boolean {
   const { services, targets } = state;
   const { awaits, provedVersion } = targets.get(id) ?? {};
-  const isProved = () =>
-    provedVersion && definitionAt(state, id, provedVersion).revision === services.get(id)?.revision;
-  // A rollback waits for no step, unless a cancellation returns to a version that never ran.
-  if (deployment.isRollBack && (!deployment.rollBackOf || isProved()))
+  const proved = provedVersion === undefined ? undefined : definitionAt(state, id, provedVersion);
+  const hasRun =
+    proved && instancesOf(proved.spec) > 0 && proved.revision === services.get(id)?.revision;
+  // Steps hold back only new versions. A cancellation may return to one.
+  if (hasRun || (deployment.isRollBack && !deployment.rollBackOf))
     return !!awaits && !services.get(awaits)?.spec.rimrock.step;
   if (awaits || type === "START") return !!awaits;
   return [id, ...awaitedBy(id, treeOf(state))].some((each) => {

@@ -9,7 +9,7 @@ import { parentOf } from "../../model/ids.ts";
 import { beforeIdOf, beforeStepOf } from "../../model/steps.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
 import type { ChangeRequest } from "../commands.ts";
-import { runStateOf } from "../instances/steps.ts";
+import { hasFailed } from "../instances/steps.ts";
 import { ownedOf, treeOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 
@@ -41,14 +41,10 @@ function kindOf({ services }: State, spec: RunSpec): ReturnType<typeof changeKin
 }
 
 /** A rollback settles a failure, unless it has left new services that wait for the step. */
-export function needsRetry({ services, targets, index }: State, id: string): boolean {
-  const [step, target] = [services.get(id), targets.get(id)];
-  if (step?.run) return runStateOf(step, target) === "FAILED";
-  return (
-    step?.spec.rimrock.step === true &&
-    target?.lastRun?.problem !== undefined &&
-    index.waitersOfService.has(id)
-  );
+function needsRetry({ services, targets, index }: State, id: string): boolean {
+  const step = services.get(id);
+  if (step === undefined || !hasFailed(step, targets.get(id))) return false;
+  return step.run !== undefined || index.waitersOfService.has(id);
 }
 
 /** The step of `rimrock.before` follows its service, except when that is scaled or restarted. */
@@ -58,7 +54,11 @@ function withBeforeSteps(state: State, { change, restart }: ChangeRequest): Tree
   for (const ownerId of [...specs.keys(), ...removed]) {
     const [id, owner] = [beforeIdOf(ownerId), specs.get(ownerId)];
     if (owner?.rimrock.before === undefined || isPod(owner)) {
-      if (state.services.get(id)?.spec.rimrock.step && !specs.has(id)) removed.add(id);
+      const step = specs.has(id) ? undefined : state.services.get(id);
+      // A rollback that has taken the field away leaves the failed step, with its logs.
+      const hadField = state.services.get(ownerId)?.spec.rimrock.before;
+      if (step?.spec.rimrock.step && (hadField || hasFailed(step, state.targets.get(id))))
+        removed.add(id);
       continue;
     }
     removed.delete(id);

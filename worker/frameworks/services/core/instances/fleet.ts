@@ -35,7 +35,7 @@ export interface Fleet {
   /** They are on their way out, on unreachable agents. */
   readonly stranded: readonly InstanceRow[];
   readonly home: Home | undefined;
-  /** The active ones that should leave an agent: before its maintenance, or to join their project. */
+  /** The active ones that should leave an agent for maintenance, or to join their project. */
   readonly displaced: ReadonlySet<InstanceRow>;
   /** How many should run, but no longer count because they are unreachable. */
   readonly unreachable: number;

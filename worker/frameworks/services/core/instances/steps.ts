@@ -3,6 +3,7 @@
  * ended. A launch is stored before it is sent, and is repeated only if it reached no agent.
  */
 
+import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { neverRan } from "../../../../sdk/never-ran.ts";
 import type { Definition, InstanceRow, StepRun, TargetRow, Task } from "../rows.ts";
@@ -21,6 +22,12 @@ export function runStateOf(
   if (isRunMissed) return "FAILED";
   if (target?.lastRun?.run !== run) return "DUE";
   return target.lastRun.problem === undefined ? "DONE" : "FAILED";
+}
+
+/** Also after the rollback of a failed run. */
+export function hasFailed(step: Definition, target: TargetRow | undefined): boolean {
+  if (!step.spec.rimrock.step || instancesOf(step.spec) === 0) return false;
+  return step.run ? runStateOf(step, target) === "FAILED" : target?.lastRun?.problem !== undefined;
 }
 
 export function recordRun({ state, dirty }: Turn, id: string, lastRun: StepRun): void {
@@ -63,6 +70,6 @@ export function endRun(
   return true;
 }
 
-export function failedRunText({ lastRun }: TargetRow): string {
-  return `The step ${lastRun?.problem ?? "was canceled"}. It is not repeated until you apply its file again.`;
+export function failedRunText({ id, lastRun }: TargetRow): string {
+  return `The step ${lastRun?.problem ?? "was canceled"}. To repeat it, apply the change again. See: rimrock service logs ${id}`;
 }

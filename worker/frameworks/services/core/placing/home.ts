@@ -1,29 +1,23 @@
 /** The agent of a project (`model/project.ts`). It follows from where volumes and instances are. */
 
+import { projectOf } from "../../../../protocol/networks.ts";
 import {
-  constraintsOf,
   instancesOf,
   type RunSpec,
+  schedulingOf,
   sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
-import { admits } from "../../../../sdk/placement/constraints.ts";
-import { type Needs, totalScalars } from "../../../../sdk/placement/needs.ts";
-import { fieldOf } from "../../../../sdk/placement/site.ts";
+import { type Constraint, type Needs, totalScalars } from "../../../../sdk/placement/needs.ts";
+import type { Site } from "../../../../sdk/placement/site.ts";
 import { needsFor } from "../../../core/tenants.ts";
-import { placementConstraints } from "../../../task/constraints.ts";
 import { parentOf } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { leastInstancesOf } from "../../model/pool.ts";
 import { isInProject } from "../../model/project.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
-import { agentOf, definitionOf, instancesOfService } from "../selectors.ts";
+import { definitionOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
-import {
-  DEFAULT_SIZE_MB,
-  isOnLostAgent,
-  projectVolumes,
-  siblingsOf,
-} from "../volumes/shared-rows.ts";
+import { DEFAULT_SIZE_MB, isOnLostAgent, siblingsOf, usedVolumes } from "../volumes/shared-rows.ts";
 
 export interface Home {
   readonly agentId: string;
@@ -35,20 +29,17 @@ export interface Home {
 /** Undefined if the service is in no project, or if the project is free to choose an agent. */
 export function homeOf(state: State, spec: RunSpec): Home | undefined {
   if (!isInProject(spec)) return undefined;
-  const volume = projectVolumes(state, spec).find((it) => !it.pending || !isOnLostAgent(state, it));
-  const members = membersOf(state, spec);
-  const instances = members.flatMap(({ id }) => instancesOfService(state, id));
-  const pin =
-    volume ?? instances.find((it) => it.reservation && it.goal !== "DECOMMISSIONED")?.site;
-  if (pin) return { agentId: pin.agentId, hostname: pin.hostname ?? pin.agentId, isPinned: true };
-  const rules = members.flatMap((it) => placementConstraints(constraintsOf(it.spec)));
+  const volume = usedVolumes(state, spec).find((it) => !it.pending || !isOnLostAgent(state, it));
+  if (volume) return { agentId: volume.agentId, hostname: volume.hostname ?? "", isPinned: true };
+  const instances = membersOf(state, spec).flatMap(({ id }) => instancesOfService(state, id));
+  const pin = instances.find((it) => it.reservation && it.goal !== "DECOMMISSIONED")?.site;
+  if (pin) return { ...pin, isPinned: true };
+  // The others stay with a running step, and with an instance that is not replaced when it is lost.
   const canStay = (it: InstanceRow): boolean => {
-    const agent = agentOf(state, it);
-    if (!agent || it.lostSinceMs || state.index.closuresOfAgent.has(agent.agentId)) return false;
-    return (
-      isInProject(definitionOf(state, it).spec) &&
-      rules.every((rule) => admits(rule, fieldOf(agent, rule.field)))
-    );
+    const own = definitionOf(state, it).spec;
+    if (!it.site || !isInProject(own)) return false;
+    if (it.lostSinceMs) return schedulingOf(own).unreachableStrategy === "disabled";
+    return own.rimrock.step || !state.index.closuresOfAgent.has(it.site.agentId);
   };
   // The newest launch counts, so a project that has moved stays when its lost machine returns.
   const site = instances
@@ -66,6 +57,12 @@ export function projectNeeds(state: State, first: Definition): Needs {
   const others = membersOf(state, first.spec).filter(
     (it) => it.id !== first.id && instancesOf(it.spec) > 0,
   );
+  return jointNeeds(first, others);
+}
+
+export type Member = Pick<Definition, "spec" | "author">;
+
+export function jointNeeds(first: Member, others: readonly Member[]): Needs {
   const all = [first, ...others].map(({ spec, author }) => ({
     ...needsFor(author, needsOf(spec)),
     count: Math.max(1, leastInstancesOf(spec)),
@@ -81,13 +78,25 @@ export function projectNeeds(state: State, first: Definition): Needs {
   const disks = new Map(
     shared.map(({ name, size: disk = DEFAULT_SIZE_MB }) => [name, { scalars: { disk } }]),
   );
+  // The other constraints compare the instances of one service.
+  const isAboutAgent = ({ operator, value }: Constraint) =>
+    value && operator !== "GROUP_BY" && operator !== "MAX_PER";
   return {
     ...needsOf(first.spec),
     volumes: [],
     parts: [...parts, ...disks.values()],
-    constraints: all.flatMap(({ constraints = [] }) => constraints),
+    constraints: all.flatMap(({ constraints = [] }) => constraints).filter(isAboutAgent),
     abilities: [...new Set(all.flatMap(({ abilities = [] }) => abilities))],
   };
+}
+
+/** The agents of the other projects. Offers do not show what those have yet to start. */
+export function otherHomes(state: State): readonly Site[] {
+  const members = state.services.rows().filter(({ spec }) => isInProject(spec));
+  const projects = new Map(members.map(({ spec }) => [projectOf(spec), spec]));
+  return [...projects.values()].flatMap(
+    (it) => state.agents.get(homeOf(state, it)?.agentId ?? "") ?? [],
+  );
 }
 
 /** Precedes the reason why offers do not fit. Empty outside a project. */

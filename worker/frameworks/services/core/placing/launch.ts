@@ -32,7 +32,7 @@ import { addressVariables } from "./address-variables.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
 import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
-import { homeOf, projectNeeds } from "./home.ts";
+import { homeOf, otherHomes, projectNeeds } from "./home.ts";
 import { withVerdicts } from "./offer-record.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
@@ -91,7 +91,7 @@ function placeInProject(turn: Turn, placing: Placing, instances: readonly Instan
     const rejections = { record: (it: Verdict) => it.misfit && verdicts.push(it) };
     const wish = {
       needs: projectNeeds(turn.state, definition),
-      spread: new Spread(),
+      spread: new Spread(otherHomes(turn.state)),
       instances: 1,
     };
     return pool.placer({ ...wish, rejections, failures: failuresOf(turn, placing) }).peek();

@@ -5,6 +5,7 @@
 
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { absoluteId, parentOf } from "../../model/ids.ts";
+import { isInProject } from "../../model/project.ts";
 import type { InstanceRow, ServiceRow, StrayRow } from "../rows.ts";
 import { definitionOf, rowsOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -51,9 +52,15 @@ export function usersOf(state: State, volume: StrayRow): readonly ServiceRow[] {
   return siblings.filter(({ spec }) => mounts(state, spec, volume));
 }
 
-/** An instance that has it mounted, unless its agent is lost. */
-export function mountedBy(state: State, volume: StrayRow): InstanceRow | undefined {
-  return rowsOf(state.instances, state.index.instancesOfAgent.get(volume.agentId)).find(
+/** Those that tie the service's project to an agent. */
+export function usedVolumes(state: State, spec: RunSpec): readonly StrayRow[] {
+  const all = isInProject(spec) ? projectVolumes(state, spec) : [];
+  return all.filter((it) => mounts(state, spec, it) || usersOf(state, it).length > 0);
+}
+
+/** The instances that have it mounted, unless its agent is lost. */
+export function mountedBy(state: State, volume: StrayRow): readonly InstanceRow[] {
+  return rowsOf(state.instances, state.index.instancesOfAgent.get(volume.agentId)).filter(
     (it) => it.launch && !it.lostSinceMs && mounts(state, definitionOf(state, it).spec, volume),
   );
 }

@@ -11,7 +11,6 @@ import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { defined } from "../../../../std/assert.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
-import { isInProject } from "../../model/project.ts";
 import type { TreeChange } from "../../model/tree.ts";
 import { newInstanceId } from "../instances/instances.ts";
 import type { Definition, InstanceRow, InstanceSite, StrayRow } from "../rows.ts";
@@ -23,10 +22,11 @@ import {
   findShared,
   holderOf,
   isOnLostAgent,
+  mountedBy,
   mounts,
   nameOf,
-  projectVolumes,
   siblingsOf,
+  usedVolumes,
   usersOf,
 } from "./shared-rows.ts";
 import { endStray, ownedOfStray } from "./strays.ts";
@@ -74,7 +74,7 @@ export function sharedMountsOf(state: State, spec: RunSpec): readonly SharedVolu
   });
 }
 
-/** A message, if the service would share a volume with someone whose data the caller may not use. */
+/** A message, if the service names a volume whose data the caller may not use. */
 export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
   const foreign = sharedVolumesOf(spec).find(({ name }) => {
     const row = findShared(state, spec, name);
@@ -98,25 +98,28 @@ export function volumesLeftBy(
   const groups = new Set([...removedGroups, ...removedSpecs.map(parentOf)]);
   return [...groups].flatMap((group) =>
     straysOf(state, holderOf(group)).filter((volume) => {
-      const users = usersOf(state, volume);
-      const isLeft = users.length > 0 && users.every(({ id }) => removedSpecs.includes(id));
+      const running = mountedBy(state, volume).map(({ serviceId }) => serviceId);
+      const users = [...usersOf(state, volume).map(({ id }) => id), ...running];
+      const isLeft = users.length > 0 && users.every((id) => removedSpecs.includes(id));
       return isLeft || removedGroups.includes(group);
     }),
+  );
+}
+
+export function lostVolumes(state: State, caller: Identity, instance: InstanceRow): StrayRow[] {
+  return usedVolumes(state, definitionOf(state, instance).spec).filter(
+    (it) => isOnLostAgent(state, it) && mayChange(caller, ownedOfStray(state, it)),
   );
 }
 
 /** Lets the instance's project start elsewhere with empty volumes. The old ones are kept. */
 export function replaceLostVolumes(turn: Turn, caller: Identity, instance: InstanceRow): void {
   const { state } = turn;
-  const { spec } = definitionOf(state, instance);
-  const lost = (isInProject(spec) ? projectVolumes(state, spec) : []).filter(
-    (it) => isOnLostAgent(state, it) && mayChange(caller, ownedOfStray(state, it)),
-  );
-  for (const volume of lost) {
+  for (const volume of lostVolumes(state, caller, instance)) {
     for (const { id } of usersOf(state, volume).filter((it) => mayChange(caller, ownedOf(it))))
       for (const it of instancesOfService(state, id)) if (it.lostSinceMs) detach(turn, it);
     state.strays.put({ ...volume, isReplaced: true });
-    wakeGroup(turn, parentOf(spec.id));
+    wakeGroup(turn, parentOf(volume.serviceId));
   }
 }
 
@@ -125,7 +128,7 @@ export function whyNoVolumes(
   spec: RunSpec,
   instance: InstanceRow,
 ): string | undefined {
-  const volumes = isInProject(spec) ? projectVolumes(state, spec) : [];
+  const volumes = usedVolumes(state, spec);
   for (const volume of volumes.filter((it, at) => at === 0 || mounts(state, spec, it))) {
     const { hostname, pending, agentId } = volume;
     const subject = `The shared volume '${nameOf(volume)}' of ${parentOf(spec.id)}`;
