@@ -61,6 +61,9 @@ import type { WorkDirectory } from "./shell/work-directory.ts";
 /** The Mesos version whose agent this one behaves like. */
 export const MESOS_VERSION = "1.12.0";
 
+/** Every deployment adds a built image, so these are collected without `--image-gc-config` too. */
+const BUILT_IMAGE_COLLECTION = { headroom: 0.15, everyMs: 300_000, excluded: [] };
+
 /** What the parts have in common. */
 export interface Setup {
   readonly config: Config;
@@ -351,11 +354,12 @@ export function makeUpkeep(
     nowMs,
     isHeld: (id, disk) => uploader.holds(id, disk),
   });
-  const { isEnabled, collection } = config.images;
+  const { isEnabled, collection = BUILT_IMAGE_COLLECTION } = config.images;
+  const only = collection === BUILT_IMAGE_COLLECTION ? "BUILT" : undefined;
   const prune = (excluded: readonly string[]) =>
-    containerizer.pruneImages([...excluded, ...imagesToRestart(state)]);
+    containerizer.pruneImages([...excluded, ...imagesToRestart(state)], only);
   const images =
-    isEnabled && config.containerizer === "cgroups" && collection !== undefined
+    isEnabled && config.containerizer === "cgroups"
       ? new ImageCollector({ config: collection, log, directory: imageStore(setup), prune })
       : undefined;
   return new Upkeep({ ...common, collector, rotation: config.rotation, images });

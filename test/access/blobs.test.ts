@@ -63,6 +63,14 @@ test("a blob exists only once its parts have given its digest", async () => {
   expect(await blobs.check([await put("layer"), await put(Buffer.alloc(PART_BYTES))])).toEqual([]);
 });
 
+test("an upload repairs a blob that has lost a part", async () => {
+  const { put, blobs, bucket } = await openStore();
+  const digest = await put("layer");
+  await bucket.delete([...bucket.objects.keys()][0]);
+  expect(await blobs.check([digest])).toEqual([{ digest, parts: [] }]);
+  expect(await blobs.check([await put("layer")])).toEqual([]);
+});
+
 test("pruning keeps what any version, job or run names, and what was checked within a day", async () => {
   const { put, blobs, bucket, deploy, operator } = await openStore();
   const image = async (name) =>
@@ -131,6 +139,7 @@ test.each([
   [{ build: { dockerFile: "x" } }, "did you mean 'dockerfile'?"],
   [{ build: { args: ["A=1"] } }, "build.args: must be a map of strings"],
   [{ build: ".", image: "nginx" }, "either 'build' or 'image'"],
+  [{ build: ".", replicas: 2 }, "did you mean 'instances'?"],
   [{ build: "." }, "'build' needs the docker command"],
 ])("%j changes nothing, and says why", async (fields, message) => {
   const { run, services } = await openStore();

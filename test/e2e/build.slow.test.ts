@@ -48,7 +48,9 @@ describe.skipIf(needs.missing || requirement("cgroups").missing)(needs.title("bu
 
   test("a group's image is built once, and only what changed is uploaded", async () => {
     const { write, cli } = newApp();
-    const apps = ["web", "worker"].map((id) => ({ id, build: ".", cpus: 0.1 }));
+    // The volume makes the default role `marathon`.
+    const volumes = [{ shared: "media", path: "/media", size: 10 }];
+    const apps = ["web", "worker"].map((id) => ({ id, build: ".", cpus: 0.1, volumes }));
     write("shop.json", { id: "/shop", apps });
     const planned = await cli("apply shop.json --dry-run");
     expect(planned).toContain("the image of /shop/web was not built");
@@ -109,8 +111,8 @@ describe.skipIf(needs.missing || requirement("cgroups").missing)(needs.title("bu
     const own = await red.run({ build: { tags: ["red:1"] }, command });
     expect(own).toContain("only for red");
     const [image] = /rimrock.internal\S+[\da-f]{64}/.exec(own);
-    const denied = "does not store it for the role 'blue'";
-    expect(await blue.run({ image, command })).toContain(denied);
+    const denied = /does not store sha256:\w+ for the role 'blue'/;
+    expect(await blue.run({ image, command })).toMatch(denied);
 
     const { RootFS, Architecture } = await docker.call("GET", "/images/red:1/json");
     const config = Buffer.from(
@@ -121,11 +123,15 @@ describe.skipIf(needs.missing || requirement("cgroups").missing)(needs.title("bu
     await expect(operator.blobs.putPart(config, { ...blob, part })).rejects.toThrow(
       "does not have the digest",
     );
+    await operator.blobs.putPart(config, { ...blob, part: blob.digest });
+    await expect(operator.blobs.commit({ parts: [blob.digest], layers: [] }, blob)).rejects.toThrow(
+      "is not gzip",
+    );
     await operator.blobs.putPart(gzipSync(config), { ...blob, part });
     await operator.blobs.commit({ parts: [part], layers: [] }, blob);
-    expect(await blue.run({ image: STORED_IMAGE + blob.digest, command })).toContain(denied);
+    expect(await blue.run({ image: STORED_IMAGE + blob.digest, command })).toMatch(denied);
     const files = [{ name: "layer", digest: RootFS.Layers[1] }];
-    expect(await blue.run({ files, command: "cat layer" })).toContain(denied);
+    expect(await blue.run({ files, command: "cat layer" })).toMatch(denied);
   }, 180_000);
 
   test("--registry pushes with Docker instead", async () => {

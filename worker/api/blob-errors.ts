@@ -11,8 +11,8 @@ export const blobErrors = {
   ...withStatus(404, {
     NO_BLOB_STORE: () =>
       "This cluster has no storage for images and large files. Add it with: npm run deploy -- --images",
-    BLOB_NOT_FOUND: (role: string) =>
-      `The cluster does not store it for the role '${role}'. Apply the definition's file again.`,
+    BLOB_NOT_FOUND: (digest: string, role: string) =>
+      `The cluster does not store ${digest} for the role '${role}'. Apply the definition's file again.`,
   }),
   ...withStatus(503, {
     BLOB_STORE_FAILED: (why: string) => `The storage for images failed (${why}). Try again.`,

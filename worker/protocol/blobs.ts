@@ -6,7 +6,7 @@
 /** Before compression. Even a part that does not compress stays within `REQUEST_BYTES`. */
 export const PART_BYTES = 8_000_000;
 /** One request verifies all parts, within the Worker's CPU limit. */
-export const PARTS_MAX = 500;
+export const PARTS_MAX = 250;
 export const BLOB_BYTES = PART_BYTES * PARTS_MAX;
 /** Docker's 127 layers, and a configuration. */
 export const IMAGE_BLOBS_MAX = 128;

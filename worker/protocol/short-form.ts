@@ -62,8 +62,8 @@ export interface ShortTask {
    */
   readonly image?: string;
   /**
-   * Instead of `image`: a folder with a Dockerfile. The `rimrock` command builds it with Docker, and
-   * uploads the image to the cluster. The API does not take this field.
+   * Instead of `image`: a folder with a Dockerfile. The `rimrock` command builds it with Docker,
+   * and uploads the image to the cluster. The API does not take this field.
    */
   readonly build?: string | Build;
   /**

@@ -4,7 +4,6 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { kindOfDefinition } from "../../../worker/protocol/definition-kind.ts";
 import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
-import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { yesFlag } from "../toolkit/change.ts";
 import {
@@ -18,6 +17,7 @@ import {
 import {
   type Definition,
   joinedJson,
+  nameSources,
   readEachDefinition,
   registryFlag,
 } from "../toolkit/definition-file.ts";
@@ -133,17 +133,6 @@ function partsOf(definitions: readonly Definition[]): readonly Part[] {
       ),
   };
   return [...(jobs.length > 0 ? [saving] : []), ...(services.length > 0 ? [deploying] : [])];
-}
-
-/** The cluster names a definition by its index in the request. */
-function nameSources(error: unknown, sent: readonly Definition[]): never {
-  const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
-  const named = text.replace(/(?<=[:.?] )\[(\d+)\](?:\.|: )/g, (whole, index: string) => {
-    const source = sent[Number(index)]?.source;
-    return source === undefined ? whole : `${source}: `;
-  });
-  if (named !== text) fail(named);
-  throw error;
 }
 
 function kindOf({ source, value }: Definition): "service" | "job" {

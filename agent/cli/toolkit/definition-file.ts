@@ -5,10 +5,13 @@ import { dirname, extname } from "node:path";
 import {
   type DefinitionKind,
   foreignFormat,
+  kindOfDefinition,
   NOMAD_JOB,
 } from "../../../worker/protocol/definition-kind.ts";
 import { REQUEST_BYTES } from "../../../worker/protocol/limits.ts";
+import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
 import { parseYaml } from "../../../worker/sdk/definition-yaml.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { decodeText, parseJsonFile } from "../../options/text-files.ts";
@@ -104,9 +107,30 @@ export async function resolveDefinitions(
     const filled = withLocalFiles(JSON.parse(jsonOf(value, source)), origin, pending);
     return { source, value, filled };
   });
-  if (pending.length > 0)
-    await (await import("./build/publish.ts")).publish(context, pending, options);
-  return read.map(({ filled, ...rest }) => ({ ...rest, json: JSON.stringify(filled) }));
+  const current = (): Definition[] =>
+    read.map(({ filled, ...rest }) => ({ ...rest, json: JSON.stringify(filled) }));
+  if (pending.length === 0) return current();
+  const planServices = async () => {
+    const sent = current().filter(
+      ({ value }) => (kind ?? (isObject(value) && kindOfDefinition(value))) === "service",
+    );
+    if (sent.length === 0) return [];
+    const planning = context.operator.services.deploy(joinedJson(sent), { plan: true });
+    return (await planning.catch((error: unknown) => nameSources(error, sent))).plan.services;
+  };
+  await (await import("./build/publish.ts")).publish(context, pending, options, planServices);
+  return current();
+}
+
+/** The cluster names a definition by its index in the request. */
+export function nameSources(error: unknown, sent: readonly Definition[]): never {
+  const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
+  const named = text.replace(/(?<=[:.?] )\[(\d+)\](?:\.|: )/g, (whole, index: string) => {
+    const source = sent[Number(index)]?.source;
+    return source === undefined ? whole : `${source}: `;
+  });
+  if (named !== text) fail(named);
+  throw error;
 }
 
 /** The path "-" stands for standard input. */

@@ -14,7 +14,7 @@ const KEPT_MS = 25 * HOUR_MS;
 const DELETED_MAX = 100;
 const DIGEST_LENGTH = "sha256:".length + 64;
 
-/** Returns the number of deleted blobs. Does nothing within an hour of a complete pass. */
+/** Returns the number of deleted blobs. Does nothing within an hour of the last pass. */
 export async function pruneBlobs(
   bucket: BlobBucket,
   { id, cluster, nowMs }: { id: string; cluster: Cluster; nowMs: number },
@@ -23,6 +23,7 @@ export async function pruneBlobs(
     object !== null && nowMs - object.uploaded.getTime() < ageMs;
   const marker = `${id}/pruned`;
   if (isWithin(HOUR_MS, await bucket.head(marker))) return 0;
+  await bucket.put(marker, "");
   const named = await namedDigests(cluster);
   const [prefixes, kept] = [new Map<string, string>(), new Set<string>()];
   for await (const page of pagesOf(bucket, `${id}/`)) {
@@ -42,9 +43,9 @@ export async function pruneBlobs(
     if (kept.has(name) || isWithin(KEPT_MS, await bucket.head(`${prefix}index`))) continue;
     await bucket.delete(`${prefix}index`);
     await deleteBelow(bucket, prefix);
-    if (++deleted === DELETED_MAX) return deleted;
+    if (++deleted === DELETED_MAX) break;
   }
-  await bucket.put(marker, "");
+  if (deleted === DELETED_MAX) await bucket.delete(marker);
   return deleted;
 }
 

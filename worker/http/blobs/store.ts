@@ -29,16 +29,23 @@ interface BucketObject {
   readonly customMetadata?: Readonly<Record<string, string>>;
 }
 
-type ObjectBody = Pick<Response, "body" | "text" | "arrayBuffer">;
+type ObjectBody = Pick<Response, "body" | "text">;
 
-/** Unlike the web's streams, Node's zlib can limit its output. */
+interface Gunzip extends AsyncIterable<Uint8Array> {
+  write(data: Uint8Array, done: (error: unknown) => void): void;
+  end(): void;
+  destroy(cause: unknown): void;
+}
+
+/** Unlike the web's streams, Node's zlib stops when its reader does. */
 declare const process: {
-  getBuiltinModule(name: "node:zlib"): { gunzipSync(data: Uint8Array, how: object): Uint8Array };
+  getBuiltinModule(name: "node:zlib"): { createGunzip(options: object): Gunzip };
   getBuiltinModule(name: "node:crypto"): {
     createHash(name: "sha256"): { update(data: Uint8Array): void; digest(as: "hex"): string };
   };
 };
 
+const CHUNK_BYTES = 64 * 1024;
 export const HOUR_MS = 3_600_000;
 /** R2's limit. */
 const DELETED_AT_ONCE = 1_000;
@@ -60,12 +67,16 @@ export class StoredBlob {
     if (index === null) return false;
     const [{ key, uploaded, customMetadata }, text] = [index, await index.text()];
     if (nowMs - uploaded.getTime() > HOUR_MS) await this.#bucket.put(key, text, { customMetadata });
-    return true;
+    // A concurrent prune, or a rule of the bucket, may have deleted parts.
+    const present = await this.uploadedParts();
+    return JSON.parse(text).every((part: string) => present.includes(part));
   }
 
   async uploadedParts(): Promise<readonly string[]> {
-    const { objects } = await this.#bucket.list({ prefix: `${this.#prefix}sha256:` });
-    return objects.map(({ key }) => key.slice(this.#prefix.length));
+    const parts: string[] = [];
+    for await (const page of pagesOf(this.#bucket, `${this.#prefix}sha256:`))
+      parts.push(...page.map(({ key }) => key.slice(this.#prefix.length)));
+    return parts;
   }
 
   /** `body` must have a known length. It passes through without being buffered. */
@@ -80,21 +91,14 @@ export class StoredBlob {
     }
   }
 
-  /** Holds one part in memory at a time, and calls `reserve` before each. */
-  async commit(
-    { parts, layers }: BlobContents,
-    reserve: (bytes: number) => Promise<Checked<void>>,
-  ): Promise<Checked<void>> {
+  async commit({ parts, layers }: BlobContents): Promise<Checked<void>> {
     const invalid = (problem: string) => err(blobErrors.BLOB_INVALID(problem));
     const hash = process.getBuiltinModule("node:crypto").createHash("sha256");
     for (const part of parts) {
-      const reserved = await reserve(3 * PART_BYTES);
-      if (!reserved.ok) return reserved;
-      const object = await this.#bucket.get(this.#prefix + part);
-      if (object === null) return invalid(`the part ${part} is missing; upload it again`);
-      const content = gunzip(await object.arrayBuffer());
-      if (!content) return invalid(`the part ${part} is not gzip of at most ${PART_BYTES} bytes`);
-      hash.update(content);
+      const body = await this.read(part);
+      if (body === undefined) return invalid(`the part ${part} is missing; upload it again`);
+      if (!(await gunzip(body, (chunk) => hash.update(chunk))))
+        return invalid(`the part ${part} is not gzip of at most ${PART_BYTES} bytes`);
     }
     if (`sha256:${hash.digest("hex")}` !== this.#digest)
       return invalid(`the content does not have the digest ${this.#digest}`);
@@ -109,12 +113,31 @@ export class StoredBlob {
   }
 }
 
-function gunzip(part: ArrayBuffer): Uint8Array | undefined {
-  const zlib = process.getBuiltinModule("node:zlib");
+/** False for an invalid part. Whole parts would leave 100 MB of garbage, so it reads in chunks. */
+async function gunzip(part: ReadableStream, use: (chunk: Uint8Array) => void): Promise<boolean> {
+  const stream = process.getBuiltinModule("node:zlib").createGunzip({ chunkSize: CHUNK_BYTES });
+  const reader = part.getReader({ mode: "byob" });
+  const feed = async (): Promise<void> => {
+    for (let buffer = new ArrayBuffer(CHUNK_BYTES); ; ) {
+      const { done, value } = await reader.read(new Uint8Array(buffer));
+      if (done) return stream.end();
+      if (await new Promise((resolve) => stream.write(value, resolve))) return;
+      buffer = value.buffer;
+    }
+  };
+  feed().catch((cause) => stream.destroy(cause));
+  let bytes = 0;
   try {
-    return zlib.gunzipSync(new Uint8Array(part), { maxOutputLength: PART_BYTES });
-  } catch {
-    return undefined;
+    for await (const chunk of stream) {
+      bytes += chunk.length;
+      if (bytes > PART_BYTES) return false;
+      use(chunk);
+    }
+    return true;
+  } catch (cause) {
+    // Only zlib's errors have a code. R2's are worth a retry.
+    if ("code" in Object(cause)) return false;
+    throw cause;
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { admissionErrors, entranceErrors } from "../../api/access-errors.ts";
+import { entranceErrors } from "../../api/access-errors.ts";
 import type { ErrorAnswer } from "../../api/answer.ts";
 import { defaultRoleOf, mayUseRole } from "../../api/authorizer.ts";
 import { blobErrors } from "../../api/blob-errors.ts";
@@ -18,7 +18,6 @@ import { linkError } from "../../ports/link-api.ts";
 import { DIGEST, IMAGE_BLOBS_MAX, type OfRole, PARTS_MAX } from "../../protocol/blobs.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../protocol/limits.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
-import { NO_ROOM } from "../../runtime/reservation.ts";
 import { err, ok } from "../../std/result.ts";
 import { pruneBlobs } from "../blobs/prune.ts";
 import { type BlobBucket, StoredBlob } from "../blobs/store.ts";
@@ -59,14 +58,9 @@ export const blobRoutes = {
       const contents = v.object({ parts: digests(PARTS_MAX), layers: digests(IMAGE_BLOBS_MAX) });
       const body = await readValid(context, contents);
       if (!body.ok) return body.error;
-      const [blob, { nowMs, reservation }] = [blobOf(query.value.digest), context.var];
-      if (await blob.keep(nowMs)) return EMPTY;
-      const committed = await blob.commit(body.value, async (bytes) => {
-        // Other large requests get their turn between two parts.
-        reservation?.release();
-        const isTaken = (await reservation?.take({ lane: "LARGE", bytes })) ?? true;
-        return isTaken ? ok(undefined) : err(admissionErrors.OVER_LIMIT(NO_ROOM));
-      });
+      const blob = blobOf(query.value.digest);
+      if (await blob.keep(context.var.nowMs)) return EMPTY;
+      const committed = await blob.commit(body.value);
       return committed.ok ? EMPTY : committed.error;
     }),
   "POST /blobs/prune": (context) =>
@@ -89,7 +83,7 @@ export async function downloadBlob(context: EdgeContext): Promise<EdgeAnswer> {
   if (!query.ok) return linkError(query.error);
   const { part = "index", ...name } = query.value;
   const body = await new StoredBlob(blobs, { ...name, cluster: entry.id }).read(part);
-  if (body === undefined) return linkError(blobErrors.BLOB_NOT_FOUND(name.role));
+  if (body === undefined) return linkError(blobErrors.BLOB_NOT_FOUND(name.digest, name.role));
   const headers = { "Content-Type": "application/octet-stream", ...NO_STORE };
   return new Response(body, { headers });
 }

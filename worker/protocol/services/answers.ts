@@ -272,6 +272,8 @@ export interface FieldChange {
 
 export interface PlannedService {
   readonly id: string;
+  /** The role that it will run in. Absent for `delete`, and in earlier releases. */
+  readonly role?: string | undefined;
   readonly action: ServiceAction;
   /** The number of the version that the change saves. Absent for `delete` and `none`. */
   readonly version_number?: number | undefined;

@@ -65,6 +65,7 @@ export interface BuiltImage {
   readonly config: string;
   /** The digests of the uncompressed layers. */
   readonly layers: readonly string[];
+  readonly hasHealthCheck: boolean;
 }
 
 /** Validates the field `build`. */
@@ -107,7 +108,10 @@ export async function buildImage(
     const args = ["build", `--iidfile=${join(folder, "id")}`, ...build.args];
     await docker(context, args, { ...build, stdout: "shown" });
     const id = readFileSync(join(folder, "id"), "utf8").trim();
-    const [image] = JSON.parse(await docker(context, ["image", "inspect", id]));
+    const inspected = await docker(context, ["image", "inspect", id]).catch(() =>
+      fail("the builder did not load the image into Docker; set BUILDX_BUILDER=default"),
+    );
+    const [image] = JSON.parse(inspected);
     const layers: string[] = image.RootFS.Layers ?? [];
     const config = JSON.stringify({
       os: image.Os,
@@ -115,7 +119,8 @@ export async function buildImage(
       config: Object.fromEntries(SETTINGS.map((name) => [name, image.Config?.[name] || undefined])),
       rootfs: { type: "layers", diff_ids: layers },
     });
-    return { id, config, layers };
+    const hasHealthCheck = (image.Config?.Healthcheck?.Test?.length ?? 0) > 1;
+    return { id, config, layers, hasHealthCheck };
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -2,6 +2,7 @@
 
 import { STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
 import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
+import type { PlannedService } from "../../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { withFile } from "../../../containerizer/host/files.ts";
@@ -32,40 +33,48 @@ export async function publish(
   context: CommandContext,
   contents: readonly LocalContent[],
   { plan, registry }: PublishOptions,
+  planServices: () => Promise<readonly PlannedService[]>,
 ): Promise<void> {
   const repository = registry === undefined ? undefined : imageName(registry);
   if (repository && (!repository.ok || repository.value.repository !== registry))
     failUsage("--registry takes a repository without a tag, such as ghcr.io/team/shop");
-  // A mistake in any definition must show before the first build, which may take minutes.
   const targets = await Promise.all(contents.map((each) => prepare(context, each, registry)));
-  const built = new Map<string, BuiltImage>();
-  for (const { task, name, archive, build, uploader, running } of targets) {
-    if (archive && !plan) {
-      for (const blob of await uploader.missing([archive.digest]))
-        await uploader.upload(blob, { ...archive, name: `the files of ${name}` });
-    }
-    if (build === undefined) continue;
-    if (plan) {
+  if (plan) {
+    for (const { name } of targets.filter(({ build }) => build))
       warn(
         context,
         `the image of ${name} was not built, so the plan cannot show whether it changed`,
       );
-      const prefix = registry ? `${registry}@` : STORED_IMAGE;
-      setImage(task, running?.startsWith(prefix) ? running : prefix + NOT_BUILT);
-      continue;
+    return;
+  }
+  // Only the cluster knows a service's default role. It also finds mistakes before a long build.
+  const roles = new Map((await planServices()).map(({ id, role }) => [id, role]));
+  const [built, uploaders]: [Map<string, BuiltImage>, Uploader[]] = [new Map(), []];
+  for (const { task, origin, name, archive, build } of targets) {
+    const uploader = new Uploader(context, roles.get(origin.serviceId ?? "") ?? origin.role);
+    uploaders.push(uploader);
+    if (archive) {
+      for (const blob of await uploader.missing([archive.digest]))
+        await uploader.upload(blob, { ...archive, name: `the files of ${name}` });
     }
+    if (build === undefined) continue;
     const key = JSON.stringify(build);
     if (!built.has(key)) context.terminal.err(`Building the image of ${name}\n`);
     const image = built.get(key) ?? (await buildImage(context, await forAgents(context, build)));
     built.set(key, image);
-    const stored = registry
-      ? pushImage(context, image.id, registry)
-      : uploadImage(context, image, { name, uploader });
-    setImage(task, await stored);
+    if (image.hasHealthCheck && origin.serviceId && [task.healthChecks ?? []].flat().length === 0)
+      warn(
+        context,
+        `${name}: the image's HEALTHCHECK is not used; give the service a health check`,
+      );
+    task.image = registry
+      ? await pushImage(context, image.id, registry)
+      : await uploadImage(context, image, { name, uploader });
   }
-  for (const { uploader } of targets) await uploader.prune();
+  await uploaders.find(({ hasUploaded }) => hasUploaded)?.prune();
 }
 
+/** Validates `build`, and replaces it with an image that is good enough for a plan. */
 async function prepare(context: CommandContext, content: LocalContent, registry?: string) {
   const { task, archive, origin } = content;
   const name = printable(origin.serviceId ?? String(task.name ?? "the run"));
@@ -78,15 +87,17 @@ async function prepare(context: CommandContext, content: LocalContent, registry?
   const { services, blobs } = context.operator;
   const service = origin.serviceId && (await services.get(origin.serviceId).catch(ifNotFound));
   const saved = service ? service.definition : undefined;
-  // A service keeps its role unless the definition names another.
-  const role = origin.role ?? saved?.role ?? origin.groupRole;
+  const role = origin.role ?? saved?.role;
   // A release before the store has no such route.
   if ((archive || !registry) && !(await blobs.check([], { role }).catch(ifNotFound))) {
     if (archive) origin.refuse(`files: ${archive.problem}. Or ${ADD_STORAGE}`);
     refuse(`this cluster cannot store images; use --registry REPOSITORY, or ${ADD_STORAGE}`);
   }
   const running = saved && "container" in saved ? saved.container?.docker?.image : undefined;
-  return { task, name, archive, build, running, uploader: new Uploader(context, role) };
+  const prefix = registry ? `${registry}@` : STORED_IMAGE;
+  const image = running?.startsWith(prefix) ? running : prefix + NOT_BUILT;
+  if (build) Object.assign(task, { build: undefined, image });
+  return { ...content, name, build };
 }
 
 function ifNotFound(error: unknown): undefined {
@@ -96,10 +107,6 @@ function ifNotFound(error: unknown): undefined {
 
 function dockerOf({ container }: LocalContent["task"]): Record<string, unknown> | undefined {
   return isObject(container) && isObject(container.docker) ? container.docker : undefined;
-}
-
-function setImage(task: LocalContent["task"], image: string): void {
-  Object.assign(task, { build: undefined, image });
 }
 
 /** A laptop often has another processor than the cluster's machines. */

@@ -32,7 +32,7 @@ export interface Content {
 export class Uploader {
   readonly #context: CommandContext;
   readonly #role: string | undefined;
-  #hasUploaded = false;
+  hasUploaded = false;
 
   constructor(context: CommandContext, role: string | undefined) {
     this.#context = context;
@@ -73,15 +73,20 @@ export class Uploader {
       }
     };
     await Promise.all(Array.from({ length: PARTS_AT_ONCE }, send));
-    await this.#retry((how) => operator.blobs.commit({ parts, layers }, { ...how, digest }));
-    this.#hasUploaded = true;
+    if (parts.length > 10) terminal.err(`Verifying ${name}\n`);
+    await this.#retry((how) => operator.blobs.commit({ parts, layers }, { ...how, digest })).catch(
+      (error: unknown) => {
+        if (!SchedulerError.is(error) || error.status !== 400) throw error;
+        fail(`${name} may have changed meanwhile; run the command again. ${error.serverMessage}`);
+      },
+    );
+    this.hasUploaded = true;
     const sizes = content.layers ? "" : `: ${megabytes(doneBytes)} (${megabytes(sentBytes)} sent)`;
     terminal.err(`Uploaded ${name}${sizes}\n`);
   }
 
-  /** A failure must not stop a deployment, and the next upload tries again. */
+  /** A failure must not stop a deployment, and a later upload tries again. */
   async prune(): Promise<void> {
-    if (!this.#hasUploaded) return;
     await this.#context.operator.blobs
       .prune({ role: this.#role, signal: AbortSignal.timeout(TIMEOUT_MS) })
       .catch((error: Error) =>

@@ -42,8 +42,6 @@ export interface Origin {
   readonly serviceId?: string | undefined;
   readonly isPod?: boolean | undefined;
   readonly role?: string | undefined;
-  /** The default role that a top-level group enforces. */
-  readonly groupRole?: string | undefined;
 }
 
 /** A part of a definition that needs an upload before the cluster can run it. */
@@ -85,10 +83,7 @@ export function withLocalFiles(
 }
 
 /** Uploads belong to the role in which the task will run. */
-function ownerOf(
-  { id, name, role, enforceRole, containers }: Record<string, unknown>,
-  outer: Origin,
-) {
+function ownerOf({ id, name, role, containers }: Record<string, unknown>, outer: Origin) {
   const own = outer.kind === "service" && !outer.isPod ? (id ?? name) : undefined;
   const serviceId =
     typeof own === "string" ? posix.resolve(outer.serviceId ?? "/", own) : outer.serviceId;
@@ -96,7 +91,6 @@ function ownerOf(
     serviceId,
     isPod: containers !== undefined || outer.isPod,
     role: typeof role === "string" ? role : outer.role,
-    groupRole: enforceRole === true ? serviceId?.slice(1) : outer.groupRole,
   };
 }
 

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
 import type { ImageSpec } from "../../../../agent/containerizer/images/spec.ts";
+import { ImageStore } from "../../../../agent/containerizer/images/store.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { type ImageRegistry, startImageRegistry } from "../../../support/image-registry.ts";
 import { requirement } from "../../../support/require.ts";
@@ -431,6 +432,14 @@ describe.skipIf(docker.missing)(docker.title("after the agent exits"), () => {
       expect(ran.stdout).toContain("image\n");
       await next.destroy(spec.containerId);
       await until("its folder is gone", () => containersOf(lab).length === 0);
+      const config = { diffIds: [] };
+      await new ImageStore(lab.images.storeDirectory).writeImage({
+        name: "built",
+        role: "a",
+        digest: "x",
+        config,
+      });
+      expect(await next.prune([], "BUILT")).toEqual({ images: ["built"], bytes: 0 });
       const pruned = await next.prune([`${registry.host}/public/other:1`]);
       expect(pruned.images).toEqual([`${registry.host}/public/shell:1`]);
       expect(readdirSync(join(lab.images.storeDirectory, "l"))).toEqual([]);

@@ -97,6 +97,7 @@ export function shownPlan(
   return {
     services: [...changed, ...unchanged]
       .map((it) => (it.id === lastDeleted?.id ? withShared(it, left, destroysShared) : it))
+      .map((it) => ({ ...it, role: specsById.get(it.id)?.role }))
       .map((it) => withUrls(it, specsById.get(it.id), urls))
       .map((it) => withWarnings(it, ofDependencies.get(it.id) ?? [])),
     locked_by: plan.lockedBy,
