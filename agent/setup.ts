@@ -22,6 +22,8 @@ import { platformsOf } from "./containerizer/images/platforms.ts";
 import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
 import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
+import { hasPort } from "./core/docker-spec.ts";
+import { taskInfo } from "./core/facts.ts";
 import { agentCapabilities } from "./core/registration.ts";
 import { imagesToRestart } from "./core/restarts.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
@@ -311,12 +313,19 @@ export function launchParts(
 }
 
 /** Call it after recovery, or it would close the ports of the services that run here. */
-export function startPublisher(setup: Setup): Publisher {
+export function startPublisher(setup: Setup, state: AgentState): Publisher {
   const { config, work, endpoints, projects, router } = setup;
   const runsHere = (id: string): boolean => projects.members.some(({ service }) => service === id);
+  const listed = () => (router || projects.members.length > 0 ? endpoints.list() : []);
   const publisher = new Publisher({
     ...setup,
-    services: () => endpoints.list()?.filter((it) => it.private && (router || runsHere(it.id))),
+    services: () => listed()?.filter((it) => it.private && (router || runsHere(it.id))),
+    isMapped: (port) =>
+      [...state.run.values()].some(
+        (run) =>
+          run.stage.state === "RUNNING" && hasPort(taskInfo(state, run).resources ?? [], port),
+      ),
+    ip: config.ip,
     master: config.master,
     file: join(work.metaDirectory, "busy-ports"),
     monotonicMs: () => performance.now(),

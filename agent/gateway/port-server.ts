@@ -9,8 +9,8 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { Limits } from "../router/limits.ts";
 
-/** As in Docker's proxy. */
-const UDP_IDLE_MS = 90_000;
+/** For a UDP client, and for a connection that its instance has closed. */
+const IDLE_MS = 90_000;
 /** Keepalives free the connections of clients that have vanished. */
 const TCP = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
 
@@ -40,17 +40,20 @@ export class PortServer {
     this.#isUdp = port.endsWith("/udp");
     this.#targets = targets;
     this.#limits = limits;
+    // Leaves room for the other ports.
+    this.#tcp.maxConnections = Math.max(1, limits.connections / 2);
   }
 
   get handles(): readonly (Server | UdpSocket)[] {
     return [this.#udp ?? this.#tcp];
   }
 
-  /** On all addresses. The error is an errno. */
-  async listen({ port }: Address): Promise<Result<number, string>> {
+  /** For TCP, 0.0.0.0 includes IPv6. The error is an errno. */
+  async listen({ ip, port }: Address): Promise<Result<number, string>> {
     if (this.#isUdp) this.adoptUdp(createSocket("udp4"));
+    const host = ip === "0.0.0.0" ? undefined : ip;
     try {
-      await once(this.#udp?.bind(port) ?? this.#tcp.listen(port), "listening");
+      await once(this.#udp?.bind(port, ip) ?? this.#tcp.listen(port, host), "listening");
       return ok(port);
     } catch (cause) {
       this.close();
@@ -88,6 +91,9 @@ export class PortServer {
     // After a reset, the data so far does not look complete.
     client.on("error", () => reset(upstream)).pipe(upstream);
     upstream.on("error", () => reset(client)).pipe(client);
+    client.once("finish", () =>
+      client.setTimeout(IDLE_MS, () => client.destroy(new Error("idle"))),
+    );
   }
 
   /** Tries the instances in turn, for as long as the router would. */
@@ -129,7 +135,7 @@ export class PortServer {
     // DNS clients use a new port for each query, and must not crowd out TCP.
     const [oldest = ""] = this.#flows.keys();
     if (clients >= this.#limits.connections / 2) this.#endFlow(oldest);
-    const timer = setTimeout(() => this.#endFlow(key), UDP_IDLE_MS).unref();
+    const timer = setTimeout(() => this.#endFlow(key), IDLE_MS).unref();
     const socket = createSocket("udp4", (reply) => {
       timer.refresh();
       this.#udp?.send(reply, from.port, from.address);

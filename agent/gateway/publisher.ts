@@ -16,7 +16,7 @@ const FREE_MS = 60_000;
 const ANY_IP = "0.0.0.0";
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE:
-    "another program uses it. Publish another port, or stop that program and wait a minute",
+    "another program uses it. Publish another port, or free it and wait a minute. If the router has it, use rimrock.hosts",
   EACCES: "the agent does not run as root. Publish a port above 1023",
 };
 
@@ -24,6 +24,9 @@ interface Options {
   readonly gateway: Pick<Gateway, "listen" | "publishedPorts">;
   /** Those whose ports belong here. Undefined: not known yet. */
   services(): readonly Listed[] | undefined;
+  /** A host port that is mapped to a container has no socket. */
+  isMapped(port: number): boolean;
+  readonly ip: string;
   readonly master: URL;
   /** Lists the ports of other programs, for the next agent process. */
   readonly file: string;
@@ -67,7 +70,10 @@ export class Publisher {
       for (const [key, id] of wanted) {
         if (open.includes(key)) await this.#mark(key);
         const errno = open.includes(key) ? undefined : await this.#open(key);
-        if (errno) warnings.set(id, `Port ${key} is not open: ${REASONS[errno] ?? errno}.`);
+        if (errno === undefined) continue;
+        const first = warnings.get(id);
+        const reason = `Port ${key} is not open: ${REASONS[errno] ?? errno}.`;
+        warnings.set(id, first ? `${first} ${key} is closed too.` : reason);
       }
       for (const [id, text] of warnings) if (text !== this.warningOf(id)) log(`${id}: ${text}`);
       this.#warnings = warnings;
@@ -78,14 +84,17 @@ export class Publisher {
 
   /** Returns the errno, unless this agent or another one now serves the port. */
   async #open(key: PortKey): Promise<string | undefined> {
-    const { gateway, monotonicMs } = this.#options;
-    if (!(await this.#mark(key))) return void this.#busyMs.delete(key);
-    const port = Number.parseInt(key, 10);
-    const protocol = key.slice(-3);
-    if ((await busyPorts([{ port, protocol }], ANY_IP)).length > 0)
+    const { gateway, monotonicMs, isMapped } = this.#options;
+    const [port, protocol] = [Number.parseInt(key, 10), key.slice(-3)];
+    // The agent's DNS server has port 53 on local addresses.
+    const ip = port === 53 ? this.#options.ip : ANY_IP;
+    const isMarked = await this.#mark(key);
+    if (isMapped(port) || (await busyPorts([{ port, protocol }], ip)).length > 0) {
+      if (!isMarked) return void this.#busyMs.delete(key);
       this.#busyMs.set(key, monotonicMs());
+    }
     const isFree = monotonicMs() - (this.#busyMs.get(key) ?? -FREE_MS) >= FREE_MS;
-    const opened = isFree ? await gateway.listen(key, { ip: ANY_IP, port }) : undefined;
+    const opened = isFree ? await gateway.listen(key, { ip, port }) : undefined;
     if (opened?.ok) return void this.#busyMs.delete(key);
     await this.#close(key);
     return opened?.error ?? "EADDRINUSE";

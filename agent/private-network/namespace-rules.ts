@@ -84,6 +84,8 @@ export async function writeRules(
   // A UDP client that keeps sending would stay with its instance. This fails if there is none.
   for (const ip of [...(before?.backends.values() ?? [])].flat())
     if (!kept.has(ip)) await runIn(member, ["conntrack", "-D", "-p", "udp", "--reply-src", ip], []);
+  if (before === undefined)
+    await runIn(member, ["conntrack", "-D", "-p", "udp", "-d", SERVICE_SUBNET], []);
   return written;
 }
 

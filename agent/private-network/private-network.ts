@@ -3,7 +3,8 @@
  *
  * 1. A namespace is closed before a container starts in it.
  * 2. By then, the container knows the services that were defined at its launch, and they admit it.
- * 3. A project stops admitting an address before the address is released.
+ * 3. A project stops admitting an address before the address is released. If that write fails,
+ *    repairs repeat it; the bridge assigns its other free addresses before it reuses this one.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,9 +22,12 @@ import { describeProject, type Project } from "./project.ts";
 /** A launch and the endpoints travel separately. */
 const PUSH_WAIT_MS = 10_000;
 const PUSH_POLL_MS = 20;
+/** Outdated endpoints list a restarted instance as ready, so others are preferred for this long. */
+const RESTART_MS = 10_000;
 
 interface Joined {
   readonly member: Member;
+  isRestarting?: boolean;
   /** What its rules say. Undefined: unknown. */
   written?: Project | undefined;
   /** A clause, while they are outdated. */
@@ -64,11 +68,17 @@ export class PrivateNetwork implements Projects {
   async join(member: Member, signal: AbortSignal): Promise<Result<void, string>> {
     this.#options.endpoints.follow();
     if (!member.isRestart && !(await this.#awaitEndpoints(member, signal)))
-      return err(`the agent has not received the endpoints of ${member.service}; see its log`);
+      return err("the agent receives no endpoints for it; check that it has joined with a token");
     if (!this.#joined.has(member.id)) {
       const isolated = await isolate(member);
       if (!isolated.ok) return isolated;
-      this.#joined.set(member.id, { member });
+      const joined = { member, isRestarting: member.isRestart };
+      this.#joined.set(member.id, joined);
+      if (member.isRestart)
+        setTimeout(() => {
+          joined.isRestarting = false;
+          void this.#update();
+        }, RESTART_MS).unref();
     }
     await this.#update();
     const problem = this.problemOf(member.id);
@@ -116,7 +126,7 @@ export class PrivateNetwork implements Projects {
     const projects: ProjectNames[] = [];
     for (const key of new Set(all.map(({ member }) => member.project))) {
       const own = all.filter(({ member }) => member.project === key);
-      const members = own.map(({ member }) => member);
+      const members = own.map((it) => (it.isRestarting ? { ...it.member, launch: "" } : it.member));
       const project = describeProject(key, members, listed);
       await Promise.all(own.map((joined) => this.#write(joined, project)));
       projects.push({ clients: project.peers, names: [...project.names] });

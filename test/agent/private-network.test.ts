@@ -98,6 +98,8 @@ test("another program keeps its port while it or the agent restarts", async () =
     const publisher = new Publisher({
       gateway: { publishedPorts, listen: async (_, at) => ok(at ? publishedPorts.push(key) : 0) },
       services: () => [listed("/web", { published: [{ key, port: 0 }] })],
+      isMapped: () => false,
+      ip: "127.0.0.1",
       master: new URL("http://cluster.test"),
       file: join(folder, "busy"),
       monotonicMs: () => nowMs,
@@ -113,5 +115,6 @@ test("another program keeps its port while it or the agent restarts", async () =
   nowMs = 60_000;
   expect(await restarted()).toEqual([key]);
   // A second agent of the cluster on this machine has nothing to open or report.
+  await once(server.listen(port), "listening");
   expect(await agent()()).toEqual([]);
 });

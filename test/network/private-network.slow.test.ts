@@ -57,7 +57,7 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
         aliases: ["Web_App", "api.local"],
         publish: [
           { port: 8001, containerPort: 8000 },
-          { port: 125, containerPort: 8125, protocol: "udp" },
+          { port: 53, containerPort: 8125, protocol: "udp" },
         ],
       },
     });
@@ -113,6 +113,7 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
     expect(await run(`${inDb} getent -s dns hosts web_app`)).toMatch(/^10\.239\./);
     for (const outsider of [inBlog, inRival])
       expect(await run(`${outsider} getent hosts web`)).toBe("");
+    expect(await run(`${inBridge} getent hosts web-shop.marathon.mesos`)).toContain(node.address);
     await portForward(bed, "/shop/db", { local: 7000, remote: "6379" });
     expect(await bed.sh("redis-cli -p 7000 ping")).toBe("PONG");
   });
@@ -161,7 +162,7 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
     const loop = `until [ -e /tmp/stop ]; do curl -sS ${node.address} ${router.address}:8001 2>&1 || :; done`;
     const responses = bed.sh(loop);
     const clients = [
-      bed.start(process.execPath, "-e", UDP_CLIENT, router.address, "125"),
+      bed.start(process.execPath, "-e", UDP_CLIENT, router.address, "53"),
       node.start(
         ["sh", "-c", `${inDb} -p "$@"`, "sh", process.execPath, "-e", UDP_CLIENT, "web", "8125"],
         { PATH },
@@ -202,7 +203,7 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
     await says(bed.startAgent(node), /gateway process \d+ now serves/);
     await deploy(bed, web("v3", 1));
     await soon(() => get(node.address)).toBe("v3");
-    await says(bed.start(process.execPath, "-e", UDP_CLIENT, node.address, "125"), /got v3/);
+    await says(bed.start(process.execPath, "-e", UDP_CLIENT, node.address, "53"), /got v3/);
   });
 
   test("a project comes back after a reboot without the control plane", async () => {

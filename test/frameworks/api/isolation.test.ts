@@ -141,3 +141,15 @@ test("a tenant may use the private network, and publish only ports above 1023", 
   expect((await publishing(1023)).text).toContain("does not allow publishing port 1023");
   expect((await publishing(1024)).status).toBe(201);
 });
+
+test("a tenant and another principal cannot join each other's projects", async () => {
+  const { post, cluster } = await withTenant();
+  const member = (id: string) =>
+    app(id, { role: "*", networks: [{ mode: "container", name: "rimrock-private" }] });
+  const asTenant = (id: string) => post("/v2/apps", member(id));
+  const asOperator = (id: string) => cluster.request("POST", "/v2/apps", member(id));
+  expect((await asOperator("/shop/db")).status).toBe(201);
+  expect((await asTenant("/shop/web")).text).toContain("would share a private network");
+  for (const id of ["/blog/a", "/blog/b"]) expect((await asTenant(id)).status).toBe(201);
+  expect((await asOperator("/blog/db")).text).toContain("would share a private network");
+});

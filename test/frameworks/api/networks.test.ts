@@ -288,6 +288,7 @@ test.each([
   [on("rimrock-private", "blue"), "cannot combine rimrock-private"],
   [{ ports: [] }, "needs {port: 8000, hostPort: 0, protocol: tcp}"],
   [{ rimrock: { publish: [{ ...HTTP, protocol: "udp" }] } }, "protocol: udp}"],
+  [{ rimrock: { publish: [{ ...HTTP, port: 32_000 }] } }, "agents assign the ports"],
   [{ rimrock: { publish: [HTTP, HTTP] } }, "repeats 80/tcp"],
   [{ rimrock: { aliases: ["two\nlines"] } }, "must be a name"],
   [{ rimrock: { aliases: ["10.0.0.1"] } }, "must be a name"],

@@ -1,6 +1,7 @@
 /** Reads of the present state. A function that takes a caller leaves out what it may not see. */
 
 import type { Identity } from "../../../api/identity.ts";
+import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import type { Address, InstanceHost } from "../../../protocol/services/endpoints.ts";
 import { type Port, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
@@ -112,8 +113,10 @@ export function hostOf(state: State, instance: rows.InstanceRow): InstanceHost |
   if (agent?.ip === undefined) return undefined;
   const { id, member } = instance;
   const { spec } = definitionOf(state, instance);
-  // Other machines cannot reach an address on a bridge.
-  const own = spec.networks[0]?.mode === "container" ? containerIpOf(state, instance) : undefined;
+  // Other machines cannot reach an address on a bridge. A set's members need each other's.
+  const isLocal = isOnPrivateNetwork(spec) && member === undefined;
+  const own =
+    spec.networks[0]?.mode === "container" && !isLocal ? containerIpOf(state, instance) : undefined;
   return { id, member, hostname: agent.hostname, agentIp: agent.ip, ip: own ?? agent.ip };
 }
 

@@ -49,7 +49,8 @@ export function withDefaultDrain<Spec extends RunSpec>(
   { tree }: Reading,
 ): Spec {
   const stored = tree.spec(spec.id);
-  const gainsPorts = portsOf(spec).length > 0 && (!stored || portsOf(stored).length === 0);
+  const hasPorts = (it: RunSpec): boolean => portsOf(it).length > 0 || isOnPrivateNetwork(it);
+  const gainsPorts = hasPorts(spec) && !(stored && hasPorts(stored));
   if (!gainsPorts || sent?.drainSeconds !== undefined || spec.rimrock.drainSeconds > 0) return spec;
   return { ...spec, rimrock: { ...spec.rimrock, drainSeconds: SAFE_OPTIONS.drainSeconds } };
 }

@@ -62,6 +62,8 @@ export function* privateNetworkProblems(spec: RunSpec): Problems {
   for (const [index, entry] of (spec.rimrock.publish ?? []).entries()) {
     const [path, key] = [`/rimrock/publish(${index})`, portKeyOf(entry)];
     if (published.findIndex((it) => it.key === key) < index) yield [path, `repeats ${key}`];
+    if (entry.port >= 31_000 && entry.port <= 32_000)
+      yield [path, "agents assign the ports 31000 to 32000 to tasks; publish another port"];
     const needed = `{port: ${entry.containerPort}, hostPort: 0, protocol: ${entry.protocol}}`;
     if (published[index]?.port === -1) yield [path, `needs ${needed} in 'ports'`];
   }

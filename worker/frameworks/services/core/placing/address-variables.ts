@@ -5,6 +5,7 @@
  */
 
 import { isTenant } from "../../../../api/identity.ts";
+import { isOnPrivateNetwork } from "../../../../protocol/networks.ts";
 import { addressVariablesOf } from "../../../../protocol/services/endpoints.ts";
 import { dependenciesOf, portsOf } from "../../../../protocol/services/run-spec.ts";
 import { parentOf } from "../../model/ids.ts";
@@ -78,7 +79,10 @@ function variablesOf(state: State, service: ServiceRow): Variables {
   const instance = lastingInstance(state, service);
   const host = instance && hostOf(state, instance);
   if (instance === undefined || host === undefined) return {};
-  const ports = portsOf(definitionOf(state, instance).spec);
+  const { spec } = definitionOf(state, instance);
+  // Its name leads to its stable address.
+  if (isOnPrivateNetwork(spec)) return {};
+  const ports = portsOf(spec);
   const addresses = addressesOf(instance, ports, host);
   return addressVariablesOf({ id: service.id, ports }, { ip: host.ip, addresses });
 }
