@@ -77,7 +77,7 @@ export function mesosContainerObstacle(
   return linuxObstacle(linux_info, isNested) ?? rlimitObstacle(rlimit_info);
 }
 
-const HOSTNAME = /^[A-Za-z0-9](?:[A-Za-z0-9.-]{0,62}[A-Za-z0-9])?$/;
+const HOSTNAME = /^[A-Za-z0-9](?:[\w.-]{0,62}[A-Za-z0-9])?$/;
 
 function volumeMount({ container_path, mode, host_path, source }: mesos.Volume): VolumeMount {
   const fields = { containerPath: container_path, readOnly: mode === "RO" };

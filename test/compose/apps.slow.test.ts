@@ -18,7 +18,7 @@ class Migration(migrations.Migration):
     operations = [migrations.RunSQL("${sql}")]`;
 
 describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
-  const bed = new TestBed({ agentFlags: routerFlags });
+  const bed = new TestBed({ agentFlags: routerFlags, reboots: true });
   const { address } = bed.nodes[0];
   const apply = (project = "shop") =>
     bed.sh(`cd /srv/${project}; rimrock apply -f compose.yaml --timeout 3m 2>&1`);

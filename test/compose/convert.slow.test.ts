@@ -92,6 +92,7 @@ secrets: {key: {file: key}}`,
     [web("", "  Web: {image: a}"), "would have the same ID as Web"],
     [web("x-rimrock: {hots: []}"), /service web: .*hots/],
     [web("x-rimrock: {hosts: [a.example]}"), "needs the service's port"],
+    [web("volumes: [./a.conf:/a.conf:ro]"), "a.conf does not exist"],
     [web("cap_add: [FLY]"), /service web: .*cap-add=FLY/],
     [web("tmpfs: ['/run:bind']"), /service web: .*'tmpfs' cannot be/],
     [web("secrets: [a]", "secrets: {a: {file: gone}}"), "gone cannot be read (ENOENT)"],
@@ -138,10 +139,11 @@ volumes: {data: }`,
       },
       dev: { rimrock: { publish: [{ port: 53, protocol: "udp" }] } },
     });
-    expect(Object.keys(apps).filter((id) => apps[id].rimrock.step)).toEqual([
-      "seed",
-      "tasks-service",
-    ]);
+    expect(
+      Object.keys(apps)
+        .filter((id) => apps[id].rimrock.step)
+        .sort(),
+    ).toEqual(["seed", "tasks-service"]);
   });
 
   test("relative paths are copied, and absolute ones are on the agent", async () => {
@@ -154,8 +156,27 @@ volumes: {data: }`,
     });
   });
 
+  test("variables that look like large numbers stay text", async () => {
+    const env = {
+      COMMIT: "12e45678",
+      KEY: `0x${"12ab".repeat(10)}`,
+      ZIP: "01234",
+      ID: "9".repeat(30),
+    };
+    const { printed } = await open(web(`environment: ${JSON.stringify(env)}`));
+    expect((await printed()).web.env).toEqual(env);
+  });
+
+  test("a folder that Compose has filled with data is a volume, unless it is read-only", async () => {
+    const { printed } = await open(
+      web("volumes: [./pg:/var/lib/postgresql, ./state/a:/a, ./state/b:/b:ro]"),
+      { "pg/PG_VERSION": "17", "state/a/x": "", "state/b/x": "", ".gitignore": "state" },
+    );
+    expect((await printed()).web.volumes.map((it) => "shared" in it)).toEqual([true, true, false]);
+  });
+
   test("a missing folder stays a volume after Compose has filled it locally", async () => {
-    const { apply, write, volumes, launched } = await open(web("volumes: [./data:/data]"));
+    const { apply, write, volumes, launched } = await open(web("volumes: [./data:/kept]"));
     await apply();
     write("data/local.db", "other data");
     expect((await apply()).out).toContain("No changes");
@@ -186,6 +207,6 @@ volumes: {data: }`,
     expect((await apply("--print")).out).toContain("image: web");
     const merged = await apply(`-f ${folder}/compose.override.yaml --print`);
     expect(merged.out).toMatch(/image: other.*ports: \[\]/s);
-    expect(await run(`apply -f ${folder} --print`)).toEqual(merged);
+    expect((await run(`apply -f ${folder} --print`)).out).toBe(merged.out);
   });
 });

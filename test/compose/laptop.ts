@@ -22,14 +22,13 @@ cp "$(which busybox)" bin && chroot . /bin/busybox --install -s /bin
 tar -c . | docker import - debian-programs
 rm -r /run/image`;
 
-/** Debian's client builds with BuildKit, as Compose does, only if it is asked to. */
-const DOCKER = '#!/bin/sh\nDOCKER_BUILDKIT=1 exec /usr/bin/docker "$@"\n';
-
 /** The folders beside this file appear in /srv. */
 export async function setUpLaptop({ control }: TestBed): Promise<void> {
   const compose = execFileSync("which", ["docker-compose"], { encoding: "utf8" }).trim();
   copyFileSync(compose, control.pathOf("/usr/local/bin/docker-compose"));
-  control.write("/usr/local/bin/docker", DOCKER, 0o755);
+  // Debian's client, which then builds with BuildKit as Compose does.
+  control.write("/usr/local/bin/docker", '#!/bin/sh\nexec /usr/bin/docker "$@"\n', 0o755);
+  control.write("/etc/docker/daemon.json", '{"features": {"buildkit": true}}');
   await says(control.start(["dockerd", "--data-root=/run/data"], { PATH }), /API listen on/);
   // This machine is also the network's switch.
   await control.sh(

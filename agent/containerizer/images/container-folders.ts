@@ -9,6 +9,7 @@
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { constants, hostname as machineName } from "node:os";
 import { join } from "node:path";
+import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
   ContainerCommand,
@@ -22,9 +23,10 @@ import { DOCKER_SANDBOX } from "../docker/spec.ts";
 import { handOver } from "../hand-over.ts";
 import { fileError, ignoreErrors, readIfExists } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
+import { tellTask } from "../supervisor/output.ts";
 import { BOX_FOLDERS, makeToolbox } from "../supervisor/root-change.ts";
 import { accountIn, homeIn } from "./accounts.ts";
-import { fillVolumes } from "./fill-volumes.ts";
+import { withFilledVolumes } from "./fill-volumes.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
 import type { StopSignal } from "./spec.ts";
@@ -77,7 +79,7 @@ export class ContainerFolders {
     } catch (cause) {
       return err(fileError("make", folder, cause));
     }
-    const filled = await fillVolumes(tree, spec.agentFolders);
+    const filled = await withFilledVolumes(tree, spec, folder);
     if (!filled.ok) return filled;
     const place = { tree, upper: join(folder, "upper") };
     const implied = makeImplied(place, layers);
@@ -90,6 +92,7 @@ export class ContainerFolders {
       if (!made.ok) return unusable(`cannot create the working directory: ${made.error}`);
     }
     const { volumes: imageVolumePaths = [] } = config;
+    if (spec.image?.overrides) reportUnkept(spec, imageVolumePaths);
     const toolbox = this.#toolbox;
     const root = {
       folder,
@@ -100,7 +103,7 @@ export class ContainerFolders {
       account: account.value,
     };
     const environment = environmentOf(spec.environment, config, homeIn(tree, account.value));
-    return ok({ ...spec, command: command.value, environment, root });
+    return ok({ ...filled.value, command: command.value, environment, root });
   }
 
   /** Adapts a nested container's spec to its parent's root, if the parent has an image. */
@@ -182,6 +185,20 @@ function overridden(config: ImageConfig, { image, hostname }: ContainerSpec): Im
     env: [`HOSTNAME=${hostname ?? machineName()}`, ...config.env],
     stopSignal,
   };
+}
+
+/** Docker keeps an image's VOLUME across restarts, and users may not know that they rely on it. */
+function reportUnkept(
+  { volumes = [], sandboxDirectory }: ContainerSpec,
+  paths: readonly string[],
+): void {
+  for (const path of paths) {
+    if (volumes.some(({ containerPath: at }) => isWithin(path, at) || isWithin(at, path))) continue;
+    tellTask(
+      sandboxDirectory,
+      `The image keeps data in ${path}; without a volume, it is lost at a restart`,
+    );
+  }
 }
 
 function recordOf(spec: ContainerSpec, image: string, config: ImageConfig): RootRecord {

@@ -17,8 +17,8 @@ import {
 import { copyFile, link, mkdir, mkdtemp, readlink, rm, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { AgentFolder, LaunchError } from "../containerizer.ts";
-import { errnoOf, isEmptyDirectory, makeDirectory } from "../host/files.ts";
+import type { AgentFolder, ContainerSpec, LaunchError, VolumeMount } from "../containerizer.ts";
+import { errnoOf, isEmptyDirectory, makeDirectory, tryFile } from "../host/files.ts";
 import type { LayeredTree } from "./layered-tree.ts";
 
 export async function fillVolumes(
@@ -37,6 +37,26 @@ export async function fillVolumes(
     }
   }
   return ok(undefined);
+}
+
+/** Fills the volumes, and adds Docker's anonymous ones, which are in the container's `folder`. */
+export async function withFilledVolumes(
+  tree: LayeredTree,
+  spec: ContainerSpec,
+  folder: string,
+): Promise<Result<ContainerSpec, LaunchError>> {
+  const own = (spec.image?.overrides?.volumes ?? []).map((from, at) => ({
+    path: join(folder, `volume-${at}`),
+    readOnly: false,
+    fill: { from, scratch: folder, staged: join(folder, "staged") },
+  }));
+  const made = tryFile("make", folder, () => own.map(({ path }) => makeDirectory(path, 0o755)));
+  const filled = made.ok ? await fillVolumes(tree, [...(spec.agentFolders ?? []), ...own]) : made;
+  if (!filled.ok) return filled;
+  const mounts = own.map(({ path, readOnly, fill }): VolumeMount => {
+    return { containerPath: fill.from, readOnly, source: { kind: "AGENT", path } };
+  });
+  return ok(own.length === 0 ? spec : { ...spec, volumes: [...(spec.volumes ?? []), ...mounts] });
 }
 
 async function fillVolume(

@@ -16,7 +16,7 @@ export const networkParts: readonly Benchmark[] = [
   part("ready", readiness, { agentFlags: routerFlags }),
   part("port-forward", portForwarding, { agentFlags: linkFlags }),
   part("leaks", leaks, {}),
-  part("compose", composeUpdates, { agentFlags: routerFlags }),
+  part("compose", composeUpdates, { agentFlags: routerFlags, reboots: true }),
 ];
 
 function part(

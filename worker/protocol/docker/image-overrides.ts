@@ -17,6 +17,8 @@ export interface ImageOverrides {
   readonly stopSignal: string | undefined;
   readonly pidsLimit: number | undefined;
   readonly isReadOnly: boolean;
+  /** Paths at which it gets a copy of the image's directory, which ends with the container. */
+  readonly volumes: readonly string[];
   readonly hosts: readonly { readonly name: string; readonly address: string }[];
   readonly tmpfs: readonly { readonly path: string; readonly options: string }[];
 }
@@ -28,6 +30,7 @@ const FORMS: Readonly<Record<string, readonly [pattern: RegExp, example: string]
   entrypoint: [/^[^\0]*$/, "/bin/sh"],
   workdir: [/^\/[^\0]*$/, "/app"],
   user: [/^[\w.-]*(?::[\w.-]*)?$/, "1000:1000"],
+  volume: [/^\/[^:\0]+$/, "/app/node_modules"],
   "stop-signal": [/^\w+$/, "SIGINT"],
   "pids-limit": [/^(?:-1|\d{1,6})$/, "100"],
   "read-only": [/^(?:true|false|)$/, "true"],
@@ -65,6 +68,7 @@ export function imageOverrides(
     stopSignal: last("stop-signal"),
     pidsLimit: pids > 0 ? pids : undefined,
     isReadOnly: (last("read-only") ?? "false") !== "false",
+    volumes: all("volume").map(([path]) => path),
     hosts: all("add-host").map(([, name = "", address = ""]) => ({ name, address })),
     tmpfs: all("tmpfs").map(([, path = "", options = ""]) => ({ path, options })),
   });

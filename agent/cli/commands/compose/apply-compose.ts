@@ -12,7 +12,7 @@ import { counted, printable, printJson, warn } from "../../toolkit/print.ts";
 import { change, confirmDeletion, judgePlan } from "../service/changes.ts";
 import { printPlan } from "../service/plan-text.ts";
 import { groupOf } from "./convert.ts";
-import { idOf, type Report, type Surroundings } from "./model.ts";
+import { idOf, type Report, type Surroundings, servicesInOrder } from "./model.ts";
 import { secretNameOf } from "./mounts.ts";
 import { type ComposeFiles, readCompose } from "./read.ts";
 
@@ -27,18 +27,23 @@ export async function applyCompose(
   const source = paths.join(", ");
   const { files, secrets, convert } = open(context, paths);
   if (values.print) {
-    const secretVersions = new Map([...secrets.keys()].map((name) => [name, 1]));
-    const group = convert({ volumes: new Set(), secretVersions });
+    const first = new Map([...secrets.keys()].map((name) => [name, 1]));
+    const group = convert({ volumes: new Set(), secretVersions: first });
     if (context.json) return printJson(context, group);
     context.terminal.out(stringify(group, { aliasDuplicateObjects: false }));
     return 0;
   }
   const volumes = await volumesOf(context, `/${idOf(files.project.name)}`);
+  const environment = { ...context.environment };
+  // Docker reads a build's secret from its own environment, which lacks `.env`.
+  for (const { environment: name } of Object.values(files.project.secrets))
+    if (name) environment[name] = files.variable(name);
+  let secretVersions = await versionsOf(context, secrets);
   const prepare = async (plan: boolean): Promise<Parameters<typeof change>[2]> => {
-    const value = convert({ volumes, secretVersions: await versionsOf(context, secrets) });
+    const value = convert({ volumes, secretVersions });
     const quiet = { ...context, terminal: { ...context.terminal, err: () => {} } };
     const resolved = await resolveDefinitions(
-      plan === values.plan ? context : quiet,
+      { ...(plan === values.plan ? context : quiet), environment },
       [{ source, value, folder: files.folder }],
       { kind: "service", plan, registry: values.registry },
     );
@@ -49,7 +54,8 @@ export async function applyCompose(
   };
   const check = await prepare(true);
   if (values.plan) {
-    for (const name of secrets.keys()) warn(context, `the secret ${name} would be stored`);
+    for (const name of secrets.keys())
+      warn(context, `the plan cannot show whether the secret ${name} changed`);
     return await change(context, values, check);
   }
   const checked = await check({ plan: true });
@@ -59,9 +65,16 @@ export async function applyCompose(
   judgePlan(checked.plan, { ...values, force: true });
   if (!values.yes && canAsk(context))
     await confirmDeletion(context, checked, { ...values, force: true });
+  let deploy = await prepare(false);
+  // Running services get a stored value at their next start, so a deployment must follow it.
+  if (secrets.size > 0) judgePlan((await deploy({ plan: true })).plan, values);
   for (const [name, value] of secrets)
     await context.operator.secrets.set(name, { value, if_changed: true });
-  return await change(context, { ...values, yes: true }, await prepare(false));
+  const before = secretVersions;
+  secretVersions = await versionsOf(context, secrets);
+  if ([...secretVersions].some(([name, version]) => before.get(name) !== version))
+    deploy = await prepare(false);
+  return await change(context, { ...values, yes: true }, deploy);
 }
 
 interface Opened {
@@ -141,7 +154,7 @@ async function volumesOf({ operator }: CommandContext, group: string): Promise<S
 /** The cluster names a service by its index in the group. */
 function nameServices(error: unknown, source: string, { project }: ComposeFiles): never {
   const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
-  const names = Object.keys(project.services);
+  const names = servicesInOrder(project).map(([name]) => name);
   const named = text.replace(/\bapps\[(\d+)\]\.?/g, (_, at: string) => `service ${names[+at]}: `);
   if (named !== text) fail(`${source}: ${named} (--print shows the converted services)`);
   throw error;

@@ -1,15 +1,16 @@
 /** Converts what a Compose service says about its image and container. */
 
+import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
-import type { Conversion, Service } from "./model.ts";
-import { secretNameOf } from "./mounts.ts";
+import { type Conversion, idOf, replicasOf, type Service } from "./model.ts";
+import { type Mounts, secretNameOf } from "./mounts.ts";
 
 const SECURITY_LABEL = /^(?:apparmor|label)[:=]/;
 
 /** The fields `build`, `container` and `args` of a definition. */
 export function containerOf(
   conversion: Conversion,
-  { tmpfs, imageSecret }: { readonly tmpfs: readonly string[]; readonly imageSecret: unknown },
+  { imageSecret, ...mounts }: Mounts & { readonly imageSecret: unknown },
 ): object {
   const { project, service, warn, reject } = conversion;
   const { image, entrypoint, command, pull_policy = "missing", privileged } = service;
@@ -28,12 +29,15 @@ export function containerOf(
     warn("pull_policy", "has no effect: an agent pulls an image that it lacks");
   if (service.security_opt?.some((option) => SECURITY_LABEL.test(option)))
     warn("security_opt", "AppArmor and SELinux options have no effect");
+  const usual: readonly string[] = DEFAULT_CAPABILITIES;
+  if (service.cap_add?.some((name) => !usual.includes(name.replace(/^CAP_/, ""))))
+    warn("cap_add", "the container starts only if its agent's --allowed-capabilities has these");
   const pulled = !builder && {
     image,
     ...(pull_policy === "always" && { forcePullImage: true }),
     ...(imageSecret !== undefined && { pullConfig: { secret: imageSecret } }),
   };
-  const docker = { ...pulled, privileged, parameters: parametersOf(conversion, tmpfs) };
+  const docker = { ...pulled, privileged, parameters: parametersOf(conversion, mounts) };
   return {
     build: builder && buildOf(conversion, builder),
     container: { type: "DOCKER", docker },
@@ -41,16 +45,18 @@ export function containerOf(
   };
 }
 
-function parametersOf(conversion: Conversion, tmpfs: readonly string[]): object[] {
-  const { project, service, secretVersions } = conversion;
+function parametersOf(conversion: Conversion, mounts: Mounts): object[] {
+  const { name, project, service, secretVersions } = conversion;
   const versions = service.secrets.flatMap(
     ({ source }) => secretVersions.get(secretNameOf(project, source)) ?? [],
   );
+  const isOnlyWriter = mounts.hasData && replicasOf(service) <= 1;
   const parameters = {
     entrypoint: service.entrypoint && (service.entrypoint[0] ?? ""),
     workdir: service.working_dir,
     user: service.user,
-    hostname: service.hostname,
+    // RabbitMQ and others find their data by the hostname, which Docker keeps across restarts.
+    hostname: service.hostname ?? (isOnlyWriter && !service.network_mode ? idOf(name) : undefined),
     "add-host": service.extra_hosts?.map((host) => host.replace("=", ":")).sort(),
     "stop-signal": service.stop_signal,
     "pids-limit": service.pids_limit ?? service.deploy?.resources?.limits?.pids,
@@ -58,7 +64,8 @@ function parametersOf(conversion: Conversion, tmpfs: readonly string[]): object[
     ulimit: Object.entries(service.ulimits).map(
       ([name, limit]) => `${name}=${isObject(limit) ? `${limit.soft}:${limit.hard}` : limit}`,
     ),
-    tmpfs,
+    tmpfs: mounts.tmpfs,
+    volume: mounts.imageFolders,
     "read-only": service.read_only,
     init: service.init,
     "cap-add": service.cap_add,
@@ -75,8 +82,10 @@ function parametersOf(conversion: Conversion, tmpfs: readonly string[]): object[
   );
 }
 
-function buildOf({ project }: Conversion, { build, platform, image }: Service): object {
-  const { args = {}, secrets = [], tags, ...rest } = build ?? {};
+function buildOf({ project, reject }: Conversion, { build, platform, image }: Service): object {
+  const { args = {}, secrets = [], tags, ssh, ...rest } = build ?? {};
+  if (Object.values(build?.additional_contexts ?? {}).some((it) => it.startsWith("service:")))
+    reject("build.additional_contexts", "service: is not supported; use stages of one Dockerfile");
   const renamed = Object.entries(rest).map(([key, value]) => [
     key.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
     value,
@@ -84,6 +93,7 @@ function buildOf({ project }: Conversion, { build, platform, image }: Service): 
   return {
     ...Object.fromEntries(renamed),
     platform,
+    ssh: ssh?.map((key) => key.replace(": ", "=")),
     args: withoutUnset(args),
     // Another service's Dockerfile may start from this name.
     tags: [...(tags ?? []), ...(image && !image.includes("@") ? [image] : [])],

@@ -2,8 +2,16 @@
 
 import { parseDurationMs } from "../../../../worker/std/duration.ts";
 import { containerOf, withoutUnset } from "./container.ts";
-import { type Conversion, idOf, type Report, type Service, type Surroundings } from "./model.ts";
-import { mountsOf } from "./mounts.ts";
+import {
+  type Conversion,
+  idOf,
+  type Report,
+  replicasOf,
+  type Service,
+  type Surroundings,
+  servicesInOrder,
+} from "./model.ts";
+import { isDatabase, mountsOf } from "./mounts.ts";
 import { networkOf } from "./network.ts";
 
 /** Few Compose files state any size, and none expects a limit that it does not state. */
@@ -15,12 +23,17 @@ const DEFINITION_FIELD =
 
 export function groupOf(surroundings: Surroundings, report: Report): object {
   const { project } = surroundings;
-  const services = Object.entries(project.services);
+  const services = servicesInOrder(project);
   // An empty list would remove every service of the group.
   if (services.length === 0)
     report.reject("services", "none is enabled; add one, or set COMPOSE_PROFILES");
   if (new Set(services.flatMap(([, { networks }]) => Object.keys(networks))).size > 1)
     report.warn("networks", "the project gets one network, so all its services reach each other");
+  if (/^(?:app|compose|deploy|docker(?:-compose)?|infra|src)$/.test(project.name))
+    report.warn("name", `another project named ${project.name} would replace this one; set 'name'`);
+  for (const [key, volume] of Object.entries(project.volumes))
+    if (volume?.name && volume.name !== `${project.name}_${key}`)
+      report.warn(`volumes.${key}.name`, "has no effect: a volume belongs to one project");
   const apps = services.map(([name, service]) => {
     const twin = services.find(([other]) => other < name && idOf(other) === idOf(name))?.[0];
     if (twin) report.reject(`services.${name}`, `would have the same ID as ${twin}; rename one`);
@@ -43,14 +56,15 @@ function appOf(conversion: Conversion): object {
       Object.entries(settings).filter(([key]) => DEFINITION_FIELD.test(key) === isField),
     );
   const step = settings.step ?? isStep(conversion);
-  const { volumes, files, tmpfs, hasData } = mountsOf(conversion);
+  const mounts = mountsOf(conversion);
+  const { volumes, files, hasData } = mounts;
   const network = networkOf(conversion, { isRouted: settings.hosts !== undefined });
-  const instances = service.deploy?.replicas ?? service.scale ?? 1;
+  const instances = replicasOf(service);
   const isAlone = !step && stopsFirst(conversion, hasData && instances <= 1);
   return {
     id: idOf(name),
     instances,
-    ...containerOf(conversion, { tmpfs, imageSecret }),
+    ...containerOf(conversion, { ...mounts, imageSecret }),
     env: { ...withoutUnset(service.environment), ...Object(env) },
     labels: service.labels,
     ...sizesOf(service),
@@ -88,7 +102,8 @@ function isStep(conversion: Conversion): boolean {
   // Files for development also say "no" of their servers, often of all of them.
   const isOneShot =
     restart === "no" &&
-    conditions.length + ports.length === 0 &&
+    ports.length === 0 &&
+    (conditions.length === 0 || service.command != null) &&
     !healthcheck &&
     Object.values(project.services).some((other) => other.restart !== "no");
   if (isOneShot)
@@ -102,8 +117,10 @@ function isStep(conversion: Conversion): boolean {
 }
 
 /** Two copies of a database would damage its files, and the host's ports cannot be shared. */
-function stopsFirst({ service, warn }: Conversion, isOnlyWriter: boolean): boolean {
+function stopsFirst({ service, warn, reject }: Conversion, isOnlyWriter: boolean): boolean {
   const order = service.deploy?.update_config?.order;
+  if (order === "start-first" && isOnlyWriter && isDatabase(service))
+    reject("deploy.update_config.order", "would run two databases on one volume; remove it");
   if (order !== undefined) return order === "stop-first";
   if (isOnlyWriter && service.build && service.ports.length > 0) {
     const advice = "if two copies may run at once, set deploy.update_config.order to start-first";

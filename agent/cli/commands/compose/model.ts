@@ -118,6 +118,7 @@ const content = { file: text, environment: text };
 export const projectSchema = v.object({
   name: v.string(),
   services: mapOf(service),
+  volumes: mapOf(part({ name: text })),
   secrets: mapOf(v.object({ ...content, name: text, external: flag })),
   configs: mapOf(v.object({ ...content, content: text })),
   "x-rimrock": settings,
@@ -161,4 +162,22 @@ export function idOf(name: string): string {
     .replace(/[^a-z0-9-]/g, "-")
     .replace(/^-+|-+$/g, "");
   return /^(?:restart|tasks|versions)$/.test(id) ? `${id}-service` : id;
+}
+
+export function replicasOf({ deploy, scale }: Service): number {
+  return deploy?.replicas ?? scale ?? 1;
+}
+
+/** Each after its dependencies, because its Dockerfile may start from their images. */
+export function servicesInOrder({ services }: Project): readonly (readonly [string, Service])[] {
+  const ordered = new Map<string, Service>();
+  // Compose has rejected cycles.
+  const add = (name: string): void => {
+    const service = services[name];
+    if (service === undefined || ordered.has(name)) return;
+    Object.keys(service.depends_on).forEach(add);
+    ordered.set(name, service);
+  };
+  Object.keys(services).forEach(add);
+  return [...ordered];
 }

@@ -2,21 +2,32 @@
 
 import { createHash } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
-import { basename, posix, relative } from "node:path";
+import { basename, dirname, posix, relative } from "node:path";
 import type { RunFile } from "../../../../worker/protocol/runs.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
-import { type Conversion, idOf, type Mount, type Project } from "./model.ts";
+import { ignoreErrors } from "../../../containerizer/host/files.ts";
+import { ignores, ignoringAt } from "../../toolkit/files/git-ignore.ts";
+import { type Conversion, idOf, type Mount, type Project, type Service } from "./model.ts";
 
 export interface Mounts {
   readonly volumes: object[];
   readonly files: (string | RunFile)[];
   /** As values of Docker's `--tmpfs`. */
   readonly tmpfs: string[];
+  /** Paths at which each container gets its own copy of the image's directory. */
+  readonly imageFolders: string[];
   /** It writes to storage that a second copy of it would write to as well. */
   hasData: boolean;
 }
 
-const DATABASE = /(?:^|\/)(?:postgres(?:ql)?|postgis|mysql|mariadb|mongo(?:db)?)(?:[:@]|$)/;
+const DATABASE =
+  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|elasticsearch|opensearch|minio)(?:[:@]|$)/;
+/** Where images keep what they write. */
+const DATA_PATH = /^\/var\/(?:lib|log)\/|\/(?:data|db|uploads?)(?:\/|$)/;
+
+export function isDatabase({ image = "" }: Service): boolean {
+  return DATABASE.test(image);
+}
 
 export function mountsOf(conversion: Conversion): Mounts {
   const { project, service, secretVersions, warn } = conversion;
@@ -24,6 +35,7 @@ export function mountsOf(conversion: Conversion): Mounts {
     volumes: [],
     files: [],
     tmpfs: [...(service.tmpfs ?? [])],
+    imageFolders: [],
     hasData: false,
   };
   for (const mount of service.volumes) addMount(conversion, mounts, mount);
@@ -40,7 +52,17 @@ export function mountsOf(conversion: Conversion): Mounts {
     if (project.secrets[source]?.external || secretVersions.has(secret))
       mounts.volumes.push({ secret, path: posix.resolve("/run/secrets", target) });
   }
-  if (!mounts.hasData && DATABASE.test(service.image ?? ""))
+  const covered = [
+    "/dev",
+    ...service.volumes.flatMap((it) => (it.type === "tmpfs" ? [] : it.target)),
+  ];
+  for (const [path = ""] of mounts.tmpfs.map((each) => each.split(":")))
+    if (covered.some((outer) => isWithin(path, outer)))
+      conversion.reject(
+        "tmpfs",
+        `${path} is inside another mount; remove it (for /dev/shm, use shm_size)`,
+      );
+  if (!mounts.hasData && isDatabase(service))
     warn("volumes", "without a volume, this database starts empty after every restart");
   return mounts;
 }
@@ -60,7 +82,8 @@ function addMount(conversion: Conversion, mounts: Mounts, mount: Mount): void {
   } else if (type === "volume" && source === undefined) {
     // Inside another mount, it serves to show the image's directory, such as node_modules.
     const isInner = service.volumes.some((it) => it !== mount && isWithin(target, it.target));
-    mounts.volumes.push(sharedVolume(volumeNameOf(name + target), mount));
+    if (isInner) mounts.imageFolders.push(target);
+    else mounts.volumes.push(sharedVolume(volumeNameOf(name + target), mount));
     mounts.hasData ||= !isInner;
   } else if (source === undefined || (type !== "volume" && type !== "bind")) {
     reject("volumes", `the type ${type} is not supported; copy the files into the image`);
@@ -74,21 +97,33 @@ function addMount(conversion: Conversion, mounts: Mounts, mount: Mount): void {
     const more = isDocker ? "; Docker does not see this project's containers" : "";
     warn("volumes", `${source} is mounted from the agent's machine, and must exist there${more}`);
     mounts.volumes.push({ hostPath: source, containerPath: target, mode: modeOf(mount) });
-    mounts.hasData ||= !read_only && !isDocker;
+    mounts.hasData ||= !read_only && !isDocker && !/^\/etc\/(?:localtime|timezone)$/.test(source);
   }
 }
 
+/** A relative path is either the project's data, which is a volume, or its input, which is sent. */
 function addLocalPath(
-  { folder, volumes, warn }: Conversion,
+  { project, folder, volumes, warn }: Conversion,
   mounts: Mounts,
   mount: Mount & { readonly source: string },
 ): void {
   const { source, read_only } = mount;
   const path = relative(folder, source) || ".";
   const volume = volumeNameOf(path);
-  // A later `docker compose up` creates the folder, which must not replace the cluster's data.
-  if (volumes.has(volume) || isMissingOrEmpty(source)) {
-    warn("volumes", `${path} stands for the cluster's volume ${volume}; no local files are sent`);
+  const writers = Object.values(project.services).flatMap((service) =>
+    service.volumes.filter((it) => it.source === source && !it.read_only),
+  );
+  const content = contentOf(source);
+  // `docker compose up` fills such a folder on the user's computer, before or after an apply.
+  const isData = (): boolean =>
+    volumes.has(volume) ||
+    content === "NONE" ||
+    writers.some(({ target }) => DATA_PATH.test(target)) ||
+    isIgnored(source, folder);
+  if (writers.length > 0 && content !== "FILE" && isData()) {
+    const unsent =
+      "; its local files are not sent (use rimrock volume upload, or add :ro to copy them)";
+    warn("volumes", `${path} becomes the volume ${volume}${content === "NONE" ? "" : unsent}`);
     mounts.volumes.push(sharedVolume(volume, mount));
     mounts.hasData ||= !read_only;
     return;
@@ -99,15 +134,21 @@ function addLocalPath(
   warn("volumes", `${path} is copied, and writes to it are lost at every restart; ${advice}`);
 }
 
-function isMissingOrEmpty(path: string): boolean {
-  try {
-    const found = statSync(path, { throwIfNoEntry: false });
-    const isPlaceholder = (name: string): boolean => /^\.(?:git)?(?:keep|ignore)$/.test(name);
-    return !found || (found.isDirectory() && readdirSync(path).every(isPlaceholder));
-  } catch {
-    // Copying it reports why it cannot be read.
-    return false;
-  }
+function contentOf(path: string): "NONE" | "FILE" | "FOLDER" {
+  const found = ignoreErrors(() => statSync(path));
+  if (found === undefined) return "NONE";
+  if (!found.isDirectory()) return "FILE";
+  // A folder that a container has made its own cannot be read.
+  const names = ignoreErrors(() => readdirSync(path));
+  return names?.every((name) => /^\.(?:git)?(?:keep|ignore)$/.test(name)) ? "NONE" : "FOLDER";
+}
+
+function isIgnored(path: string, project: string): boolean {
+  const entry = { name: basename(path), isFolder: true };
+  const check = (): boolean => ignores(ignoringAt(dirname(path), project), entry);
+  return (
+    !isWithin(project, path) && (ignoreErrors(check) === true || isIgnored(dirname(path), project))
+  );
 }
 
 /** `source`: a path from the project's folder, or the content. */

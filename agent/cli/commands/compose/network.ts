@@ -18,6 +18,8 @@ export function networkOf(
   const { network_mode: mode = "bridge" } = service;
   if (mode === "host") {
     if (service.ports.length > 0) warn("ports", "has no effect with network_mode: host");
+    if (Object.keys(project.services).length > 1)
+      warn("network_mode", "it may run on another machine, and reaches only published ports");
     return { ports: [] };
   }
   if (mode !== "bridge")

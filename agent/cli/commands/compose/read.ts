@@ -4,10 +4,10 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import * as v from "valibot";
-import { parse } from "yaml";
+import { parseDocument, visit } from "yaml";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { type Project, projectSchema, type Report, type Surroundings } from "./model.ts";
@@ -41,6 +41,11 @@ export function readCompose(
     for (const message of messages) report.warn("Compose", message);
     return stdout;
   };
+  const override = first.replace(/(?=\.ya?ml$)/, ".override");
+  if (!isFolder && paths.length === 1 && override !== first && existsSync(override))
+    report.warn(override, "is not used; to merge it, add it with -f");
+  if (isFolder)
+    report.warn(first, "only its Compose file is applied, with its override file if there is one");
   // The JSON form leaves out a service's x-rimrock.
   const project = projectIn(config(), report);
   let relative: readonly string[] | undefined;
@@ -67,7 +72,15 @@ export function readCompose(
 
 function projectIn(output: string, report: Report): Project {
   // Compose doubles every $, so that it could read its output again.
-  const given: unknown = parse(output.replaceAll("$$", "$"), { maxAliasCount: -1 });
+  const document = parseDocument(output.replaceAll("$$", "$"));
+  // It leaves out the quotes of a text like 12e45678, which is too large to be a number in Go.
+  visit(document, {
+    Scalar(_, node) {
+      if (typeof node.value === "number" && String(node.value) !== node.source)
+        node.value = node.source;
+    },
+  });
+  const given: unknown = document.toJS();
   const read = v.safeParse(projectSchema, given);
   if (!read.success) {
     const [issue] = read.issues;

@@ -20,6 +20,8 @@ export async function printFailure(
 ): Promise<void> {
   const say = (line: string): void => context.terminal.err(`  ${printable(line)}\n`);
   say(`${service}: a task failed on ${hostname}: ${message || state}`);
+  if (state === "TASK_FINISHED")
+    say("It will be restarted. To run it only once, set step: true in rimrock or x-rimrock.");
   const limit = new AbortController();
   const cancel = context.operator.clock.after(OUTPUT_WAIT_MS, () => limit.abort());
   const signal = AbortSignal.any([interrupt, limit.signal]);

@@ -6,7 +6,7 @@
  * Every target is created in the container's top layer, which has no symlinks (`makeMountPoint`). A
  * volume inside another volume is only as safe as the outer one's content.
  */
-import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { hostname as machineName } from "node:os";
 import { join } from "node:path";
 import { hostsLines } from "../../../../worker/protocol/docker/image-overrides.ts";
@@ -14,7 +14,7 @@ import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
-import { fileError } from "../../host/files.ts";
+import { fileError, tryFile } from "../../host/files.ts";
 import { LayeredTree, makeMountPoint } from "../../images/layered-tree.ts";
 import { foldersAbove, type OwnFile } from "../../own-files.ts";
 import type { Setup } from "../../supervisor/isolation.ts";
@@ -93,8 +93,10 @@ function tmpfsLines(
   const wanted: { path: string; target: string; options: string }[] = [];
   for (const { path, options } of spec.image?.overrides?.tmpfs ?? []) {
     const place = { tree: new LayeredTree(root.layers), upper: join(root.folder, "upper") };
-    const made = makeMountPoint(place, path, { kind: "FOLDER", mode: 0o1777 });
+    const made = makeMountPoint(place, path, { kind: "FOLDER" });
     if (!made.ok) return err(refused(path, made.error));
+    const opened = tryFile("change", path, () => chmodSync(join(place.upper, made.value), 0o1777));
+    if (!opened.ok) return opened;
     wanted.push({ path, target: join(rootOf(root), made.value), options });
   }
   const system = ["/proc", "/dev", "/sys"].map((path) => ({ target: join(rootOf(root), path) }));

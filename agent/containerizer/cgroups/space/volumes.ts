@@ -24,6 +24,8 @@ import { allowedSource, targetProblem } from "./strict.ts";
 
 export interface ResolvedVolume extends Found {
   readonly bind: Bind;
+  /** A host path that is mounted read-only. */
+  readonly isFixed: boolean;
   readonly containerPath: string;
 }
 
@@ -75,8 +77,12 @@ function nested(
     const outer = ordered.findLast((it) => bind.target.startsWith(`${it.bind.target}/`));
     if (outer === undefined) continue;
     const names = bind.target.slice(outer.bind.target.length + 1).split("/");
-    const kind = isFolder ? "FOLDER" : "FILE";
-    const made = findBeneath(outer.bind.source, names, { kind, account: undefined, mode: 0o755 });
+    const creation = {
+      kind: isFolder ? "FOLDER" : "FILE",
+      account: undefined,
+      mode: 0o755,
+    } as const;
+    const made = findBeneath(outer.bind.source, names, outer.isFixed ? undefined : creation);
     if (made.ok) continue;
     const why = walkError(containerPath, `the volume at '${outer.containerPath}'`, made.error);
     return err({ code: "VOLUME_REFUSED", containerPath, why });
@@ -111,8 +117,15 @@ function resolveVolume(
   const { path, identity, isFolder, isReadOnly = false } = source.value;
   const readOnly = volume.readOnly || isReadOnly;
   const bind = { source: path, target: target.value, readOnly };
-  const covers = readOnly && volume.source.kind === "HOST" ? coversOf(context.ownFiles, bind) : [];
-  return ok({ bind: { ...bind, covers }, identity, isFolder, containerPath: volume.containerPath });
+  const isFixed = readOnly && volume.source.kind === "HOST";
+  const covers = isFixed ? coversOf(context.ownFiles, bind) : [];
+  return ok({
+    bind: { ...bind, covers },
+    identity,
+    isFolder,
+    isFixed,
+    containerPath: volume.containerPath,
+  });
 }
 
 /** A read-only bind leaves out the mounts below its source, and so those that hide these files. */
