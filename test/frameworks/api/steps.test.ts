@@ -84,6 +84,8 @@ describe.each([
     await it.apply(...file("v1"));
     await it.end("migrate", "TASK_FAILED");
     expect([(await it.get(name)).state, it.running()]).toEqual(["failed", ["db"]]);
+    await it.run("scale /shop/web 1");
+    expect(runs(it)).toBe(1);
     await it.apply(...file("v1"));
     await it.end("migrate");
     expect(it.running()).toEqual(["db", "v1"]);

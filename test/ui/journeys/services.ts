@@ -162,10 +162,11 @@ export const journeys: Journeys = {
       rimrock: { step: true },
     });
     await visit("services/wiki/setup");
-    await shows(page, "completed", "Shared volume media");
+    await page.locator(".badge", { hasText: "completed" }).first().waitFor();
+    await page.getByText("Shared volume media").waitFor();
     await inspect("service-step");
     await visit("volumes");
-    await shows(page, "/wiki (shared)");
+    await page.getByText("/wiki (shared)").waitFor();
     await inspect("volumes-shared");
     await services.delete("/wiki", { volumes: true });
   },

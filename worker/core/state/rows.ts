@@ -143,12 +143,10 @@ export interface AgentRow extends Row {
   readonly port: number;
   readonly version: string;
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
-  /** It fetches secrets of type REFERENCE; agents of older releases do not. */
+  /** Features that agents of older releases lack: see `protocol/link/README.md`. */
   readonly resolvesSecrets?: boolean | undefined;
-  /** It runs the checks in a task's `rimrock` field; agents of older releases do not. */
   readonly runsSeveralChecks?: boolean | undefined;
   readonly mountsSharedVolumes?: boolean | undefined;
-  /** It starts the launcher for the members of a gang; agents of older releases do not. */
   readonly runsLauncher?: boolean | undefined;
   /** Such as "linux/amd64". An agent that reports it can download blobs. */
   readonly platform?: string | undefined;

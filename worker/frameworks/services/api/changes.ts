@@ -42,7 +42,10 @@ export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> 
           "or rimrock.pool.max, or use 'rimrock service demand', 'service stop' or 'service start'.",
       );
     }
-    return { change: changeTo(visit, withInstances(spec, required(instances, "instances"))) };
+    return {
+      change: changeTo(visit, withInstances(spec, required(instances, "instances"))),
+      isScaling: true,
+    };
   });
 }
 
@@ -51,6 +54,7 @@ export function stop(asking: Asking<"POST /services/stop">): Promise<Changed> {
   const { id, ...how } = parametersOf(asking, OF_ONE);
   return apply(visit, how, () => ({
     change: changeTo(visit, withInstances(serviceNamed(visit, id).spec, 0)),
+    isScaling: true,
   }));
 }
 

@@ -20,6 +20,8 @@ export interface ChangeRequest {
   readonly isRollBack?: boolean | undefined;
   /** The services that it removes keep their volumes. */
   readonly keepsVolumes?: boolean | undefined;
+  /** It only sets a count, so it repeats no failed step even if the count stays the same. */
+  readonly isScaling?: boolean | undefined;
   /** Also destroys the shared volumes that its removals leave unused. */
   readonly destroysShared?: boolean | undefined;
   /** Makes no deployment if there is no step. */

@@ -15,6 +15,7 @@ import type { State } from "../state.ts";
 
 /** A step runs if and only if the returned request restarts it. */
 export function withSteps(state: State, caller: Identity, request: ChangeRequest): ChangeRequest {
+  if (request.isScaling) return request;
   const change = withBeforeSteps(state, request);
   if (request.isRollBack) return { ...request, change };
   const tree = changedTree(treeOf(state), change);
