@@ -6,6 +6,7 @@ import type { Queried } from "../../ports/ports.ts";
 import { ok } from "../../std/result.ts";
 import { listShards, scrape } from "../metrics/scrape.ts";
 import { searchArchive } from "./archive/history.ts";
+import { checkBlobAccess } from "./blob-access.ts";
 import { listBudgets } from "./budget-list.ts";
 import { listClaims } from "./claim-list.ts";
 import { listCostParties } from "./cost-query.ts";
@@ -28,6 +29,10 @@ const queries = {
   SEARCH_FRAMEWORKS: {
     permission: masterEndpoints["/frameworks/search"].permission,
     run: searchFrameworks,
+  },
+  DOWNLOAD_BLOB: {
+    permission: masterEndpoints["/agent-link/v1/blob"].permission,
+    run: checkBlobAccess,
   },
   GET_CLAIMS: { permission: masterEndpoints["/claims"].permission, run: listClaims },
   GET_BUDGETS: { permission: masterEndpoints["/budgets"].permission, run: listBudgets },

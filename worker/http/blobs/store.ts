@@ -113,9 +113,9 @@ export class StoredBlob {
   }
 }
 
-/** False for an invalid part. Whole parts would leave 100 MB of garbage, so it reads in chunks. */
+/** False for an invalid part. V8 frees small chunks much sooner than whole parts. */
 async function gunzip(part: ReadableStream, use: (chunk: Uint8Array) => void): Promise<boolean> {
-  const stream = process.getBuiltinModule("node:zlib").createGunzip({ chunkSize: CHUNK_BYTES });
+  const stream = process.getBuiltinModule("node:zlib").createGunzip({ chunkSize: 16 * 1024 });
   const reader = part.getReader({ mode: "byob" });
   const feed = async (): Promise<void> => {
     for (let buffer = new ArrayBuffer(CHUNK_BYTES); ; ) {

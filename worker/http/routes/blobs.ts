@@ -23,6 +23,7 @@ import { pruneBlobs } from "../blobs/prune.ts";
 import { type BlobBucket, StoredBlob } from "../blobs/store.ts";
 import { type EdgeAnswer, type EdgeContext, readText } from "../context.ts";
 import { EMPTY, type Handlers, NO_STORE, readQuery, reply } from "../handler.ts";
+import { queryMaster } from "../query.ts";
 import { isCrossSite } from "../shown.ts";
 
 const digest = v.pipe(v.string(), v.regex(DIGEST, "must be sha256: and 64 hexadecimal digits"));
@@ -73,10 +74,9 @@ export const blobRoutes = {
 
 /** Without `part`, the response lists the blob's parts. */
 export async function downloadBlob(context: EdgeContext): Promise<EdgeAnswer> {
-  const { cluster, principal, blobs, entry } = context.var;
-  const { permission } = masterEndpoints["/agent-link/v1/blob"];
-  const refused = await cluster.master.authorize(principal, "DOWNLOAD_BLOB", permission);
-  if (refused) return linkError(refusedCall(refused));
+  const { blobs, entry } = context.var;
+  const allowed = await queryMaster(context, "DOWNLOAD_BLOB", context.req.query().role ?? "");
+  if (!allowed.ok) return linkError(allowed.error);
   if (blobs === undefined) return linkError(blobErrors.NO_BLOB_STORE());
   const schema = v.object({ role: v.string(), digest, part: v.optional(digest) });
   const query = valid(schema, context.req.query());
