@@ -80,7 +80,8 @@ test.for([
   ["ShortJob", jobSchema, []],
 ])("%s has the fields that the cluster reads, and no other", ([name, { pipe }, unsupported]) => {
   const read = [...Object.keys(pipe.at(-1).entries), "kind", "$schema", "name"];
-  const all = [...read, "image", "command", "ports", "volumes", "files"];
+  // The CLI turns `build` into `image`.
+  const all = [...read, "build", "image", "command", "ports", "volumes", "files"];
   expect(new Set([...Object.keys(named[name].properties), ...unsupported])).toEqual(new Set(all));
 });
 

@@ -5,7 +5,11 @@ import { startRuns } from "./cluster.ts";
 const GANG = { command: "mpirun ./solver", instances: 2, gang: { launcher: true } };
 
 test("a gang with a launcher avoids agents that are too old for it, and says why", async () => {
-  expect(lacksOf({ resolvesSecrets: true, runsSeveralChecks: true })).toEqual(["launcher"]);
+  expect(lacksOf({ resolvesSecrets: true, runsSeveralChecks: true })).toEqual([
+    "shared_volumes",
+    "blobs",
+    "launcher",
+  ]);
   const { api, cluster } = await startRuns({ agents: [{ lacks: ["launcher"] }] });
   const { id } = await api.create(GANG);
   await cluster.advance(3_000);
