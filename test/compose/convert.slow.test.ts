@@ -147,9 +147,13 @@ volumes: {data: }`,
   });
 
   test("relative paths are copied, and absolute ones are on the agent", async () => {
-    const { printed } = await open(web("volumes: [../conf:/conf, /etc/hosts:/hosts]"), {
-      "../conf/a": "",
-    });
+    const { printed } = await open(
+      web("volumes: [../conf:/conf, /etc/hosts:/hosts], env_file: a.env"),
+      {
+        "../conf/a": "",
+        "a.env": "",
+      },
+    );
     expect((await printed()).web).toMatchObject({
       files: ["../conf:mounts/0-conf"],
       volumes: [{ hostPath: "./mounts/0-conf" }, { hostPath: "/etc/hosts" }],

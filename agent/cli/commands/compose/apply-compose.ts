@@ -157,5 +157,7 @@ function nameServices(error: unknown, source: string, { project }: ComposeFiles)
   const names = servicesInOrder(project).map(([name]) => name);
   const named = text.replace(/\bapps\[(\d+)\]\.?/g, (_, at: string) => `service ${names[+at]}: `);
   if (named !== text) fail(`${source}: ${named} (--print shows the converted services)`);
+  if (text.includes("use the role 'marathon'"))
+    fail(`${text} Name a role of your token, other than *, with x-rimrock: {role: NAME}.`);
   throw error;
 }

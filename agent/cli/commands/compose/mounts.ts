@@ -1,7 +1,7 @@
 /** Converts a Compose service's volumes, configs and secrets. */
 
 import { createHash } from "node:crypto";
-import { readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, posix, relative } from "node:path";
 import type { RunFile } from "../../../../worker/protocol/runs.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
@@ -103,7 +103,7 @@ function addMount(conversion: Conversion, mounts: Mounts, mount: Mount): void {
 
 /** A relative path is either the project's data, which is a volume, or its input, which is sent. */
 function addLocalPath(
-  { project, folder, volumes, warn }: Conversion,
+  { project, folder, volumes, warn, reject }: Conversion,
   mounts: Mounts,
   mount: Mount & { readonly source: string },
 ): void {
@@ -128,7 +128,9 @@ function addLocalPath(
     mounts.hasData ||= !read_only;
     return;
   }
-  addCopy(mounts, mount, path);
+  if (!existsSync(source))
+    reject("volumes", `${path} does not exist; create it, or remove the mount`);
+  else addCopy(mounts, mount, path);
   if (read_only) return;
   const advice = "use a named volume for data, or add :ro";
   warn("volumes", `${path} is copied, and writes to it are lost at every restart; ${advice}`);

@@ -28,14 +28,18 @@ export function readCompose(
   const [first = "."] = paths;
   const isFolder = statSync(first).isDirectory();
   const folder = resolve(isFolder ? first : dirname(first));
-  const files = isFolder ? ["--project-directory", folder] : paths.flatMap((it) => ["-f", it]);
-  const run = ([program = "", ...words]: readonly string[]) =>
-    spawnSync(program, words, { env: environment, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
+  const files = isFolder
+    ? ["--project-directory", folder]
+    : paths.flatMap((it) => ["-f", resolve(it)]);
+  const run = ([program = "", ...words]: readonly string[], cwd = ".") =>
+    spawnSync(program, words, { cwd, env: environment, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
   const isUsable = (program: string[]): boolean =>
     run([...program, "config", "--help"]).stdout?.includes("--environment") === true;
   const compose = [["docker", "compose"], ["docker-compose"]].find(isUsable) ?? fail(MISSING);
   const config = (...flags: string[]): string => {
-    const { status, stdout, stderr, error } = run([...compose, ...files, "config", ...flags]);
+    // With unresolved paths, Compose looks for each env_file in the current directory.
+    const cwd = flags.includes("--no-path-resolution") ? folder : ".";
+    const { status, stdout, stderr, error } = run([...compose, ...files, "config", ...flags], cwd);
     const messages = messagesIn(stderr ?? "");
     if (status !== 0) fail(`Compose cannot read ${first}: ${error?.message ?? messages.join(" ")}`);
     for (const message of messages) report.warn("Compose", message);
