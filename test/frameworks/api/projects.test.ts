@@ -1,5 +1,6 @@
 /** Services with shared volumes or on the private network run together. */
 import { expect, test } from "vitest";
+import * as sdk from "../../../worker/sdk/index.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -201,4 +202,29 @@ test("a service does not lose its data by a change of role, or by a sibling's de
   await it.run("delete /shop --force -y");
   expect((await it.run("delete /shop --volumes -y")).err).toContain("rimrock volume delete");
   expect(JSON.stringify(await it.deploy(moved, "--plan"))).toContain("starts empty");
+});
+
+test("the master rejects shared volumes in the terms of another framework's task", async () => {
+  const { cluster } = await openProject([machine("a")]);
+  const scheduler = new sdk.Scheduler({
+    master: cluster.url,
+    transport: sdk.inProcessTransport((request) => cluster.site.edge.fetch(request)),
+    framework: { user: "", name: "marathon" },
+  });
+  const rimrock_terms = {
+    shared_volumes: [{ role: "marathon", id: "v", path: "v", read_only: false }],
+  };
+  const firstUpdate = async () => {
+    for await (const event of scheduler.subscribe()) {
+      if (event.type === "UPDATE") return event.status;
+      for (const offer of event.offers ?? []) {
+        const task = { name: "t", task_id: { value: "t" }, command: { value: "x" }, rimrock_terms };
+        await scheduler.launch(offer, [{ ...task, resources: offer.resources }]);
+      }
+    }
+  };
+  expect(await cluster.until(firstUpdate())).toMatchObject({
+    state: "TASK_ERROR",
+    message: expect.stringContaining("Only services"),
+  });
 });

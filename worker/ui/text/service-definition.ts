@@ -34,6 +34,7 @@ export function kindText(spec: RunSpec): string {
 }
 
 export function updateText(spec: RunSpec): string {
+  if (spec.rimrock.step) return "A step: runs once when it or a dependent service changes";
   const { minimumHealthCapacity: least, maximumOverCapacity: extra } = schedulingOf(spec).upgrade;
   const { canaries, rollBack, everyAgent, set } = spec.rimrock;
   const isInPlace = everyAgent || set !== undefined || isResident(spec);

@@ -14,6 +14,7 @@ const TWICE = "a replaced instance can then run twice";
 export function offlineStatus(spec: RunSpec, instances: readonly InstanceRow[]): OfflineStatus {
   const mode = offlineModeOf(spec);
   const no = (summary: string): OfflineStatus => ({ mode, survives_reboot: false, summary });
+  if (spec.rimrock.step) return no("A step runs once, so its agent never restarts it.");
   if (hasCustomExecutor(spec))
     return no(`${AWAY} it does not restart, because it has a custom executor.`);
   const hostsWhere = (holds: (task: Task) => unknown): string =>
