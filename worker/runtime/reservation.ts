@@ -87,6 +87,7 @@ export class Reservation {
     this.#cancelRenewal?.();
     this.#cancelRenewal = undefined;
     this.#held = undefined;
+    this.#waitedMs = 0;
     this.#runtime.memory.release(this.#lease);
   }
 

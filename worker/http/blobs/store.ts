@@ -29,23 +29,16 @@ interface BucketObject {
   readonly customMetadata?: Readonly<Record<string, string>>;
 }
 
-type ObjectBody = Pick<Response, "body" | "text">;
+type ObjectBody = Pick<Response, "body" | "text" | "arrayBuffer">;
 
-interface Gunzip extends AsyncIterable<Uint8Array> {
-  write(data: Uint8Array, done: (error: unknown) => void): void;
-  end(): void;
-  destroy(cause: unknown): void;
-}
-
-/** Unlike the web's streams, Node's zlib stops when its reader does. */
+/** Unlike the web's streams, Node's zlib can limit its output. */
 declare const process: {
-  getBuiltinModule(name: "node:zlib"): { createGunzip(options: object): Gunzip };
+  getBuiltinModule(name: "node:zlib"): { gunzipSync(data: Uint8Array, how: object): Uint8Array };
   getBuiltinModule(name: "node:crypto"): {
     createHash(name: "sha256"): { update(data: Uint8Array): void; digest(as: "hex"): string };
   };
 };
 
-const CHUNK_BYTES = 64 * 1024;
 export const HOUR_MS = 3_600_000;
 /** R2's limit. */
 const DELETED_AT_ONCE = 1_000;
@@ -91,14 +84,23 @@ export class StoredBlob {
     }
   }
 
-  async commit({ parts, layers }: BlobContents): Promise<Checked<void>> {
+  /** Holds one part in memory at a time, and calls `reserve` before each. */
+  async commit(
+    { parts, layers }: BlobContents,
+    reserve: (bytes: number) => Promise<Checked<void>>,
+  ): Promise<Checked<void>> {
     const invalid = (problem: string) => err(blobErrors.BLOB_INVALID(problem));
     const hash = process.getBuiltinModule("node:crypto").createHash("sha256");
     for (const part of parts) {
-      const body = await this.read(part);
-      if (body === undefined) return invalid(`the part ${part} is missing; upload it again`);
-      if (!(await gunzip(body, (chunk) => hash.update(chunk))))
-        return invalid(`the part ${part} is not gzip of at most ${PART_BYTES} bytes`);
+      const reserved = await reserve(3 * PART_BYTES);
+      if (!reserved.ok) return reserved;
+      const data = await (await this.#bucket.get(this.#prefix + part))?.arrayBuffer();
+      if (data === undefined) return invalid(`the part ${part} is missing; upload it again`);
+      const content = gunzip(data);
+      if (!content) return invalid(`the part ${part} is not gzip of at most ${PART_BYTES} bytes`);
+      hash.update(content);
+      // This frees them at once, where V8 would let 100 MB pile up. Node 20 lacks the method.
+      for (const buffer of [data, content.buffer]) Object(buffer).transfer?.(0);
     }
     if (`sha256:${hash.digest("hex")}` !== this.#digest)
       return invalid(`the content does not have the digest ${this.#digest}`);
@@ -113,31 +115,12 @@ export class StoredBlob {
   }
 }
 
-/** False for an invalid part. V8 frees small chunks much sooner than whole parts. */
-async function gunzip(part: ReadableStream, use: (chunk: Uint8Array) => void): Promise<boolean> {
-  const stream = process.getBuiltinModule("node:zlib").createGunzip({ chunkSize: 16 * 1024 });
-  const reader = part.getReader({ mode: "byob" });
-  const feed = async (): Promise<void> => {
-    for (let buffer = new ArrayBuffer(CHUNK_BYTES); ; ) {
-      const { done, value } = await reader.read(new Uint8Array(buffer));
-      if (done) return stream.end();
-      if (await new Promise((resolve) => stream.write(value, resolve))) return;
-      buffer = value.buffer;
-    }
-  };
-  feed().catch((cause) => stream.destroy(cause));
-  let bytes = 0;
+function gunzip(part: ArrayBuffer): Uint8Array | undefined {
+  const zlib = process.getBuiltinModule("node:zlib");
   try {
-    for await (const chunk of stream) {
-      bytes += chunk.length;
-      if (bytes > PART_BYTES) return false;
-      use(chunk);
-    }
-    return true;
-  } catch (cause) {
-    // Only zlib's errors have a code. R2's are worth a retry.
-    if ("code" in Object(cause)) return false;
-    throw cause;
+    return zlib.gunzipSync(new Uint8Array(part), { maxOutputLength: PART_BYTES });
+  } catch {
+    return undefined;
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { entranceErrors } from "../../api/access-errors.ts";
+import { admissionErrors, entranceErrors } from "../../api/access-errors.ts";
 import type { ErrorAnswer } from "../../api/answer.ts";
 import { defaultRoleOf, mayUseRole } from "../../api/authorizer.ts";
 import { blobErrors } from "../../api/blob-errors.ts";
@@ -18,6 +18,7 @@ import { linkError } from "../../ports/link-api.ts";
 import { DIGEST, IMAGE_BLOBS_MAX, type OfRole, PARTS_MAX } from "../../protocol/blobs.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../protocol/limits.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
+import { NO_ROOM } from "../../runtime/reservation.ts";
 import { err, ok } from "../../std/result.ts";
 import { pruneBlobs } from "../blobs/prune.ts";
 import { type BlobBucket, StoredBlob } from "../blobs/store.ts";
@@ -61,7 +62,13 @@ export const blobRoutes = {
       if (!body.ok) return body.error;
       const blob = blobOf(query.value.digest);
       if (await blob.keep(context.var.nowMs)) return EMPTY;
-      const committed = await blob.commit(body.value);
+      const committed = await blob.commit(body.value, async (bytes) => {
+        const { reservation } = context.var;
+        // Other large requests get their turn between two parts.
+        reservation?.release();
+        const isTaken = (await reservation?.take({ lane: "LARGE", bytes })) ?? true;
+        return isTaken ? ok(undefined) : err(admissionErrors.OVER_LIMIT(NO_ROOM));
+      });
       return committed.ok ? EMPTY : committed.error;
     }),
   "POST /blobs/prune": (context) =>
