@@ -42,6 +42,7 @@ import {
   launchParts,
   MESOS_VERSION,
   makeContainerizer,
+  makePeer,
   makePoster,
   makeUpkeep,
   makeUploader,
@@ -136,14 +137,16 @@ async function prepare(given: Config): Promise<Setup> {
     config = { ...config, ip: await settledAddress(work.metaDirectory, outwardAddress, log) };
   const outward = new Outward({ certificates: config.certificates, keepAlive: true });
   const endpoints = new EndpointCopy(log, { waitsForNeed: !config.dns && !config.router });
+  const peer = makePeer({ config, work, endpoints, log });
   storeCopy(endpoints, join(work.metaDirectory, "endpoints.json"), log);
   const gateway = new Gateway({ ...config, endpoints, log });
   const router = orRefuse(await openRouter(gateway, config.router, work.metaDirectory, log));
   const dns = new AgentDns({ ...config, gateway, log });
   process.on("exit", () => dns.leave());
-  const projects = new PrivateNetwork({ endpoints, gateway, log });
+  const projects = new PrivateNetwork({ peer, endpoints, gateway, log });
   const counters = new Counters();
-  return { config, work, gpus, outward, counters, endpoints, gateway, dns, projects, log, router };
+  const network = { endpoints, gateway, dns, projects, peer, router };
+  return { config, work, gpus, outward, counters, log, ...network };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -224,6 +227,7 @@ async function leave(setup: Setup, uploader: OutputUploader, reason: LeaveReason
   const endsTasks = ["ASKED", "PARENT_ENDED", "MASTER_SHUTDOWN"].includes(reason.type);
   await Promise.all([setup.gateway.leave({ endsTasks }), uploader.leave(reason, () => {})]);
   if (endsTasks) await untilNetworksReleased(setup.work.runtimeDirectory);
+  if (endsTasks) await setup.peer.leave();
   exit(reason, setup.log);
 }
 
@@ -270,6 +274,7 @@ async function connect(
 ): Promise<{ transport: Transport; poster: TokenPoster }> {
   const { config, endpoints, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
+  setup.peer.poster = poster;
   const mounts = {
     mesos: config.containerizers.includes("mesos") && isolators.includes("filesystem/linux"),
     docker: config.containerizers.includes("docker") && process.geteuid?.() === 0,

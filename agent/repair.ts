@@ -20,7 +20,7 @@ import { isOnTrial } from "./shell/on-trial.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 
-interface Parts extends Pick<Setup, "gateway" | "dns" | "projects" | "log"> {
+interface Parts extends Pick<Setup, "gateway" | "dns" | "projects" | "peer" | "log"> {
   readonly publisher: Publisher;
   readonly state: AgentState;
   readonly containerizer: ComposingContainerizer;
@@ -46,6 +46,8 @@ export function startRepairs(parts: Parts): void {
   repeat(() => repairProjects(parts));
   repeat(async () => {
     const machine = new MachineView();
+    // First, or the containers' restored rules would masquerade traffic between machines.
+    await parts.peer.repair(machine);
     const unrepaired = await containerizer.repairNetworks(machine);
     const runs = [...state.run.values()].filter(
       (it) => it.stage.state === "RUNNING" && it.ipAddresses?.length,
@@ -85,7 +87,7 @@ async function repairProjects({ state, projects, publisher, submit }: Parts): Pr
   await publisher.update();
   for (const { id, service } of projects.members) {
     const run = state.run.get(id) ?? liveRunsOf(state, id)[0];
-    const warning = publisher.warningOf(service) ?? "";
+    const warning = publisher.warningOf(service ?? "") ?? "";
     if (run !== undefined && warning !== (run.warning ?? ""))
       submit({ type: "REACHABILITY", containerId: run.containerId, why: run.unreachable, warning });
   }

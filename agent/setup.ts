@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { UNPRIVILEGED_USER } from "../worker/protocol/isolation.ts";
+import { PRIVATE_NETWORK } from "../worker/protocol/networks.ts";
 import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
 import { routerAttributes } from "../worker/protocol/router.ts";
 import { quantitiesOf, quantityOf } from "../worker/resources/quantities.ts";
@@ -20,10 +21,15 @@ import { ignoreErrors, readIfReadable, tryFile } from "./containerizer/host/file
 import { machineFacts } from "./containerizer/images/machine.ts";
 import { platformsOf } from "./containerizer/images/platforms.ts";
 import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
+import {
+  DEFAULT_PRIVATE_RANGE,
+  rangeConflict,
+  TUNNEL_PORT,
+} from "./containerizer/network/default-bridge.ts";
 import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { hasPort } from "./core/docker-spec.ts";
-import { taskInfo } from "./core/facts.ts";
+import { liveRunsOf, taskInfo } from "./core/facts.ts";
 import { agentCapabilities } from "./core/registration.ts";
 import { imagesToRestart } from "./core/restarts.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
@@ -38,7 +44,9 @@ import type { Router } from "./gateway/router.ts";
 import { type Config, UNIT } from "./options/config.ts";
 import { describeChoice } from "./options/containers.ts";
 import type { Outward } from "./outward/outward.ts";
+import { OwnPeer } from "./private-network/own-peer.ts";
 import type { PrivateNetwork } from "./private-network/private-network.ts";
+import { whyNoWireGuard } from "./private-network/wireguard.ts";
 import { ContainerSpecs } from "./shell/container-specs.ts";
 import { ClientContainerRecords } from "./shell/containers/client-container.ts";
 import { ClientContainers } from "./shell/containers/client-containers.ts";
@@ -77,6 +85,7 @@ export interface Setup {
   readonly gateway: Gateway;
   readonly dns: AgentDns;
   readonly projects: PrivateNetwork;
+  readonly peer: OwnPeer;
   readonly log: Log;
   readonly router?: Router | undefined;
 }
@@ -268,7 +277,7 @@ export function agentFacts(
 }
 
 /** Frameworks place tasks by these. */
-function limitsOf({ config, log }: Setup): AgentLimits {
+function limitsOf({ config, work, endpoints, log }: Setup): AgentLimits {
   const [mesos, docker] = [
     config.containerizers.includes("mesos"),
     config.containerizers.includes("docker"),
@@ -276,6 +285,16 @@ function limitsOf({ config, log }: Setup): AgentLimits {
   const cgroups = mesos && config.containerizer === "cgroups";
   const networks = cgroups ? readNetworks(config.networks) : undefined;
   for (const sentence of networks?.skipped ?? []) log(sentence);
+  const key = keyFile(work.path).read();
+  const own =
+    config.joinToken || (key.ok && key.value)
+      ? { tunnels: endpoints.tunnelRange !== undefined }
+      : { problem: "the agent has no key; pass a token with --join" };
+  const reported =
+    networks &&
+    reportedNetworks(networks).map((it) =>
+      it.name === PRIVATE_NETWORK && !it.problem ? { ...it, ...own } : it,
+    );
   return {
     lacks_mesos: !mesos,
     lacks_cgroups: !cgroups,
@@ -284,7 +303,7 @@ function limitsOf({ config, log }: Setup): AgentLimits {
     lacks_docker: !docker,
     lacks_privileged: !docker || !config.docker.allowPrivileged,
     lacks_relative_uris: config.tasks.frameworksHome === undefined,
-    ...(networks && { networks: reportedNetworks(networks) }),
+    ...(reported && { networks: reported }),
   };
 }
 
@@ -312,14 +331,36 @@ export function launchParts(
   return { ...parts, containers };
 }
 
+/** Call it before the endpoints are restored. */
+export function makePeer({
+  config,
+  work,
+  endpoints,
+  log,
+}: Pick<Setup, "config" | "work" | "endpoints" | "log">): OwnPeer {
+  const { privateRange: range = DEFAULT_PRIVATE_RANGE, privateEndpoint } = config.networks;
+  const lack = whyNoWireGuard() ?? rangeConflict(config.networks);
+  if (!lack) endpoints.tunnelRange = range;
+  const { ip, port } = privateEndpoint ?? { ip: config.ip, port: TUNNEL_PORT };
+  const isRouter = config.router !== undefined;
+  return new OwnPeer({
+    ...{ lack, endpoints, log },
+    facts: { hostname: config.hostname, range, endpoint: `${ip}:${port}`, isRouter },
+    volunteers: isRouter || privateEndpoint !== undefined,
+    linkMtu: config.networks.bridgeMtu,
+    folder: work.metaDirectory,
+  });
+}
+
 /** Call it after recovery, or it would close the ports of the services that run here. */
 export function startPublisher(setup: Setup, state: AgentState): Publisher {
-  const { config, work, endpoints, projects, router } = setup;
-  const runsHere = (id: string): boolean => projects.members.some(({ service }) => service === id);
-  const listed = () => (router || projects.members.length > 0 ? endpoints.list() : []);
+  const { config, work, endpoints, projects, peer, router } = setup;
   const publisher = new Publisher({
     ...setup,
-    services: () => listed()?.filter((it) => it.private && (router || runsHere(it.id))),
+    services: () =>
+      (router || peer.pushed || projects.members.length > 0 ? endpoints.list() : [])?.filter(
+        (it) => it.private && (router || projects.hosts(it.id)),
+      ),
     isMapped: (port) =>
       [...state.run.values()].some(
         (run) =>
@@ -332,6 +373,16 @@ export function startPublisher(setup: Setup, state: AgentState): Publisher {
   });
   projects.onChange = () => void publisher.update();
   projects.onChange();
+  projects.isReady = (id) =>
+    [state.run.get(id) ?? liveRunsOf(state, id)]
+      .flat()
+      .every(
+        ({ stage, checkResults: { ready = true, health_checks = [] } = {} }) =>
+          stage.state === "RUNNING" && ready && health_checks.every(({ healthy }) => healthy),
+      );
+  // A router without the cgroups containerizer has recovered no members.
+  peer.members ??= [];
+  void peer.update();
   return publisher;
 }
 

@@ -6,10 +6,11 @@
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
-import { bridgeDevice, PRIVATE_SUBNET } from "../containerizer/network/default-bridge.ts";
+import { bridgeDevice, TUNNEL_PORT } from "../containerizer/network/default-bridge.ts";
 import { readMachine, withDiscovered } from "../discovery/machine.ts";
 import type { Config } from "../options/config.ts";
 import type { Check, Finding } from "./machine.ts";
+import { privateSubnetIn } from "./private-network.ts";
 
 interface Need {
   readonly use: string;
@@ -99,9 +100,12 @@ function needsOf(config: Config): readonly Need[] {
     if (address?.port && !address.ip.startsWith("127."))
       needs.push({ use, protocol, range: [address.port, address.port] });
   }
+  const subnet = privateSubnetIn(config.workDirectory);
+  const port = config.networks.privateEndpoint?.port ?? TUNNEL_PORT;
+  if (subnet) needs.push({ use: "WireGuard", protocol: "udp", range: [port, port] });
   const bridges = [
     ...(config.containerizer === "cgroups" ? [bridgeDevice(config.networks.bridgeSubnet)] : []),
-    ...[bridgeDevice(PRIVATE_SUBNET)].filter((device) => device in networkInterfaces()),
+    ...(subnet ? [bridgeDevice(subnet)] : []),
     ...(existsSync("/sys/class/net/docker0") ? ["docker0"] : []),
   ];
   for (const bridge of config.servesTaskDns ? bridges : []) {

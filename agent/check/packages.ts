@@ -8,7 +8,8 @@ const RED_HAT: Readonly<Record<string, string>> = {
   iptables: "iptables-nft",
   "xz-utils": "xz",
 };
-const SAME = "bash bzip2 containernetworking-plugins coreutils gzip tar unzip util-linux zstd";
+const SAME =
+  "bash bzip2 containernetworking-plugins coreutils gzip tar unzip util-linux wireguard-go wireguard-tools zstd";
 const PACKAGE = `(?:${[...Object.keys(RED_HAT), ...SAME.split(" ")].join("|")})`;
 /** Advice that names a version asks for more than the distribution has. */
 const ADVICE = new RegExp(`\\binstall (${PACKAGE}(?: and ${PACKAGE})*)\\b(?! \\d)`, "g");

@@ -27,6 +27,7 @@ import {
 } from "./machine.ts";
 import { networksCheck } from "./networks.ts";
 import { installCommand } from "./packages.ts";
+import { wireGuardCheck } from "./private-network.ts";
 
 /** To add a check, add a line here. */
 export const checks: readonly Check[] = [
@@ -44,6 +45,7 @@ export const checks: readonly Check[] = [
   isolationCheck,
   imagesCheck,
   networksCheck,
+  wireGuardCheck,
   dnsCheck,
   firewallCheck,
   credentialsCheck,

@@ -204,7 +204,7 @@ export class ContainerFiles implements Resolvers {
   /** A tenant's short names must not lead to another tenant's services. */
   #domainOf({ environment, confinement, group, network }: ContainerSpec): string | undefined {
     const member = network?.membership;
-    if (member) return searchDomainOf(member.service, member.role);
+    if (member?.service) return searchDomainOf(member.service, member.role);
     const { MARATHON_APP_ID: id, MESOS_ALLOCATION_ROLE: role = "*" } = environment;
     if (id !== undefined) return searchDomainOf(id, confinement && role, role);
     if (group === undefined) return undefined;

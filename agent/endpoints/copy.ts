@@ -4,15 +4,19 @@
  */
 
 import {
+  type Entry,
   type EntryChange,
   type InstanceEntry,
   NO_VERSION,
   PARTIAL,
+  PEER_KEY,
   SERVICE_KEY,
   type ServiceEntry,
 } from "../../worker/protocol/link/endpoint-log.ts";
 import type { EndpointChanges } from "../../worker/protocol/link/messages.ts";
+import type { Peer } from "../../worker/protocol/link/peers.ts";
 import { dnsLabelOf, type ServiceEndpoints } from "../../worker/protocol/services/endpoints.ts";
+import { overlaps } from "../../worker/std/subnets.ts";
 import type { EndpointFollower } from "../shell/ports.ts";
 
 export type Service = Omit<ServiceEndpoints, "labels" | "ignoredLabels">;
@@ -26,6 +30,8 @@ const READS =
 export interface Listed extends Pick<Service, "id" | "number" | "role" | "routes"> {
   readonly service: Service | typeof UNKNOWN;
   readonly private?: ServiceEntry["private"];
+  /** By instance: the addresses that this agent reaches through its tunnel. */
+  readonly tunneled?: Readonly<Record<string, InstanceEntry["tunneled"]>>;
 }
 
 export class EndpointCopy implements EndpointFollower {
@@ -33,9 +39,13 @@ export class EndpointCopy implements EndpointFollower {
   onFollow: (() => void) | undefined;
   /** It shows what an earlier agent process stored, which may be outdated. */
   isRestored = false;
+  /** The agents on the private network. */
+  peers: readonly Peer[] = [];
+  /** The private network's, if this agent has WireGuard. Set it before the first entries. */
+  tunnelRange: string | undefined;
   readonly #log: (line: string) => void;
   /** By service and key, as of `version`. */
-  readonly #entries = new Map<string, Map<string, ServiceEntry | InstanceEntry>>();
+  readonly #entries = new Map<string, Map<string, Entry>>();
   /** By DNS label and service, as of the last version that was not partial. */
   #named: Map<string, Map<string, Listed>> | undefined;
   /** The services in which the two differ. */
@@ -169,10 +179,15 @@ export class EndpointCopy implements EndpointFollower {
     this.isRestored = false;
     if (this.#named !== undefined && this.#changed.size === 0) return;
     this.#named ??= new Map();
+    if (this.peers.length > 0 || [...this.#changed].some((id) => id.startsWith(PEER_KEY)))
+      this.peers = [...this.#entries.values()].flatMap((entries) => {
+        const entry = entries.get(PEER_KEY);
+        return entry && "subnet" in entry ? entry : [];
+      });
     for (const id of this.#changed) {
       const label = dnsLabelOf(id);
       const services = this.#named.get(label) ?? new Map<string, Listed>();
-      const listed = listedOf(id, this.#entries.get(id));
+      const listed = listedOf(id, this.#entries.get(id), this.tunnelRange);
       if (listed === undefined) services.delete(id);
       else if (this.#emptied && isEmptied(services.get(id), listed)) this.#emptied.add(id);
       else services.set(id, listed);
@@ -191,23 +206,26 @@ function isEmptied(before: Listed | undefined, { number, service }: Listed): boo
 
 function listedOf(
   id: string,
-  entries: ReadonlyMap<string, ServiceEntry | InstanceEntry> | undefined,
+  entries: ReadonlyMap<string, Entry> | undefined,
+  range: string | undefined,
 ): Listed | undefined {
   const own = entries?.get(SERVICE_KEY);
   if (entries === undefined || own === undefined || !("number" in own)) return undefined;
   const { number, role, ports, routes } = own;
   const outline = { id, number, role, ...(routes && { routes }) };
-  if (ports === undefined) return { ...outline, service: UNKNOWN };
+  if (ports === undefined) return { ...outline, service: UNKNOWN, private: own.private };
   const instances: Service["instances"][number][] = [];
   const members: Service["members"][number][] = [];
+  const tunneled: Record<string, InstanceEntry["tunneled"]> = {};
   for (const [key, entry] of entries) {
-    if ("number" in entry) continue;
-    const { addresses, isMember, ...host } = entry;
+    if ("number" in entry || "subnet" in entry) continue;
+    const { addresses, isMember, tunneled: inner, ...host } = entry;
+    if (range && inner?.some((it) => it && overlaps(it.ip, range))) tunneled[key] = inner;
     if (addresses !== undefined) instances.push({ id: key, ...host, addresses });
     if (isMember) members.push({ id: key, ...host });
   }
   const service = { ...outline, ports, instances, members };
-  return { ...outline, service, ...(own.private && { private: own.private }) };
+  return { ...outline, service, ...(own.private && { private: own.private, tunneled }) };
 }
 
 /** Undefined if a text is not a list of changes. */

@@ -3,6 +3,7 @@ import { isIPv4 } from "node:net";
 import type { NetworkInterfaceInfo } from "node:os";
 import { join } from "node:path";
 import type { LauncherMember } from "../../worker/protocol/launcher.ts";
+import { MEMBER_NAME } from "../../worker/protocol/networks.ts";
 
 export type Interfaces = NodeJS.Dict<readonly Pick<NetworkInterfaceInfo, "address">[]>;
 
@@ -52,7 +53,8 @@ export function mpiVariables(
   { folder, own }: { readonly folder: string; readonly own: Interfaces },
 ): Readonly<Record<string, string>> {
   const rsh = join(folder, "rsh");
-  const device = interfaceOf(members[0]?.address ?? "", own);
+  const first = members[0]?.address ?? "";
+  const device = MEMBER_NAME.test(first) ? "eth0" : interfaceOf(first, own);
   const subnet = device && subnetOf(members);
   return {
     RIMROCK_RSH: rsh,

@@ -111,6 +111,8 @@ export function readNetworkOptions(given: GivenOptions): NetworkOptions {
     pluginDirectories: given.value("network-cni-plugins-dir"),
     bridgeSubnet: given.value("network-bridge-subnet"),
     bridgeMtu: given.value("network-bridge-mtu"),
+    privateRange: given.value("network-private-range"),
+    privateEndpoint: given.value("network-private-endpoint"),
     readJson: readJsonFile,
   };
 }

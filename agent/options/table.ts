@@ -10,8 +10,10 @@ import { containerizers, mesosContainerizerKinds } from "../containerizer/index.
 import { isolatorNames, parseIsolation } from "../containerizer/isolators.ts";
 import {
   DEFAULT_BRIDGE_SUBNET,
+  DEFAULT_PRIVATE_RANGE,
   parseMtu,
   parseSubnet,
+  TUNNEL_PORT,
 } from "../containerizer/network/default-bridge.ts";
 import {
   DEFAULT_CONFIG_DIRECTORY,
@@ -127,7 +129,7 @@ export const agentOptions = {
   dns: {
     placeholder: "IPV4[:PORT]",
     help: "Run a DNS server on this address that resolves service names, like web.marathon.mesos",
-    parse: values.dnsAddress,
+    parse: values.addressWith(53),
   },
   "no-task-dns": { help: "Run no DNS server for tasks, and leave their /etc/resolv.conf as it is" },
   router: {
@@ -262,13 +264,25 @@ export const agentOptions = {
     placeholder: "CIDR",
     help: "Addresses for containers in bridge mode that run without Docker. They are private to this machine",
     fallback: DEFAULT_BRIDGE_SUBNET,
-    parse: parseSubnet,
+    parse: (text: string) => parseSubnet(text),
   },
   "network-bridge-mtu": {
     placeholder: "BYTES",
     help: "MTU of containers in bridge mode that run without Docker",
     otherwise: "that of the interface with the default route",
     parse: parseMtu,
+  },
+  "network-private-range": {
+    placeholder: "CIDR",
+    help: "Addresses of the network rimrock-private; use the same on all agents",
+    fallback: DEFAULT_PRIVATE_RANGE,
+    parse: (text: string) => parseSubnet(text, 20),
+  },
+  "network-private-endpoint": {
+    placeholder: "IPV4[:PORT]",
+    help: "UDP address at which other machines reach this one's WireGuard. With it, the agent relays for machines behind NAT even if it has no tasks",
+    otherwise: `the agent's address, port ${TUNNEL_PORT}`,
+    parse: values.addressWith(TUNNEL_PORT),
   },
   containerizers: {
     placeholder: "LIST",

@@ -62,11 +62,13 @@ export function port(text: string): Parsed<number> {
   return err(`'${text}' is not a port; write a number from 1 to 65535`);
 }
 
-export function dnsAddress(text: string): Parsed<Address> {
-  const [ip = "", number = "53", extra] = text.split(":");
-  const parsed = port(number);
-  if (ipv4(ip).ok && parsed.ok && extra === undefined) return ok({ ip, port: parsed.value });
-  return err(`'${text}' is not an address; write one like 127.0.0.1:53`);
+export function addressWith(defaultPort: number): (text: string) => Parsed<Address> {
+  return (text) => {
+    const [ip = "", number = String(defaultPort), extra] = text.split(":");
+    const parsed = port(number);
+    if (ipv4(ip).ok && parsed.ok && extra === undefined) return ok({ ip, port: parsed.value });
+    return err(`'${text}' is not an address; write one like 127.0.0.1:${defaultPort}`);
+  };
 }
 
 export function routerAddress(text: string): Parsed<{ ip: string; port: number | undefined }> {

@@ -5,9 +5,9 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { halvesOf } from "../../worker/protocol/link/peers.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
-import { SERVICE_SUBNET } from "../containerizer/network/default-bridge.ts";
 import { namespacePath } from "../containerizer/network/namespace-holder.ts";
 import type { Member } from "../containerizer/network/projects.ts";
 import { overwrite } from "../dns/container-files.ts";
@@ -25,8 +25,9 @@ echo 1 >ipv4/conf/eth0/route_localnet
 exec iptables-restore -w`;
 
 /** Closes a new namespace, except for its open ports. The error is a clause. */
-export function isolate(member: Member): Promise<Result<void, string>> {
-  const { openPorts, dnsIp } = member;
+export function isolate(member: Member, range: string): Promise<Result<void, string>> {
+  const { openPorts, dnsIp, ip } = member;
+  const { members, services } = halvesOf(range);
   return runIn(
     member,
     ["sh", "-ec", ISOLATE],
@@ -34,15 +35,22 @@ export function isolate(member: Member): Promise<Result<void, string>> {
       "*filter",
       ":INPUT DROP",
       ":RIMROCK-PEERS -",
+      ":RIMROCK-TARGETS -",
       "-A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
       "-A INPUT -i lo -j ACCEPT",
       "-A INPUT -d 127.0.0.0/8 -j DROP",
       "-A INPUT -j RIMROCK-PEERS",
       ...openPorts.map(({ protocol, port }) => `-A INPUT -p ${protocol} --dport ${port} -j ACCEPT`),
-      "-A INPUT -p tcp --syn -j REJECT --reject-with tcp-reset",
+      // A new member on another machine may not be known yet, and succeeds by sending again.
+      `-A INPUT -s ${ip}/24 -p tcp --syn -j REJECT --reject-with tcp-reset`,
+      // The sender filters too, so that an outdated peer does not admit an address's next holder.
+      "-A OUTPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
+      `-A OUTPUT -d ${ip}/24 -j ACCEPT`,
+      "-A OUTPUT -j RIMROCK-TARGETS",
+      `-A OUTPUT -d ${members} -j DROP`,
       // A stable address that was not translated has no instance.
-      `-A OUTPUT -d ${SERVICE_SUBNET} -p tcp --syn -j REJECT --reject-with tcp-reset`,
-      `-A OUTPUT -d ${SERVICE_SUBNET} -j DROP`,
+      `-A OUTPUT -d ${services} -p tcp --syn -j REJECT --reject-with tcp-reset`,
+      `-A OUTPUT -d ${services} -j DROP`,
       "COMMIT",
       "*nat",
       ":RIMROCK-SERVICES -",
@@ -65,9 +73,12 @@ function rulesOf({ peers, backends }: Project): readonly string[] {
       return `-A RIMROCK-SERVICES -d ${address}${share} -j DNAT --to ${ip}`;
     }),
   );
-  const admitting = peers.map((ip) => `-A RIMROCK-PEERS -s ${ip} -j ACCEPT`);
+  const admitting = peers.flatMap((ip) => [
+    `-A RIMROCK-PEERS -s ${ip} -j ACCEPT`,
+    `-A RIMROCK-TARGETS -d ${ip} -j ACCEPT`,
+  ]);
   return [
-    ...["*filter", ":RIMROCK-PEERS -", ...admitting, "COMMIT"],
+    ...["*filter", ":RIMROCK-PEERS -", ":RIMROCK-TARGETS -", ...admitting, "COMMIT"],
     ...["*nat", ":RIMROCK-SERVICES -", ...balancing, "COMMIT"],
   ];
 }
@@ -85,7 +96,7 @@ export async function writeRules(
   for (const ip of [...(before?.backends.values() ?? [])].flat())
     if (!kept.has(ip)) await runIn(member, ["conntrack", "-D", "-p", "udp", "--reply-src", ip], []);
   if (before === undefined)
-    await runIn(member, ["conntrack", "-D", "-p", "udp", "-d", SERVICE_SUBNET], []);
+    await runIn(member, ["conntrack", "-D", "-p", "udp", "-d", halvesOf(now.range).services], []);
   return written;
 }
 

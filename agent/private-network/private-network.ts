@@ -8,25 +8,34 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { apartText, type Peer } from "../../worker/protocol/link/peers.ts";
+import { MEMBER_NAME } from "../../worker/protocol/networks.ts";
+import { isSameJson } from "../../worker/std/plain-json.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { tryFile } from "../containerizer/host/files.ts";
-import { Semaphore } from "../containerizer/host/waiting.ts";
-import type { Member, Projects } from "../containerizer/network/projects.ts";
+import { coalesced } from "../containerizer/host/waiting.ts";
+import type { Addressing, Member, Projects } from "../containerizer/network/projects.ts";
+import type { Membership } from "../containerizer/network/spec.ts";
 import type { DnsHost, ProjectNames } from "../dns/task-server.ts";
-import type { EndpointCopy } from "../endpoints/copy.ts";
+import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
 import type { Log } from "../shell/log.ts";
 import { isolate, writeHosts, writeRules } from "./namespace-rules.ts";
+import type { OwnPeer } from "./own-peer.ts";
 import { describeProject, type Project } from "./project.ts";
 
 /** A launch and the endpoints travel separately. */
 const PUSH_WAIT_MS = 10_000;
-const PUSH_POLL_MS = 20;
-/** Outdated endpoints list a restarted instance as ready, so others are preferred for this long. */
-const RESTART_MS = 10_000;
+const POLL_MS = 20;
+const LINK_POLL_MS = 250;
+/** The other members of a gang may still be fetching files. */
+const GANG_WAIT_MS = 600_000;
+/** As long as the control plane gives a program without checks to listen. */
+const LISTEN_MS = 2_000;
 
 interface Joined {
   readonly member: Member;
+  /** Outdated endpoints list a restarted instance as ready. */
   isRestarting?: boolean;
   /** What its rules say. Undefined: unknown. */
   written?: Project | undefined;
@@ -37,17 +46,23 @@ interface Joined {
 interface Options {
   readonly endpoints: EndpointCopy;
   readonly gateway: Pick<DnsHost, "configure">;
+  readonly peer: OwnPeer;
   readonly log: Log;
 }
 
 export class PrivateNetwork implements Projects {
   /** Called when the members or the endpoints have changed. */
   onChange: (() => void) | undefined;
+  /** Whether a namespace's tasks run, and have passed their checks. */
+  isReady: ((id: ContainerId) => boolean) | undefined;
   readonly #options: Options;
   readonly #joined = new Map<ContainerId, Joined>();
-  readonly #turns = new Semaphore(1);
-  /** An update that has not begun, and so covers all changes until now. */
-  #next: Promise<void> | undefined;
+  readonly #update = coalesced(() => this.#writeAll().then(this.onChange));
+  /** The services that run here, or did until now and run nowhere else. */
+  #hosted = new Set<string | undefined>();
+  /** Still reported, or a gang would wait for a member that came and went between two pushes. */
+  readonly #departed = new Set<Member>();
+  #isRecovered = false;
   #sentNames = "[]";
 
   constructor(options: Options) {
@@ -59,33 +74,46 @@ export class PrivateNetwork implements Projects {
     return [...this.#joined.values()].map(({ member }) => member);
   }
 
+  /** Stays true between the two instances of an update that stops the old one first. */
+  hosts(service: string): boolean {
+    return this.#hosted.has(service);
+  }
+
   async recover(members: readonly Member[]): Promise<void> {
-    for (const member of members) this.#joined.set(member.id, { member });
-    if (members.length > 0) this.#options.endpoints.follow();
+    for (const member of members) this.#add(member);
+    this.#isRecovered = true;
     await this.#update();
   }
 
+  addressing(): Promise<Result<Addressing, string>> {
+    return this.#options.peer.addressing();
+  }
+
+  async admit({ project, admission }: Membership): Promise<Result<string, string>> {
+    return admission?.author ? await this.#options.peer.admit(admission) : ok(project);
+  }
+
   async join(member: Member, signal: AbortSignal): Promise<Result<void, string>> {
-    this.#options.endpoints.follow();
-    if (!member.isRestart && !(await this.#awaitEndpoints(member, signal)))
-      return err("the agent receives no endpoints for it; check that it has joined with a token");
     if (!this.#joined.has(member.id)) {
-      const isolated = await isolate(member);
+      const isolated = await isolate(member, this.#options.peer.range);
       if (!isolated.ok) return isolated;
-      const joined = { member, isRestarting: member.isRestart };
-      this.#joined.set(member.id, joined);
-      if (member.isRestart)
-        setTimeout(() => {
-          joined.isRestarting = false;
-          void this.#update();
-        }, RESTART_MS).unref();
+      this.#add(member);
+      await this.#update();
     }
+    const obstacle = member.isRestart
+      ? undefined
+      : ((await this.#awaitPush(member, signal)) ?? (await this.#awaitLinks(member, signal)));
     await this.#update();
-    const problem = this.problemOf(member.id);
+    const problem = obstacle ?? this.problemOf(member.id);
     return problem === undefined ? ok(undefined) : err(problem);
   }
 
   async leave(id: ContainerId): Promise<void> {
+    const member = this.#joined.get(id)?.member;
+    if (member?.name) {
+      this.#departed.add(member);
+      setTimeout(() => this.#departed.delete(member) && this.#update(), PUSH_WAIT_MS).unref();
+    }
     if (this.#joined.delete(id)) await this.#update();
   }
 
@@ -98,38 +126,109 @@ export class PrivateNetwork implements Projects {
     return this.#joined.get(id)?.problem;
   }
 
-  /** If the control plane has just become unreachable, an older copy has to do. */
-  async #awaitEndpoints({ service, launch }: Member, signal: AbortSignal): Promise<boolean> {
-    const entry = () => this.#options.endpoints.list()?.find(({ id }) => id === service)?.private;
-    for (let ms = 0; ms < PUSH_WAIT_MS && !signal.aborted; ms += PUSH_POLL_MS) {
-      if (entry()?.launches.includes(launch)) break;
-      await sleep(PUSH_POLL_MS);
-    }
-    return entry() !== undefined;
+  #add(member: Member): void {
+    const joined = { member, isRestarting: member.isRestart };
+    this.#joined.set(member.id, joined);
+    if (!member.isRestart) return;
+    let wasReady = false;
+    const timer = setInterval(() => {
+      const isReady = this.isReady?.(member.id) === true;
+      joined.isRestarting = !(wasReady && isReady);
+      wasReady = isReady;
+      if (joined.isRestarting && this.#joined.get(member.id) === joined) return;
+      clearInterval(timer);
+      void this.#update();
+    }, LISTEN_MS).unref();
   }
 
-  #update(): Promise<void> {
-    this.#next ??= this.#turns.run(async () => {
-      // Lets the assignment above happen first.
-      await undefined;
-      this.#next = undefined;
-      await this.#writeAll();
-      this.onChange?.();
-    });
-    return this.#next;
+  /**
+   * Other agents learn of the member when this one does. If the control plane has just become
+   * unreachable, an older copy has to do. Returns a clause if the member must not start.
+   */
+  async #awaitPush(
+    { service, ip, project, launch, name = "" }: Member,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { endpoints, peer, log } = this.#options;
+    const until = async (withinMs: number, isDone: () => unknown): Promise<void> => {
+      for (let ms = 0; ms < withinMs && !signal.aborted && !isDone(); ms += POLL_MS)
+        await sleep(POLL_MS);
+    };
+    await until(PUSH_WAIT_MS, () =>
+      peer.pushed?.members.some((it) => it.ip === ip && (!service || it.launch === launch)),
+    );
+    if (peer.pushed === undefined) return "the agent receives no endpoints; see its log";
+    if (endpoints.list()?.find(({ id }) => id === service)?.service === UNKNOWN)
+      log(
+        `the endpoint table is full, so ${service} has no published ports, and its instances get connections before they are ready`,
+      );
+    const [, gang, size = 0] = MEMBER_NAME.exec(name) ?? [];
+    if (gang === undefined) return undefined;
+    const isWhole = (): boolean =>
+      endpoints.peers
+        .flatMap(({ members }) => members)
+        .filter((it) => it.project === project && it.name?.endsWith(gang)).length >= Number(size);
+    await until(GANG_WAIT_MS, isWhole);
+    return isWhole() ? undefined : "the gang's other members did not join within 10 min";
+  }
+
+  /** Waits for the links to routers and to the project's other machines, and returns likewise. */
+  async #awaitLinks(
+    { project, admission, name }: Member,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { endpoints, peer } = this.#options;
+    const isInProject = ({ members }: Peer) => members.some((it) => it.project === project);
+    const isAwaited = (it: Peer) => (it.isRouter || isInProject(it)) && peer.isConnecting(it);
+    await peer.update();
+    while (!signal.aborted && endpoints.peers.some(isAwaited))
+      await sleep(LINK_POLL_MS).then(peer.update);
+    const [own, all] = [peer.pushed, endpoints.peers];
+    const apart = all
+      .map((it) => (own && !it.isLost && isInProject(it) ? apartText(own, it, all) : undefined))
+      .find(Boolean);
+    if (!apart || !admission || name) return apart;
+    // The control plane knows which side of the project has to give way.
+    const admitted = await peer.admit(admission);
+    return admitted.ok ? undefined : admitted.error;
   }
 
   async #writeAll(): Promise<void> {
-    const { endpoints, gateway } = this.#options;
+    if (!this.#isRecovered) return;
+    const { endpoints, gateway, peer } = this.#options;
     const all = [...this.#joined.values()];
-    const listed = (all.length > 0 && endpoints.list()) || [];
+    const recent = [...this.members, ...this.#departed].slice(0, 256);
+    const reported = recent.map(({ ip, project, launch, service, name, tenant }) => {
+      return { ip, project, launch, service, name, tenant };
+    });
+    if (!isSameJson(reported, peer.members)) void peer.update();
+    peer.members = reported;
+    const listed = (all.length + this.#hosted.size > 0 && endpoints.list()) || [];
+    const { pushed } = peer;
+    const elsewhere = new Set(
+      endpoints.peers
+        .filter((it) => pushed && it !== pushed)
+        .flatMap((it) => it.members.map(({ service }) => service)),
+    );
+    const between = listed.flatMap(({ id }) => (this.hosts(id) && !elsewhere.has(id) ? id : []));
+    this.#hosted = new Set([...between, ...reported.map(({ service }) => service)]);
+    const known = [
+      ...all.map(({ member, isRestarting }) => ({ ...member, isDown: isRestarting })),
+      ...peer.neighbors.flatMap(({ members, isLost }) =>
+        members.map((it) => ({ ...it, isDown: isLost })),
+      ),
+    ];
     const projects: ProjectNames[] = [];
     for (const key of new Set(all.map(({ member }) => member.project))) {
       const own = all.filter(({ member }) => member.project === key);
-      const members = own.map((it) => (it.isRestarting ? { ...it.member, launch: "" } : it.member));
-      const project = describeProject(key, members, listed);
+      const project = describeProject(
+        key,
+        known.filter((it) => it.project === key),
+        listed,
+        peer.range,
+      );
       await Promise.all(own.map((joined) => this.#write(joined, project)));
-      projects.push({ clients: project.peers, names: [...project.names] });
+      projects.push({ clients: own.map(({ member }) => member.ip), names: [...project.names] });
     }
     if (JSON.stringify(projects) === this.#sentNames) return;
     this.#sentNames = JSON.stringify(projects);

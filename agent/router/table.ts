@@ -81,7 +81,7 @@ export class RouteTable {
     if (service === UNKNOWN) return "NO_TABLE";
     const known = tables.targets.get(claim);
     if (known !== undefined) return known;
-    const addresses = service.instances.flatMap((it) => it.addresses[claim.route.port] ?? []);
+    const addresses = addressesOf(claim.service, claim.route.port);
     // In a cluster that keeps changing, a fixed start would favor the first instances.
     const target = { addresses, turn: Math.floor(Math.random() * addresses.length) };
     tables.targets.set(claim, target);
@@ -124,8 +124,11 @@ function localClaims(services: readonly Listed[]): Map<string, Claim<Listed>> {
   return claims;
 }
 
-function publishedTargets({ service, private: own }: Listed): [PortKey, readonly Address[]][] {
-  if (own === undefined || service === UNKNOWN) return [];
-  const at = (port: number) => service.instances.flatMap(({ addresses }) => addresses[port] ?? []);
-  return own.published.map(({ key, port }) => [key, at(port)]);
+function publishedTargets(listed: Listed): [PortKey, readonly Address[]][] {
+  return listed.private?.published.map(({ key, port }) => [key, addressesOf(listed, port)]) ?? [];
+}
+
+function addressesOf({ service, tunneled }: Listed, port: number): readonly Address[] {
+  if (service === UNKNOWN) return [];
+  return service.instances.flatMap((it) => (tunneled?.[it.id] ?? it.addresses)[port] ?? []);
 }

@@ -4,13 +4,22 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { dirname } from "node:path";
 import { builtInOfPrincipal } from "../../worker/api/built-ins.ts";
+import type { Author } from "../../worker/api/identity.ts";
 import {
   type Confinement,
   confinementOf,
   UNPRIVILEGED_USER,
 } from "../../worker/protocol/isolation.ts";
-import { BRIDGE_NETWORK, isOnPrivateNetwork, projectOf } from "../../worker/protocol/networks.ts";
+import {
+  BRIDGE_NETWORK,
+  isOnPrivateNetwork,
+  MEMBER_LABEL,
+  MEMBER_NAME,
+  PROJECT_LABEL,
+  projectOf,
+} from "../../worker/protocol/networks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert } from "../../worker/std/assert.ts";
 import {
@@ -18,7 +27,7 @@ import {
   type ContainerSpec,
   containerId as checkedContainerId,
 } from "../containerizer/containerizer.ts";
-import type { NamedNetwork } from "../containerizer/network/spec.ts";
+import type { Membership, NamedNetwork, NetworkSpec } from "../containerizer/network/spec.ts";
 import { launchOf } from "../core/container-launch.ts";
 import {
   allocationRole,
@@ -162,11 +171,41 @@ function withMembership(
   { framework, task, restart }: Launch,
 ): ContainerSpec["network"] {
   if (spec === undefined || !isOnPrivateNetwork(spec)) return spec;
+  const [builtIn, role] = [
+    builtInOfPrincipal(framework.principal),
+    allocationRole(framework, task),
+  ];
+  if (builtIn === "jobs" || builtIn === "runs")
+    return { ...spec, membership: guestOf(spec, task, { builtIn, role }) };
   const [, instance, path, incarnation] = SERVICE_TASK.exec(task.task_id.value) ?? [];
-  if (path === undefined || builtInOfPrincipal(framework.principal) !== "services") return spec;
-  const [service, role] = [`/${path.replaceAll("_", "/")}`, allocationRole(framework, task)];
+  if (path === undefined || builtIn !== "services") return spec;
+  const service = `/${path.replaceAll("_", "/")}`;
   const [project, launch] = [projectOf({ id: service, role }), `${instance}${incarnation}`];
-  return { ...spec, membership: { project, service, role, launch, isRestart: Boolean(restart) } };
+  const admission = { group: dirname(service), role };
+  return {
+    ...spec,
+    membership: { project, service, role, launch, admission, isRestart: Boolean(restart) },
+  };
+}
+
+/** Unless it names a group, a run is a project of its own, and so is a job's task. */
+function guestOf(
+  { networks }: NetworkSpec,
+  { task_id: { value: launch }, labels, rimrock_terms: { author } = {} }: mesos.TaskInfo,
+  { builtIn, role }: { readonly builtIn: string; readonly role: string },
+): Membership | undefined {
+  if (author === undefined) return undefined;
+  const label = (key: string, all = networks[0]?.labels) =>
+    all?.labels?.find((it) => it.key === key)?.value;
+  const group = label(PROJECT_LABEL);
+  const identity: Author = JSON.parse(author);
+  return {
+    ...{ launch, role, isRestart: false },
+    project: `${builtIn}:${builtIn === "runs" ? label("run", labels) : launch}`,
+    name: MEMBER_NAME.exec(label(MEMBER_LABEL)?.slice(0, 63) ?? "")?.[0],
+    tenant: identity.kind === "framework" ? identity.value : undefined,
+    admission: group === undefined ? undefined : { group, role, author },
+  };
 }
 
 /** Undefined if the group is in no CNI network. */

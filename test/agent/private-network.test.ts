@@ -17,10 +17,11 @@ import { projectOf } from "../../worker/protocol/networks.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
 import { ok } from "../../worker/std/result.ts";
 
+const RANGE = "10.238.0.0/15";
 const SHOP = projectOf({ id: "/shop/web", role: "marathon" });
 
 function listed(id: string, entry = {}, role = "marathon"): Listed {
-  const own = { aliases: [], published: [], launches: [], ready: [], ...entry };
+  const own = { aliases: [], published: [], running: [], ready: [], ...entry };
   return { id, role, number: 1, service: "UNKNOWN", private: own };
 }
 
@@ -29,11 +30,14 @@ test("a stable address leads to ready instances, or else to running ones", () =>
     (ip) => ({ service: "/shop/web", launch: `${ip}.1`, ip }) as Member,
   );
   const backends = (...services: Listed[]) => [
-    ...describeProject(SHOP, members, services).backends.values(),
+    ...describeProject(SHOP, members, services, RANGE).backends.values(),
   ];
   expect(backends(listed("/shop/web", { ready: ["b.1"] }))).toEqual([["b"]]);
   expect(backends(listed("/shop/web", { ready: ["b.0"] }))).toEqual([["a", "b"]]);
   expect(backends()).toEqual([["a", "b"]]);
+  expect(backends(listed("/shop/web", { running: ["a.1"] }))).toEqual([["a"]]);
+  Object.assign(members[0], { isDown: true });
+  expect(backends(listed("/shop/web", { ready: ["a.1", "b.1"] }))).toEqual([["b"]]);
 });
 
 test("services keep their own names and addresses, despite aliases and equal hashes", () => {
@@ -46,6 +50,7 @@ test("services keep their own names and addresses, despite aliases and equal has
       listed("/shop/rival", {}, "*"),
       listed("/shop/inner/db"),
     ],
+    RANGE,
   );
   expect([...names.keys()]).toEqual(["an", "c0", "both"]);
   expect(names.get("c0")).not.toBe(names.get("an"));

@@ -56,6 +56,10 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "agent/gateway/",
     "agent/containerizer/network/",
   ],
+  "network/wireguard-faults": [
+    "agent/private-network/",
+    "worker/frameworks/services/core/placing/",
+  ],
   "simulator/jobs": ["worker/frameworks/jobs/", "worker/frameworks/core/", "test/simulator/"],
   "simulator/large-teardown": ["worker/core/framework/", "test/simulator/"],
   "simulator/services": ["worker/frameworks/services/", "agent/core/", "test/simulator/"],

@@ -36,17 +36,15 @@ export interface BedOptions {
   readonly prepare?: (machine: Machine) => void | Promise<void>;
   /** Keeps the agents' work directories on the host, for `powerOn`. */
   readonly reboots?: boolean;
+  /** Machines that each have a NAT of their own. Only `control` can connect to them. */
+  readonly behindNat?: readonly string[];
   /** The checkout whose agents run. */
   readonly agentRoot?: string | undefined;
 }
 
 export class TestBed {
   readonly control = new Machine("control", "10.77.0.1");
-  readonly nodes = [
-    new Machine("node1", "10.77.0.11"),
-    new Machine("node2", "10.77.0.12"),
-    new Machine("node3", "10.77.0.13"),
-  ] as const;
+  readonly nodes: readonly [Machine, Machine, Machine];
   /** The control plane, as the machines reach it. */
   readonly master = `http://${this.control.address}:5050`;
   /** The control plane, as this process reaches it. */
@@ -60,6 +58,9 @@ export class TestBed {
 
   constructor(options: BedOptions = {}) {
     this.#options = options;
+    const node = (n: number) =>
+      new Machine(`node${n}`, `10.77.${options.behindNat?.includes(`node${n}`) ? n : 0}.1${n}`);
+    this.nodes = [node(1), node(2), node(3)];
   }
 
   get operator(): Operator {
@@ -73,7 +74,7 @@ export class TestBed {
       for (const node of nodes) this.#disks.set(node, newFolder("/var/lib"));
     await Promise.all([control, ...nodes].map((machine) => this.#boot(machine)));
     createSwitch(control.pid, control.address);
-    for (const node of nodes) node.plugInto(control.pid);
+    for (const node of nodes) await this.#plugIn(node);
     const [port] = await Promise.all([
       control.expose(5050),
       this.#startResolver(),
@@ -128,7 +129,7 @@ export class TestBed {
   async powerOn(node: Machine): Promise<void> {
     await node.dismantle();
     await this.#boot(node);
-    node.plugInto(this.control.pid);
+    await this.#plugIn(node);
     await this.#options.prepare?.(node);
     this.startAgent(node);
   }
@@ -201,6 +202,16 @@ export class TestBed {
     await machine.boot(newFolder(), { kept });
     machine.write("/etc/hosts", `127.0.0.1 localhost\n${machine.address} ${machine.name}\n`);
     machine.write("/etc/resolv.conf", `nameserver ${this.control.address}\n`);
+  }
+
+  async #plugIn(node: Machine): Promise<void> {
+    const { name, address } = node;
+    node.plugInto(this.control.pid);
+    if (!this.#options.behindNat?.includes(name)) return;
+    await this.control.sh(`ip link set ${name} nomaster; echo 1 >/proc/sys/net/ipv4/ip_forward
+      ip address add ${address.replace(/\d+$/, "1")}/24 dev ${name}
+      iptables -t nat -A POSTROUTING -s ${address} -j MASQUERADE --random
+      iptables -A FORWARD -o ${name} -m conntrack ! --ctstate ESTABLISHED,RELATED -j DROP`);
   }
 
   async #startResolver(): Promise<void> {

@@ -120,7 +120,7 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
 
   test("other groups, other roles, the bridge and the machine cannot connect", expectIsolation);
 
-  test("a pod's containers reach the project at once, and a run cannot join", async () => {
+  test("a pod's containers reach the project at once", async () => {
     const containers = ["a", "b"].map((name) => ({
       name,
       resources: { cpus: 0.1, mem: 32 },
@@ -135,8 +135,6 @@ describe.skipIf(needs.missing)(needs.title("the private network"), () => {
     );
     await bed.sh("rimrock service deploy /tmp/pod.json --wait");
     await soon(() => run(`${inDb} redis-cli get pods`)).toBe("2");
-    const submitted = await bed.sh("rimrock run --network rimrock-private -- true 2>&1 || :");
-    expect(submitted).toMatch(/only for services/);
   });
 
   test("a tenant's service reaches its own address under strict isolation", async () => {

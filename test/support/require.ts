@@ -120,6 +120,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/lib/cni/bridge") && ["conntrack", "iptables", "busybox", "pgrep"].every(onPath)
       ? (probes["network-namespaces"]() ?? probes.cgroups())
       : "CNI's plugins or their tools missing; apt-get install containernetworking-plugins conntrack iptables busybox-static procps",
+  wireguard: () =>
+    ["wg", "wireguard-go", "tcpdump", "iperf3"].every(onPath)
+      ? (probes.nftables() ?? probes["test-bed"]())
+      : "WireGuard or its test tools missing; apt-get install wireguard-go wireguard-tools tcpdump iperf3",
   nftables: () => (onPath("nft") ? probes.cni() : "nft missing; apt-get install nftables"),
   "name-clients": () =>
     onPath("dig") && onPath("musl-gcc")

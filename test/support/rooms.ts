@@ -134,7 +134,7 @@ export const mayImport = {
     "agent/outward",
     "agent/task-checks",
   ],
-  "agent/endpoints": ["worker/protocol", "agent/containerizer", "agent/shell"],
+  "agent/endpoints": ["worker/std", "worker/protocol", "agent/containerizer", "agent/shell"],
   "agent/dns": [
     "worker/std",
     "worker/protocol",
@@ -190,6 +190,8 @@ export const mayImport = {
     "agent/router",
   ],
   "agent/check": [
+    "agent/endpoints",
+    "agent/private-network",
     "agent/dns",
     "worker/protocol",
     "agent/containerizer",

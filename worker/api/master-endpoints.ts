@@ -35,7 +35,7 @@ import { usageErrors } from "./usage-errors.ts";
 
 type CallName = keyof typeof masterCalls | keyof typeof rimrockCalls;
 
-/** A built-in framework answers. The entry is for GET and HEAD; others need `BUILT_IN_CHANGE`. */
+/** A built-in framework answers. If the entry is a read, other methods need `BUILT_IN_CHANGE`. */
 export interface BuiltInEndpoint extends EndpointEntry {
   readonly builtIn: BuiltInName;
   /** Set for the API of another product: the framework sees every path below this one. */
@@ -213,6 +213,7 @@ export const masterEndpoints = {
   "/events/search": { ...document(WHOLE_STATE), errors: [eventErrors] },
   "/events": { kind: "STREAM", permission: WHOLE_STATE, errors: [eventErrors] },
   "/services/endpoints/*": { ...definitions("services"), permission: may("READ_ENDPOINTS") },
+  "/services/network/*": { kind: "CHANGE", builtIn: "services", permission: may("REGISTER_AGENT") },
   "/services/*": definitions("services"),
   "/volumes/archive": {
     kind: "STREAM",

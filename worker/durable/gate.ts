@@ -80,9 +80,11 @@ export class Gate {
    */
   admit(claimed: Principal, call: string, permission: Permission): Result<Principal, CallError> {
     const caller = this.enter(claimed, { call, permission });
-    const readsServices = call === "READ_SERVICES" && caller.ok && caller.value.kind !== "agent";
-    if (!caller.ok || (permission.kind !== "OBJECTS" && !readsServices)) return caller;
+    if (!caller.ok) return caller;
     const state = this.#ports.state();
+    const machine = state.tables.credential.get(caller.value.proof?.id ?? "")?.machine;
+    if (caller.value.kind === "agent") return ok({ ...caller.value, agentId: machine?.agentId });
+    if (permission.kind !== "OBJECTS" && call !== "READ_SERVICES") return caller;
     const secrets = secretGrantsOf(state, caller.value);
     return ok({ ...caller.value, secrets, strict: strictIsolation(state.tables) });
   }

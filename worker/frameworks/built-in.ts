@@ -2,6 +2,7 @@
 
 import type { Identity } from "../api/identity.ts";
 import type { InstanceEntry, ServiceEntry } from "../protocol/link/endpoint-log.ts";
+import type { Peer } from "../protocol/link/peers.ts";
 import type { Traced } from "../protocol/trace.ts";
 import type { Operator } from "../sdk/operator.ts";
 import type { Change } from "../std/table.ts";
@@ -30,6 +31,7 @@ export interface EndpointSource<State> {
   lengthOf(state: State, id: string): number;
   service(state: State, id: string): ServiceEntry | undefined;
   instances(state: State, id: string): ReadonlyMap<string, InstanceEntry>;
+  peer?(state: State, id: string): Peer | undefined;
 }
 
 /** What a view may use while it answers one request. */

@@ -8,6 +8,11 @@ import type * as mesos from "./v1/mesos.ts";
 export const BRIDGE_NETWORK = "mesos-bridge";
 /** The built-in network on which a group's services reach only each other. */
 export const PRIVATE_NETWORK = "rimrock-private";
+/** Labels of that network: the group that a job or run joins, and a gang member's name. */
+export const PROJECT_LABEL = "rimrock.project";
+export const MEMBER_LABEL = "rimrock.member";
+/** Such a name has the member's index, the gang's size, and a hash of its attempt. */
+export const MEMBER_NAME = /^member-\d+(-of-(\d+)\.\w+\.internal)$/;
 
 /** An agent reports at most this many networks, and every offer of it may list them. */
 export const AGENT_NETWORKS_MAX = 64;
@@ -55,10 +60,11 @@ export function boundedNetworks(
   reported: readonly AgentNetwork[] = [],
 ): readonly AgentNetwork[] | undefined {
   if (reported.length === 0) return undefined;
-  return reported.slice(0, AGENT_NETWORKS_MAX).map(({ name, problem, maps_ports }) => ({
+  return reported.slice(0, AGENT_NETWORKS_MAX).map(({ name, problem, maps_ports, tunnels }) => ({
     name: cutText(name, TEXT_MAX),
     ...(problem && { problem: cutText(problem, TEXT_MAX) }),
     ...(maps_ports && { maps_ports }),
+    ...(tunnels && { tunnels }),
   }));
 }
 

@@ -97,3 +97,18 @@ export class Semaphore {
 
 /** How often the agent compares what it has set up with the machine. */
 export const REPAIR_EVERY_MS = 5_000;
+
+/** Runs `work` one at a time. Calls share a run that has not begun, and so covers them all. */
+export function coalesced(work: () => Promise<void>): () => Promise<void> {
+  let last = Promise.resolve();
+  let next: Promise<void> | undefined;
+  const begin = (): Promise<void> => {
+    next = undefined;
+    return work();
+  };
+  return () => {
+    next ??= last.then(begin, begin);
+    last = next;
+    return next;
+  };
+}

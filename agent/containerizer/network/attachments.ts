@@ -29,7 +29,7 @@ import { findNetwork, findPlugin } from "./networks.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn, mapsUdp, pluginInputs, requestedAddresses } from "./plugin-messages.ts";
 import { type RunProgram, withPrograms } from "./plugin-runner.ts";
-import type { Member } from "./projects.ts";
+import type { Addressing, Member } from "./projects.ts";
 import { currentRules, type KeptRules, repairsFor } from "./repairs.ts";
 import type { NamedNetwork, NetworkError } from "./spec.ts";
 
@@ -117,10 +117,11 @@ export class Attachments {
   async attach(
     { id, members }: Pick<AttachmentRecord, "id" | "members">,
     infos: readonly NamedNetwork[],
+    addressing?: Addressing,
   ): Promise<Result<AttachmentRecord, NetworkError>> {
     const wanted: (readonly [PluginList, NamedNetwork])[] = [];
     for (const info of infos) {
-      const list = this.#find(info);
+      const list = this.#find(info, addressing);
       if (!list.ok) return list;
       wanted.push([await withMachineMtu(list.value, new MachineView()), info]);
     }
@@ -228,8 +229,8 @@ export class Attachments {
     }
   }
 
-  #find(info: NamedNetwork): Result<PluginList, NetworkError> {
-    const list = findNetwork(this.#options, info.name);
+  #find(info: NamedNetwork, addressing?: Addressing): Result<PluginList, NetworkError> {
+    const list = findNetwork({ ...this.#options, ...addressing }, info.name);
     if (!list.ok) return err({ code: "NETWORK_FAILED", message: list.error });
     if (!info.port_mappings?.length || mapsPorts(list.value)) return list;
     return failed(info, "it cannot map host ports; add the portmap plugin, or remove the mappings");

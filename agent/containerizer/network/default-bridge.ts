@@ -9,20 +9,27 @@ import { statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { BRIDGE_NETWORK } from "../../../worker/protocol/networks.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { addressIn, overlaps, rangeOf } from "../../../worker/std/subnets.ts";
+import { readIfReadable } from "../host/files.ts";
 import { type PluginList, PORTMAP } from "./network-file.ts";
+import type { NetworkOptions } from "./options.ts";
 
 /** Outside the default ranges of Docker, Podman, Kubernetes, Nomad and the large clouds. */
 export const DEFAULT_BRIDGE_SUBNET = "10.237.0.0/20";
 /** For the members of the private network, and for their services' stable addresses. */
-export const PRIVATE_SUBNET = "10.238.0.0/20";
-export const SERVICE_SUBNET = "10.239.0.0/16";
+export const DEFAULT_PRIVATE_RANGE = "10.238.0.0/15";
+export const TUNNEL_DEVICE = "rimrock-wg";
+/** Not WireGuard's usual port, which the machine's own VPN may have. */
+export const TUNNEL_PORT = 51_837;
 
 /** The error completes a sentence that starts with the option's name. */
-export function parseSubnet(text: string): Result<string, string> {
+export function parseSubnet(text: string, longest = 30): Result<string, string> {
   const [, address = "", length = "0"] = /^((?:\d{1,3}\.){3}\d{1,3})\/(\d\d?)$/.exec(text) ?? [];
   const isAddress = address.split(".").every((octet) => Number(octet) < 256);
-  if (!isAddress || Number(length) < 8 || Number(length) > 30) {
-    return err(`'${text}' is not an IPv4 subnet from /8 to /30; write one like 10.50.0.0/24`);
+  if (!isAddress || Number(length) < 8 || Number(length) > longest) {
+    return err(
+      `'${text}' is not an IPv4 subnet from /8 to /${longest}; write one like 10.50.0.0/${Math.min(longest, 24)}`,
+    );
   }
   const subnet = `${addressIn(text, 0)}/${length}`;
   return subnet === text ? ok(text) : err(`'${text}' is not the start of a subnet; use ${subnet}`);
@@ -37,7 +44,6 @@ export function parseMtu(text: string): Result<number, string> {
 /** The name of the interface, at most 15 characters. */
 export function bridgeDevice(subnet: string): string {
   if (subnet === DEFAULT_BRIDGE_SUBNET) return "rimrock0";
-  if (subnet === PRIVATE_SUBNET) return "rimrock1";
   return `rr-${rangeOf(subnet).first.toString(16)}-${subnet.split("/")[1]}`;
 }
 
@@ -67,31 +73,32 @@ export function subnetConflict(
   subnet: string,
   interfaces = networkInterfaces(),
 ): string | undefined {
-  const own = rangeOf(subnet);
   for (const [device, addresses = []] of Object.entries(interfaces)) {
     if (device === bridgeDevice(subnet)) continue;
     for (const { family, cidr } of addresses) {
-      const other = family === "IPv4" && cidr !== null ? rangeOf(cidr) : undefined;
-      if (other === undefined || other.last < own.first || own.last < other.first) continue;
-      const isFixed = subnet === PRIVATE_SUBNET || subnet === SERVICE_SUBNET;
-      const advice = isFixed ? "give that device other addresses" : "set --network-bridge-subnet";
-      return `its subnet ${subnet} overlaps ${cidr} of ${device}; ${advice}`;
+      if (family === "IPv4" && cidr !== null && overlaps(subnet, cidr))
+        return `its subnet ${subnet} overlaps ${cidr} of ${device}; set --network-bridge-subnet`;
     }
   }
   return undefined;
 }
 
-/** Wraps around at the subnet's end. */
-export function addressIn(subnet: string, index: number): string {
-  const { first, last } = rangeOf(subnet);
-  const address = first + (index % (last - first + 1));
-  return [24, 16, 8, 0].map((shift) => (address >>> shift) & 255).join(".");
-}
-
-function rangeOf(cidr: string): { readonly first: number; readonly last: number } {
-  const [address = "", length] = cidr.split("/");
-  const number = address.split(".").reduce((sum, octet) => sum * 256 + Number(octet), 0);
-  const size = 2 ** (32 - Number(length));
-  const first = number - (number % size);
-  return { first, last: first + size - 1 };
+/** A clause, if the private network would take over addresses that the machine has a route to. */
+export function rangeConflict(
+  { privateRange = DEFAULT_PRIVATE_RANGE, bridgeSubnet }: NetworkOptions,
+  routes = readIfReadable("/proc/net/route") ?? "",
+): string | undefined {
+  const clash = (what: string) =>
+    `its range ${privateRange} overlaps ${what}; set --network-private-range on all agents`;
+  if (overlaps(privateRange, bridgeSubnet)) return clash(`the bridge's subnet ${bridgeSubnet}`);
+  for (const line of routes.trim().split("\n").slice(1)) {
+    const [device = "", address = "", , , , , , mask = ""] = line.split("\t");
+    const length = Math.clz32(~Buffer.from(mask, "hex").readUInt32LE());
+    const cidr = `${Buffer.from(address, "hex").reverse().join(".")}/${length}`;
+    // A VPN replaces the default route with a few short prefixes. A blackhole has no device.
+    const isHarmless = length < 8 || ["*", TUNNEL_DEVICE, bridgeDevice(cidr)].includes(device);
+    if (!isHarmless && overlaps(privateRange, cidr))
+      return clash(`the route to ${cidr} on ${device}`);
+  }
+  return undefined;
 }

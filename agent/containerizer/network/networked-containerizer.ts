@@ -240,13 +240,15 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     { id, networks, membership }: NetworkSpec,
   ): Promise<Result<AttachmentRecord, LaunchError>> {
     if (isOnPrivateNetwork({ networks }) && !(membership && this.#projects))
-      return failed({ name: PRIVATE_NETWORK }, "it is only for services; use bridge mode");
+      return failed({ name: PRIVATE_NETWORK }, "it is only for services, jobs and runs");
+    const addressing = membership && (await this.#projects?.addressing());
+    if (addressing?.ok === false) return failed(networks[0], addressing.error);
     // An interrupted launch is repeated under the same id.
     const cleared = await this.#attachments.release(id);
     if (!cleared.ok)
       return failed(networks[0], `an earlier attempt is not undone: ${cleared.error}`);
     try {
-      return await this.#attachments.attach({ id, members: [member] }, networks);
+      return await this.#attachments.attach({ id, members: [member] }, networks, addressing?.value);
     } catch (cause) {
       const folder = this.#attachments.folderOf(id);
       return failed(networks[0], `cannot use the files in ${folder}: ${errnoOf(cause)}`);
@@ -298,11 +300,23 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
       protocol: it.protocol === "udp" ? "udp" : "tcp",
     }));
     const dnsIp = resolver?.servers.find(isIPv4);
-    const member = { ...network.membership, id, holder, folder, ip, openPorts, dnsIp };
+    const projects = defined(this.#projects, "#attach has checked it");
+    const project = await projects.admit(network.membership);
+    if (!project.ok) return project;
+    const member = {
+      ...network.membership,
+      project: project.value,
+      id,
+      holder,
+      folder,
+      ip,
+      openPorts,
+      dnsIp,
+    };
     record.member = member;
     const join = async (): Promise<Result<void, string>> => {
       await this.#attachments.save(record);
-      return await defined(this.#projects, "#attach has checked it").join(member, signal);
+      return await projects.join(member, signal);
     };
     return await this.#turns
       .run(id, join)

@@ -10,7 +10,12 @@ import type { AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { canAccess, ignoreErrors, tryFile } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
-import { defaultBridge, PRIVATE_SUBNET, SERVICE_SUBNET, subnetConflict } from "./default-bridge.ts";
+import {
+  DEFAULT_PRIVATE_RANGE,
+  defaultBridge,
+  rangeConflict,
+  subnetConflict,
+} from "./default-bridge.ts";
 import {
   addressPluginOf,
   mapsPorts,
@@ -51,8 +56,9 @@ export function readNetworks(options: NetworkOptions): Networks {
       conflict ? err(conflict) : ok(defaultBridge(options.bridgeSubnet, options.bridgeMtu)),
     );
   }
-  const clash = subnetConflict(PRIVATE_SUBNET) ?? subnetConflict(SERVICE_SUBNET);
-  const own = { ...defaultBridge(PRIVATE_SUBNET, options.bridgeMtu), name: PRIVATE_NETWORK };
+  const clash = rangeConflict(options);
+  const { privateSubnet = DEFAULT_PRIVATE_RANGE } = options;
+  const own = { ...defaultBridge(privateSubnet, options.bridgeMtu), name: PRIVATE_NETWORK };
   if (byName.has(own.name)) skipped.push(`Skipped the file for ${own.name}, which is built in`);
   byName.set(own.name, clash ? err(clash) : ok(own));
   for (const [name, list] of byName) {

@@ -8,6 +8,10 @@ export interface NetworkOptions {
   /** Searched in order. Plugins get them as CNI_PATH. */
   readonly pluginDirectories: readonly string[];
   readonly bridgeSubnet: string;
+  readonly privateRange?: string;
+  readonly privateEndpoint?: { readonly ip: string; readonly port: number } | undefined;
+  /** This agent's part of that range. It is known only at a launch. */
+  readonly privateSubnet?: string;
   /** Default: the machine's. */
   readonly bridgeMtu?: number | undefined;
   /** Reads a JSON file as people save it. The error is a clause. */

@@ -18,7 +18,16 @@ export interface Member extends Membership {
   readonly openPorts: readonly { readonly port: number; readonly protocol: "tcp" | "udp" }[];
 }
 
+export interface Addressing {
+  readonly privateSubnet: string;
+  readonly bridgeMtu: number;
+}
+
 export interface Projects {
+  /** Before a namespace is attached. The error is a clause. */
+  addressing(): Promise<Result<Addressing, string>>;
+  /** The project to join. The error is a clause. */
+  admit(membership: Membership): Promise<Result<string, string>>;
   /** Before each of its containers starts, which must not happen after an error (a clause). */
   join(member: Member, signal: AbortSignal): Promise<Result<void, string>>;
   /** Before its address is released. */

@@ -1,4 +1,6 @@
 /** The containerizer contract's part about networks. No Node types: the core imports it. */
+
+import type { Admission, PeerMember } from "../../../worker/protocol/link/peers.ts";
 import type { NetworkInfo } from "../../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../container-id.ts";
 
@@ -20,13 +22,10 @@ export interface NetworkSpec {
   readonly prepared?: PreparedNetwork;
 }
 
-export interface Membership {
-  /** From `projectOf`. */
-  readonly project: string;
-  readonly service: string;
+export interface Membership extends Omit<PeerMember, "ip"> {
   readonly role: string;
-  /** As in `PrivateEntry`. */
-  readonly launch: string;
+  /** For the project of a group. For a job or run, the response replaces `project`. */
+  readonly admission?: Admission | undefined;
   /** The agent starts it by itself, so no endpoints will arrive. */
   readonly isRestart: boolean;
 }

@@ -7,6 +7,7 @@ import { composeUpdates } from "./compose.ts";
 import { leaks } from "./leaks.ts";
 import { lostRequests } from "./lost-requests.ts";
 import { linkFlags, portForwarding } from "./port-forward.ts";
+import { privateThroughput } from "./private.ts";
 import { readiness } from "./readiness.ts";
 import { throughput } from "./throughput.ts";
 
@@ -15,6 +16,7 @@ export const networkParts: readonly Benchmark[] = [
   { ...part("throughput", throughput, { agentFlags: routerFlags }), comparable: true },
   part("ready", readiness, { agentFlags: routerFlags }),
   part("port-forward", portForwarding, { agentFlags: linkFlags }),
+  part("private", privateThroughput, {}),
   part("leaks", leaks, {}),
   part("compose", composeUpdates, { agentFlags: routerFlags, reboots: true }),
 ];

@@ -15,6 +15,7 @@ import { defined } from "../../std/assert.ts";
 import type { Author } from "./contract.ts";
 import { type Pending, shapeOf } from "./pending.ts";
 import type { OpenBatch, Session } from "./session.ts";
+import { withAuthor } from "./tenants.ts";
 
 /** What one step launches: each task carries its own copy of its files. */
 export const STEP_BYTES = REQUEST_BYTES / 2;
@@ -108,7 +109,7 @@ export function launchQueue<Item>(
           const prepared = request.launch(placement, frameworkId, gang);
           if (prepared === undefined) return false;
           const { operation, author, tasks, bytes } = prepared;
-          pool.launch(placement, operation, author);
+          pool.launch(placement, withAuthor(operation, author, needs), author);
           batch.unused.delete(id);
           // The master may still be freeing room for the rest of a claim that it has delivered.
           if (!batch.deliveries.has(id) && !lenders.has(needs.role))

@@ -2,6 +2,8 @@
 
 import { type Author, type Identity, isTenant } from "../../api/identity.ts";
 import { type Confinable, strictRefusal } from "../../protocol/isolation.ts";
+import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 
 /**
@@ -30,4 +32,24 @@ export function isolationRefusal(
   return tasks()
     .map((task) => strictRefusal(strict, task, { isInGroup }))
     .find((refusal) => refusal !== undefined);
+}
+
+/** The agent of a job or run on the private network asks whether its author may join a project. */
+export function withAuthor(
+  operation: mesos.OfferOperation,
+  author: Author,
+  { abilities }: Needs,
+): mesos.OfferOperation {
+  if (!abilities?.some((it) => it.endsWith(`:${PRIVATE_NETWORK}`))) return operation;
+  const signed = (tasks: readonly mesos.TaskInfo[] = []) =>
+    tasks.map((it) => ({
+      ...it,
+      rimrock_terms: { ...it.rimrock_terms, author: JSON.stringify(author) },
+    }));
+  const { launch, launch_group: group } = operation;
+  if (!group) return { ...operation, launch: { task_infos: signed(launch?.task_infos) } };
+  return {
+    ...operation,
+    launch_group: { ...group, task_group: { tasks: signed(group.task_group.tasks) } },
+  };
 }

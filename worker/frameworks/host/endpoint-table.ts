@@ -1,9 +1,10 @@
 /** The endpoints that agents have been given, kept as hashes, and the steps that update them. */
 
 import {
-  type InstanceEntry,
+  type Entry,
   NO_VERSION,
   PARTIAL,
+  PEER_KEY,
   SERVICE_KEY,
   type ServiceEntry,
   STEP_LENGTH,
@@ -23,7 +24,7 @@ interface Listed {
   readonly hashes: ReadonlyMap<string, number>;
 }
 
-type Entries = Iterable<readonly [key: string, ServiceEntry | InstanceEntry]>;
+type Entries = Iterable<readonly [key: string, Entry]>;
 
 export class EndpointTable<State> {
   readonly #source: EndpointSource<State>;
@@ -94,6 +95,8 @@ export class EndpointTable<State> {
   }
 
   *#entries(id: string, length: number | undefined): Entries {
+    const peer = this.#source.peer?.(this.#state, id);
+    if (peer !== undefined) yield [PEER_KEY, peer];
     const service = this.#source.service(this.#state, id);
     if (service === undefined) return;
     yield [SERVICE_KEY, length === undefined ? placeholderOf(service) : service];
@@ -101,9 +104,14 @@ export class EndpointTable<State> {
   }
 }
 
-/** A service without room keeps its first routes, so that no younger service gets them. */
-function placeholderOf({ number, role, routes }: ServiceEntry): ServiceEntry {
-  return routes ? { number, role, routes: routes.slice(0, PLACEHOLDER_ROUTES) } : { number };
+/**
+ * A service without room keeps its first routes, so that no younger service gets them, and its
+ * place in its project.
+ */
+function placeholderOf({ number, role, routes, private: own }: ServiceEntry): ServiceEntry {
+  const kept = own && { aliases: own.aliases, published: [], running: [], ready: [] };
+  if (!routes && !kept) return { number };
+  return { number, role, routes: routes?.slice(0, PLACEHOLDER_ROUTES), private: kept };
 }
 
 /** Cuts changes into steps of bounded length. */

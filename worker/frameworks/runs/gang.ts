@@ -1,5 +1,6 @@
 /** What a gang adds to a run's rules, needs and launches. Pure. */
 
+import { isOnPrivateNetwork, MEMBER_LABEL, PRIVATE_NETWORK } from "../../protocol/networks.ts";
 import { GANG_MEMBERS_MAX, GANG_PER_AGENT_MAX, type RunDefinition } from "../../protocol/runs.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
@@ -7,6 +8,7 @@ import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
 import { assert, defined } from "../../std/assert.ts";
 import { formatBytes, formatNumber } from "../../std/readable.ts";
+import { textHash } from "../../std/text-hash.ts";
 import type { Problems } from "../task/refusal.ts";
 import { isOnHost } from "../task/task-rules.ts";
 import { LAUNCHER_ABILITIES, withLauncher } from "./launcher.ts";
@@ -17,13 +19,16 @@ const LAUNCH_BYTES = 16 * 1024 ** 2;
 const ADDRESS_BYTES = 48;
 
 export function* gangProblems(definition: RunDefinition): Problems {
-  const { gang, each, instances = 1 } = definition;
+  const { gang, each, instances = 1, networks = [] } = definition;
   if (gang === undefined) return;
   if (each) yield ["/each", "conflicts with 'gang'; tell members apart by RIMROCK_MEMBER_INDEX"];
   if (definition.maxFailedInstances !== undefined)
     yield ["/maxFailedInstances", "conflicts with 'gang', which stops at its first failure"];
-  if (!isOnHost(definition.networks ?? []))
-    yield ["/networks", "conflicts with 'gang': members reach each other on the agents' network"];
+  if (!isOnHost(networks) && !isOnPrivateNetwork({ networks }))
+    yield [
+      "/networks",
+      `conflicts with 'gang': members reach each other on the agents' network or ${PRIVATE_NETWORK}`,
+    ];
   if ("tasks" in definition) yield ["/tasks", "conflicts with 'gang': each member is one task"];
   else if (gang.launcher && definition.command.length === 0)
     yield ["/command", "is required with 'gang.launcher'"];
@@ -59,6 +64,8 @@ export class Members {
   readonly #placements: readonly Placement[];
   readonly #addresses: string;
   readonly #unit: string;
+  /** On the private network, where addresses are not known in advance. */
+  readonly #names: readonly string[] | undefined;
   readonly #launcher: Omit<Parameters<typeof withLauncher>[1], "index"> | undefined;
 
   constructor(
@@ -69,10 +76,22 @@ export class Members {
     this.#definition = definition;
     this.#placements = placements;
     this.#unit = run.id;
-    this.#addresses = placements.map((it) => `${bracketed(addressOf(it))}:${portOf(it, 0)}`).join();
+    const { networks = [] } = definition;
+    const hash =
+      isOnPrivateNetwork({ networks }) && Math.abs(textHash(run.newSecret())).toString(36);
+    if (hash)
+      this.#names = placements.map(
+        (_, at) => `member-${at}-of-${placements.length}.${hash}.internal`,
+      );
+    const addressOf = ({ site }: Placement, at: number) =>
+      this.#names?.[at] ?? site.ip ?? site.hostname;
+    const ownPort = hash && !("tasks" in definition) && definition.ports?.[0]?.port;
+    this.#addresses = placements
+      .map((it, at) => `${bracketed(addressOf(it, at))}:${ownPort || portOf(it, 0)}`)
+      .join();
     const cpus = totalScalars(run.needs).get("cpus") ?? 0;
-    const members = placements.map((it) => ({
-      address: addressOf(it),
+    const members = placements.map((it, at) => ({
+      address: addressOf(it, at),
       port: portOf(it, -1),
       cpus,
     }));
@@ -91,7 +110,11 @@ export class Members {
       ...(!this.#launcher && !definition.ports?.length && { PORT: String(port) }),
       ...definition.env,
     };
-    return { ...definition, env };
+    const name = this.#names?.[index];
+    const networks = definition.networks?.map((it) =>
+      name ? { ...it, labels: { ...it.labels, [MEMBER_LABEL]: name } } : it,
+    );
+    return { ...definition, env, networks };
   }
 
   /** Makes the launch of an instance that of a member. */
@@ -102,10 +125,6 @@ export class Members {
     }));
     return { type: "LAUNCH", launch: { task_infos } };
   }
-}
-
-function addressOf({ site }: Placement): string {
-  return site.ip ?? site.hostname;
 }
 
 function bracketed(address: string): string {

@@ -1,6 +1,6 @@
 /** A definition's networks and port mappings, as Marathon passes them to Mesos. */
 
-import { BRIDGE_NETWORK } from "../../protocol/networks.ts";
+import { BRIDGE_NETWORK, PROJECT_LABEL } from "../../protocol/networks.ts";
 import type { Network } from "../../protocol/services/task-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { BoundPort } from "./ports.ts";
@@ -27,6 +27,7 @@ export function networkInfos(
     const name = cniNameOf(network);
     if (name === undefined) return [];
     const labels = Object.entries(network.labels ?? {}).map(([key, value]) => ({ key, value }));
+    if (network.project) labels.unshift({ key: PROJECT_LABEL, value: network.project });
     const own = ports.filter(({ networkNames = [] }) => networkNames.every((it) => it === name));
     const port_mappings = own.flatMap(mappingsOf);
     return [{ name, port_mappings, ...(labels.length > 0 && { labels: { labels } }) }];

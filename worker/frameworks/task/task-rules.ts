@@ -1,6 +1,6 @@
 /** Rules for the fields of one task that a schema cannot express. The sentences are Marathon's. */
 
-import { TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
+import { PRIVATE_NETWORK, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type {
   Artifact,
   Constraint,
@@ -105,7 +105,10 @@ export function* networkProblems(
 }
 
 function networkMistake(networks: readonly Network[]): string | undefined {
-  for (const { mode, name, labels = {} } of networks) {
+  for (const { mode, name, project, labels = {} } of networks) {
+    if (project && name !== PRIVATE_NETWORK) return `can name a project only on ${PRIVATE_NETWORK}`;
+    if (name === PRIVATE_NETWORK && networks.length > 1)
+      return `cannot combine ${PRIVATE_NETWORK} with other networks; remove them`;
     if (mode !== "container" && networks.length > 1) {
       return "May specify a single host network, single bridge network, or else 1-to-n container networks";
     }

@@ -96,6 +96,12 @@ export const networkName = matching(/^[a-zA-Z0-9][-\w.]{0,62}$/);
 export const network = fields({
   mode: v.optional(oneOf("host", "container/bridge", "container"), "container"),
   name: v.optional(networkName),
+  project: v.optional(
+    textThat(
+      (it) => /^\/(?:[a-z\d./-]{0,250}[a-z\d])?$/.test(it),
+      "must be the ID of a group, like /shop",
+    ),
+  ),
   labels: v.optional(labels),
 });
 

@@ -12,7 +12,12 @@ import { targetOf } from "../target.ts";
 /** No credential travels on. */
 const PASSED_HEADER = /^(?:accept|content-type|if-match|if-none-match|last-event-id|user-agent)$/;
 
-export function builtInRoute({ builtIn, foreignRoot = "", permission }: BuiltInEndpoint): Route {
+export function builtInRoute({
+  builtIn,
+  kind,
+  foreignRoot = "",
+  permission,
+}: BuiltInEndpoint): Route {
   return async (context) => {
     const { method, url, headers } = context.req.raw;
     const isRead = method === "GET" || method === "HEAD";
@@ -28,7 +33,7 @@ export function builtInRoute({ builtIn, foreignRoot = "", permission }: BuiltInE
     const caller = await cluster.master.admit(
       principal,
       call,
-      isRead ? permission : BUILT_IN_CHANGE.permission,
+      isRead || kind === "CHANGE" ? permission : BUILT_IN_CHANGE.permission,
     );
     if (!caller.ok) return refusedCall(caller.error);
     // The framework is read after this, and announces its later changes with higher numbers.

@@ -8,6 +8,7 @@
 
 import type { Address, InstanceHost, PortRoute, ServiceEndpoints } from "../services/endpoints.ts";
 import type { EndpointChanges } from "./messages.ts";
+import type { Peer } from "./peers.ts";
 
 /** The version of a reader that has nothing. */
 export const NO_VERSION = "";
@@ -15,6 +16,8 @@ export const NO_VERSION = "";
 export const PARTIAL = "+";
 /** The key of a service's own entry. The other keys are the ids of its instances. */
 export const SERVICE_KEY = "";
+/** An agent's `Peer` has this key, under this prefix and the agent's ID. Older readers skip it. */
+export const PEER_KEY = "peer:";
 /** In characters, for a step and for a message. A relay may send 1,000 messages at once. */
 export const STEP_LENGTH = 32_000;
 /** Readers that are further behind than this get the whole table again. */
@@ -28,8 +31,8 @@ export type ServiceEntry = Pick<ServiceEndpoints, "number" | "role" | "routes"> 
 export interface PrivateEntry {
   readonly aliases: readonly string[];
   readonly published: readonly PortRoute[];
-  /** Those of its instances, each as the instance's ID, a dot and its incarnation. */
-  readonly launches: readonly string[];
+  /** The launches that have started, each as the instance's ID, a dot and its incarnation. */
+  readonly running: readonly string[];
   /** The launches that its stable address prefers. */
   readonly ready: readonly string[];
 }
@@ -37,12 +40,16 @@ export interface PrivateEntry {
 export interface InstanceEntry extends Omit<InstanceHost, "id"> {
   /** Set while it is an endpoint. */
   readonly addresses?: readonly (Address | null)[] | undefined;
+  /** The same ports on the private network, if its agent has WireGuard. */
+  readonly tunneled?: readonly (Address | null)[] | undefined;
   /** It counts among the members of a set. */
   readonly isMember?: true | undefined;
 }
 
+export type Entry = ServiceEntry | InstanceEntry | Peer;
+
 /** Null deletes the entry. */
-export type EntryChange = [service: string, key: string, ServiceEntry | InstanceEntry | null];
+export type EntryChange = [service: string, key: string, Entry | null];
 
 export interface Step {
   readonly from: string;

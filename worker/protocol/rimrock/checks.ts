@@ -144,4 +144,5 @@ export interface AgentNetwork {
   readonly name: string;
   readonly problem?: string;
   readonly maps_ports?: boolean;
+  readonly tunnels?: boolean;
 }

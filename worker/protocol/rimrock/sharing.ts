@@ -53,6 +53,7 @@ export interface TaskTerms {
   readonly budget?: string;
   readonly restart?: checks.RestartPolicy;
   readonly limit_grace_seconds?: number;
+  readonly author?: string;
   readonly shared_volumes?: readonly SharedVolume[];
 }
 

@@ -57,6 +57,8 @@ export interface Network {
   readonly mode: "host" | "container/bridge" | "container";
   /** The name of a CNI network, or of a Docker network for a container of type `DOCKER`. */
   readonly name?: string | undefined;
+  /** For a job or run on `rimrock-private`: the group whose services it reaches, like `/shop`. */
+  readonly project?: string | undefined;
   /** Passed to the CNI plugins. Docker ignores them. */
   readonly labels?: Labels | undefined;
 }

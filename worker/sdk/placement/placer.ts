@@ -38,6 +38,8 @@ export interface Circumstances {
 export interface Wish extends Peers {
   /** What each instance requires. */
   readonly needs: Needs;
+  /** Rules out an agent, with a phrase that completes "Agent node1 is …". */
+  readonly obstacle?: ((agentId: string) => string | undefined) | undefined;
   /** Records why offers did not fit. */
   readonly rejections?: Pick<Rejections, "record"> | undefined;
   /**
@@ -249,6 +251,8 @@ export class Placer {
   #constraintMisfit(site: Site): Misfit | undefined {
     const reason = "UnfulfilledConstraint";
     const { constraints = [], perAgent = Infinity } = this.#wish.needs;
+    const obstacle = this.#wish.obstacle?.(site.agentId);
+    if (obstacle) return { reason, phrase: obstacle, isOnlyInOffers: true };
     if (this.#wish.spread.onAgent(site.agentId) >= perAgent)
       return { reason, phrase: `at the limit of ${perAgent} per agent` };
     const { homeRegion = site.region } = this.#circumstances;

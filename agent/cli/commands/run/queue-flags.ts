@@ -93,7 +93,7 @@ export const queueFlags = {
   network: {
     kind: "texts",
     placeholder: "NAME",
-    help: "join a container network: bridge, or the name of a CNI network (default: host)",
+    help: "join a container network: bridge, rimrock-private[:GROUP], or a CNI network (default: host)",
   },
 } as const satisfies Flags;
 
@@ -136,7 +136,9 @@ export function attemptSettings(
   };
 }
 
-function networkOf(name: string): Network {
+function networkOf(text: string): Network {
+  const [name, project] = text.split(/:(.*)/);
+  if (project !== undefined) return { mode: "container", name, project };
   if (name === "host") return { mode: "host" };
   return name === "bridge" ? { mode: "container/bridge" } : { mode: "container", name };
 }

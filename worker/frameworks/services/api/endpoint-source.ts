@@ -1,12 +1,23 @@
 /** The endpoints as entries of the table that agents follow. It shows no more than the API does. */
 
-import type { InstanceEntry, PrivateEntry } from "../../../protocol/link/endpoint-log.ts";
+import {
+  type InstanceEntry,
+  PEER_KEY,
+  type PrivateEntry,
+} from "../../../protocol/link/endpoint-log.ts";
 import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import { portsOf } from "../../../protocol/services/run-spec.ts";
 import type { EndpointSource } from "../../built-in.ts";
-import { isDone } from "../core/instances/instance-facts.ts";
+import { bindPorts } from "../../task/ports.ts";
+import { isDone, isRunning } from "../core/instances/instance-facts.ts";
 import type { InstanceRow, ServiceRow } from "../core/rows.ts";
-import { instancesOfService, rowsOf } from "../core/selectors.ts";
+import {
+  agentOf,
+  containerIpOf,
+  definitionOf,
+  instancesOfService,
+  rowsOf,
+} from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { routesOf } from "../model/hosts.ts";
 import { publishedOf } from "../model/private-network.ts";
@@ -17,9 +28,13 @@ const ENTRY_LENGTH = 200;
 const PORT_LENGTH = 40;
 
 export const endpointSource: EndpointSource<State> = {
-  services: (state) => state.services.rows().map(({ id }) => id),
+  services: (state) => [
+    ...state.services.rows().map(({ id }) => id),
+    ...state.peers.rows().map(({ agentId }) => PEER_KEY + agentId),
+  ],
   touchedBy(state, { table, key, before, after }) {
     if (table === "service") return [key];
+    if (table === "peer") return [PEER_KEY + key];
     // A Change has forgotten the type of its rows.
     if (table === "instance") return [((after ?? before) as InstanceRow).serviceId];
     if (table !== "agent") return [];
@@ -46,9 +61,31 @@ export const endpointSource: EndpointSource<State> = {
     for (const { id: key, ...host } of members) entries.set(key, { ...host, isMember: true });
     for (const { id: key, ...host } of instances)
       entries.set(key, { ...entries.get(key), ...host });
+    for (const { id: key, addresses } of row && isOnPrivateNetwork(row.spec) ? instances : []) {
+      const [entry, instance] = [entries.get(key), state.instances.get(key)];
+      if (entry && instance)
+        entries.set(key, { ...entry, tunneled: tunneled(state, instance, addresses) });
+    }
     return entries;
   },
+  peer: (state, id) =>
+    id.startsWith(PEER_KEY) ? state.peers.get(id.slice(PEER_KEY.length)) : undefined,
 };
+
+/** Where the host ports in `addresses` lead. */
+function tunneled(
+  state: State,
+  instance: InstanceRow,
+  addresses: InstanceEntry["addresses"],
+): InstanceEntry["tunneled"] {
+  const [{ spec }, ip] = [definitionOf(state, instance), containerIpOf(state, instance)];
+  if (!ip || !isOnPrivateNetwork(spec) || !agentOf(state, instance)?.tunnels) return undefined;
+  const bound = bindPorts(portsOf(spec), instance.site?.hostPorts ?? []);
+  return addresses?.map((it) => {
+    const port = it && bound.find(({ hostPort }) => hostPort === it.port)?.listening;
+    return port ? { ip, port } : null;
+  });
+}
 
 function privateEntry(state: State, { id, spec }: ServiceRow): PrivateEntry | undefined {
   if (!isOnPrivateNetwork(spec)) return undefined;
@@ -57,7 +94,7 @@ function privateEntry(state: State, { id, spec }: ServiceRow): PrivateEntry | un
   return {
     aliases: spec.rimrock.aliases ?? [],
     published: publishedOf(spec),
-    launches: launched.map(nameOf).sort(),
+    running: launched.filter(isRunning).map(nameOf).sort(),
     // Unlike a router, the kernel cannot try another instance if a new one does not listen yet.
     ready: launched.filter(isDone).map(nameOf).sort(),
   };

@@ -9,7 +9,6 @@ import { homeOf, homeText } from "../core/placing/home.ts";
 import { offerStatisticsOf } from "../core/placing/queue.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { pinnedText, whyWaiting } from "../core/why.ts";
-import { isInProject } from "../model/project.ts";
 import type { ServicesVisit } from "./asking.ts";
 
 const NO_OFFER = "Waiting for an agent with enough free resources.";
@@ -38,7 +37,7 @@ export async function explain(
   const agentState = pinned?.site && (await explainer.inactiveState(pinned.site.agentId));
   if (pinned && agentState)
     return { why: pinnedText(pinned, agentState.toLowerCase()), obstacles: [] };
-  if (isInProject(spec)) {
+  if (together) {
     const inactive = home && (await explainer.inactiveState(home.agentId));
     const phrase = latest.find(({ site }) => site.agentId === home?.agentId)?.misfit?.phrase;
     const why = inactive

@@ -10,6 +10,7 @@ import { endpointEvents, endpoints } from "./endpoints.ts";
 import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
 import { metrics } from "./metrics.ts";
+import { peerPaths } from "./peers.ts";
 import { pushDemand } from "./pool.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
 import { attachVolumes, createVolumes, deleteVolumes, listVolumes, oneVolume } from "./volumes.ts";
@@ -48,6 +49,6 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
 };
 
 export const serveServices = routerOf(
-  pathsOf<ServicesVisit>(ROUTES),
+  { ...pathsOf<ServicesVisit>(ROUTES), ...peerPaths },
   ownDialect("To read one service, use /services/service?id=ID."),
 );

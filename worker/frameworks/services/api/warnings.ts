@@ -5,6 +5,7 @@ import { formatBytes, formatCount } from "../../../std/readable.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
 import { budgetBytesMax, unprotectedServices } from "../core/placing/preemption.ts";
+import { reachWarnings } from "../core/placing/reach.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { agentOf, definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
@@ -71,6 +72,7 @@ export function serviceWarnings(
     const warning = it.launch?.tasks.find((task) => task.warning)?.warning;
     return warning ? `On ${agentOf(state, it)?.hostname}: ${warning}` : [];
   });
+  warnings.push(...reachWarnings(state, spec));
   warnings.push(...new Set(reported), ...poolWarnings(state, spec.id, visit.nowMs()));
   return warnings.length > 0 ? warnings : undefined;
 }

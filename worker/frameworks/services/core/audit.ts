@@ -74,6 +74,7 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
       return ["RESET_SERVICE_DELAY", [action(`service ${command.serviceId}`, "delay reset")]];
     // A demand is a measurement, which may arrive every second.
     case "PUSH_DEMAND":
+    case "REPORT_PEER":
     case "REMARK":
       return undefined;
     default:

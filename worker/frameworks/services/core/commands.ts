@@ -1,5 +1,6 @@
 /** What views ask of the core, and its answers. The core authorizes every command. */
 
+import type { PeerReport } from "../../../protocol/link/peers.ts";
 import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
 import type { CommandError } from "./errors.ts";
@@ -65,6 +66,8 @@ export type Command =
       readonly replacedId?: string | undefined;
     }
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
+  /** `agentId` is the caller's. */
+  | { readonly type: "REPORT_PEER"; readonly agentId: string; readonly report: PeerReport }
   /** Also ends a crash-loop stop. */
   | { readonly type: "RESET_DELAY"; readonly serviceId: string }
   | { readonly type: "REMARK"; readonly remark: Remark };

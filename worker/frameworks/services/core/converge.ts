@@ -199,7 +199,9 @@ function rest(turn: Turn, fleet: Fleet): void {
   const rested = {
     ...target,
     queuedMs,
-    home: isInProject(definition.spec) ? (fleet.home?.agentId ?? "") : undefined,
+    home: isInProject(definition.spec)
+      ? (fleet.home?.agentId ?? [...fleet.cutOff].filter((it) => state.peers.has(it)).join())
+      : undefined,
     isUninformed: isInformed(state) ? undefined : true,
     provedVersion: isProved ? target.version : target.provedVersion,
     want: wantOf(turn, fleet, { isGathering: nowMs < gatheredMs }),

@@ -43,13 +43,15 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
     state.index.maintenanceTimers.nextDueMs(),
     nextProbeMs(state),
   ],
-  demand({ index }) {
+  demand({ index, peers }) {
     const wanting = new Set([
       ...index.wantingOfRole.headings(),
       ...index.releasesOfRole.headings(),
       ...index.unseenStraysOfRole.headings(),
     ]);
     const roles = new Set([...index.servicesOfRole.headings(), ...wanting]);
+    // Only a subscriber learns that a machine was removed.
+    if (roles.size === 0 && peers.size > 0) roles.add(ANY_ROLE);
     // The host subscribes to the first of them only.
     const first = [...wanting].sort();
     const isCut = first.length > ROLES_PER_FRAMEWORK;
@@ -101,7 +103,10 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       break;
     }
     case "FAILURE":
-      if (event.agent_id && !event.executor_id) loseAgent(turn, event.agent_id.value);
+      if (!event.agent_id || event.executor_id) break;
+      loseAgent(turn, event.agent_id.value);
+      // The event does not say whether the agent is unreachable or removed.
+      if (turn.state.peers.has(event.agent_id.value)) askAboutAgents(turn, [event.agent_id.value]);
       break;
     case "MESSAGE": {
       const [agentId, executorId] = [event.agent_id.value, event.executor_id.value];

@@ -19,6 +19,7 @@ import { reportSaved, savePlan } from "./deploying/save.ts";
 import type { CommandError } from "./errors.ts";
 import { decommission, retire, stopInstance } from "./instances/instances.ts";
 import type { Remark } from "./notices.ts";
+import { reportPeer } from "./placing/peers.ts";
 import type { DeploymentRow } from "./rows.ts";
 import {
   definitionAt,
@@ -59,6 +60,8 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return attachVolumes(turn, caller, command);
     case "PUSH_DEMAND":
       return pushDemand(turn, caller, command);
+    case "REPORT_PEER":
+      return reportPeer(turn, command.agentId, command.report);
     case "RESET_DELAY":
       return resetDelay(turn, caller, command.serviceId);
     case "REMARK":

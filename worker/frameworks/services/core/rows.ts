@@ -1,6 +1,7 @@
 /** What the services framework stores. Every row is plain JSON. */
 
 import type { ExecRight } from "../../../protocol/exec-rights.ts";
+import type { Peer } from "../../../protocol/link/peers.ts";
 import type {
   Gauge,
   GaugeReading,
@@ -394,7 +395,11 @@ export interface PastDeployment extends Deployment, Ending {
 export interface AgentRow extends Site, Row {
   /** The master has reported its loss. The row stays while an instance names it. */
   readonly isLost?: boolean | undefined;
+  /** It has WireGuard. */
+  readonly tunnels?: true | undefined;
 }
+
+export type PeerRow = Peer & Row & { readonly agentId: string };
 
 /** An inverse offer that awaits our answer. */
 export interface MaintenanceRow extends Closure, Row {

@@ -148,6 +148,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.usage.followDeployment,
     ]),
     agents: tables.open<rows.AgentRow>("agent", ({ agentId }) => agentId),
+    peers: tables.open<rows.PeerRow>("peer", ({ agentId }) => agentId),
     maintenance: tables.open<rows.MaintenanceRow>("maintenance", idOf, [
       index.closuresOfAgent.follower(({ agentId, isClosed }) => (isClosed ? [agentId] : [])),
       dueTimes(index.maintenanceTimers, (it) => (it.isClosed ? it.untilMs : it.fromMs)),

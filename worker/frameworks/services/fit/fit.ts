@@ -166,6 +166,8 @@ function overOneAgent(
   wishes: readonly Wish[],
 ): string | undefined {
   if (!isInProject(spec)) return undefined;
+  const spreads = check.survey.machines.some((it) => it.networks?.some(({ tunnels }) => tunnels));
+  if (spreads) return undefined;
   const [first, ...others] = wishes
     .filter((it) => isInProject(it.spec) && projectOf(it.spec) === projectOf(spec))
     .map((it) => ({ spec: it.spec, author }));

@@ -52,8 +52,8 @@ export function* privateNetworkProblems(spec: RunSpec): Problems {
         yield [`/rimrock/${field}`, `needs 'networks: [{name: ${PRIVATE_NETWORK}}]'`];
     return;
   }
-  if (spec.networks.length > 1)
-    yield ["/networks", `cannot combine ${PRIVATE_NETWORK} with other networks; remove them`];
+  if (spec.networks[0]?.project)
+    yield ["/networks", "cannot name a project: a service joins that of its own group"];
   if (hasCustomExecutor(spec))
     yield ["/executor", `cannot join ${PRIVATE_NETWORK}; remove it, or use bridge mode`];
   if (routesOf(spec).some(({ port }) => isPrivatePort(spec, port)))

@@ -1,6 +1,6 @@
 /**
  * A project is the services of one group and role that use the private network or shared volumes.
- * Neither reaches beyond a machine, so they run on one agent.
+ * Without WireGuard, they run on one agent.
  */
 
 import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../protocol/networks.ts";
@@ -16,7 +16,7 @@ export function* projectProblems(spec: RunSpec, stored: RunSpec = spec): Problem
   if (spec.rimrock.everyAgent && isInProject(spec))
     yield [
       "/rimrock/everyAgent",
-      `cannot be used with shared volumes or the network ${PRIVATE_NETWORK}, which are on one agent`,
+      `cannot be used with shared volumes or the network ${PRIVATE_NETWORK}, which may be limited to one agent`,
     ];
   if (sharedVolumesOf(spec).length === 0) return;
   if (spec.role === "*") yield ["/role", "must not be '*' for a service with a shared volume"];

@@ -2,7 +2,6 @@
 
 import { type Identity, isTenant } from "../../../../api/identity.ts";
 import { forbidden } from "../../../../protocol/isolation.ts";
-import { isOnPrivateNetwork } from "../../../../protocol/networks.ts";
 import {
   instancesOf,
   isPod,
@@ -34,10 +33,10 @@ import {
 } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { sharingRefusal } from "../volumes/shared.ts";
-import { siblingsOf } from "../volumes/shared-rows.ts";
 import { volumeRefusal } from "../volumes/volume-commands.ts";
 import { overShares } from "./admission.ts";
 import { replacedDeployments } from "./failing.ts";
+import { foreignProjectRefusal } from "./foreign-project.ts";
 import { takeoverRefusal } from "./host-claims.ts";
 import { withSteps } from "./step-plan.ts";
 
@@ -251,8 +250,9 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
   for (const spec of change.specs) {
     const ofVolumes = volumeRefusal(state, caller, spec) ?? sharingRefusal(state, caller, spec);
     if (ofVolumes !== undefined) return ofVolumes;
-    if (joinsForeignProject(state, caller, spec))
-      return `${spec.id} would share a private network with another principal's services. Use a group or role of your own.`;
+    const owner = state.services.get(spec.id)?.owner ?? caller.value;
+    const foreign = foreignProjectRefusal(state, caller, { spec, owner });
+    if (foreign !== undefined) return foreign;
     const refusal = saveRefusal(caller, {
       role: spec.role,
       users: tasksOf(spec).map(({ user }) => user),
@@ -264,17 +264,6 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
     if (forbidden !== undefined) return `${spec.id}: ${forbidden}`;
   }
   return undefined;
-}
-
-/** Also for an operator, who would not expect a tenant's service beside a new database. */
-function joinsForeignProject(state: State, caller: Identity, spec: RunSpec): boolean {
-  const isMember = (it: RunSpec): boolean => isOnPrivateNetwork(it) && it.role === spec.role;
-  const stored = state.services.get(spec.id);
-  if (!isMember(spec) || (stored && isMember(stored.spec))) return false;
-  const isForeign = (it: Definition): boolean =>
-    !mayChange(caller, ownedOf(it)) ||
-    (isTenant(it.author) && it.owner !== (stored?.owner ?? caller.value));
-  return siblingsOf(state, spec).some((it) => isMember(it.spec) && isForeign(it));
 }
 
 /** A service from before the cluster was strict can still be scaled down and stopped. */

@@ -16,6 +16,7 @@ import type { Turn } from "../turn.ts";
 import { instancesWithData } from "../volumes/volumes.ts";
 import { overTotals } from "./admission.ts";
 import { draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
+import { foreignProjectRefusal } from "./foreign-project.ts";
 import { takeoverRefusal } from "./host-claims.ts";
 import { hasOutdated, planOf, type ServiceChange } from "./plan.ts";
 import { reportSaved, savePlan } from "./save.ts";
@@ -92,7 +93,9 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
   const checked = changeSpecs(specs, { dialect: "MARATHON", tree, defaultRole: "*" });
   if (!checked.ok) return err(refusalText(checked.error));
   const change = { ...frame, specs, groups: [...frame.groups, ...checked.value.groups] };
-  const takeover = takeoverRefusal(state, change);
+  const takeover =
+    takeoverRefusal(state, change) ??
+    restored.map((old) => foreignProjectRefusal(state, old.author, old)).find(Boolean);
   if (takeover !== undefined) return err(takeover);
   const plan = planOf(
     state,

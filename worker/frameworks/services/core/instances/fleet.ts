@@ -1,9 +1,11 @@
 /** One service's instances at one moment, sorted into the kinds that decisions speak of. */
 
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { isInProject } from "../../model/project.ts";
 import { staysInPlace } from "../placing/bounds.ts";
 import { type Home, homeOf } from "../placing/home.ts";
 import { delayedUntilMs } from "../placing/queue.ts";
+import { obstacleOf } from "../placing/reach.ts";
 import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -35,6 +37,8 @@ export interface Fleet {
   /** They are on their way out, on unreachable agents. */
   readonly stranded: readonly InstanceRow[];
   readonly home: Home | undefined;
+  /** The agents that cannot reach the rest of its project. */
+  readonly cutOff: ReadonlySet<string>;
   /** The active ones that should leave an agent for maintenance, or to join their project. */
   readonly displaced: ReadonlySet<InstanceRow>;
   /** How many should run, but no longer count because they are unreachable. */
@@ -49,9 +53,14 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
   const kinds = kindsOf(state, definition, nowMs);
   const { all, active, unsettled } = kinds;
   const home = homeOf(state, definition.spec);
-  const mayMove = (state.maintenance.size > 0 || home) && !staysInPlace(definition.spec);
+  const obstacle = obstacleOf(state, definition.spec);
+  const agents = isInProject(definition.spec) ? state.agents.rows() : [];
+  const cutOff = new Set(agents.map(({ agentId }) => agentId).filter(obstacle));
+  const isClosed = (id: string) => cutOff.has(id) || state.index.closuresOfAgent.has(id);
+  const mayMove =
+    (state.maintenance.size + cutOff.size > 0 || home) && !staysInPlace(definition.spec);
   const mustLeave = ({ site }: InstanceRow) =>
-    site && (home ? site.agentId !== home.agentId : state.index.closuresOfAgent.has(site.agentId));
+    site && (home ? site.agentId !== home.agentId : isClosed(site.agentId));
   const unwanted = unsettled.filter((it) => it.goal !== "RUNNING");
   const outgoing = unwanted.filter((it) => it.launch);
   return {
@@ -59,6 +68,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     target,
     definition,
     home,
+    cutOff,
     ...kinds,
     leaving: outgoing.filter((it) => it.lostSinceMs === undefined),
     keepsUnreachable: keepsUnreachable(state, serviceId),

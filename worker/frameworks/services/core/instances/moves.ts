@@ -39,7 +39,9 @@ function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
   const { target, definition, active, displaced } = fleet;
   scale(turn, fleet);
   // The rest of its project has moved, cannot reach it, and may need it to become healthy.
-  for (const it of fleet.home ? displaced : [])
+  for (const it of [...displaced].filter(
+    ({ site }) => fleet.home || fleet.cutOff.has(site?.agentId ?? ""),
+  ))
     if (!turn.dirty.has(target.id) && it.launch && !it.launch.stop && !it.lostSinceMs)
       stopInstance(turn, it);
   if (fleet.home) return;

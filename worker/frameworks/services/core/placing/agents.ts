@@ -9,9 +9,11 @@ import { parentOf } from "../../model/ids.ts";
 import { fleetOf } from "../instances/fleet.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { forgetLostAgent, hasVolumes, putInstance } from "../instances/instances.ts";
+import type { AgentRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import { announce, type Turn, wakeGroup } from "../turn.ts";
 import { isShared } from "../volumes/shared-rows.ts";
+import { losePeer } from "./peers.ts";
 
 /** No task of a service has such an id. */
 const QUESTION_PREFIX = "about-agent:";
@@ -45,7 +47,7 @@ export function deferReplacements(turn: Turn, offered: readonly Site[]): void {
   }
 }
 
-export function meetAgent(turn: Turn, site: Site): void {
+export function meetAgent(turn: Turn, site: Omit<AgentRow, "seq">): void {
   const { state } = turn;
   const known = state.agents.get(site.agentId);
   const row = { ...site, seq: known?.seq ?? state.tables.newSeq() };
@@ -93,14 +95,12 @@ export function loseAgent(turn: Turn, agentId: string): void {
  * A FAILURE is sent once, and may have been lost with the last subscription. The master's answer
  * about an unknown task tells the state of its agent.
  */
-export function askAboutAgents({ state, effects }: Turn): void {
-  const tasks = state.agents
-    .rows()
-    .filter(({ isLost }) => !isLost)
-    .map(({ agentId }) => ({
-      task_id: { value: QUESTION_PREFIX + agentId },
-      agent_id: { value: agentId },
-    }));
+export function askAboutAgents({ state, effects }: Turn, only?: readonly string[]): void {
+  const known = [...state.agents.rows().filter(({ isLost }) => !isLost), ...state.peers.rows()];
+  const tasks = [...new Set(only ?? known.map(({ agentId }) => agentId))].map((agentId) => ({
+    task_id: { value: QUESTION_PREFIX + agentId },
+    agent_id: { value: agentId },
+  }));
   for (let from = 0; from < tasks.length; from += TASKS_PER_RECONCILE) {
     const reconcile = { tasks: tasks.slice(from, from + TASKS_PER_RECONCILE) };
     effects.push({ type: "CALL", call: { type: "RECONCILE", reconcile } });
@@ -114,5 +114,8 @@ export function isAboutAgent({ task_id }: mesos.TaskStatus): boolean {
 /** TASK_GONE means that the agent is connected, and has no such task. */
 export function hearOfAgent(turn: Turn, { task_id, state }: mesos.TaskStatus): void {
   turn.state.session.ledger.forget(task_id.value);
-  if (state !== "TASK_GONE") loseAgent(turn, task_id.value.slice(QUESTION_PREFIX.length));
+  if (state === "TASK_GONE") return;
+  const agentId = task_id.value.slice(QUESTION_PREFIX.length);
+  loseAgent(turn, agentId);
+  losePeer(turn, agentId, state);
 }

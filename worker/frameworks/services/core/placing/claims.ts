@@ -5,12 +5,12 @@ import type { Wishes } from "../../../core/claims.ts";
 import type { Pending } from "../../../core/pending.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
-import { isInProject } from "../../model/project.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { fleetOf, launchMsOf, placeableOf } from "../instances/fleet.ts";
 import { agentOf, definitionAt, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { projectNeeds } from "./home.ts";
+import { isTied } from "./ties.ts";
 
 const PREFIX = "service:";
 /** In each role. Looking at a service costs as much as its instances. */
@@ -76,7 +76,13 @@ function pendingOf(
       ? { agents, perAgent: 1 }
       : { spread: () => new Spread(peers().flatMap((it) => agentOf(state, it) ?? [])) }),
     ...(!agents &&
-      isInProject(spec) &&
+      fleet.cutOff.size > 0 && {
+        agents: state.agents
+          .rows()
+          .flatMap(({ agentId }) => (fleet.cutOff.has(agentId) ? [] : agentId)),
+      }),
+    ...(!agents &&
+      isTied(state, spec) &&
       (fleet.home
         ? { agents: [fleet.home.agentId] }
         : { needs: projectNeeds(state, definition), count: 1 })),

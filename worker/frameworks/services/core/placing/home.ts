@@ -1,4 +1,4 @@
-/** The agent of a project (`model/project.ts`). It follows from where volumes and instances are. */
+/** The agent of tied services (`ties.ts`). It follows from where volumes and instances are. */
 
 import { projectOf } from "../../../../protocol/networks.ts";
 import {
@@ -17,7 +17,9 @@ import { isInProject } from "../../model/project.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { definitionOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { DEFAULT_SIZE_MB, isOnLostAgent, siblingsOf, usedVolumes } from "../volumes/shared-rows.ts";
+import { DEFAULT_SIZE_MB, isOnLostAgent } from "../volumes/shared-rows.ts";
+import { spreads } from "./reach.ts";
+import { isTied, tiedServices, usedVolumes } from "./ties.ts";
 
 export interface Home {
   readonly agentId: string;
@@ -26,12 +28,12 @@ export interface Home {
   readonly isPinned: boolean;
 }
 
-/** Undefined if the service is in no project, or if the project is free to choose an agent. */
+/** Undefined if the service is not tied, or is free to choose an agent. */
 export function homeOf(state: State, spec: RunSpec): Home | undefined {
-  if (!isInProject(spec)) return undefined;
+  if (!isTied(state, spec)) return undefined;
   const volume = usedVolumes(state, spec).find((it) => !it.pending || !isOnLostAgent(state, it));
   if (volume) return { agentId: volume.agentId, hostname: volume.hostname ?? "", isPinned: true };
-  const instances = membersOf(state, spec).flatMap(({ id }) => instancesOfService(state, id));
+  const instances = tiedServices(state, spec).flatMap(({ id }) => instancesOfService(state, id));
   const pin = instances.find((it) => it.reservation && it.goal !== "DECOMMISSIONED")?.site;
   if (pin) return { ...pin, isPinned: true };
   // The others stay with a running step, and with an instance that is not replaced when it is lost.
@@ -48,15 +50,13 @@ export function homeOf(state: State, spec: RunSpec): Home | undefined {
   return site && { agentId: site.agentId, hostname: site.hostname, isPinned: false };
 }
 
-function membersOf(state: State, spec: RunSpec): readonly Definition[] {
-  return siblingsOf(state, spec).filter((it) => isInProject(it.spec));
-}
-
-/** What the whole project asks of the agent that `first` is about to choose for it. */
-export function projectNeeds(state: State, first: Definition): Needs {
-  const others = membersOf(state, first.spec).filter(
-    (it) => it.id !== first.id && instancesOf(it.spec) > 0,
-  );
+/** What `members` ask of the agent that `first` is about to choose for them. */
+export function projectNeeds(
+  state: State,
+  first: Definition,
+  members = tiedServices(state, first.spec),
+): Needs {
+  const others = members.filter((it) => it.id !== first.id && instancesOf(it.spec) > 0);
   return jointNeeds(first, others);
 }
 
@@ -101,10 +101,11 @@ export function otherHomes(state: State): readonly Site[] {
 
 /** Precedes the reason why offers do not fit. Empty outside a project. */
 export function homeText(state: State, spec: RunSpec): string {
-  if (!isInProject(spec)) return "";
+  if (!isTied(state, spec)) return "";
   const home = homeOf(state, spec);
   const place = home
     ? `agent ${home.hostname}${home.isPinned ? ", which has their volumes" : ""}`
     : "one agent, which must fit them all";
-  return `The services of ${parentOf(spec.id)} run together on ${place}. `;
+  if (spreads(state, spec)) return `The services that share its volumes run on ${place}. `;
+  return `The services of ${parentOf(spec.id)} run together on ${place}. Spreading them needs WireGuard. `;
 }

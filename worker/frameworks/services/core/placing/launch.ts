@@ -27,6 +27,7 @@ import { agentOf, definitionAt, lockOf, ownedOf } from "../selectors.ts";
 import { notify, notifyOfAllTasks, type Turn } from "../turn.ts";
 import { newReservation } from "../volumes/reservations.ts";
 import { provideVolumes, sharedMountsOf } from "../volumes/shared.ts";
+import { siblingsOf } from "../volumes/shared-rows.ts";
 import { nextIncarnation } from "../volumes/strays.ts";
 import { addressVariables } from "./address-variables.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
@@ -34,6 +35,8 @@ import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
 import { homeOf, otherHomes, projectNeeds } from "./home.ts";
 import { withVerdicts } from "./offer-record.ts";
+import { agentsOf, obstacleOf, spreads } from "./reach.ts";
+import { isTied } from "./ties.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
 const WORK_PER_LAUNCH = 10;
@@ -52,6 +55,7 @@ interface Placing {
   readonly budget: Budget;
   /** The only agent that instances without a site may use. */
   readonly homeId?: string;
+  readonly obstacle?: Wish["obstacle"];
 }
 
 /** Returns the work that it took, in looks at an offer. */
@@ -86,21 +90,41 @@ export function placeService(
 }
 
 function placeInProject(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
-  const { pool, definition, verdicts } = placing;
-  const choose = (): Site | undefined => {
-    const rejections = { record: (it: Verdict) => it.misfit && verdicts.push(it) };
-    const wish = {
-      needs: projectNeeds(turn.state, definition),
-      spread: new Spread(otherHomes(turn.state)),
-      instances: 1,
-    };
-    return pool.placer({ ...wish, rejections, failures: failuresOf(turn, placing) }).peek();
-  };
-  const home = homeOf(turn.state, definition.spec) ?? choose();
+  const { state } = turn;
+  const { definition } = placing;
+  const home = homeOf(state, definition.spec) ?? chooseHome(turn, placing);
+  if (home === undefined && !isTied(state, definition.spec))
+    placeAll(turn, { ...placing, obstacle: obstacleOf(state, definition.spec) }, instances);
   if (home === undefined || !provideVolumes(turn, definition, home)) return;
   const isMounting = sharedVolumesOf(definition.spec).length > 0;
   const able = instances.filter(({ site = home }) => !isMounting || site.agentId === home.agentId);
   placeAll(turn, { ...placing, homeId: home.agentId }, able);
+}
+
+/** Undefined if no agent fits, or if the instances need not stay together. */
+function chooseHome(turn: Turn, placing: Placing): Site | undefined {
+  const { state } = turn;
+  const { pool, definition, verdicts } = placing;
+  const { spec } = definition;
+  const rejections = { record: (it: Verdict) => it.misfit && verdicts.push(it) };
+  const [needs, failures] = [projectNeeds(state, definition), failuresOf(turn, placing)];
+  const choose = (wish: Partial<Wish>): Site | undefined =>
+    pool
+      .placer({ needs, failures, spread: new Spread(otherHomes(state)), instances: 1, ...wish })
+      .peek();
+  if (!spreads(state, spec)) return choose({ rejections });
+  const [obstacle, used] = [obstacleOf(state, spec), agentsOf(state, spec).all];
+  if (used.size === 0) {
+    // An agent without WireGuard takes a whole project that fits no other.
+    const members = siblingsOf(state, spec).filter((it) => isInProject(it.spec));
+    const whole = { needs: projectNeeds(state, definition, members) };
+    const lone = !choose({ ...whole, obstacle }) && choose(whole);
+    if (lone) return lone;
+  }
+  if (!isTied(state, spec) && !spec.rimrock.step) return undefined;
+  // Neither a volume nor a step can try again if a new agent turns out not to reach the others.
+  const near = choose({ obstacle: (id) => (used.has(id) ? obstacle(id) : "new to the project") });
+  return near ?? choose({ obstacle, rejections });
 }
 
 function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
@@ -164,7 +188,7 @@ function roamingPlacer(
   const { replaced, isGathering, ...peers } = peersOf(turn, placing);
   const needs = needsFor(definition.author, needsOf(definition.spec));
   const sinceMs = needs.placement === "pack" ? waitingSinceMs(placing, turn.nowMs) : undefined;
-  const wish = { ...peers, ...given, needs, sinceMs };
+  const wish = { ...peers, ...given, needs, sinceMs, obstacle: placing.obstacle };
   const apart = pool.placer({ ...wish, replaced });
   if (isGathering || replaced === undefined) return apart;
   let beside: Placer | undefined;

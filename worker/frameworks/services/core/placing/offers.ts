@@ -26,7 +26,13 @@ export function handleOffers(
   const { session, index } = turn.state;
   const sites = pool.roles().flatMap((role) => pool.sites(role));
   deferReplacements(turn, sites);
-  for (const site of sites) meetAgent(turn, site);
+  const tunneling = new Set(
+    offers.flatMap((it) =>
+      it.rimrock?.networks?.some(({ tunnels }) => tunnels) ? it.agent_id.value : [],
+    ),
+  );
+  for (const site of sites)
+    meetAgent(turn, tunneling.has(site.agentId) ? { ...site, tunnels: true } : site);
   reviewHoldings(turn, pool);
   createRequestedVolumes(turn, pool);
   const budget = { bytesLeft: STEP_BYTES };

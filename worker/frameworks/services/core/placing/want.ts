@@ -39,6 +39,7 @@ export function wantOf(
   const project = isInProject(definition.spec)
     ? [
         fleet.home?.agentId,
+        ...fleet.cutOff,
         state.groups.get(parentOf(target.id))?.version,
         projectVolumes(state, definition.spec).map((it) => (it.pending ? "" : it.id)),
       ]

@@ -5,7 +5,6 @@
 
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { absoluteId, parentOf } from "../../model/ids.ts";
-import { isInProject } from "../../model/project.ts";
 import type { InstanceRow, ServiceRow, StrayRow } from "../rows.ts";
 import { definitionOf, rowsOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -50,12 +49,6 @@ export function mounts(state: State, spec: RunSpec, volume: StrayRow): boolean {
 export function usersOf(state: State, volume: StrayRow): readonly ServiceRow[] {
   const siblings = siblingsOf(state, { id: volume.serviceId, role: volume.role });
   return siblings.filter(({ spec }) => mounts(state, spec, volume));
-}
-
-/** Those that tie the service's project to an agent. */
-export function usedVolumes(state: State, spec: RunSpec): readonly StrayRow[] {
-  const all = isInProject(spec) ? projectVolumes(state, spec) : [];
-  return all.filter((it) => mounts(state, spec, it) || usersOf(state, it).length > 0);
 }
 
 /** The instances that have it mounted, unless its agent is lost. */

@@ -13,6 +13,7 @@ import { mayChange } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
 import type { TreeChange } from "../../model/tree.ts";
 import { newInstanceId } from "../instances/instances.ts";
+import { usedVolumes } from "../placing/ties.ts";
 import type { Definition, InstanceRow, InstanceSite, StrayRow } from "../rows.ts";
 import { definitionOf, instancesOfService, ownedOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -26,7 +27,6 @@ import {
   mounts,
   nameOf,
   siblingsOf,
-  usedVolumes,
   usersOf,
 } from "./shared-rows.ts";
 import { endStray, ownedOfStray } from "./strays.ts";

@@ -1,0 +1,60 @@
+/** Keeps the reports of the agents on the private network, and assigns their subnets. */
+
+import { halvesOf, type PeerReport } from "../../../../protocol/link/peers.ts";
+import type * as mesos from "../../../../protocol/v1/mesos.ts";
+import { isSameJson } from "../../../../std/plain-json.ts";
+import { err, ok } from "../../../../std/result.ts";
+import { addressIn, overlaps, rangeOf } from "../../../../std/subnets.ts";
+import { isInProject } from "../../model/project.ts";
+import type { Reply } from "../commands.ts";
+import type { PeerRow } from "../rows.ts";
+import type { Turn } from "../turn.ts";
+
+export function reportPeer(turn: Turn, agentId: string, report: PeerReport): Reply {
+  const { peers, tables } = turn.state;
+  const refused = (reason: string): Reply => err({ code: "FORBIDDEN", reason });
+  const { publicKey, range } = report;
+  // A machine that returns as a new agent keeps its key.
+  const twin = peers
+    .rows()
+    .find((it) => it.agentId !== agentId && it.publicKey === (publicKey ?? ""));
+  if (twin && !twin.isLost) return refused(`agent ${twin.hostname} has the same WireGuard key`);
+  if (twin) peers.delete(twin.agentId);
+  const known = peers.get(agentId);
+  const taken = new Set(peers.rows().flatMap((it) => (it === known ? [] : it.subnet)));
+  const subnet = freeSubnet(range, taken, known?.subnet ?? report.subnet);
+  if (subnet === undefined)
+    return refused(
+      `${range} has no free subnet; remove dead machines with rimrock agent gone, or enlarge --network-private-range`,
+    );
+  const members = report.members.filter(({ ip }) => overlaps(ip, subnet));
+  putPeer(turn, { ...report, agentId, subnet, members, seq: known?.seq ?? tables.newSeq() });
+  return ok({});
+}
+
+function freeSubnet(range: string, taken: ReadonlySet<string>, had?: string): string | undefined {
+  const { members } = halvesOf(range);
+  if (had && overlaps(had, members) && !taken.has(had)) return had;
+  const { first, last } = rangeOf(members);
+  for (let offset = 0; offset < last - first; offset += 256) {
+    const subnet = `${addressIn(members, offset)}/24`;
+    if (!taken.has(subnet)) return subnet;
+  }
+  return undefined;
+}
+
+/** An unreachable agent stays, as its tasks may still serve. It reports again when it returns. */
+export function losePeer(turn: Turn, agentId: string, answer: mesos.TaskState): void {
+  const peer = turn.state.peers.get(agentId);
+  if (peer === undefined) return;
+  putPeer(turn, { ...peer, isLost: true });
+  if (answer !== "TASK_UNREACHABLE") turn.state.peers.delete(agentId);
+}
+
+function putPeer({ state, dirty }: Turn, row: PeerRow): void {
+  const before = state.peers.get(row.agentId);
+  if (isSameJson(before, row)) return;
+  state.peers.put(row);
+  if (isSameJson({ ...before, members: [] }, { ...row, members: [] })) return;
+  for (const { id, spec } of state.services.rows()) if (isInProject(spec)) dirty.add(id);
+}

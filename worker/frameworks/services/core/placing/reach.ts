@@ -1,0 +1,70 @@
+/** Which agents a project may spread over: those with WireGuard that reach the ones it is on. */
+
+import { apartText, whyApart } from "../../../../protocol/link/peers.ts";
+import { projectOf } from "../../../../protocol/networks.ts";
+import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { isInProject } from "../../model/project.ts";
+import { instancesOfService } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { projectVolumes, siblingsOf, usersOf } from "../volumes/shared-rows.ts";
+
+/** The project's agents: those that its volumes tie it to, and then all, in order of arrival. */
+export function agentsOf(state: State, spec: RunSpec) {
+  const volumes = projectVolumes(state, spec).filter((it) => usersOf(state, it).length > 0);
+  const instances = siblingsOf(state, spec)
+    .flatMap((it) => (isInProject(it.spec) ? instancesOfService(state, it.id) : []))
+    .sort((a, b) => (a.launch?.stagedMs ?? 0) - (b.launch?.stagedMs ?? 0));
+  const reserved = instances.flatMap((it) => (it.reservation && it.site) || []);
+  const pinned = new Set([...volumes, ...reserved].map(({ agentId }) => agentId));
+  return {
+    pinned,
+    all: new Set([...pinned, ...instances.flatMap((it) => it.site?.agentId ?? [])]),
+  };
+}
+
+/** False while the project has to stay on one agent. */
+export function spreads(state: State, spec: RunSpec): boolean {
+  if (!isInProject(spec) || !state.agents.rows().some(({ tunnels }) => tunnels)) return false;
+  return [...agentsOf(state, spec).all].every((id) => !lacksTunnel(state, id));
+}
+
+function lacksTunnel({ agents }: State, agentId: string): boolean {
+  return agents.has(agentId) && !agents.get(agentId)?.tunnels;
+}
+
+/**
+ * The result completes "Agent node1 is …". An agent sets up its tunnel only for a task, so it is
+ * assumed to reach the others until it reports otherwise. Then the later arrival gives way.
+ */
+export function obstacleOf(state: State, spec: RunSpec): (agentId: string) => string | undefined {
+  if (!spreads(state, spec)) return () => undefined;
+  const { pinned, all } = agentsOf(state, spec);
+  const peers = state.peers.rows();
+  const settled = new Set(pinned);
+  const obstacle = (agentId: string): string | undefined => {
+    if (lacksTunnel(state, agentId))
+      return "without WireGuard, which the project needs (see rimrock-agent check)";
+    const own = state.peers.get(agentId);
+    if (own === undefined || settled.has(agentId)) return undefined;
+    for (const other of Array.from(settled, (id) => state.peers.get(id))) {
+      const why = other && !other.isLost && whyApart(own, other, peers);
+      if (why)
+        return `unable to reach the project on ${other.hostname} from ${own.hostname} (${why})`;
+    }
+    return undefined;
+  };
+  for (const id of all) if (!obstacle(id)) settled.add(id);
+  return obstacle;
+}
+
+/** Sentences about the routers and the project's agents that do not reach the service's. */
+export function reachWarnings(state: State, spec: RunSpec): readonly string[] {
+  const all = isInProject(spec) ? state.peers.rows() : [];
+  const live = all.filter(({ isLost, publicKey }) => !isLost && publicKey);
+  const own = live.filter(({ members }) => members.some(({ service }) => service === spec.id));
+  const others = live.filter(
+    (it) => it.isRouter || it.members.some(({ project }) => project === projectOf(spec)),
+  );
+  const texts = own.flatMap((a) => others.flatMap((b) => apartText(a, b, all) ?? []));
+  return texts.slice(0, 5).map((text) => `On the private network, ${text}.`);
+}

@@ -1,0 +1,94 @@
+/**
+ * The agents on the private network (decision 37). Each reports itself to the services framework,
+ * which assigns its subnet, and pushes all reports with the endpoints.
+ */
+
+import { addressIn } from "../../std/subnets.ts";
+
+/** Takes a `PeerReport`, and responds with the agent's subnet as text. */
+export const REPORT_PATH = "/services/network/report";
+/** Takes an `Admission`, and responds with the project as text. */
+export const ADMIT_PATH = "/services/network/admit";
+
+export interface PeerReport {
+  readonly hostname: string;
+  /** Equal for the agents of one machine. */
+  readonly machine: string;
+  readonly range: string;
+  /** The one that it had, which it keeps if possible. */
+  readonly subnet?: string | undefined;
+  /** Absent: it has no WireGuard. */
+  readonly publicKey?: string | undefined;
+  readonly endpoint: string;
+  /** A clause, while its tunnel cannot be set up. */
+  readonly problem?: string | undefined;
+  readonly isRouter: boolean;
+  /** The subnets of the peers with which handshakes succeed, and fail. A new peer is in neither. */
+  readonly heard: readonly string[];
+  readonly silent: readonly string[];
+  readonly members: readonly PeerMember[];
+}
+
+export interface Peer extends PeerReport {
+  readonly subnet: string;
+  /** The control plane cannot reach it. Its peers may. */
+  readonly isLost?: boolean | undefined;
+}
+
+export interface PeerMember {
+  readonly ip: string;
+  readonly project: string;
+  /** As in `PrivateEntry`, or the task ID of a job or run. */
+  readonly launch: string;
+  readonly service?: string | undefined;
+  /** That of a gang's member. */
+  readonly name?: string | undefined;
+  /** The principal of a tenant's job or run. */
+  readonly tenant?: string | undefined;
+}
+
+/** Asks whether a task may start in a project on this agent. */
+export interface Admission {
+  readonly group: string;
+  readonly role: string;
+  /** For a job or run, from its task's terms. */
+  readonly author?: string | undefined;
+}
+
+/** Subnets come from the first half of the range, and stable addresses from the second. */
+export function halvesOf(range: string): { readonly members: string; readonly services: string } {
+  const length = Number(range.split("/")[1]) + 1;
+  const half = (index: number) => `${addressIn(range, index * 2 ** (32 - length))}/${length}`;
+  return { members: half(0), services: half(1) };
+}
+
+/** Both must say so, because a machine that has just died is silent too. */
+function lacksLink(a: Peer, b: Peer): boolean {
+  return a.silent.includes(b.subnet) && b.silent.includes(a.subnet);
+}
+
+/** The peer that forwards between two without a link. Both choose the same. */
+export function relayOf(a: Peer, b: Peer, all: readonly Peer[]): Peer | undefined {
+  if (!lacksLink(a, b)) return undefined;
+  return all
+    .filter(({ subnet }) => a.heard.includes(subnet) && b.heard.includes(subnet))
+    .sort((x, y) => Number(!y.isLost) - Number(!x.isLost) || (x.subnet < y.subnet ? -1 : 1))[0];
+}
+
+/** A clause, if the two are known not to reach each other. */
+export function whyApart(a: Peer, b: Peer, all: readonly Peer[]): string | undefined {
+  if (a.range !== b.range) return "their --network-private-range differs";
+  if (a.machine === b.machine) return undefined;
+  for (const { hostname, publicKey, problem } of [a, b]) {
+    if (!publicKey) return `${hostname} has no WireGuard; run rimrock-agent check there`;
+    if (problem) return `on ${hostname}, ${problem}`;
+  }
+  if (!lacksLink(a, b) || relayOf(a, b, all)) return undefined;
+  return `allow UDP to ${a.endpoint} or ${b.endpoint}, or set --network-private-endpoint`;
+}
+
+/** A clause that names both. */
+export function apartText(a: Peer, b: Peer, all: readonly Peer[]): string | undefined {
+  const why = whyApart(a, b, all);
+  return why && `${a.hostname} and ${b.hostname} cannot reach each other (${why})`;
+}
