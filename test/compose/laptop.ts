@@ -5,7 +5,7 @@ import { ROOT, says } from "../e2e/harness.ts";
 import type { TestBed } from "../network/bed.ts";
 import { PATH } from "../workloads/machine.ts";
 
-/** No registry is needed: the image has this host's Debian programs, and the libraries they load. */
+/** No registry is needed: the image has this host's Debian programs, and their libraries. */
 const MAKE_IMAGE = `
 mkdir -p /run/image && cd /run/image
 mkdir -p etc tmp usr/bin usr/sbin usr/lib usr/lib64 usr/local/bin && chmod 1777 tmp

@@ -194,3 +194,13 @@ test("after a failure, the old version can be scaled, and the step can be skippe
   await it.apply(db, { ...step, instances: 0 }, web);
   expect(it.running()).toEqual(["db", "v2", "v2"]);
 });
+
+test("a restart of the old version does not wait for a step that has failed", async () => {
+  const it = await deployed(withStep);
+  await it.apply(...withStep("v2", { rollBack: false }));
+  await it.end("migrate", "TASK_FAILED");
+  await it.run("rollback /shop/web");
+  await it.run("restart /shop/web");
+  await it.cluster.advance(10_000);
+  expect(it.launched.filter((cmd) => cmd === "v1")).toHaveLength(2);
+});

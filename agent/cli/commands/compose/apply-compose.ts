@@ -1,4 +1,4 @@
-/** Applies a Compose project. Nothing is built or stored until the cluster has accepted its plan. */
+/** Applies a Compose project. Nothing is built or stored until the cluster accepts its plan. */
 
 import { readFileSync } from "node:fs";
 import { stringify } from "yaml";

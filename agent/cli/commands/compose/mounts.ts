@@ -21,7 +21,7 @@ export interface Mounts {
 }
 
 const DATABASE =
-  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|elasticsearch|opensearch|minio)(?:[:@]|$)/;
+  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
 /** Where images keep what they write. */
 const DATA_PATH = /^\/var\/(?:lib|log)\/|\/(?:data|db|uploads?)(?:\/|$)/;
 

@@ -17,7 +17,8 @@ export type ComposeFiles = Omit<Surroundings, "volumes" | "secretVersions">;
 
 const OUTPUT_BYTES = 64 * 1024 ** 2;
 const MISSING =
-  "reading a Compose file needs Docker Compose 2.28 or newer, as 'docker compose' or 'docker-compose'; install it from https://docs.docker.com/compose/install/ (the Docker daemon is needed only to build)";
+  "reading a Compose file needs Docker Compose 2.28 or newer, as 'docker compose' or 'docker-compose'; " +
+  "install it from https://docs.docker.com/compose/install/ (the Docker daemon is needed only to build)";
 
 /** `paths`: files to merge in order, or one directory in which Compose finds its own. */
 export function readCompose(

@@ -29,7 +29,8 @@ const IGNORED: Rules = [
   [".volumes.*.volume.nocopy", "an empty volume is filled from the image"],
   [".secrets.*.* .configs.*.*", "every user of the container can read the file"],
   [
-    ".cpu_shares .cpu_count .cpu_percent .cpu_period .cpu_quota .cpuset .blkio_config .mem_swappiness .memswap_limit .oom_kill_disable .oom_score_adj .storage_opt",
+    ".cpu_shares .cpu_count .cpu_percent .cpu_period .cpu_quota .cpuset .blkio_config " +
+      ".mem_swappiness .memswap_limit .oom_kill_disable .oom_score_adj .storage_opt",
     "limit a service with cpus and mem_limit",
   ],
   [
@@ -38,7 +39,8 @@ const IGNORED: Rules = [
   ],
   ["networks.*.internal", "the services can reach the internet"],
   [
-    "networks.*.driver=overlay networks.*.driver_opts networks.*.ipam networks.*.attachable networks.*.enable_ipv4 networks.*.enable_ipv6 .networks.*.priority .networks.*.gw_priority",
+    "networks.*.driver=overlay networks.*.driver_opts networks.*.ipam networks.*.attachable " +
+      "networks.*.enable_ipv4 networks.*.enable_ipv6 .networks.*.priority .networks.*.gw_priority",
     "Rimrock sets up one IPv4 network for the project",
   ],
 ];

@@ -4,6 +4,7 @@ import type { Identity } from "../../../../api/identity.ts";
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../../std/cut-text.ts";
 import { awaitedBy } from "../../model/dependencies.ts";
+import { changeKind } from "../../model/difference.ts";
 import { beforeIdOf } from "../../model/steps.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
 import { hasFailed, runStateOf } from "../instances/steps.ts";
@@ -56,8 +57,9 @@ export function keepsOrder(state: State, deployment: Deployment, { id, type }: A
   const { services, targets } = state;
   const { awaits, provedVersion } = targets.get(id) ?? {};
   const proved = provedVersion === undefined ? undefined : definitionAt(state, id, provedVersion);
+  const spec = services.get(id)?.spec;
   const hasRun =
-    proved && instancesOf(proved.spec) > 0 && proved.revision === services.get(id)?.revision;
+    proved && spec && instancesOf(proved.spec) > 0 && changeKind(proved.spec, spec) !== "RESTART";
   // Steps hold back only new versions. A cancellation may return to one.
   if (hasRun || (deployment.isRollBack && !deployment.rollBackOf))
     return !!awaits && !services.get(awaits)?.spec.rimrock.step;

@@ -71,5 +71,5 @@ export function endRun(
 }
 
 export function failedRunText({ id, lastRun }: TargetRow): string {
-  return `The step ${lastRun?.problem ?? "was canceled"}. To repeat it, apply the change again. See: rimrock service logs ${id}`;
+  return `The step ${lastRun?.problem ?? "was canceled"}. To repeat it, apply the change again, or restart the step. See: rimrock service logs ${id}`;
 }
