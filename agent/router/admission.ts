@@ -1,6 +1,7 @@
 /** Decides whether the router passes a request on, or responds itself. */
 
 import type { IncomingMessage } from "node:http";
+import { HAS_HOST_PATH } from "../../worker/protocol/router.ts";
 import {
   HEALTH_HOST,
   HEALTH_PATH,
@@ -9,6 +10,7 @@ import {
 } from "../../worker/protocol/services/http-rules.ts";
 import { forwardsLeft } from "./headers.ts";
 import type { Page } from "./pages.ts";
+import type { RouteTable } from "./table.ts";
 
 const ABSOLUTE = /^https?:\/\/([^/?#]*)\/?(.*)$/i;
 
@@ -32,4 +34,15 @@ export function admitRequest(request: IncomingMessage): Page | undefined {
 export function asksForHealth({ url, headers }: IncomingMessage): boolean {
   if (!url?.startsWith(HEALTH_PATH) || url.split("?")[0] !== HEALTH_PATH) return false;
   return HEALTH_HOST.test(headers.host ?? "");
+}
+
+/** Caddy asks this before it orders a certificate, so no visitor can use up the CA's limits. */
+export function hasHostPage(
+  { url, headers }: IncomingMessage,
+  table: RouteTable,
+): Page | undefined {
+  if (!url?.startsWith(HAS_HOST_PATH) || !HEALTH_HOST.test(headers.host ?? "")) return undefined;
+  if (table.services === undefined) return "NO_TABLE";
+  const domain = new URLSearchParams(url.slice(HAS_HOST_PATH.length)).get("domain");
+  return domain === null || table.hasHost(domain) ? "READY" : "NO_ROUTE";
 }

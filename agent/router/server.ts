@@ -6,7 +6,7 @@ import { type AddressInfo, type Socket, Server as TcpServer } from "node:net";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
-import { admitRequest, asksForHealth } from "./admission.ts";
+import { admitRequest, asksForHealth, hasHostPage } from "./admission.ts";
 import type { Counts } from "./counts.ts";
 import { Exchange, type Parts, type Switch } from "./exchange.ts";
 import {
@@ -190,7 +190,7 @@ export class RouterServer {
     if (request.rawHeaders.length > 2 * limits.headerCount) return "HEADERS";
     // A label can publish a service at an IP address.
     if (!asksForHealth(request) || typeof table.find(request) !== "string")
-      return admitRequest(request);
+      return hasHostPage(request, table) ?? admitRequest(request);
     if (this.#onLastResponse !== undefined) return "STOPPING";
     return table.services === undefined ? "NO_TABLE" : "READY";
   }

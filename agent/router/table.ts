@@ -88,6 +88,10 @@ export class RouteTable {
     return target;
   }
 
+  hasHost(host: string): boolean {
+    return this.#current()?.named.has(host.toLowerCase()) === true;
+  }
+
   published(key: PortKey): readonly Address[] {
     return this.#current()?.published.get(key) ?? [];
   }

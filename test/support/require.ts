@@ -13,6 +13,7 @@ export type RequirementName =
   | "cgroups"
   | "docker"
   | "compose"
+  | "pebble"
   | "django-app"
   | "qemu"
   | "postgres"
@@ -74,6 +75,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   },
   compose: () =>
     onPath("docker-compose") ? undefined : "Compose missing; conda-forge has it as docker-compose",
+  pebble: () => (onPath("pebble") ? undefined : "Pebble missing; apt-get install pebble"),
   "django-app": () =>
     ["django", "psycopg2", "redis", "gunicorn"].every((name) =>
       existsSync(`/usr/lib/python3/dist-packages/${name}`),

@@ -17,6 +17,8 @@ export const UI_COOKIE_PREFIX = "__Host-rimrock";
 
 /** The service that `rimrock ingress enable` deploys in front of the routers. */
 export const INGRESS_SERVICE = "/rimrock-ingress";
+/** At a router's IP address: 200 if a service has exactly the host `?domain=`, or without that. */
+export const HAS_HOST_PATH = "/.rimrock/has-host";
 
 export interface RouterInfo extends Address {
   /** It serves every service with a TCP port at `localHostOf(id)`, as on a local cluster. */

@@ -100,3 +100,30 @@ test("a dry run and a refused command store nothing", async () => {
   expect((await ingress("enable", token)).err).toContain("exists without its secret");
   expect(await secrets()).toEqual([]);
 });
+
+test.for([
+  ["--acme", "--acme needs --email"],
+  ["--acme --email {env.HOME}@a.example", "--acme needs --email"],
+  ["--email a@b.example", "need --acme"],
+  ["--acme --email a@b.example --acme-directory http://ca", "starts with https://"],
+  ["--acme --email a@b.example --domain b.example", "either Caddy"],
+  ["--acme --email a@b.example", "choose the public machine with --agent: agent-1, agent-2"],
+  ["--acme --email a@b.example --agent agent-3", "on agent-3 has a router on loopback"],
+  ["--acme --email a@b.example --agent agent-4", "apart from the ports 80 and 443"],
+  ["--certificate tls --agent agent-1", "there is no secret tls"],
+])("enable %s changes nothing", async ([flags, message]) => {
+  const routers = [router(), router(), router("10.0.0.1:8080"), router("0.0.0.0:80")];
+  const { ingress, cluster, secrets } = await setUp(routers);
+  expect((await ingress(`enable ${flags}`)).err).toContain(message);
+  expect([cluster.tasks(), await secrets()]).toEqual([[], []]);
+});
+
+test("Caddy keeps its settings and machine until it is disabled", async () => {
+  const { ingress, running, secrets } = await setUp([router(), router()]);
+  expect((await ingress("enable --acme --email a@b.example --agent agent-2")).code).toBe(0);
+  expect(await running()).toEqual(["agent-2"]);
+  expect((await ingress("enable")).out).toContain("No changes");
+  expect((await ingress("enable --agent agent-1")).err).toContain("ingress disable");
+  await ingress("disable");
+  expect(await secrets()).toEqual([]);
+});

@@ -120,6 +120,11 @@ export class HostTable<Service extends Claimant> {
     return undefined;
   }
 
+  /** Wildcards do not count. */
+  has(host: string): boolean {
+    return !host.startsWith("*") && this.#claims.has(host);
+  }
+
   /** `host`: in lowercase, without a port. A host that has routes never falls to a wildcard. */
   find(host: string, path: string): Claim<Service> | undefined {
     const claims = this.#claims.get(host) ?? this.#claims.get(wildcardOf(host));

@@ -17,6 +17,8 @@ import { readHidden } from "../../toolkit/hidden-input.ts";
 import { searchAll } from "../../toolkit/list/search.ts";
 import { printable, warn } from "../../toolkit/print.ts";
 import { anywayFlag, change, changeFlags, judgePlan } from "../service/changes.ts";
+import { CADDY_IMAGE } from "./caddy.ts";
+import { asksForHttps, enableHttps, httpsFlags } from "./enable-https.ts";
 import { cloudflareOf, readIngress, routedHosts, setupFacts, tokenUpdated } from "./state.ts";
 import {
   type Agent,
@@ -34,22 +36,27 @@ import {
 const INSTANCES = 2;
 
 const flags = {
+  ...httpsFlags,
   domain: { kind: "text", placeholder: "DOMAIN", help: "your domain at Cloudflare" },
   "from-file": {
     kind: "text",
     placeholder: "FILE",
     help: "read the tunnel's token from this file",
   },
-  image: { kind: "text", placeholder: "IMAGE", help: `run this image instead of ${IMAGE}` },
+  image: {
+    kind: "text",
+    placeholder: "IMAGE",
+    help: `run this image instead of ${CADDY_IMAGE} or ${IMAGE}`,
+  },
   program: {
     kind: "text",
     placeholder: "PATH",
-    help: "run this cloudflared program of the agents' machines instead of an image",
+    help: "run this program of the agents' machines instead of an image",
   },
   "metrics-port": {
     kind: "integer",
     placeholder: "PORT",
-    help: `the port on 127.0.0.1 for cloudflared's health check, instead of ${METRICS_PORT}`,
+    help: `the port on 127.0.0.1 for the health check, instead of ${METRICS_PORT}`,
     minimum: 1,
     maximum: 65_535,
   },
@@ -61,8 +68,11 @@ type Values = FlagValues<typeof flags>;
 
 export const enable = defineCommand({
   name: "ingress enable",
-  summary: "Publish the services' hosts on the internet through a Cloudflare Tunnel",
-  description: `Create a tunnel in Cloudflare's dashboard first. This command reads the tunnel's token from a
+  summary: "Publish the services' hosts with HTTPS, through Caddy or a Cloudflare Tunnel",
+  description: `With --acme or --certificate, this runs Caddy on the ports 80 and 443 of one public machine,
+in front of its router (rimrock-agent --router).
+
+Otherwise, create a tunnel in Cloudflare's dashboard first. This command reads its token from a
 hidden prompt, standard input or --from-file, and stores it as the secret ${TOKEN_SECRET}.
 It deploys cloudflared as the service ${INGRESS_SERVICE}, on up to two agents that have a
 router (rimrock-agent --router), and prints the route and DNS record to add at Cloudflare.
@@ -71,6 +81,7 @@ Run it again to change the token or a flag, or after adding a second router. Fla
 omit keep their values, and empty input keeps the stored token.`,
   flags,
   examples: [
+    "rimrock ingress enable --acme --email ops@example.com --wait",
     "rimrock ingress enable --domain example.com --wait",
     "rimrock ingress enable --from-file token.txt --program /usr/bin/cloudflared --dry-run",
   ],
@@ -92,6 +103,8 @@ omit keep their values, and empty input keeps the stored token.`,
         `the service ${INGRESS_SERVICE} exists without its secret ${TOKEN_SECRET}; run "rimrock ingress disable" first`,
       );
     const stored = settingsOf(service?.labels);
+    if (usesCaddy(stored, values))
+      return await enableHttps(context, values, { known: { ...stored, ...given }, agents });
     const { instances, ...placed } = place(context, { ...stored, ...given }, agents);
     const token = await readToken(context, values, { isStored: updated !== undefined });
     // "rimrock secret set" may have replaced the token that the labels describe.
@@ -128,6 +141,16 @@ omit keep their values, and empty input keeps the stored token.`,
   },
 });
 
+function usesCaddy(stored: Settings, values: Values): boolean {
+  if (stored.agent === undefined && !asksForHttps(values)) return false;
+  const isTunnel = stored.router !== undefined && stored.agent === undefined;
+  if (isTunnel || (values.domain ?? values["from-file"]) !== undefined)
+    failUsage(
+      'ingress uses either Caddy (--acme, --certificate) or a tunnel (--domain, --from-file); to switch, run "rimrock ingress disable" first',
+    );
+  return true;
+}
+
 function flagSettings({ domain: typed, image, program, "metrics-port": port }: Values): Settings {
   if (image !== undefined && program !== undefined)
     failUsage("use either --image or --program, not both");
@@ -138,7 +161,10 @@ function flagSettings({ domain: typed, image, program, "metrics-port": port }: V
   return {
     ...(domain && { domain }),
     // The default image is not remembered, so that it changes with Rimrock's release.
-    ...((image ?? program) && { image: image === IMAGE ? undefined : image, program }),
+    ...((image ?? program) && {
+      image: image === IMAGE || image === CADDY_IMAGE ? undefined : image,
+      program,
+    }),
     ...(port && { metricsPort: String(port) }),
   };
 }

@@ -1,4 +1,4 @@
-/** `rimrock ingress`: a Cloudflare Tunnel in front of the agents' routers. */
+/** `rimrock ingress`: Caddy or a Cloudflare Tunnel in front of the agents' routers. */
 
 import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
@@ -11,9 +11,9 @@ import { settingsOf, TOKEN_SECRET } from "./tunnel.ts";
 
 const status = defineCommand({
   name: "ingress status",
-  summary: "Show whether the tunnel is connected, and which hosts it serves",
-  description: `Exits with 1 unless an instance of cloudflared reports a connection to Cloudflare. It cannot
-check the route and the DNS record at Cloudflare.`,
+  summary: "Show whether ingress is connected, and which hosts it serves",
+  description: `Exits with 1 unless Caddy reaches its router, or cloudflared reports a connection to Cloudflare.
+It cannot check DNS records, certificates, or the route at Cloudflare.`,
   examples: ["rimrock ingress status"],
   run: async (_values, context) => {
     const service = await readIngress(context);
@@ -37,10 +37,11 @@ check the route and the DNS record at Cloudflare.`,
       hosts: hosts.length > 0 ? hosts : "none",
     };
     const next = [
-      [`service logs ${id}`, "show the logs of cloudflared"],
+      [`service logs ${id}`, `show the logs of ${settings.agent ? "Caddy" : "cloudflared"}`],
       [`service show ${id}`, "show its instances and deployments"],
     ] as const;
-    const json = { state, counts, agents, why, hosts, cloudflare: cloudflareOf(settings) };
+    const cloudflare = settings.agent ? undefined : cloudflareOf(settings);
+    const json = { state, counts, agents, why, hosts, cloudflare };
     printPage({ title: `ingress is ${state}`, facts, tables: [], next, json }, context);
     return counts.ready > 0 ? 0 : EXIT_FAILED;
   },
@@ -48,9 +49,9 @@ check the route and the DNS record at Cloudflare.`,
 
 const disable = defineCommand({
   name: "ingress disable",
-  summary: "Stop the tunnel, and remove its token",
+  summary: "Stop Caddy or the tunnel",
   description: `Deletes the service ${INGRESS_SERVICE} and the secret ${TOKEN_SECRET}. The routers keep
-running. The tunnel and its DNS record remain at Cloudflare.`,
+running. Caddy's issued certificates are deleted; a tunnel and its DNS record remain at Cloudflare.`,
   flags: { plan: { kind: "switch", help: "only show what would be removed" }, ...yesFlag },
   examples: ["rimrock ingress disable"],
   run: async ({ plan, yes }, context) => {
@@ -69,7 +70,9 @@ running. The tunnel and its DNS record remain at Cloudflare.`,
       );
     if (service) await services.delete(INGRESS_SERVICE, { force: true });
     if (updated) await secrets.remove(TOKEN_SECRET);
-    const rest = "the tunnel and its DNS record remain at Cloudflare";
+    const rest = settingsOf(service?.labels).agent
+      ? "the certificates from ACME are deleted"
+      : "the tunnel and its DNS record remain at Cloudflare";
     return printDone(context, `removed ${removed.join(" and ")}; ${rest}`, { removed });
   },
 });

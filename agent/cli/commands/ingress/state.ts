@@ -45,7 +45,13 @@ export function cloudflareOf({ domain = "YOUR-DOMAIN", tunnel = "TUNNEL-ID", rou
   };
 }
 
-export function setupFacts(settings: Settings): Readonly<Record<string, string>> {
+export function setupFacts(settings: Settings): Readonly<Record<string, string | undefined>> {
+  const { agent, email, directory = "Let's Encrypt", certificates } = settings;
+  if (agent !== undefined)
+    return {
+      ACME: email && `${directory}, as ${email}`,
+      "own certificates": certificates || undefined,
+    };
   const { route, dns } = cloudflareOf(settings);
   return {
     "tunnel route": `hostname ${route.hostname}, service ${route.service}`,

@@ -28,6 +28,11 @@ const SETTINGS = [
   /** A hash of the token, and when the secret got that value. */
   "tokenHash",
   "tokenUpdated",
+  /** The rest is for Caddy, which always has `agent`. `certificates` are names of secrets. */
+  "agent",
+  "email",
+  "directory",
+  "certificates",
 ] as const;
 
 /** The service's labels remember these, so that the command can be repeated without flags. */
@@ -35,6 +40,11 @@ export type Settings = { readonly [Name in (typeof SETTINGS)[number]]?: string |
 
 export function settingsOf(labels: Labels = {}): Settings {
   return Object.fromEntries(SETTINGS.map((name) => [name, labels[LABEL_PREFIX + name]]));
+}
+
+export function labelsOf(settings: Settings): Labels {
+  const given = SETTINGS.filter((name) => settings[name] !== undefined);
+  return Object.fromEntries(given.map((name) => [LABEL_PREFIX + name, String(settings[name])]));
 }
 
 export type Agent = Pick<ListedAgent, "hostname" | "attributes" | "lacks">;
@@ -66,15 +76,12 @@ export function definitionOf(settings: Placed, instances: number): AppFile {
   // The image has no shell that could expand an assigned port, so the port is fixed.
   const args = ["tunnel", "--no-autoupdate", "--metrics", `${LOOPBACK}:${port}`, "run"];
   const addresses = new Set([router, router.replace(`${LOOPBACK}:`, "0.0.0.0:")]);
-  const labels = SETTINGS.flatMap((name) =>
-    settings[name] === undefined ? [] : [[LABEL_PREFIX + name, settings[name]]],
-  );
   return {
     id: INGRESS_SERVICE,
     instances,
     cpus: 0.25,
     mem: 256,
-    labels: Object.fromEntries(labels),
+    labels: labelsOf(settings),
     ...(program === undefined
       ? { args, container: { type: "DOCKER", docker: { image } } }
       : { args: [program, ...args] }),

@@ -46,6 +46,7 @@ const flags = {
     fallback: "1024-65535",
     help: "range of proxy ports that services may use",
   },
+  https: { kind: "switch", help: "with --caddy: serve virtual hosts with automatic HTTPS" },
   "http-port": {
     kind: "integer",
     placeholder: "N",
@@ -110,12 +111,14 @@ function renderer(values: FlagValues<typeof flags>, context: CommandContext): Re
     headers: values["trusted-header"],
   });
   if (!trust.ok) return failUsage(trust.error);
+  if (values.https && !values.caddy) failUsage("--https needs --caddy");
   const options = {
     trust: trust.value,
     bind,
     group,
     ports: { from, to },
     httpPort: values["http-port"],
+    hasHttps: values.https,
     isFragment: values.fragment,
   };
   let known = new Set<string>();

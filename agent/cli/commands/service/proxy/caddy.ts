@@ -1,4 +1,4 @@
-/** A Caddyfile. Its sites say `http://`, so that no label makes Caddy order a certificate. */
+/** A Caddyfile. Its sites say `http://` by default, so that Caddy orders no certificate. */
 
 import {
   DOT_SEGMENT,
@@ -18,9 +18,6 @@ import {
   virtualHostsOf,
 } from "./routes.ts";
 
-/** Also keeps the file valid while it has no site. */
-const GLOBAL = ["{", "\tauto_https off", "}"];
-
 const HEALTH = [
   "@health {",
   `\tpath ${HEALTH_PATH}`,
@@ -35,16 +32,25 @@ export const caddy: ProxyProgram = {
     const hosts = virtualHostsOf(routes);
     const sites = [
       ...routes.flatMap((route) =>
-        route.port === undefined ? [] : site(`:${route.port}`, [{ path: "/", route }], options),
+        route.port === undefined
+          ? []
+          : site(`http://:${route.port}`, [{ path: "/", route }], options),
       ),
-      ...hosts.flatMap(({ host, rules }) => site(`${host}:${options.httpPort}`, rules, options)),
+      ...hosts.flatMap(({ host, rules }) => site(addressOf(host, options), rules, options)),
     ];
     if (options.isFragment) return sites;
     // Otherwise Caddy answers requests for unknown hosts with 200.
-    const unknown = hosts.length > 0 ? site(`:${options.httpPort}`, [], options) : [];
-    return [...GLOBAL, ...sites, ...unknown];
+    const unknown = hosts.length > 0 ? site(`http://:${options.httpPort}`, [], options) : [];
+    // The global block also keeps the file valid while it has no site.
+    const global = options.hasHttps ? `http_port ${options.httpPort}` : "auto_https off";
+    return ["{", `\t${global}`, "}", ...sites, ...unknown];
   },
 };
+
+/** A wildcard's certificate would need access to the domain's DNS. */
+function addressOf(host: string, { hasHttps, httpPort }: ProxyOptions): string {
+  return hasHttps && !host.startsWith("*") ? `https://${host}` : `http://${host}:${httpPort}`;
+}
 
 /** `route` keeps the order of the rules. Caddy's plain path matcher would ignore case. */
 function site(address: string, rules: VirtualHost["rules"], options: ProxyOptions): string[] {
@@ -67,7 +73,7 @@ function site(address: string, rules: VirtualHost["rules"], options: ProxyOption
   ];
   return [
     "",
-    `http://${address} {`,
+    `${address} {`,
     `\tbind ${bind.includes(":") ? `[${bind}]` : bind}`,
     ...paths.map((rule, index) => `\t@path${index} path_regexp ${prefixPattern(rule)}`),
     `\t@climbs vars_regexp {http.request.uri} \`(?i)${DOT_SEGMENT.source}\``,

@@ -40,6 +40,8 @@ export interface ProxyOptions {
   readonly bind: string;
   /** Where virtual hosts are served. */
   readonly httpPort: number;
+  /** Only for Caddy. */
+  readonly hasHttps?: boolean;
   /** The ports that services may claim. */
   readonly ports: { readonly from: number; readonly to: number };
   readonly group?: string | undefined;

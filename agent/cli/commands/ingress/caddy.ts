@@ -1,0 +1,116 @@
+/**
+ * The service that runs Caddy in front of a router. Its configuration names no host: Caddy asks the
+ * router before it orders a certificate. So new services need no reload, which would close
+ * WebSockets.
+ */
+
+import {
+  HAS_HOST_PATH,
+  INGRESS_SERVICE,
+  ROUTER_ATTRIBUTE,
+} from "../../../../worker/protocol/router.ts";
+import type { AppFile } from "../../../../worker/protocol/services/app.ts";
+import { shellQuoted } from "../../../../worker/std/shell-words.ts";
+import { labelsOf, METRICS_PORT, type Settings } from "./tunnel.ts";
+
+export const CADDY_IMAGE = "caddy:2.11";
+const GRACE_SECONDS = 10;
+
+export interface CaddySettings extends Settings {
+  readonly router: string;
+  readonly agent: string;
+}
+
+export function certificatesOf({ certificates }: Settings): readonly string[] {
+  return certificates ? certificates.split(",") : [];
+}
+
+/** `versions`: those of the certificates' secrets, so that a new one restarts Caddy. */
+export function caddyDefinition(settings: CaddySettings, versions: readonly number[]): AppFile {
+  const { agent, image = CADDY_IMAGE, program } = settings;
+  const port = Number(settings.metricsPort ?? METRICS_PORT);
+  const config = JSON.stringify(configOf(settings, port), undefined, 2);
+  return {
+    id: INGRESS_SERVICE,
+    instances: 1,
+    cpus: 0.25,
+    mem: 128,
+    resourceLimits: { cpus: "unlimited", mem: 2_048 },
+    labels: labelsOf(settings),
+    ...(program === undefined && { image }),
+    cmd: `cd "$MESOS_SANDBOX" && exec ${shellQuoted(program ?? "caddy")} run --config caddy.json`,
+    env: { XDG_DATA_HOME: "data", RIMROCK_CERTIFICATE_VERSIONS: versions.join() },
+    files: [{ name: "caddy.json", base64: Buffer.from(config).toString("base64") }],
+    volumes: [
+      { name: "data", size: 100 },
+      ...certificatesOf(settings).map((secret, at) => ({ secret, path: fileOf(at) })),
+    ],
+    networks: [{ mode: "host" }],
+    portDefinitions: [],
+    constraints: [
+      ["hostname", "IS", agent],
+      [ROUTER_ATTRIBUTE, "LIKE", ".+"],
+    ],
+    healthChecks: [
+      {
+        protocol: "MESOS_HTTP",
+        path: HAS_HOST_PATH,
+        port,
+        gracePeriodSeconds: 20,
+        intervalSeconds: 10,
+        maxConsecutiveFailures: 30,
+      },
+    ],
+    taskKillGracePeriodSeconds: GRACE_SECONDS + 2,
+    rimrock: { drainSeconds: 0, offline: "always" },
+  };
+}
+
+function fileOf(index: number): string {
+  return `certificate-${index}.pem`;
+}
+
+/** Source: caddyserver.com/docs/json. It uses only what version 2.6 has. */
+function configOf(settings: CaddySettings, healthPort: number): object {
+  const { router, email, directory } = settings;
+  const toRouter = {
+    handler: "reverse_proxy",
+    upstreams: [{ dial: router }],
+    load_balancing: { try_duration: "5s" },
+    // Shorter than the router's limit, so that no request meets a closing connection.
+    transport: { protocol: "http", keep_alive: { idle_timeout: "60s" } },
+  };
+  const redirect = {
+    handler: "static_response",
+    status_code: 308,
+    headers: { Location: ["https://{http.request.host}{http.request.uri}"] },
+  };
+  const server = (address: string, handler: object): object => ({
+    listen: [address],
+    protocols: ["h1", "h2"],
+    read_header_timeout: "30s",
+    automatic_https: { disable_redirects: true },
+    routes: [{ handle: [handler] }],
+  });
+  const servers = {
+    https: { ...server(":443", toRouter), tls_connection_policies: [{}] },
+    http: server(":80", redirect),
+    health: server(`127.0.0.1:${healthPort}`, toRouter),
+  };
+  const automation = email && {
+    on_demand: { ask: `http://${router}${HAS_HOST_PATH}` },
+    policies: [{ on_demand: true, issuers: [{ module: "acme", email, ca: directory }] }],
+  };
+  const files = certificatesOf(settings).map((_, at) => ({
+    certificate: fileOf(at),
+    key: fileOf(at),
+  }));
+  return {
+    // Any task on the machine could otherwise reconfigure it.
+    admin: { disabled: true, config: { persist: false } },
+    apps: {
+      http: { grace_period: `${GRACE_SECONDS}s`, servers },
+      tls: { automation, certificates: { load_files: files } },
+    },
+  };
+}
