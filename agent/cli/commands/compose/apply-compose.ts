@@ -38,6 +38,7 @@ export async function applyCompose(
   // Docker reads a build's secret from its own environment, which lacks `.env`.
   for (const { environment: name } of Object.values(files.project.secrets))
     if (name) environment[name] = files.variable(name);
+  const options = { registry: values.registry, built: new Map() };
   let secretVersions = await versionsOf(context, secrets);
   const prepare = async (plan: boolean): Promise<Parameters<typeof change>[2]> => {
     const value = convert({ volumes, secretVersions });
@@ -45,7 +46,7 @@ export async function applyCompose(
     const resolved = await resolveDefinitions(
       { ...(plan === values.plan ? context : quiet), environment },
       [{ source, value, folder: files.folder }],
-      { kind: "service", plan, registry: values.registry },
+      { ...options, kind: "service", plan },
     );
     return (how) =>
       context.operator.services

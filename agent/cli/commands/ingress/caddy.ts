@@ -9,7 +9,6 @@ import {
   INGRESS_SERVICE,
   ROUTER_ATTRIBUTE,
 } from "../../../../worker/protocol/router.ts";
-import type { AppFile } from "../../../../worker/protocol/services/app.ts";
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import { labelsOf, METRICS_PORT, type Settings } from "./tunnel.ts";
 
@@ -26,7 +25,7 @@ export function certificatesOf({ certificates }: Settings): readonly string[] {
 }
 
 /** `versions`: those of the certificates' secrets, so that a new one restarts Caddy. */
-export function caddyDefinition(settings: CaddySettings, versions: readonly number[]): AppFile {
+export function caddyDefinition(settings: CaddySettings, versions: readonly number[]): object {
   const { agent, image = CADDY_IMAGE, program } = settings;
   const port = Number(settings.metricsPort ?? METRICS_PORT);
   const config = JSON.stringify(configOf(settings, port), undefined, 2);

@@ -45,7 +45,7 @@ export async function enableHttps(
       stored.find((secret) => secret.name === name)?.version ??
       fail(`there is no secret ${name}; run: cat CHAIN.pem KEY.pem | rimrock secret set ${name}`),
   );
-  const definition = caddyDefinition(settings, versions);
+  const definition = JSON.stringify(caddyDefinition(settings, versions));
   const hosts = await routedHosts(context);
   const code = await change(context, values, async (how) => {
     const changed = await services.deploy(definition, how);

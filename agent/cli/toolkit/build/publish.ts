@@ -24,6 +24,8 @@ import { Uploader } from "./upload.ts";
 export interface PublishOptions {
   readonly plan?: boolean | undefined;
   readonly registry?: string | undefined;
+  /** Shared by the calls of one command, so that it builds each image once. */
+  readonly built?: Map<string, BuiltImage>;
 }
 
 const NOT_BUILT = `sha256:${"0".repeat(64)}`;
@@ -32,7 +34,7 @@ const ADD_STORAGE = "add storage to the cluster with: npm run deploy -- --images
 export async function publish(
   context: CommandContext,
   contents: readonly LocalContent[],
-  { plan, registry }: PublishOptions,
+  { plan, registry, built = new Map() }: PublishOptions,
   planServices: () => Promise<readonly PlannedService[]>,
 ): Promise<void> {
   const repository = registry === undefined ? undefined : imageName(registry);
@@ -49,7 +51,7 @@ export async function publish(
   }
   // Only the cluster knows a service's default role. It also finds mistakes before a long build.
   const roles = new Map((await planServices()).map(({ id, role }) => [id, role]));
-  const [built, uploaders]: [Map<string, BuiltImage>, Uploader[]] = [new Map(), []];
+  const uploaders: Uploader[] = [];
   for (const { task, origin, name, archive, build } of targets) {
     const uploader = new Uploader(context, roles.get(origin.serviceId ?? "") ?? origin.role);
     uploaders.push(uploader);
@@ -62,7 +64,8 @@ export async function publish(
     if (!built.has(key)) context.terminal.err(`Building the image of ${name}\n`);
     const image = built.get(key) ?? (await buildImage(context, await forAgents(context, build)));
     built.set(key, image);
-    if (image.hasHealthCheck && origin.serviceId && [task.healthChecks ?? []].flat().length === 0)
+    const isServer = origin.serviceId && !Object(task.rimrock).step;
+    if (image.hasHealthCheck && isServer && [task.healthChecks ?? []].flat().length === 0)
       warn(
         context,
         `${name}: the image's HEALTHCHECK is not used; give the service a health check`,
@@ -88,8 +91,10 @@ async function prepare(context: CommandContext, content: LocalContent, registry?
   const service = origin.serviceId && (await services.get(origin.serviceId).catch(ifNotFound));
   const saved = service ? service.definition : undefined;
   const role = origin.role ?? saved?.role;
-  // A release before the store has no such route.
-  if ((archive || !registry) && !(await blobs.check([], { role }).catch(ifNotFound))) {
+  // A release before the store has no such route. The role is a guess, and may be forbidden.
+  const hasStore = (error: unknown): boolean | undefined =>
+    (SchedulerError.is(error) && error.status === 403) || ifNotFound(error);
+  if ((archive || !registry) && !(await blobs.check([], { role }).catch(hasStore))) {
     if (archive) origin.refuse(`files: ${archive.problem}. Or ${ADD_STORAGE}`);
     refuse(`this cluster cannot store images; use --registry REPOSITORY, or ${ADD_STORAGE}`);
   }
