@@ -31,7 +31,7 @@ export class Volumes extends RouteGroup {
   /** Creates empty, detached volumes for one instance of a service on the agent with ID `agent`. */
   create(
     service: string,
-    options: { agent: string; member?: number | undefined } & CallOptions,
+    options: { agent: string; member?: number | undefined; temporary?: boolean } & CallOptions,
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/create", { ...options, service });
   }
@@ -45,6 +45,18 @@ export class Volumes extends RouteGroup {
     options: { instance?: string | undefined } & CallOptions = {},
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/attach", { ...options, id });
+  }
+
+  /**
+   * Stops the tasks that use the volumes which attaching `id` would replace, and returns those.
+   * The tasks start again when `id` is attached or deleted, or 60 s after the last call; in that
+   * case, `id` can no longer be attached.
+   */
+  pause(
+    id: string,
+    options: { instance?: string | undefined } & CallOptions = {},
+  ): Promise<VolumeList> {
+    return this.routes.call("POST /volumes/pause", { ...options, id });
   }
 
   /** Deletes unused volumes with their data. With `plan`, only reports what would be deleted. */

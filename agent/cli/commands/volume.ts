@@ -1,13 +1,10 @@
 /** `rimrock volume`: the persistent volumes of services. */
 
-import { once } from "node:events";
 import { createWriteStream, existsSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
-import { Readable, Writable } from "node:stream";
+import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { createGunzip } from "node:zlib";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
-import { sleep } from "../../../worker/sdk/clock.ts";
 import { statesHelp } from "../../../worker/sdk/views/states.ts";
 import { applicable, type Columns } from "../../../worker/sdk/views/view.ts";
 import { volumeStateViews } from "../../../worker/sdk/views/volume.ts";
@@ -26,11 +23,16 @@ import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
 import { counted, printPage, warn } from "../toolkit/print.ts";
+import {
+  copyVolume,
+  counterpartOf,
+  replaceVolumes,
+  untilCreated,
+} from "../toolkit/replace-volumes.ts";
+import { hostOf, verified } from "../toolkit/volume-archive.ts";
 import { PART_SUFFIX } from "./files/download.ts";
 
 const NAMING = `VOLUME is a name from "rimrock volume list", or the ID of a service with only one volume.`;
-const CREATE_POLL_MS = 250;
-const CREATE_POLLS = 120;
 const oneVolume = { kind: "words", placeholder: "VOLUME" } as const;
 const volumeAndFile = { kind: "words", placeholder: "VOLUME FILE" } as const;
 
@@ -177,8 +179,8 @@ const create = defineCommand({
   name: "volume create",
   summary: "Create empty, detached volumes for a service on another agent",
   description: `Prints the names of the new volumes, and reserves resources for one instance on the agent.
-To move a service: stop the service, download the old volume, upload the archive to the new
-volume, and attach the new volume.`,
+Includes the service's shared volumes, and those that must be on one agent with them. To restore
+an archive, upload it to the new volume, and attach that.`,
   flags: {
     agent: { kind: "text", placeholder: "AGENT", help: "agent to create the volumes on" },
     member: {
@@ -196,17 +198,59 @@ volume, and attach the new volume.`,
     const agent = await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
     const { volumes: asked } = await operator.volumes.create(service, { agent, member });
     const names = asked.map(({ name }) => name);
-    for (let polls = 1; ; polls++) {
-      const volumes = await Promise.all(asked.map(({ id }) => operator.volumes.get(id)));
-      const pending = volumes.find(({ state }) => state === "creating");
-      if (pending === undefined) return printDone(context, names.join("\n"), { volumes });
-      if (polls === CREATE_POLLS)
-        fail(
-          `${pending.name} is still pending. ${pending.why} ` +
-            `To cancel the request, run: rimrock volume delete ${names.join(" ")}`,
-        );
-      await sleep(operator.clock, CREATE_POLL_MS);
+    const volumes = await untilCreated(context, asked);
+    const pending = volumes.find(({ state }) => state === "creating");
+    if (pending === undefined) return printDone(context, names.join("\n"), { volumes });
+    return fail(
+      `${pending.name} is still pending. ${pending.why} ` +
+        `To cancel the request, run: rimrock volume delete ${names.join(" ")}`,
+    );
+  },
+});
+
+const move = defineCommand({
+  name: "volume move",
+  summary: "Move a volume and its services to another agent",
+  description: `Stops the instances that use the volume, copies it, and starts them on the other agent. Volumes
+that must be on one agent move together. The old copies are kept, detached. If the command is
+interrupted, the instances start again where they were, and you can repeat it.
+
+${NAMING}`,
+  flags: {
+    agent: { kind: "text", placeholder: "AGENT", help: "agent to move the volume to" },
+    ...yesFlag,
+  },
+  operands: oneVolume,
+  examples: ["rimrock volume move /shop/db --agent node2"],
+  run: async ({ agent: word, yes }, context) => {
+    const { operator } = context;
+    const name = oneOperand(context, "specify one volume");
+    const agent = await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
+    const volume = await operator.volumes.get(name, { use: "download-live" });
+    const { state, shared_by, member, why } = volume;
+    if (state === "kept" || state === "detached")
+      fail(`${described(volume)} is ${state}, so no service uses it; see: rimrock volume list`);
+    if (volume.agent_id === agent) {
+      const done = `Volume ${volume.name} is already on ${hostOf(volume)}.`;
+      return printDone(context, done, { volumes: [volume], replaced: [] });
     }
+    if (why) fail(`cannot copy ${volume.name}. ${why} Wait for it, or restore a backup.`);
+    if (!yes) await confirmOrFail(context, `Stop its instances, and move ${described(volume)}?`);
+    const moved = await replaceVolumes(context, {
+      ...{ agent, member, service: shared_by?.[0] ?? volume.service },
+      instance: shared_by ? undefined : volume.instance_id,
+      async fill({ volumes, signal, stopWriters }) {
+        for (const from of await stopWriters()) {
+          const to = counterpartOf(from, volumes);
+          if (to) await copyVolume(context, { from, to, signal });
+          else warn(context, `${from.name} is not copied, because the service does not mount it`);
+        }
+      },
+    });
+    const lines = moved.volumes.map((it) => `Attached ${described(it)}.`);
+    const old = moved.replaced.map((it) => it.name).join(" ");
+    lines.push(`The old data is kept. To delete it, run: rimrock volume delete ${old}`);
+    return printDone(context, lines.join("\n"), moved);
   },
 });
 
@@ -214,7 +258,9 @@ const attach = defineCommand({
   name: "volume attach",
   summary: "Attach a detached volume to its service",
   description: `A new instance on the volume's agent replaces a stopped or unreachable instance. The replaced
-instance's volumes are detached and keep their data; attach them again to undo the change.`,
+instance's volumes are detached and keep their data; attach them again to undo the change.
+A shared volume replaces its group's volume of the same name, whose services must be stopped or
+unreachable. Volumes that were created or detached together are attached together.`,
   flags: {
     instance: {
       kind: "text",
@@ -253,11 +299,7 @@ be deleted together, so specify all of them.`,
   },
 });
 
-export const volumeCommands = [list, show, download, upload, create, attach, remove];
-
-function hostOf({ hostname, agent_id }: Volume): string {
-  return hostname ?? agent_id;
-}
+export const volumeCommands = [list, show, download, upload, move, create, attach, remove];
 
 function described(volume: Volume): string {
   return `volume ${volume.name} of ${volume.service} on ${hostOf(volume)}`;
@@ -268,35 +310,6 @@ function volumeAndFileIn({ operands }: CommandContext, dash: string): readonly [
   return name && file && extra === undefined
     ? [name, file]
     : failUsage(`specify a volume and a file, or ${dash}`);
-}
-
-/** Passes the archive on, and fails at its end unless gzip's checksum holds. */
-async function* verified(
-  archive: ReadableStream<Uint8Array>,
-  volume: Volume,
-): AsyncGenerator<Uint8Array> {
-  const gunzip = createGunzip({ chunkSize: 262_144 });
-  const checked = pipeline(gunzip, new Writable({ write: (_data, _encoding, done) => done() }));
-  // It is awaited below, unless the download fails first.
-  checked.catch(() => {});
-  try {
-    for await (const piece of archive) {
-      if (gunzip.errored) throw gunzip.errored;
-      if (!gunzip.write(piece)) await once(gunzip, "drain");
-      yield piece;
-    }
-    gunzip.end();
-    await checked;
-    if (gunzip.bytesWritten === 0) throw new Error("it is empty");
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    fail(
-      `the archive of ${volume.name} is incomplete (${reason}); try again, ` +
-        `and see: rimrock agent logs ${hostOf(volume)}`,
-    );
-  } finally {
-    gunzip.destroy();
-  }
 }
 
 /** An earlier backup of that name stays until the new one is complete. Returns the size. */

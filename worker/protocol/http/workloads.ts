@@ -137,17 +137,24 @@ export interface ServiceRoutes {
     query: volumes.OfVolume & { readonly use?: volumes.VolumeUse };
     response: volumes.Volume;
   };
-  /** Create empty, detached volumes for one service instance on an agent */
+  /** Create empty, detached volumes for one service instance on an agent, including its shared ones */
   "POST /volumes/create": {
     query: {
       readonly service: string;
       readonly agent: string;
       readonly member?: number | undefined;
+      /** Unless they are attached by then, the next such request for the service deletes them. */
+      readonly temporary?: boolean | undefined;
     };
     response: volumes.Volumes;
   };
   /** Attach detached volumes to their service, replacing those of a stopped instance */
   "POST /volumes/attach": {
+    query: volumes.OfVolume & { readonly instance?: string | undefined };
+    response: volumes.Volumes;
+  };
+  /** Stop the writers of the volumes that a detached one would replace for 60 s, and list those */
+  "POST /volumes/pause": {
     query: volumes.OfVolume & { readonly instance?: string | undefined };
     response: volumes.Volumes;
   };

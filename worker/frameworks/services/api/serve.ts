@@ -13,7 +13,14 @@ import { metrics } from "./metrics.ts";
 import { peerPaths } from "./peers.ts";
 import { pushDemand } from "./pool.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
-import { attachVolumes, createVolumes, deleteVolumes, listVolumes, oneVolume } from "./volumes.ts";
+import {
+  attachVolumes,
+  createVolumes,
+  deleteVolumes,
+  listVolumes,
+  oneVolume,
+  pauseWriters,
+} from "./volumes.ts";
 
 const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services": list,
@@ -45,6 +52,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /volumes/volume": oneVolume,
   "POST /volumes/create": createVolumes,
   "POST /volumes/attach": attachVolumes,
+  "POST /volumes/pause": pauseWriters,
   "POST /volumes/delete": deleteVolumes,
 };
 

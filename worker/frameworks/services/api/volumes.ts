@@ -22,6 +22,7 @@ import {
 import { cutText } from "../../../std/cut-text.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
+import type { Command } from "../core/commands.ts";
 import { holderOf } from "../core/volumes/shared-rows.ts";
 import { absoluteId, isBelow, parentOf } from "../model/ids.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
@@ -41,6 +42,7 @@ const LIST_PARAMETERS = {
   cursor: anyText,
   limit: pageSize,
 };
+const ATTACHED = { id: anyText, instance: anyText };
 
 export function listVolumes(asking: Asking<"GET /volumes">): VolumePage {
   const filter = parametersOf(asking, LIST_PARAMETERS);
@@ -78,7 +80,10 @@ export function oneVolume(asking: Asking<"GET /volumes/volume">): Volume {
 export async function createVolumes(asking: Asking<"POST /volumes/create">): Promise<Volumes> {
   const { env: visit } = asking;
   const table = { service: anyText, agent: anyText, member: wholeNumber({ min: 0, max: 99_999 }) };
-  const { service, agent, member } = parametersOf(asking, table);
+  const { service, agent, member, temporary } = parametersOf(asking, {
+    ...table,
+    temporary: truth,
+  });
   const { id: serviceId } = serviceNamed(visit, required(service, "service"));
   const agentId = required(agent, "agent");
   const fields = ["id", "hostname", "state"] as const;
@@ -92,16 +97,31 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
       `Agent ${hostname} is ${agentStateWord({ state })}, so volumes cannot be created on it.`,
     );
   const command = { type: "CREATE_VOLUMES", serviceId, agentId, hostname, member } as const;
-  return volumesOfInstance(visit, serviceId, accepted(visit.command(command)).volumeKey);
+  return changeVolumes(visit, { ...command, isTemporary: temporary });
 }
 
 export function attachVolumes(asking: Asking<"POST /volumes/attach">): Volumes {
-  const { env: visit } = asking;
-  const { id, instance } = parametersOf(asking, { id: anyText, instance: anyText });
-  const { service, instance_id: key } = volumeNamed(visit, id).volume;
+  return changeVolumes(asking.env, attachCommand(asking.env, parametersOf(asking, ATTACHED)));
+}
+
+export function pauseWriters(asking: Asking<"POST /volumes/pause">): Volumes {
+  const command = attachCommand(asking.env, parametersOf(asking, ATTACHED));
+  return changeVolumes(asking.env, { ...command, onlyPauses: true });
+}
+
+function attachCommand(
+  visit: ServicesVisit,
+  { id, instance }: { id?: string | undefined; instance?: string | undefined },
+): Extract<Command, { type: "ATTACH_VOLUMES" }> {
+  const { service, instance_id: key, shared_by } = volumeNamed(visit, id).volume;
+  if (instance && shared_by) refuse(400, "A shared volume has no instance. Omit --instance.");
   const replacedId = instance && instanceNamed(visit, service, instance).id;
-  accepted(visit.command({ type: "ATTACH_VOLUMES", key, replacedId }));
-  return volumesOfInstance(visit, service, key);
+  return { type: "ATTACH_VOLUMES", key, replacedId };
+}
+
+function changeVolumes(visit: ServicesVisit, command: Command): Volumes {
+  const { volumeKeys = [] } = accepted(visit.command(command));
+  return { volumes: volumeKeys.flatMap((key) => volumesOfInstance(visit, key)) };
 }
 
 /** Deletes nothing unless it can delete all. */
@@ -111,7 +131,7 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
   const named = [...new Set(required(id, "id"))].map((name) => volumeNamed(visit, name));
   const volumes = new Map(named.map(({ volume }) => [volume.id, volume]));
   for (const { volume, owned } of named) {
-    const { name, service, instance_id } = volume;
+    const { name, instance_id } = volume;
     if (!mayChange(visit.caller, owned)) refuse(403, `Not authorized to delete volume ${name}.`);
     const instance = visit.state().instances.get(instance_id);
     const isWanted = volume.shared_by?.some((user) => countsOf(visit.state(), user).wanted > 0);
@@ -119,7 +139,7 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
       volume.shared_by && volume.state !== "creating" && (isWanted || volume.state === "in-use");
     if (isShared || instance?.goal === "RUNNING" || (instance?.launch && !instance.lostSinceMs))
       refuse(409, `Volume ${name} is in use. Stop the service first: ${stopCommand(volume)}`);
-    const siblings = volumesOfInstance(visit, service, instance_id).volumes;
+    const siblings = volumesOfInstance(visit, instance_id);
     if (siblings.some((it) => !volumes.has(it.id)))
       refuse(
         409,
@@ -156,9 +176,11 @@ function seenVolumes(
     .filter(({ owned }) => maySee(visit.caller, owned));
 }
 
-function volumesOfInstance(visit: ServicesVisit, service: string, id: string | undefined): Volumes {
-  const all = volumesOfService(visit.state(), service).map(({ volume }) => volume);
-  return { volumes: all.filter(({ instance_id }) => instance_id === id) };
+function volumesOfInstance(visit: ServicesVisit, id: string): readonly Volume[] {
+  const state = visit.state();
+  const { serviceId = "" } = state.instances.get(id) ?? state.strays.get(id) ?? {};
+  const all = volumesOfService(state, serviceId).map(({ volume }) => volume);
+  return all.filter(({ instance_id }) => instance_id === id);
 }
 
 /** A reader that names a service means its attached volume. A writer must leave no doubt. */

@@ -69,6 +69,11 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
         [action(`service ${command.serviceId}`, `volumes created on ${command.hostname}`)],
       ];
     case "ATTACH_VOLUMES":
+      if (command.onlyPauses)
+        return [
+          "KILL_INSTANCES",
+          (done.killed ?? []).map(({ id }) => action(`instance ${id}`, "paused")),
+        ];
       return ["ATTACH_SERVICE_VOLUMES", [action(`volumes ${command.key}`, "attached")]];
     case "RESET_DELAY":
       return ["RESET_SERVICE_DELAY", [action(`service ${command.serviceId}`, "delay reset")]];

@@ -58,12 +58,15 @@ export type Command =
       readonly agentId: string;
       readonly hostname: string;
       readonly member?: number | undefined;
+      readonly isTemporary?: boolean | undefined;
     }
   /** `key` is the id of their stray row. A service with several instances needs `replacedId`. */
   | {
       readonly type: "ATTACH_VOLUMES";
       readonly key: string;
       readonly replacedId?: string | undefined;
+      /** Only stops the writers of the volumes that would be replaced, or keeps them stopped. */
+      readonly onlyPauses?: boolean | undefined;
     }
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** `agentId` is the caller's. */
@@ -77,8 +80,8 @@ export interface Accepted {
   readonly deployment?: Deployment | undefined;
   /** The instances that a KILL found, as they were before it. */
   readonly killed?: readonly InstanceRow[] | undefined;
-  /** The id of the stray row that a CREATE_VOLUMES added. */
-  readonly volumeKey?: string | undefined;
+  /** The ids of the rows whose volumes were created, attached or paused. */
+  readonly volumeKeys?: readonly string[] | undefined;
   readonly killedStrays?: readonly StrayRow[] | undefined;
 }
 

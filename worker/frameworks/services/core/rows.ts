@@ -444,8 +444,16 @@ export interface StrayRow extends Row {
   readonly owned?: Owned | undefined;
   /** The number of their instance's launches. */
   readonly incarnation?: number | undefined;
-  /** A shared volume that its group has given up with a lost machine. */
+  /** A shared volume that is detached: its group does not mount it. */
   readonly isReplaced?: boolean | undefined;
+  /** Detached rows with the same key are attached together. */
+  readonly batch?: string | undefined;
+  /** A move or restore is filling them. The next attempt destroys them. */
+  readonly isTemporary?: boolean | undefined;
+  /** See `volumes/pause.ts`. `instanceId` is the instance that they will replace. */
+  readonly pause?:
+    | { readonly untilMs: number; readonly instanceId?: string | undefined }
+    | undefined;
   /** They are yet to be created. `misfit` says why the agent's last offer did not fit. */
   readonly pending?:
     | { readonly needs: Needs; readonly author: Author; readonly misfit?: string | undefined }

@@ -39,6 +39,8 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const step = fleet.definition.spec.rimrock.step && fleet.fresh.find(isRunning);
   if (step) return `The step is running on ${step.site?.hostname}.`;
   const [unready] = fleet.pending;
+  if (unready && fleet.pausedUntilMs(unready) > nowMs)
+    return "Paused while its volumes are moved or restored.";
   const ofVolumes = unready && whyNoVolumes(state, fleet.definition.spec, unready);
   if (ofVolumes) return ofVolumes;
   const home = state.agents.get(fleet.home?.agentId ?? "");

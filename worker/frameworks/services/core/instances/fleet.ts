@@ -9,6 +9,7 @@ import { obstacleOf } from "../placing/reach.ts";
 import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { pausedUntilMs } from "../volumes/pause.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
 import { keepsUnreachable } from "./instances.ts";
 import { offlineModeOf } from "./offline-mode.ts";
@@ -45,6 +46,7 @@ export interface Fleet {
   readonly unreachable: number;
   /** Only an update replaces old instances. */
   readonly isUpdating: boolean;
+  pausedUntilMs(instance: InstanceRow): number;
 }
 
 export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
@@ -76,6 +78,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     displaced: new Set(mayMove ? active.filter(mustLeave) : []),
     unreachable: all.length - unwanted.length - active.length,
     isUpdating: target.rollout?.action === "RESTART",
+    pausedUntilMs: (instance) => pausedUntilMs(state, instance),
   };
 }
 
@@ -122,7 +125,8 @@ export function awaitedOf({ fresh, definition }: Fleet): readonly InstanceRow[] 
 export function launchMsOf(fleet: Fleet, instance: InstanceRow): number {
   const { revision, retryMs = 0, deferredUntilMs = 0 } = instance;
   const backoffMs = revision === fleet.definition.revision ? delayedUntilMs(fleet.target) : retryMs;
-  return Math.max(backoffMs, fleet.unreachable > 0 ? deferredUntilMs : 0);
+  const deferredMs = fleet.unreachable > 0 ? deferredUntilMs : 0;
+  return Math.max(backoffMs, deferredMs, fleet.pausedUntilMs(instance));
 }
 
 /** The instances that can use an offer now, those of the target's revision first. */

@@ -7,6 +7,7 @@ import type { Identity } from "../../../../api/identity.ts";
 import type { SharedVolume } from "../../../../protocol/rimrock/sharing.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import type { Needs } from "../../../../sdk/placement/needs.ts";
 import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { defined } from "../../../../std/assert.ts";
 import { mayChange } from "../../../core/rights.ts";
@@ -38,33 +39,47 @@ export function provideVolumes(
   definition: Definition,
   { agentId, hostname }: Omit<InstanceSite, "hostPorts">,
 ): boolean {
-  const { state, nowMs: sinceMs } = turn;
+  const { state } = turn;
   const { spec, author } = definition;
-  const { role } = spec;
   const rows = sharedVolumesOf(spec).map(({ name }) => {
     const known = findShared(state, spec, name);
     if (known && !known.pending) return known;
-    const sizes = siblingsOf(state, spec)
-      .flatMap((it) => sharedVolumesOf(it.spec))
-      .map((it) => (it.name === name && it.size) || 0);
-    const sizeMb = Math.max(0, ...sizes) || DEFAULT_SIZE_MB;
+    const sizeMb = sharedSizeOf(state, spec, name);
     if (known?.agentId === agentId && known.volumes?.[0]?.sizeMb === sizeMb) return known;
     // No task has used a pending volume, so it holds no data.
     if (known) endStray(turn, known, author);
-    const serviceId = holderOf(parentOf(spec.id));
-    const volumes = [{ containerPath: name, type: "root", sizeMb }] as const;
-    state.session.revive(role);
-    return state.strays.put({
-      ...{ serviceId, agentId, hostname, role, sinceMs },
-      seq: state.tables.newSeq(),
-      id: newInstanceId(turn, serviceId, undefined),
-      kind: "VOLUME",
-      owned: ownedOf(definition),
-      volumes: [{ path: name, sizeMb }],
-      pending: { needs: { role, parts: [], volumes }, author },
-    });
+    return requestShared(turn, definition, { agentId, hostname, name, sizeMb });
   });
   return rows.every((it) => !it.pending && it.agentId === agentId);
+}
+
+export function sharedSizeOf(state: State, spec: RunSpec, name: string): number {
+  const sizes = siblingsOf(state, spec)
+    .flatMap((it) => sharedVolumesOf(it.spec))
+    .map((it) => (it.name === name && it.size) || 0);
+  return Math.max(0, ...sizes) || DEFAULT_SIZE_MB;
+}
+
+export function requestShared(
+  turn: Turn,
+  definition: Definition,
+  asked: Omit<InstanceSite, "hostPorts"> & { name: string; sizeMb: number; needs?: Partial<Needs> },
+): StrayRow {
+  const { state, nowMs: sinceMs } = turn;
+  const { agentId, hostname, name, sizeMb, needs } = asked;
+  const { id, role } = definition.spec;
+  const serviceId = holderOf(parentOf(id));
+  const volumes = [{ containerPath: name, type: "root", sizeMb }] as const;
+  state.session.revive(role);
+  return state.strays.put({
+    ...{ serviceId, agentId, hostname, role, sinceMs },
+    seq: state.tables.newSeq(),
+    id: newInstanceId(turn, serviceId, undefined),
+    kind: "VOLUME",
+    owned: ownedOf(definition),
+    volumes: [{ path: name, sizeMb }],
+    pending: { needs: { ...needs, role, parts: [], volumes }, author: definition.author },
+  });
 }
 
 export function sharedMountsOf(state: State, spec: RunSpec): readonly SharedVolume[] {
@@ -118,7 +133,7 @@ export function replaceLostVolumes(turn: Turn, caller: Identity, instance: Insta
   for (const volume of lostVolumes(state, caller, instance)) {
     for (const { id } of usersOf(state, volume).filter((it) => mayChange(caller, ownedOf(it))))
       for (const it of instancesOfService(state, id)) if (it.lostSinceMs) detach(turn, it);
-    state.strays.put({ ...volume, isReplaced: true });
+    state.strays.put({ ...volume, isReplaced: true, batch: instance.id });
     wakeGroup(turn, parentOf(volume.serviceId));
   }
 }

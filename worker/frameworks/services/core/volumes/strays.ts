@@ -96,5 +96,5 @@ export function endStray(turn: Turn, stray: StrayRow, author: Author): void {
   recordWiped(turn, id, author);
   state.strays.delete(id);
   askForRelease(turn, { id, agentId, role, isSent: pending !== undefined });
-  if (isShared(stray)) wakeGroup(turn, parentOf(stray.serviceId));
+  if (isShared(stray) || stray.pause) wakeGroup(turn, parentOf(stray.serviceId));
 }

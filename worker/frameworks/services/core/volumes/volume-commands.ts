@@ -3,14 +3,21 @@
 import { isAuthorized } from "../../../../api/authorizer.ts";
 import type { Identity } from "../../../../api/identity.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
-import { instancesOf, isResident, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import {
+  instancesOf,
+  isResident,
+  type RunSpec,
+  sharedVolumesOf,
+} from "../../../../protocol/services/run-spec.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
-import { err, ok } from "../../../../std/result.ts";
+import { err, ok, type Result } from "../../../../std/result.ts";
 import type { Caller } from "../../../core/contract.ts";
 import { authorOf, mayChange, saveRefusal } from "../../../core/rights.ts";
+import { parentOf } from "../../model/ids.ts";
 import type { Command, Reply } from "../commands.ts";
-import { memberInId } from "../instances/instances.ts";
-import type { VolumeSize } from "../rows.ts";
+import type { CommandError } from "../errors.ts";
+import { memberInId, stopInstance } from "../instances/instances.ts";
+import type { InstanceRow, ServiceRow, StrayRow, VolumeSize } from "../rows.ts";
 import {
   definitionOf,
   findService,
@@ -20,15 +27,29 @@ import {
   straysOf,
 } from "../selectors.ts";
 import type { State } from "../state.ts";
-import type { Turn } from "../turn.ts";
-import { isShared } from "./shared-rows.ts";
-import { ownedOfStray } from "./strays.ts";
+import { type Turn, wakeGroup } from "../turn.ts";
+import { PAUSE_MS } from "./pause.ts";
+import {
+  batchOf,
+  detachShared,
+  forgetFailures,
+  leftBehind,
+  requestReplacements,
+  rivalsOf,
+  sharedToReplace,
+  writersOf,
+} from "./replacing.ts";
+import { holderOf, isShared, usersOf } from "./shared-rows.ts";
+import { endStray, ownedOfStray } from "./strays.ts";
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./volumes.ts";
 
 type Of<Type> = Extract<Command, { readonly type: Type }>;
 
-const forbidden = (reason: string): Reply => err({ code: "FORBIDDEN", reason });
-const conflict = (reason: string): Reply => err({ code: "VOLUME_CONFLICT", reason });
+const forbidden = (reason: string): Result<never, CommandError> =>
+  err({ code: "FORBIDDEN", reason });
+const conflict = (reason: string): Result<never, CommandError> =>
+  err({ code: "VOLUME_CONFLICT", reason });
+const NOT_ALL_USERS = forbidden("Not authorized to change all services that share these volumes.");
 
 /** A message, if the caller may not give the existing volumes of this id to `spec`. */
 export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
@@ -48,15 +69,18 @@ export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): st
 }
 
 export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VOLUMES">): Reply {
-  const { serviceId: id, agentId, hostname, member } = command;
-  const service = findService(turn.state, caller, id);
+  const { serviceId: id, agentId, hostname, member, isTemporary } = command;
+  const { state } = turn;
+  const service = findService(state, caller, id);
   if (service === undefined) return err({ code: "SERVICE_NOT_FOUND", id });
   const { spec } = service;
   const refusal = mayChange(caller, ownedOf(service))
     ? saveRefusal(caller, { role: spec.role, users: [], hasPersistentVolumes: true })
     : `Not authorized to change service '${id}'.`;
   if (refusal !== undefined) return forbidden(refusal);
-  if (!isResident(spec)) return conflict(`Service '${id}' defines no persistent volume.`);
+  if (!mayReplace(state, caller, sharedToReplace(state, service, agentId))) return NOT_ALL_USERS;
+  if (!isResident(spec) && sharedVolumesOf(spec).length === 0)
+    return conflict(`Service '${id}' defines no persistent volume.`);
   if (spec.rimrock.everyAgent)
     return conflict(
       `Service '${id}' runs on every agent, so its volumes are created automatically.`,
@@ -66,41 +90,118 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
       `Service '${id}' has no numbered members (the field 'set'), so it has no member ${member}. Omit --member.`,
     );
   const members = Math.max(instancesOf(spec), service.stoppedCount ?? 0);
-  if (spec.rimrock.set !== undefined && (member ?? Infinity) >= members)
+  if (isResident(spec) && spec.rimrock.set !== undefined && (member ?? Infinity) >= members)
     return conflict(
       `Service '${id}' is a set of ${members}. Specify the volume's member with --member N, counting from 0.`,
     );
-  const waiting = straysOf(turn.state, id).find(({ pending }) => pending);
+  const shared = isResident(spec) ? [] : straysOf(state, holderOf(parentOf(id)));
+  const waiting = [
+    ...straysOf(state, id),
+    ...shared.filter((it) => it.isReplaced && it.role === spec.role),
+  ].find((it) => it.pending && !it.isTemporary);
   if (waiting !== undefined)
     return conflict(
-      `Service '${id}' already has a pending volume on ${waiting.hostname}. See: rimrock volume list --service ${id}`,
+      `Service '${id}' already has a pending volume on ${waiting.hostname}. See: rimrock volume list --service ${isShared(waiting) ? parentOf(id) : id}`,
     );
-  const author = authorOf(caller);
-  return ok({ volumeKey: requestVolumes(turn, service, { agentId, hostname, member, author }) });
+  const left = isTemporary && leftBehind(state, service, agentId);
+  if (left)
+    return conflict(
+      `Service '${left}' mounts these shared volumes, and has volumes of its own that would stay behind. ` +
+        `Move each with 'rimrock volume create', 'upload' and 'attach'.`,
+    );
+  const request = { agentId, hostname, member, author: authorOf(caller) };
+  const own = isResident(spec) ? [requestVolumes(turn, service, request)] : [];
+  const rows = [...own, ...requestReplacements(turn, service, request)];
+  for (const row of rows) {
+    const leftovers = rivalsOf(state, row).filter((it) => isTemporary && it.isTemporary);
+    for (const it of leftovers.flatMap((each) => batchOf(state, each)))
+      if (mayChange(caller, ownedOfStray(state, it))) endStray(turn, it, request.author);
+    state.strays.put({ ...row, batch: rows[1]?.id, isTemporary });
+  }
+  return ok({ volumeKeys: rows.map((it) => it.id) });
+}
+
+function mayReplace(state: State, caller: Caller, volumes: readonly StrayRow[]): boolean {
+  return volumes
+    .flatMap((it) => [ownedOfStray(state, it), ...usersOf(state, it).map(ownedOf)])
+    .every((owned) => mayChange(caller, owned));
 }
 
 export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VOLUMES">): Reply {
-  const { state } = turn;
-  const stray = state.strays.get(command.key);
-  if (stray?.kind !== "VOLUME")
+  const { state, nowMs } = turn;
+  const named = state.strays.get(command.key);
+  const rows = named ? batchOf(state, named) : [];
+  const shared = rows.filter(isShared);
+  const old = shared.flatMap((it) => rivalsOf(state, it)).filter((it) => !it.isReplaced);
+  if (named?.kind !== "VOLUME" || (isShared(named) && !named.isReplaced && old.length === 0))
     return conflict(
       "The volume is already attached to an instance. Only detached volumes can be attached.",
     );
-  if (isShared(stray))
+  if (!mayReplace(state, caller, [...shared, ...old])) return NOT_ALL_USERS;
+  const stray = rows.find((it) => !isShared(it));
+  const own = stray && findReplaced(state, caller, stray, command);
+  if (own && !own.ok) return own;
+  if (rows.some(({ pending }) => pending))
+    return conflict(`The volume has not been created yet on ${named.hostname}.`);
+  if (named.pause && named.pause.untilMs <= nowMs)
     return conflict(
-      "A shared volume cannot be attached. Copy its data with 'rimrock volume download' and 'upload'.",
+      "The services were started again after this volume was filled, so its data may be outdated. Repeat the move or restore.",
     );
+  const replaced = own?.value.replaced ? [own.value.replaced] : [];
+  const oldKeys = [...replaced, ...old].map(({ id }) => id);
+  const running = [...new Set([...replaced, ...old.flatMap((it) => writersOf(state, it))])].filter(
+    (it) => it.launch && it.lostSinceMs === undefined,
+  );
+  if (command.onlyPauses) {
+    const killed = running.filter(({ launch }) => !launch?.stop);
+    // Stopping a migration halfway could damage the data.
+    const deploying = killed.map((it) => lockRefusal(state, it.serviceId)).find(Boolean);
+    if (deploying) return deploying;
+    const pause = { untilMs: nowMs + PAUSE_MS, instanceId: replaced[0]?.id };
+    for (const row of rows) state.strays.put({ ...row, pause });
+    for (const it of killed) stopInstance(turn, it);
+    wakeGroup(turn, parentOf(named.serviceId));
+    return ok({ volumeKeys: oldKeys, killed });
+  }
+  const [writer] = running;
+  if (writer)
+    return conflict(
+      `Instance ${instanceName(writer)} of '${writer.serviceId}' is running. Stop the service first: rimrock service stop ${writer.serviceId} --wait`,
+    );
+  if (stray && own) {
+    attach(turn, stray, own.value);
+    forgetFailures(turn, stray.serviceId);
+  }
+  for (const volume of old) detachShared(turn, volume, authorOf(caller));
+  for (const { isReplaced, batch, isTemporary, pause, ...row } of shared) state.strays.put(row);
+  for (const row of oldKeys.flatMap((id) => state.strays.get(id) ?? []))
+    state.strays.put({ ...row, batch: oldKeys[1] });
+  wakeGroup(turn, parentOf(named.serviceId));
+  return ok({ volumeKeys: rows.map(({ id }) => id) });
+}
+
+function lockRefusal(state: State, id: string): Result<never, CommandError> | undefined {
+  const lock = lockOf(state, id);
+  return (
+    lock &&
+    conflict(`Deployment ${lock.id} of '${id}' is in progress. Run: rimrock service wait ${id}`)
+  );
+}
+
+/** The instance whose place the volumes of `stray` would take. */
+function findReplaced(
+  state: State,
+  caller: Caller,
+  stray: StrayRow,
+  command: Of<"ATTACH_VOLUMES">,
+): Result<{ service: ServiceRow; replaced: InstanceRow | undefined }, CommandError> {
   const { serviceId: id, role, volumes = [] } = stray;
   const service = findService(state, caller, id);
   if (service === undefined) return err({ code: "SERVICE_NOT_FOUND", id });
   if (![ownedOf(service), ownedOfStray(state, stray)].every((it) => mayChange(caller, it)))
     return forbidden(`Not authorized to change both the volume and service '${id}'.`);
-  const lock = lockOf(state, id);
-  if (lock !== undefined)
-    return conflict(
-      `Deployment ${lock.id} of '${id}' is in progress. Run: rimrock service wait ${id}`,
-    );
-  if (stray.pending) return conflict(`The volume has not been created yet on ${stray.hostname}.`);
+  const deploying = lockRefusal(state, id);
+  if (deploying) return deploying;
   const { spec } = service;
   const pathsOf = (sizes: readonly VolumeSize[]) => sizes.map(({ path }) => path).sort();
   if (spec.role !== role || !isSameJson(pathsOf(volumes), pathsOf(volumeSizesOf(spec))))
@@ -122,10 +223,5 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     return conflict(
       `Service '${id}' has several instances. Choose the instance to replace with --instance.`,
     );
-  if (replaced?.launch && replaced.lostSinceMs === undefined)
-    return conflict(
-      `Instance ${instanceName(replaced)} of '${id}' is running. Stop the service first: rimrock service stop ${id} --wait`,
-    );
-  attach(turn, stray, { service, replaced });
-  return ok({});
+  return ok({ service, replaced });
 }

@@ -90,19 +90,20 @@ export function detach(turn: Turn, instance: InstanceRow): void {
   });
 }
 
-/** Returns the id under which an agent's next offer creates empty, detached volumes. */
+/** Returns the row for which an agent's next offer creates empty, detached volumes. */
 export function requestVolumes(
   turn: Turn,
   service: Definition,
   request: { agentId: string; hostname: string; member: number | undefined; author: Author },
-): string {
+): StrayRow {
   const { state } = turn;
   const { agentId, hostname, member, author } = request;
   const { spec } = service;
   const id = newInstanceId(turn, service.id, member);
   // Otherwise a new instance could adopt them before they are filled.
   recordAbandoned(turn, id);
-  state.strays.put({
+  state.session.revive(spec.role);
+  return state.strays.put({
     seq: state.tables.newSeq(),
     id,
     kind: "VOLUME",
@@ -115,8 +116,6 @@ export function requestVolumes(
     volumes: volumeSizesOf(spec),
     pending: { needs: { ...needsOf(spec), constraints: [] }, author },
   });
-  state.session.revive(spec.role);
-  return id;
 }
 
 export function createRequestedVolumes({ state }: Turn, pool: OfferPool<Author>): void {

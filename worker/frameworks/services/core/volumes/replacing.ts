@@ -1,0 +1,96 @@
+/**
+ * Replaces volumes with detached ones. Rows with the same `batch` are attached in one step, and the
+ * volumes that they replace become a batch, so attaching one of those undoes the change.
+ */
+
+import { sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import type { Author } from "../../../core/contract.ts";
+import { parentOf } from "../../model/ids.ts";
+import { hasVolumes, memberInId, stopInstance } from "../instances/instances.ts";
+import { jointNeeds } from "../placing/home.ts";
+import { usedVolumes } from "../placing/ties.ts";
+import type { Definition, InstanceRow, StrayRow } from "../rows.ts";
+import { definitionOf, instancesOfService, rowsOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { type Turn, wakeGroup } from "../turn.ts";
+import { requestShared, sharedSizeOf } from "./shared.ts";
+import { findShared, isShared, mounts, nameOf, usersOf } from "./shared-rows.ts";
+import { endStray } from "./strays.ts";
+import { detach } from "./volumes.ts";
+
+export function batchOf({ strays }: State, row: StrayRow): readonly StrayRow[] {
+  return row.batch ? strays.rows().filter(({ batch }) => batch === row.batch) : [row];
+}
+
+/** The other rows that stand for the same shared volume, or the same service and member. */
+export function rivalsOf(state: State, row: StrayRow): readonly StrayRow[] {
+  const isSet = state.services.get(row.serviceId)?.spec.rimrock.set !== undefined;
+  const keyOf = (it: StrayRow) => (isShared(it) ? nameOf(it) : isSet && memberInId(it.id));
+  return rowsOf(state.strays, state.index.straysOfService.get(row.serviceId)).filter(
+    (it) => it.id !== row.id && it.role === row.role && keyOf(it) === keyOf(row),
+  );
+}
+
+/** The service's shared volumes, and those that have to follow them to the agent. */
+export function sharedToReplace(state: State, { spec }: Definition, agentId: string): StrayRow[] {
+  return usedVolumes(state, spec).filter((it) => mounts(state, spec, it) || it.agentId !== agentId);
+}
+
+export function requestReplacements(
+  turn: Turn,
+  service: Definition,
+  { author, ...site }: { agentId: string; hostname: string; author: Author },
+): StrayRow[] {
+  const { state } = turn;
+  const { spec } = service;
+  const old = sharedToReplace(state, service, site.agentId);
+  // A volume is of no use on an agent that its services cannot run on.
+  const users = old.flatMap((it) => usersOf(state, it));
+  const { constraints = [], abilities = [] } = jointNeeds(service, users);
+  const names = [...sharedVolumesOf(spec).map(({ name }) => name), ...old.map(nameOf)];
+  return [...new Set(names)].map((name = "") => {
+    const known = findShared(state, spec, name);
+    const sizeMb = Math.max(sharedSizeOf(state, spec, name), known?.volumes?.[0]?.sizeMb ?? 0);
+    const needs = { constraints, abilities };
+    const row = requestShared(turn, { ...service, author }, { ...site, name, sizeMb, needs });
+    return state.strays.put({ ...row, owned: known?.owned ?? row.owned, isReplaced: true });
+  });
+}
+
+/** The instances that mount a shared volume or wait to, also on a lost agent. */
+export function writersOf(state: State, volume: StrayRow): readonly InstanceRow[] {
+  return rowsOf(state.instances, state.index.instancesOfAgent.get(volume.agentId)).filter((it) =>
+    mounts(state, definitionOf(state, it).spec, volume),
+  );
+}
+
+/** A writer on a lost agent never serves again: it is killed when the agent returns. */
+export function detachShared(turn: Turn, volume: StrayRow, author: Author): void {
+  const { state } = turn;
+  for (const it of writersOf(state, volume)) {
+    // Its successor would start with empty volumes of its own.
+    if (hasVolumes(it)) stopInstance(turn, it);
+    else detach(turn, it);
+  }
+  for (const { id } of usersOf(state, volume)) forgetFailures(turn, id);
+  if (volume.pending) endStray(turn, volume, author);
+  else state.strays.put({ ...volume, isReplaced: true });
+  wakeGroup(turn, parentOf(volume.serviceId));
+}
+
+/** The old data may be what made the service crash. */
+export function forgetFailures({ state }: Turn, serviceId: string): void {
+  const target = state.targets.get(serviceId);
+  if (target?.backoff) state.targets.put({ ...target, backoff: undefined });
+}
+
+/** A service with volumes of its own that would be separated from its shared ones. */
+export function leftBehind(state: State, service: Definition, agentId: string): string | undefined {
+  const users = sharedToReplace(state, service, agentId).flatMap((it) => usersOf(state, it));
+  const stays = (it: InstanceRow): boolean =>
+    hasVolumes(it) && !it.lostSinceMs && it.site?.agentId !== agentId;
+  // One instance of `service` goes along.
+  return users.find(
+    ({ id }) => instancesOfService(state, id).filter(stays).length > Number(id === service.id),
+  )?.id;
+}
