@@ -270,7 +270,7 @@ export interface Limitation {
 /** How a container ended. `waitStatus` is wait(2)'s raw number: `code << 8`, or the signal. */
 export type ContainerTermination =
   /** 127 means that the command was not found, 126 that it could not be executed. */
-  | { readonly kind: "EXITED"; readonly code: number; readonly waitStatus: number; why?: string }
+  | ({ readonly kind: "EXITED"; readonly code: number; readonly waitStatus: number } & ExitNotes)
   /** `signal`: like "SIGTERM". */
   | { readonly kind: "SIGNALED"; readonly signal: string; readonly waitStatus: number }
   /** Killed for exceeding a limit. `waitStatus` is absent if the command's end was not seen. */
@@ -279,6 +279,9 @@ export type ContainerTermination =
   | { readonly kind: "NOT_STARTED"; readonly message: string }
   /** The outcome is unknown; leftovers are killed. `isUntraced`: no record of its start. */
   | { readonly kind: "LOST"; readonly message: string; readonly isUntraced?: true };
+
+/** For the `message` and `data` of the task's last status. */
+type ExitNotes = { readonly why?: string; readonly data?: string };
 
 /** A failed file operation. `value`: the text that was being written. */
 export interface FileError {

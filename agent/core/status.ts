@@ -6,6 +6,7 @@
 import { signalWords } from "../../worker/protocol/exit-code.ts";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { encodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import {
   type ContainerTermination,
@@ -151,7 +152,8 @@ export function endStatus(
       if (cause !== undefined) return { ...killedStatus(cause, message), ...status };
       const finished = termination.kind === "EXITED" && termination.code === 0;
       const taskState = finished ? "TASK_FINISHED" : "TASK_FAILED";
-      return { state: taskState, message, source: "SOURCE_EXECUTOR", ...status };
+      const data = "data" in termination && { data: encodeUtf8(termination.data ?? "") };
+      return { state: taskState, message, source: "SOURCE_EXECUTOR", ...data, ...status };
     }
     // Report the limit even during a kill: the framework may have to ask for more.
     case "LIMITED":

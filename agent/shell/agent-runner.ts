@@ -20,6 +20,7 @@ import { mayRestart } from "../core/restart-policy.ts";
 import { isLive, outlivesMachine, type VolumeName, volumeKey } from "../core/rows.ts";
 import { type AgentState, save } from "../core/state.ts";
 import { Checker, type CheckRequest } from "../task-checks/checker.ts";
+import { BackupTasks } from "./backups/backup-tasks.ts";
 import { type Checkpoint, describeCheckpointError, isDiskFull } from "./checkpoint.ts";
 import { volumesFor } from "./container-specs.ts";
 import type { ClientContainers } from "./containers/client-containers.ts";
@@ -88,6 +89,7 @@ export class AgentRunner {
   readonly #options: AgentRunnerOptions;
   readonly #launcher: Launcher;
   readonly #checker: Checker;
+  readonly #backups: BackupTasks;
   readonly #sampler: Sampler;
   readonly #secrets: TaskSecrets;
   /** The recovered containers whose secrets are being fetched again. */
@@ -107,6 +109,8 @@ export class AgentRunner {
       },
       pending: (containerId) => this.#restorations.get(containerId),
     });
+    const runInside = this.#checker.runInside.bind(this.#checker);
+    this.#backups = new BackupTasks({ ...options, runInside });
     const runtime = nodeRuntime(options);
     this.#sampler = new Sampler({
       runtime,
@@ -255,9 +259,13 @@ export class AgentRunner {
       case "CANCEL_FETCH":
         return this.#launcher.cancelFetch(effect.containerId);
       case "TERMINATE":
-        return containerizer.terminate(effect.containerId);
+        return (
+          this.#backups.cancel(effect.containerId) || containerizer.terminate(effect.containerId)
+        );
       case "DESTROY":
-        return containerizer.destroy(effect.containerId);
+        return (
+          this.#backups.cancel(effect.containerId) || containerizer.destroy(effect.containerId)
+        );
       case "REMOVE":
         if (!effect.keepsSecrets) this.#secrets.forget(effect.containerId);
         return this.#remove(effect.containerId);
@@ -308,6 +316,14 @@ export class AgentRunner {
 
   async #launch(launch: Launch): Promise<void> {
     const { containerId } = launch;
+    const backup = launch.task.rimrock_terms?.backup;
+    if (backup) {
+      this.#launcher.cancelFetch(containerId);
+      const ended = this.#backups.run(launch, backup);
+      this.host.submit({ type: "CONTAINER_STARTED", containerId, pid: 0 });
+      this.host.submit({ type: "CONTAINER_ENDED", containerId, termination: await ended });
+      return;
+    }
     // Wait until the remains of an interrupted launch are removed.
     await this.#removals.get(containerId);
     const obstacle = launch.restart && this.#secrets.obstacle(launch);

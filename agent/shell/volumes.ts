@@ -226,7 +226,7 @@ function removedPath(workDirectory: string): string {
 }
 
 /** A role's '/' becomes a space, which no role has: `a/b` must not lie inside `a`'s volumes. */
-function volumePath(
+export function volumePath(
   workDirectory: string,
   { role, persistenceId }: VolumeName,
   area: "roles" | "incoming" = "roles",

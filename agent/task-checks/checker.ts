@@ -78,6 +78,13 @@ export class Checker {
     return signal.aborted || (await containerizer.hasEnded(containerId));
   }
 
+  /** Runs a shell command in a task's container, as a check would. */
+  async runInside(id: ContainerId, value: string, signal: AbortSignal): Promise<CheckResult> {
+    const { containerizer, specInside, pending } = this.#options;
+    await pending?.(id);
+    return await checkCommand(containerizer, specInside(id, { shell: true, value }), signal);
+  }
+
   cancel(containerId: ContainerId, kind: CheckKind): void {
     const key = keyOf(containerId, kind);
     this.#running.get(key)?.abort();

@@ -280,7 +280,9 @@ async function volumes(checker: OpenApiChecker) {
   const { cluster, operator } = await clusterOf(checker);
   const { services, volumes } = operator;
   for (const agent of cluster.agents) agent.archive = Buffer.from("old");
-  await services.deploy(app("/db", WITH_VOLUME));
+  await operator.secrets.set("key", { value: Buffer.from("x") });
+  const backup = { schedule: "@yearly", repository: "/srv", secrets: { RESTIC_PASSWORD: "key" } };
+  await services.deploy(app("/db", { ...WITH_VOLUME, rimrock: { backup } }));
   await cluster.advance(3_000);
   await services.stop("/db");
   const [old] = (await volumes.list()).volumes;
@@ -291,6 +293,8 @@ async function volumes(checker: OpenApiChecker) {
   await volumes.attach(id);
   await volumes.delete([old.id]);
   await services.start("/db");
+  const task = await volumes.startBackupTask({ service: "/db", action: "list" });
+  await volumes.getBackupTask(task.id);
 }
 
 async function agentRoutes(checker: OpenApiChecker) {

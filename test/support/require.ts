@@ -36,6 +36,7 @@ export type RequirementName =
   | "mpi"
   | "workloads"
   | "minio"
+  | "restic"
   | "chromium"
   | "python"
   | "python-marathon"
@@ -154,6 +155,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   chromium: () =>
     existsSync("/usr/bin/chromium") ? undefined : "Chromium missing; apt-get install chromium",
   minio: () => (onPath("minio") ? undefined : "minio missing; conda-forge has it as minio-server"),
+  restic: () => (onPath("restic") ? undefined : "restic missing; apt-get install restic"),
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
   "python-marathon": () =>
     existsSync("/usr/lib/python3/dist-packages/marathon")

@@ -26,6 +26,7 @@ const CONDITIONS: readonly Condition[] = [
     begins: ["job.failing", "job.silent", "job.missed", "job.late", "job.long", "job.stuck"],
     ends: ["job.recovered", "job.deleted"],
   },
+  { begins: ["service.backup_failed", "service.backup_overdue"], ends: ["service.backed_up"] },
   { begins: ["hook.disabled"], ends: ["hook.enabled", "hook.removed"] },
   { begins: ["maintenance.started"], ends: ["maintenance.ended"] },
 ];
@@ -37,6 +38,7 @@ const SEVERITIES = [
     "error",
     /\.(failed|failing|error|lost|dropped|gone|unreachable|obstructed|silent|stuck|disabled)$/,
   ],
+  ["error", /\.backup_(failed|overdue)$/],
   ["warning", /\.(disconnected|stopped|late|long|missed|impossible|rolled_back|gap)$/],
   ["warning", /\.(member_held|stray_found|demand_failed|expiring)$/],
 ] as const;
@@ -84,7 +86,9 @@ function conditionsOf(types: readonly string[]): readonly Condition[] {
 }
 
 function subjectOf(message: HookMessage): string | undefined {
-  if ("definition" in message) return `${message.type.split(".")[0]}:${message.definition.id}`;
+  // A successful backup must not resolve the alert for its service's crashes, nor the reverse.
+  const kind = message.type.startsWith("service.back") ? "backup" : message.type.split(".")[0];
+  if ("definition" in message) return `${kind}:${message.definition.id}`;
   if ("task" in message) return `task:${message.task.id}`;
   if ("agent" in message) return `agent:${message.agent.id}`;
   if ("framework" in message) return `framework:${message.framework.id}`;

@@ -559,7 +559,8 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.sharing.Claim": [["id",1,"string","required","",false], ["role",2,"string","required","",false], ["count",3,"uint32","optional","",false], ["resources",4,"map:rimrock.operator.AmountsEntry","repeated","",false], ["per_agent",5,"uint32","optional","",false], ["together",6,"bool","optional","",false], ["constraints",7,"message:mesos.v1.scheduler.OfferConstraints.RoleConstraints","optional","",false], ["agents",8,"string","repeated","",false], ["avoided_agents",9,"string","repeated","",false], ["abilities",10,"string","repeated","",false], ["limit_seconds",11,"double","optional","",false], ["ports",12,"uint32","repeated","",false], ["backlog",30,"uint32","optional","",false], ["name",20,"string","optional","",false], ["author",21,"string","optional","",false], ["user",22,"string","optional","",false]],
   "rimrock.sharing.Budget": [["key",1,"string","required","",false], ["keep",2,"uint32","required","",false]],
   "rimrock.sharing.OfferTerms": [["claim_id",1,"string","optional","",false], ["claim_offers",2,"uint32","optional","",false], ["until_seconds",3,"double","optional","",false], ["guarantee_lent",9,"bool","optional","",false], ["returned_seconds",10,"double","optional","",false]],
-  "rimrock.sharing.TaskTerms": [["endless",1,"bool","optional","",false], ["unit",2,"string","optional","",false], ["budget",3,"string","optional","",false], ["restart",10,"message:rimrock.checks.RestartPolicy","optional","",false], ["limit_grace_seconds",11,"double","optional","",false], ["author",20,"string","optional","",false], ["shared_volumes",25,"message:rimrock.sharing.SharedVolume","repeated","",false]],
+  "rimrock.sharing.BackupTerms": [["action",1,"string","required","",false], ["repository",2,"string","required","",false], ["series",3,"string","required","",false], ["role",4,"string","required","",false], ["keep",5,"uint32","required","",false], ["volume_ids",6,"string","repeated","",false], ["command",7,"string","optional","",false], ["task_id",8,"string","optional","",false], ["snapshot",9,"string","optional","",false]],
+  "rimrock.sharing.TaskTerms": [["endless",1,"bool","optional","",false], ["unit",2,"string","optional","",false], ["budget",3,"string","optional","",false], ["restart",10,"message:rimrock.checks.RestartPolicy","optional","",false], ["limit_grace_seconds",11,"double","optional","",false], ["author",20,"string","optional","",false], ["shared_volumes",25,"message:rimrock.sharing.SharedVolume","repeated","",false], ["backup",33,"message:rimrock.sharing.BackupTerms","optional","",false]],
   "rimrock.sharing.SharedVolume": [["role",1,"string","required","",false], ["id",2,"string","required","",false], ["path",3,"string","required","",false], ["read_only",4,"bool","required","",false]],
 };
 
@@ -1142,6 +1143,7 @@ export interface Messages {
   "rimrock.sharing.Claim": sharing.Claim;
   "rimrock.sharing.Budget": sharing.Budget;
   "rimrock.sharing.OfferTerms": sharing.OfferTerms;
+  "rimrock.sharing.BackupTerms": sharing.BackupTerms;
   "rimrock.sharing.TaskTerms": sharing.TaskTerms;
   "rimrock.sharing.SharedVolume": sharing.SharedVolume;
 }

@@ -2,6 +2,7 @@
 
 import { REQUEST_BYTES } from "../protocol/limits.ts";
 import type { PageRequest } from "../protocol/services/answers.ts";
+import type { BackupRequest, BackupTask } from "../protocol/services/backups.ts";
 import type {
   Uploaded,
   Volume,
@@ -65,6 +66,16 @@ export class Volumes extends RouteGroup {
     options: { plan?: boolean } & CallOptions = {},
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/delete", { ...options, id: ids });
+  }
+
+  /** Starts to back up a service, list its backups, or restore one into empty volumes. */
+  startBackupTask(request: BackupRequest & CallOptions): Promise<BackupTask> {
+    return this.routes.call("POST /volumes/backup-tasks", request);
+  }
+
+  /** Returns such a task, until two minutes after its end. */
+  getBackupTask(id: string, options: CallOptions = {}): Promise<BackupTask> {
+    return this.routes.call("GET /volumes/backup-tasks", { ...options, id });
   }
 
   /**

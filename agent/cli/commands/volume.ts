@@ -31,6 +31,7 @@ import {
 } from "../toolkit/replace-volumes.ts";
 import { hostOf, verified } from "../toolkit/volume-archive.ts";
 import { PART_SUFFIX } from "./files/download.ts";
+import { backupCommands } from "./volume-backups.ts";
 
 const NAMING = `VOLUME is a name from "rimrock volume list", or the ID of a service with only one volume.`;
 const oneVolume = { kind: "words", placeholder: "VOLUME" } as const;
@@ -42,6 +43,7 @@ export const volumeColumns: Columns<Volume> = {
   HOST: hostOf,
   SIZE: ({ size_mb }) => formatAmount("disk", size_mb),
   MEMBER: ({ member }) => String(member ?? ""),
+  BACKUP: ({ last_backup = "" }) => last_backup,
   REASON: ({ why = "" }) => why,
 };
 
@@ -299,7 +301,10 @@ be deleted together, so specify all of them.`,
   },
 });
 
-export const volumeCommands = [list, show, download, upload, move, create, attach, remove];
+export const volumeCommands = [
+  ...[list, show, download, upload, move, create, attach, remove],
+  ...backupCommands,
+];
 
 function described(volume: Volume): string {
   return `volume ${volume.name} of ${volume.service} on ${hostOf(volume)}`;

@@ -63,6 +63,8 @@ function validateSharedVolumes(
   task: mesos.TaskInfo,
   { agent }: Pool,
 ): string | undefined {
+  if (task.rimrock_terms?.backup && !runsServices(framework))
+    return "Only services can use rimrock_terms.backup";
   if (!task.rimrock_terms?.shared_volumes?.length) return undefined;
   if (!runsServices(framework))
     return "Only services can use rimrock_terms.shared_volumes; add the volume to the task's resources";

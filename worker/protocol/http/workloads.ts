@@ -4,6 +4,7 @@ import type * as jobs from "../jobs/answers.ts";
 import type { JobDefinition, RunInput, Schedule, SchedulePreview } from "../jobs/job.ts";
 import type * as runs from "../runs.ts";
 import type * as services from "../services/answers.ts";
+import type { BackupRequest, BackupTask } from "../services/backups.ts";
 import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";
 import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
 import type * as volumes from "../services/volumes.ts";
@@ -163,6 +164,10 @@ export interface ServiceRoutes {
     query: { readonly id: readonly string[]; readonly plan?: boolean };
     response: volumes.Volumes;
   };
+  /** Start to back up a service's volumes, list its backups, or restore one into empty volumes */
+  "POST /volumes/backup-tasks": { query: BackupRequest; response: BackupTask };
+  /** Get a backup task, until two minutes after its end */
+  "GET /volumes/backup-tasks": { query: { readonly id: string }; response: BackupTask };
 }
 
 interface OfJob {

@@ -46,6 +46,19 @@ export interface OfferTerms {
   readonly returned_seconds?: number;
 }
 
+/** `rimrock.sharing.BackupTerms` */
+export interface BackupTerms {
+  readonly action: string;
+  readonly repository: string;
+  readonly series: string;
+  readonly role: string;
+  readonly keep: number;
+  readonly volume_ids?: readonly string[];
+  readonly command?: string;
+  readonly task_id?: string;
+  readonly snapshot?: string;
+}
+
 /** `rimrock.sharing.TaskTerms` */
 export interface TaskTerms {
   readonly endless?: boolean;
@@ -55,6 +68,7 @@ export interface TaskTerms {
   readonly limit_grace_seconds?: number;
   readonly author?: string;
   readonly shared_volumes?: readonly SharedVolume[];
+  readonly backup?: BackupTerms;
 }
 
 /** `rimrock.sharing.SharedVolume` */

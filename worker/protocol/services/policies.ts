@@ -1,4 +1,5 @@
 /** How a service is updated and kept running. Apps and pods share these. */
+import type { BackupOptions } from "./backups.ts";
 
 /** What Marathon lacks: the block `rimrock` of a definition. */
 export interface RimrockOptions {
@@ -28,6 +29,8 @@ export interface RimrockOptions {
   readonly step?: boolean | undefined;
   /** A shell command, such as a migration, that runs as a step before each new version starts. */
   readonly before?: string | undefined;
+  /** Backs up the service's volumes with restic. Default: no backups. */
+  readonly backup?: BackupOptions | undefined;
   /**
    * The disruption budget: preemption and drains leave at least this many healthy instances.
    * Default: all but one for a `set`, otherwise none.

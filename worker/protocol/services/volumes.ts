@@ -37,6 +37,8 @@ export interface Volume {
   readonly role: string;
   readonly agent_id: string;
   readonly hostname?: string | undefined;
+  /** When its last backup ended. */
+  readonly last_backup?: Time | undefined;
   /** Why it cannot be reached or created now. */
   readonly why?: string | undefined;
 }

@@ -63,8 +63,20 @@ export async function surveyServices(
     })),
     ...crashes.flat(),
     ...budgetConcerns(troubled),
+    ...backupConcerns(troubled),
   ];
   return { concerns, states: troubled.states };
+}
+
+function backupConcerns({ backup_problems = [] }: ServicePage): Concern[] {
+  return backup_problems.map(({ id, why }) => ({
+    severity: "failed",
+    what: `Service ${id} has a backup problem`,
+    why,
+    next: "View the service",
+    command: ["service", "show", id],
+    about: { kind: "service", id },
+  }));
 }
 
 function budgetConcerns({ unprotected }: ServicePage): Concern[] {

@@ -4,6 +4,7 @@ import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { runOf } from "../../protocol/run-tasks.ts";
+import { isBackupTask } from "../../protocol/services/backups.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Clock, systemClock } from "../clock.ts";
@@ -78,7 +79,9 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   // What a removed framework's tasks did is history.
   const isCurrent = ({ framework }: FaultyTask): boolean =>
     frameworks.next !== undefined || frameworks.frameworks.some(({ id }) => id === framework.id);
-  const others = faulty.filter((task) => !serviceOf(task) && !jobOf(task) && !runOf(task));
+  const others = faulty.filter(
+    (task) => !serviceOf(task) && !jobOf(task) && !runOf(task) && !isBackupTask(task.id),
+  );
   const concerns = [
     ...agentConcerns(agents.agents, agents.count),
     ...known,

@@ -29,6 +29,8 @@ const KINDS = {
   "service.deleted": ["removal", "was deleted"],
   "service.failed": ["failure", "failed to deploy"],
   "service.crash_loop": ["failure", "entered a crash loop"],
+  "service.backup_failed": ["failure", "could not be backed up"],
+  "service.backup_overdue": ["failure", "has an overdue backup"],
   "service.stuck": ["failure", "needs an operator"],
   "job.failing": ["failure", "failed"],
   "job.missed": ["failure", "missed a run"],

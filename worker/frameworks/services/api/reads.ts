@@ -25,7 +25,7 @@ import { maySee } from "../../core/rights.ts";
 import { Explainer, type Explanation } from "../../fit/explainer.ts";
 import type { KnownSecrets } from "../../fit/secrets.ts";
 import { parametersOf, refuse } from "../../route.ts";
-import { refersToSecret, secretNamesOf } from "../../task/secrets.ts";
+import { backupWarning } from "../core/backups/schedule.ts";
 import { numberOf, versionNumbers } from "../core/deploying/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/deploying/versions.ts";
 import { isServing } from "../core/instances/instance-facts.ts";
@@ -33,6 +33,7 @@ import { unprotectedServices } from "../core/placing/preemption.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import { instancesOfService, isOutdated, listServices, ownedOf } from "../core/selectors.ts";
 import { whyInstancesWait } from "../core/why.ts";
+import { allSecretsOf } from "../model/backup.ts";
 import { differences } from "../model/difference.ts";
 import { absoluteId, isBelow } from "../model/ids.ts";
 import { type Asking, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
@@ -108,14 +109,26 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
       const warnings = serviceWarnings(visit, secrets, service.spec, dropped);
       return {
         ...listed,
-        ...(filter.secret && { secrets: secretNamesOf(service.spec) }),
+        ...(filter.secret && { secrets: allSecretsOf(service.spec) }),
         why: explanation?.why,
         ...withUrls(urls, service.spec, warnings),
       };
     }),
   );
   const next = rest.length > limit ? rest[limit - 1]?.key : undefined;
-  return { services, count: matches.length, states, strays, unprotected, next };
+  const backup_problems = backupProblemsOf(visit, seen);
+  return { services, count: matches.length, states, strays, unprotected, backup_problems, next };
+}
+
+function backupProblemsOf(
+  visit: ServicesVisit,
+  seen: readonly ServiceRow[],
+): ServicePage["backup_problems"] {
+  const problems = seen.flatMap(({ id }) => {
+    const why = backupWarning(visit.state(), id);
+    return why ? { id, why } : [];
+  });
+  return problems.length > 0 ? problems.slice(0, 100) : undefined;
 }
 
 async function readContext(visit: ServicesVisit, specs: readonly RunSpec[]) {
@@ -143,7 +156,7 @@ function matcher({ group = "/", text = "", role, label = [], secret }: ServiceFi
     (id === groupId || isBelow(id, groupId)) &&
     words.every((word) => id.includes(word)) &&
     (role === undefined || `${spec.role}/`.startsWith(`${role}/`)) &&
-    (secret === undefined || refersToSecret(spec, secret)) &&
+    (secret === undefined || allSecretsOf(spec).some((it) => [it, "*"].includes(secret))) &&
     pairs.every(
       ([key = "", value]) =>
         Object.hasOwn(spec.labels, key) && (value === undefined || spec.labels[key] === value),

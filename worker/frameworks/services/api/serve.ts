@@ -3,6 +3,7 @@
 import type { ServiceRoutes } from "../../../protocol/http/workloads.ts";
 import { type Handlers, ownDialect, pathsOf, routerOf } from "../../route.ts";
 import type { ServicesVisit } from "./asking.ts";
+import { oneBackupTask, startBackupTask } from "./backups.ts";
 import { deploy, remove, restart, rollback, scale, start, stop } from "./changes.ts";
 import { cancel, deploymentEvents, history, oneDeployment, promote } from "./deployments.ts";
 import { drainPlan } from "./drain-plan.ts";
@@ -49,6 +50,8 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "POST /services/deployments/:deployment/promote": promote,
   "POST /services/deployments/:deployment/cancel": cancel,
   "GET /volumes": listVolumes,
+  "GET /volumes/backup-tasks": oneBackupTask,
+  "POST /volumes/backup-tasks": startBackupTask,
   "GET /volumes/volume": oneVolume,
   "POST /volumes/create": createVolumes,
   "POST /volumes/attach": attachVolumes,

@@ -4,6 +4,7 @@ import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
 import { persistenceId } from "../../../sdk/placement/reservations.ts";
 import type { Owned } from "../../core/rights.ts";
+import { seriesName } from "../core/backups/rows.ts";
 import { startedMsOf } from "../core/instances/instance-facts.ts";
 import { hasVolumes, memberInId } from "../core/instances/instances.ts";
 import type { InstanceRow, StrayRow, VolumeSize } from "../core/rows.ts";
@@ -27,7 +28,16 @@ export function volumesOfService(state: State, serviceId: string): readonly Owne
   return [
     ...instancesOfService(state, serviceId).flatMap((it) => ofInstance(state, it)),
     ...straysOf(state, serviceId).flatMap((it) => ofStray(state, it)),
-  ];
+  ].map(({ volume, owned }) => ({ volume: withLastBackup(state, volume), owned }));
+}
+
+function withLastBackup(state: State, volume: Volume): Volume {
+  const { id, service, member, shared_by = [service] } = volume;
+  const times = shared_by.flatMap((serviceId) => {
+    const last = state.backups.get(seriesName({ serviceId, member }))?.last;
+    return last?.volumeIds.includes(id) ? last.atMs : [];
+  });
+  return times.length > 0 ? { ...volume, last_backup: timeOf(Math.max(...times)) } : volume;
 }
 
 function ofInstance(state: State, instance: InstanceRow): readonly OwnedVolume[] {

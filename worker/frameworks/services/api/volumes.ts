@@ -184,7 +184,7 @@ function volumesOfInstance(visit: ServicesVisit, id: string): readonly Volume[] 
 }
 
 /** A reader that names a service means its attached volume. A writer must leave no doubt. */
-function volumeNamed(
+export function volumeNamed(
   visit: ServicesVisit,
   parameter: string | undefined,
   { isReading } = { isReading: false },
@@ -213,7 +213,11 @@ function namesOf(volumes: readonly Volume[]): string {
 }
 
 /** Seeing a service is not enough to read its data: that takes the right to change it. */
-function checkUse({ caller }: ServicesVisit, { volume, owned }: OwnedVolume, use: VolumeUse): void {
+export function checkUse(
+  { caller }: ServicesVisit,
+  { volume, owned }: OwnedVolume,
+  use: VolumeUse,
+): void {
   const { name, state, why } = volume;
   const { owner, user = "" } = owned;
   if (!mayChange(caller, owned) || !isAuthorized(caller, { type: "ACCESS_SANDBOX", owner, user }))

@@ -4,6 +4,7 @@ import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { formatBytes, formatCount } from "../../../std/readable.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
+import { backupWarning } from "../core/backups/schedule.ts";
 import { budgetBytesMax, unprotectedServices } from "../core/placing/preemption.ts";
 import { reachWarnings } from "../core/placing/reach.ts";
 import type { InstanceRow } from "../core/rows.ts";
@@ -52,6 +53,8 @@ export function serviceWarnings(
         `new instances get the current value. To update all instances, run 'rimrock service restart ${spec.id}'.`,
     );
   }
+  const backup = backupWarning(state, spec.id);
+  if (backup) warnings.push(backup);
   const local = instances.filter(({ launch }) =>
     launch?.tasks.some(({ health }) => health.some(({ isOnlyOnLoopback }) => isOnlyOnLoopback)),
   );

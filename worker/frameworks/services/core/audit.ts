@@ -56,6 +56,8 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
       const first = action(`deployment ${command.deploymentId}`, outcome);
       return ["CANCEL_DEPLOYMENT", [first, ...changes]];
     }
+    case "START_BACKUP_TASK":
+      return [command.type, [action(`service ${command.work.serviceId}`, command.work.action)]];
     case "PROMOTE":
       return ["PROMOTE_DEPLOYMENT", [action(`deployment ${command.deploymentId}`, "promoted")]];
     case "KILL": {

@@ -3,6 +3,7 @@
 import type { PeerReport } from "../../../protocol/link/peers.ts";
 import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
+import type { BackupTaskRow, BackupWork } from "./backups/rows.ts";
 import type { CommandError } from "./errors.ts";
 import type { Remark } from "./notices.ts";
 import type { Deployment, InstanceRow, StrayRow } from "./rows.ts";
@@ -71,11 +72,13 @@ export type Command =
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** `agentId` is the caller's. */
   | { readonly type: "REPORT_PEER"; readonly agentId: string; readonly report: PeerReport }
+  | { readonly type: "START_BACKUP_TASK"; readonly work: BackupWork }
   /** Also ends a crash-loop stop. */
   | { readonly type: "RESET_DELAY"; readonly serviceId: string }
   | { readonly type: "REMARK"; readonly remark: Remark };
 
 export interface Accepted {
+  readonly backupTask?: BackupTaskRow | undefined;
   /** The deployment that a CHANGE or a roll-back started. It may have ended already. */
   readonly deployment?: Deployment | undefined;
   /** The instances that a KILL found, as they were before it. */

@@ -11,6 +11,7 @@ import { parentOf } from "../model/ids.ts";
 import { isInProject } from "../model/project.ts";
 import { gaugeTimesOf, setGauges } from "./autoscaling/gauges.ts";
 import { poolTimesOf, steerPool } from "./autoscaling/pool.ts";
+import { backupTimesOf, scheduleBackups } from "./backups/schedule.ts";
 import { hasPassed } from "./deploying/deadlines.ts";
 import {
   advanceDeployment,
@@ -58,6 +59,7 @@ export function converge(turn: Turn, serviceId: string): void {
     setGauges,
     setRestartPolicies,
     judgeRollout,
+    scheduleBackups,
     rest,
   ]) {
     stage(turn, fleet);
@@ -194,6 +196,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   times.push(gatheredMs);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
+  for (const ms of backupTimesOf(state, id)) times.push(ms);
   const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
   if (isProved && target.provedVersion !== target.version) wakeWaiters(turn, id);
   const rested = {

@@ -48,6 +48,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
       ...index.wantingOfRole.headings(),
       ...index.releasesOfRole.headings(),
       ...index.unseenStraysOfRole.headings(),
+      ...index.pendingBackupsOfRole.headings(),
     ]);
     const roles = new Set([...index.servicesOfRole.headings(), ...wanting]);
     // Only a subscriber learns that a machine was removed.

@@ -6,6 +6,7 @@ import { unreachable } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import type { Caller } from "../../core/contract.ts";
 import { authorOf, mayChange, mayWrite, type Owned } from "../../core/rights.ts";
+import { requestBackupTask } from "./backups/requests.ts";
 import type { Command, Reply } from "./commands.ts";
 import {
   deadlineOf,
@@ -62,6 +63,8 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return pushDemand(turn, caller, command);
     case "REPORT_PEER":
       return reportPeer(turn, command.agentId, command.report);
+    case "START_BACKUP_TASK":
+      return requestBackupTask(turn, caller, command.work);
     case "RESET_DELAY":
       return resetDelay(turn, caller, command.serviceId);
     case "REMARK":

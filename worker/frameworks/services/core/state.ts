@@ -1,6 +1,7 @@
 /** The tables of the services framework, and what is derived from them. */
 
 import { builtInPrincipal } from "../../../protocol/built-in-principal.ts";
+import type { VolumeBackup } from "../../../protocol/services/backups.ts";
 import { dnsLabelOf } from "../../../protocol/services/endpoints.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import type { TaskLedger } from "../../../sdk/scheduler/task-ledger.ts";
@@ -14,6 +15,7 @@ import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
 import { hostBucketsOf } from "../model/hosts.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
+import { type BackupTaskRow, type SeriesRow, seriesName } from "./backups/rows.ts";
 import type { Command, Reply } from "./commands.ts";
 import { InstanceLists } from "./instances/instance-lists.ts";
 import type { Notice } from "./notices.ts";
@@ -35,7 +37,8 @@ export interface ServicesKinds {
   readonly notice: Notice;
 }
 
-export interface State extends Readonly<ReturnType<typeof openTables>> {
+export interface State
+  extends Readonly<ReturnType<typeof openTables> & ReturnType<typeof openBackups>> {
   readonly tables: Tables;
   readonly index: Index;
   readonly cold: Readonly<ReturnType<typeof openCold>>;
@@ -52,6 +55,7 @@ export function loadState(stored: Stored): State {
   const session = new Session(tables, builtInPrincipal(FRAMEWORK_NAME));
   return {
     ...openTables(tables, index, session.ledger),
+    ...openBackups(tables, index, session.ledger),
     tables,
     index,
     cold: openCold(stored),
@@ -83,6 +87,10 @@ function emptyIndex() {
     straysOfService: new SetIndex(),
     /** Detached volumes that no offer has shown yet. */
     unseenStraysOfRole: new SetIndex(),
+    backupsOfService: new SetIndex(),
+    backupTasksOfService: new SetIndex(),
+    pendingBackupsOfRole: new SetIndex(),
+    writersOfRepository: new SetIndex(),
     lostOfHost: new SetIndex(),
     uninformed: new Set<string>(),
     timers: new TimerQueue<string>(),
@@ -167,6 +175,23 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
   };
 }
 
+function openBackups(tables: Tables, index: Index, ledger: TaskLedger) {
+  return {
+    backups: tables.open<SeriesRow>("backup", seriesName, [
+      index.backupsOfService.follower(({ serviceId }) => [serviceId]),
+    ]),
+    backupTasks: tables.open<BackupTaskRow>("backup_task", idOf, [
+      index.backupTasksOfService.follower(({ serviceId }) => [serviceId]),
+      index.pendingBackupsOfRole.follower(({ state, role }) => (state === "pending" ? [role] : [])),
+      index.writersOfRepository.follower(({ state, action, role, repository }) =>
+        state === "running" && action === "backup" ? [`${role} ${repository}`] : [],
+      ),
+      (id, _, after) =>
+        after && (after.state === "running" ? ledger.add(id, after.agentId) : ledger.forget(id)),
+    ]),
+  };
+}
+
 /** A space parts the pieces of a key: it sorts before every character of an id. */
 function openCold(stored: Stored) {
   return {
@@ -183,6 +208,8 @@ function openCold(stored: Stored) {
     historyKeys: stored.cold<rows.Version>("history_key"),
     /** By id: the last run of a step that completed. It outlasts the step's deletion. */
     completedRuns: stored.cold<rows.Version>("completed_run"),
+    /** By the id of a backup task, while it has a row. */
+    backupResults: stored.cold<readonly VolumeBackup[]>("backup_result"),
     /** By service id, while it is queued. */
     offers: stored.cold<OfferRecord>("offers"),
     /** By instance or task id: when it was given up while it might still run. */

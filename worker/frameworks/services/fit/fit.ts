@@ -20,11 +20,11 @@ import { needsFor, nextAuthor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { times } from "../../fit/survey.ts";
-import { secretNamesOf } from "../../task/secrets.ts";
 import { rollingBounds } from "../core/placing/bounds.ts";
 import { jointNeeds, type Member } from "../core/placing/home.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
+import { allSecretsOf } from "../model/backup.ts";
 import { needsOf } from "../model/needs.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { isInProject } from "../model/project.ts";
@@ -61,11 +61,11 @@ export async function checkFit(
     .map((wish) => ({ ...wish, spec: withInstances(wish.spec, leastInstancesOf(wish.spec)) }));
   const [fit, secrets] = await Promise.all([
     checkAgents(visit, wishes),
-    KnownSecrets.read(visit, named.flatMap(secretNamesOf)),
+    KnownSecrets.read(visit, named.flatMap(allSecretsOf)),
   ]);
   const misfits = new Map(fit.misfits);
   for (const { spec } of wishes) {
-    const why = secrets.missing(secretNamesOf(spec));
+    const why = secrets.missing(allSecretsOf(spec));
     if (why !== undefined) misfits.set(spec.id, { impossible: true, why });
   }
   return { ...fit, misfits, secrets };

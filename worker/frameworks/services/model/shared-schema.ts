@@ -19,6 +19,7 @@ import {
   whole,
 } from "../../task/schema.ts";
 import { name, word } from "../../task/task-schema.ts";
+import { backupSchema } from "./backup.ts";
 import { hostsSchema } from "./hosts.ts";
 import { segmentsOf } from "./ids.ts";
 import { poolSchema } from "./pool.ts";
@@ -124,6 +125,7 @@ export const rimrock = fields({
   everyAgent: v.optional(flag),
   step: v.optional(flag),
   before: v.optional(script),
+  backup: v.optional(backupSchema),
   keep: v.optional(whole(0)),
   placement: v.optional(oneOf("spread", "pack")),
   offline: v.optional(oneOf("always", "crash", "never")),

@@ -19,6 +19,7 @@ import { placementConstraints } from "../../task/constraints.ts";
 import type { Problems } from "../../task/refusal.ts";
 import { decimal } from "../../task/schema.ts";
 import { appProblems, marathonAppProblems } from "./app-rules.ts";
+import { backupProblems } from "./backup.ts";
 import { enforcedRole, isSingleInstance } from "./defaults.ts";
 import { hostProblems } from "./hosts.ts";
 import { podProblems } from "./pod-rules.ts";
@@ -46,6 +47,7 @@ export function* specProblems(spec: RunSpec, reading: Reading): Problems {
   yield* roleProblems(spec, tree);
   yield* poolProblems(spec);
   yield* stepProblems(spec);
+  yield* backupProblems(spec);
   yield* projectProblems(spec, stored);
   yield* countProblems(spec);
   yield* policyProblems(spec);

@@ -21,8 +21,19 @@ export function beforeIdOf(serviceId: string): string {
 /** That step has the service's image, variables and mounts, and nothing that attracts requests. */
 export function beforeStepOf(app: App): App {
   const { container, rimrock } = app;
-  const { before, hosts, publish, aliases, pool, set, keep, offline, checkHeaders, ...options } =
-    rimrock;
+  const {
+    before,
+    backup,
+    hosts,
+    publish,
+    aliases,
+    pool,
+    set,
+    keep,
+    offline,
+    checkHeaders,
+    ...options
+  } = rimrock;
   const docker = container?.docker && {
     ...container.docker,
     parameters: container.docker.parameters.filter(({ key }) => key !== "entrypoint"),

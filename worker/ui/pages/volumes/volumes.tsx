@@ -17,6 +17,7 @@ import { usePager } from "../../parts/pager.tsx";
 import { RowActions } from "../../parts/row-actions.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
 import { type FilterNames, filterFlags, filtersIn } from "../../text/filters.ts";
 import { actionsOf, changes, hostOf, openNewVolume } from "./actions.tsx";
 
@@ -48,6 +49,7 @@ const columns: readonly Column<Volume>[] = [
   },
   { head: "Agent", cell: (volume) => <a href={agentLink(volume.agent_id)}>{hostOf(volume)}</a> },
   { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
+  { head: "Last backup", cell: ({ last_backup: at }) => at && <Time at={at} /> },
   { head: "Note", kind: "text", cell: ({ why, state }) => why ?? NOTES[state] },
   {
     head: "Actions",

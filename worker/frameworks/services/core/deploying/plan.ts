@@ -20,6 +20,7 @@ import { changeKind } from "../../model/difference.ts";
 import { confinablesOf } from "../../model/launch.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
 import { demandGrantOf, demandRefusal } from "../autoscaling/pool-rights.ts";
+import { backupRefusal } from "../backups/requests.ts";
 import type { ChangeRequest } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
 import type { Action, ActionType, Definition, Version } from "../rows.ts";
@@ -248,7 +249,10 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
     return "Not authorized to change a service that belongs to another principal or role.";
   }
   for (const spec of change.specs) {
-    const ofVolumes = volumeRefusal(state, caller, spec) ?? sharingRefusal(state, caller, spec);
+    const ofVolumes =
+      volumeRefusal(state, caller, spec) ??
+      sharingRefusal(state, caller, spec) ??
+      backupRefusal(state, caller, spec);
     if (ofVolumes !== undefined) return ofVolumes;
     const owner = state.services.get(spec.id)?.owner ?? caller.value;
     const foreign = foreignProjectRefusal(state, caller, { spec, owner });

@@ -5,6 +5,7 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { neverRan } from "../../../../sdk/never-ran.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { parseTaskId } from "../../model/ids.ts";
+import { handleBackupUpdate } from "../backups/tasks.ts";
 import { staysInPlace } from "../placing/bounds.ts";
 import { isBeingDrained } from "../placing/maintenance.ts";
 import type { InstanceRow, Launch, Task } from "../rows.ts";
@@ -22,7 +23,7 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
   const before = instanceOf(turn, status);
   const old = before?.launch?.tasks.find(({ id }) => id === status.task_id.value);
   if (before?.launch === undefined || old === undefined) {
-    unknownTask(turn, status);
+    if (!handleBackupUpdate(turn, status)) unknownTask(turn, status);
     return;
   }
   reportSkippedStart(turn, before, old, status);

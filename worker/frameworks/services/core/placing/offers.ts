@@ -7,6 +7,7 @@ import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";
 import { textHash } from "../../../../std/text-hash.ts";
 import type { Author } from "../../../core/contract.ts";
 import { STEP_BYTES } from "../../../core/queue.ts";
+import { launchBackupTasks } from "../backups/tasks.ts";
 import type { Turn } from "../turn.ts";
 import { reviewHoldings } from "../volumes/reservations.ts";
 import { createRequestedVolumes } from "../volumes/volumes.ts";
@@ -35,6 +36,7 @@ export function handleOffers(
     meetAgent(turn, tunneling.has(site.agentId) ? { ...site, tunnels: true } : site);
   reviewHoldings(turn, pool);
   createRequestedVolumes(turn, pool);
+  launchBackupTasks(turn, pool);
   const budget = { bytesLeft: STEP_BYTES };
   for (const [claimId, [offer]] of session.batch.deliveries) {
     const id = serviceOfClaim(claimId);

@@ -1,0 +1,184 @@
+/**
+ * Performs the tasks that have `rimrock_terms.backup`, which only the services framework can launch.
+ * They have no container, so they end with the agent's process, and the framework repeats them.
+ */
+
+import { lstatSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { confinementOf } from "../../../worker/protocol/isolation.ts";
+import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
+import { type BackupReport, requiredSecrets } from "../../../worker/protocol/services/backups.ts";
+import type { Result } from "../../../worker/std/result.ts";
+import type { ContainerId, ContainerTermination } from "../../containerizer/containerizer.ts";
+import { isEmptyDirectory } from "../../containerizer/host/files.ts";
+import { removeTree, runProgram } from "../../containerizer/host/programs.ts";
+import type { CheckResult } from "../../core/check-plan.ts";
+import { commandEnvironment } from "../../core/container-spec.ts";
+import type { Launch } from "../../core/effect.ts";
+import { volumeState } from "../../core/operations.ts";
+import { isLive, type VolumeName } from "../../core/rows.ts";
+import type { AgentState } from "../../core/state.ts";
+import { makeScratchFolder, replaceVolume, volumePath } from "../volumes.ts";
+import { Repository } from "./repository.ts";
+import { prepareRestic, volumeNameOf } from "./restic.ts";
+
+const WATCH_MS = 1_000;
+const REPORT_LENGTH = 200_000;
+const RESTORED = "restored";
+
+interface BackupTasksOptions {
+  readonly state: AgentState;
+  readonly workDirectory: string;
+  runInside(id: ContainerId, command: string, signal: AbortSignal): Promise<CheckResult>;
+}
+
+interface Work extends BackupTasksOptions {
+  readonly launch: Launch;
+  readonly terms: BackupTerms;
+  readonly volumes: readonly VolumeName[];
+  readonly scratch: string;
+  readonly signal: AbortSignal;
+}
+
+export class BackupTasks {
+  readonly #options: BackupTasksOptions;
+  readonly #running = new Map<ContainerId, AbortController>();
+
+  constructor(options: BackupTasksOptions) {
+    this.#options = options;
+  }
+
+  /** Returns false for any other task. */
+  cancel(id: ContainerId): boolean {
+    this.#running.get(id)?.abort(new Error("its task was killed"));
+    return this.#running.has(id);
+  }
+
+  async run(launch: Launch, terms: BackupTerms): Promise<ContainerTermination> {
+    const { state, workDirectory } = this.#options;
+    const abort = new AbortController();
+    const { signal } = abort;
+    this.#running.set(launch.containerId, abort);
+    const volumes = (terms.volume_ids ?? []).map((id) => ({ role: terms.role, persistenceId: id }));
+    const watch = setInterval(() => {
+      if (volumes.some((it) => volumeState(state, it) === "MISSING"))
+        abort.abort(new Error("a volume was deleted"));
+    }, WATCH_MS);
+    const scratch = makeScratchFolder(workDirectory);
+    let report: BackupReport;
+    try {
+      report = await perform({
+        ...this.#options,
+        launch,
+        terms,
+        volumes,
+        signal,
+        scratch: orThrow(scratch),
+      });
+      if (JSON.stringify(report).length > REPORT_LENGTH)
+        throw new Error("the list of backups is too long; read it with 'restic snapshots'");
+    } catch (cause) {
+      report = {
+        backups: [],
+        problem: `on ${state.facts.agentInfo.hostname}, ${clauseOf(signal.reason ?? cause)}`,
+      };
+    }
+    clearInterval(watch);
+    if (scratch.ok) await removeTree(scratch.value);
+    this.#running.delete(launch.containerId);
+    const code = report.problem ? 1 : 0;
+    return {
+      kind: "EXITED",
+      code,
+      waitStatus: code << 8,
+      why: report.problem,
+      data: JSON.stringify(report),
+    };
+  }
+}
+
+async function perform(work: Work): Promise<BackupReport> {
+  const { launch, terms, volumes, workDirectory, scratch, signal } = work;
+  const variables = commandEnvironment(launch.task.command);
+  const secrets: Record<string, string> = {};
+  for (const name of requiredSecrets(terms.repository)) {
+    // As restic does with a password file.
+    secrets[name] = variables[name]?.trim() ?? "";
+    if (!secrets[name]) throw new Error(`the secret for ${name} is empty`);
+  }
+  const folders =
+    terms.action === "backup" ? volumes.map((it) => orThrow(volumePath(workDirectory, it))) : [];
+  const confinement = confinementOf(launch.task);
+  const restic = await prepareRestic({ ...terms, secrets, folders, scratch, confinement });
+  const repository = new Repository(restic, terms, signal);
+  const exists = await repository.exists();
+  if (terms.action === "list") return { backups: exists ? await repository.list() : [] };
+  if (terms.action === "restore") {
+    await repository.restore(RESTORED);
+    await fillVolumes(work);
+    return { backups: [] };
+  }
+  if (!exists) await repository.initialize();
+  if (terms.command) await runCommand(work, terms.command);
+  // restic would skip a missing directory with a warning.
+  for (const folder of folders) lstatSync(folder);
+  const made = await repository.backUp();
+  const problem = await repository.removeOld().then(
+    () => undefined,
+    (cause) => `backup ${made.id} was saved, but old ones were not removed: ${clauseOf(cause)}`,
+  );
+  return { backups: [made], problem };
+}
+
+async function runCommand(work: Work, command: string): Promise<void> {
+  const { state, launch, terms, signal } = work;
+  const run = [...state.run.values()].find(
+    (it) =>
+      it.taskId === terms.task_id && it.frameworkId === launch.framework.id?.value && isLive(it),
+  );
+  if (run === undefined) throw new Error("the backup's command needs a running instance");
+  const result = await work.runInside(run.containerId, command, signal);
+  if (result.kind === "NONE") throw new Error(`the backup's command failed: ${result.why}`);
+  if (result.kind === "EXIT_CODE" && result.code !== 0)
+    throw new Error(
+      `the backup's command exited with status ${result.code}; its output is in the service's logs`,
+    );
+}
+
+async function fillVolumes({
+  state,
+  workDirectory,
+  launch,
+  volumes,
+  scratch,
+}: Work): Promise<void> {
+  const directory = join(scratch, RESTORED);
+  // As in an upload: such a file would give a tenant's task the rights of any user.
+  const clear = ["-type", "f", "-perm", "/6000", "-exec", "chmod", "ug-s", "{}", "+"];
+  if (confinementOf(launch.task)) orThrow(await runProgram(["find", ".", ...clear], { directory }));
+  orThrow(await runProgram(["sync", "-f", "."], { directory }));
+  const folders = readdirSync(directory, { withFileTypes: true }).filter((it) => it.isDirectory());
+  // Nothing is awaited here, so no task can start between the check and the swap.
+  for (const volume of volumes) {
+    const name = volumeNameOf(volume.persistenceId);
+    const folder = folders.find((it) => volumeNameOf(it.name) === name);
+    if (folder === undefined) throw new Error(`the backup has no volume '${name}'`);
+    if (
+      volumeState(state, volume) !== "IDLE" ||
+      !isEmptyDirectory(orThrow(volumePath(workDirectory, volume)))
+    )
+      throw new Error(`the volume '${name}' is in use or not empty, so it was left unchanged`);
+    orThrow(replaceVolume(workDirectory, volume, join(directory, folder.name)));
+  }
+  orThrow(await runProgram(["sync", "-f", "."], { directory }));
+}
+
+function orThrow<T>(result: Result<T, string>): T {
+  if (!result.ok) throw new Error(result.error);
+  return result.value;
+}
+
+function clauseOf(cause: unknown): string {
+  const text = cause instanceof Error ? cause.message : String(cause);
+  return text.includes("ENOSPC") ? `a disk is full (${text})` : text;
+}

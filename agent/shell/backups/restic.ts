@@ -1,0 +1,169 @@
+/**
+ * Runs the machine's restic. It reads directories that a task can change meanwhile, and unpacks
+ * whatever the repository holds. So a root agent gives it a root directory with only restic itself,
+ * the resolver's files, certificate authorities, the volumes and the repository.
+ */
+
+import { spawn } from "node:child_process";
+import { existsSync, mkdirSync, realpathSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import type { Confinement } from "../../../worker/protocol/isolation.ts";
+import { allowedSource } from "../../containerizer/cgroups/space/strict.ts";
+import { ignoreErrors } from "../../containerizer/host/files.ts";
+import {
+  BARE_ENVIRONMENT,
+  captureProgram,
+  describeExit,
+  exitOf,
+  SYSTEM_PATH,
+} from "../../containerizer/host/programs.ts";
+
+const HOST_FILES = [
+  "/dev/null",
+  "/etc/resolv.conf",
+  "/etc/hosts",
+  "/etc/ld.so.cache",
+  "/etc/ssl/certs/ca-certificates.crt",
+  "/etc/ssl/ca-bundle.pem",
+  "/etc/pki/tls/certs/ca-bundle.crt",
+];
+/** The arguments: for each mount its source, mode, target and expected inode; `--`; a command. */
+const MOUNT = `while [ "$1" != -- ]; do
+  mount --bind -o "$2" "$1" "$3"
+  [ -z "$4" ] || [ "$(stat -c %d:%i "$3")" = "$4" ] || { echo "$1 was replaced" >&2; exit 1; }
+  shift 4
+done; shift; exec "$@"`;
+/** Enough for any file's content, owner and mode, but not for devices or file capabilities. */
+const TENANT_CAPABILITIES = "--bounding-set=-all,+chown,+dac_override,+fowner,+fsetid,+sys_chroot";
+const OUTPUT_LENGTH = 16 * 1_048_576;
+/** For restic to remove its lock. */
+const GRACE_MS = 3_000;
+
+export interface ResticOptions {
+  readonly repository: string;
+  readonly secrets: Readonly<Record<string, string>>;
+  /** The directories of the volumes to read. They have one parent. */
+  readonly folders: readonly string[];
+  /** An empty, private directory. */
+  readonly scratch: string;
+  readonly confinement: Confinement | undefined;
+}
+
+export interface ResticExit {
+  readonly code: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export interface Restic {
+  /** `folders` and `scratch`, as restic finds them. */
+  readonly sources: readonly string[];
+  readonly scratch: string;
+  run(argv: readonly string[], signal: AbortSignal): Promise<ResticExit>;
+}
+
+/** From a persistence id, or from a directory of a snapshot. */
+export function volumeNameOf(path: string): string {
+  return basename(path).replace(/^[^#]*\.instance-[^#]*#/, "");
+}
+
+/** Throws an error whose message is a clause. */
+export async function prepareRestic(options: ResticOptions): Promise<Restic> {
+  const { repository, secrets, folders, confinement } = options;
+  const program = `${process.env.PATH}:${SYSTEM_PATH}`
+    .split(":")
+    .map((folder) => join(folder, "restic"))
+    .find((path) => path.startsWith("/") && existsSync(path));
+  if (!program)
+    throw new Error("restic is not installed; install it there, as with 'apt install restic'");
+  const isIsolated =
+    (await captureProgram("unshare", ["--mount", "true"], { env: BARE_ENVIRONMENT })).code === 0;
+  if (confinement && !isIsolated)
+    throw new Error("strict isolation needs an agent that can create mount namespaces");
+  const isPath = repository.startsWith("/");
+  // A missing parent may be a file system that is not mounted.
+  if (isPath && !confinement && !existsSync(repository)) mkdirSync(repository, 0o700);
+  const command = isIsolated ? await isolated(program, options) : [program];
+  const scratch = isIsolated ? "/" : options.scratch;
+  const proxies = Object.entries(process.env).filter(([name]) => /^(https?|no)_proxy$/i.test(name));
+  const env = {
+    ...Object.fromEntries(proxies),
+    ...secrets,
+    ...BARE_ENVIRONMENT,
+    RESTIC_REPOSITORY: isIsolated && isPath ? "/repository" : repository,
+    RESTIC_CACHE_DIR: join(scratch, "cache"),
+    TMPDIR: scratch,
+    // The C library's resolver loads further libraries.
+    GODEBUG: "netdns=go",
+  };
+  const cwd = dirname(folders[0] ?? "/");
+  return {
+    scratch,
+    sources: folders.map((it) => (isIsolated ? volumeNameOf(it) : basename(it))),
+    run: (argv, signal) => run([...command, ...argv], { cwd, env }, signal),
+  };
+}
+
+/** Creates the mount points, and returns the command that starts restic among the mounts. */
+async function isolated(program: string, options: ResticOptions): Promise<readonly string[]> {
+  const { repository: path, folders, scratch, confinement } = options;
+  const mounts: string[] = [];
+  const mount = (source: string, inside: string, { mode = "ro", identity = "" } = {}): void => {
+    const target = join(scratch, inside);
+    const isFolder = statSync(source).isDirectory();
+    mkdirSync(isFolder ? target : dirname(target), { recursive: true });
+    if (!isFolder) writeFileSync(target, "");
+    mounts.push(source, mode, target, identity);
+  };
+  const { stdout } = await captureProgram("ldd", [program], { env: BARE_ENVIRONMENT });
+  for (const file of [...HOST_FILES, ...(stdout.match(/\/\S+/g) ?? [])])
+    if (existsSync(file)) mount(file, file);
+  mount(program, "restic");
+  mkdirSync(join(scratch, "volumes"));
+  for (const folder of folders) mount(folder, join("volumes", volumeNameOf(folder)));
+  if (path.startsWith("/")) {
+    const found =
+      confinement &&
+      allowedSource(confinement, { path, readOnly: false, isDocker: false }, realpathSync);
+    if (found?.ok === false) throw new Error(found.error);
+    mount(found?.value.path ?? path, "repository", { mode: "rw", identity: found?.value.identity });
+  }
+  return [
+    // To test whether a lock is stale, restic sends SIGHUP to the process that the lock names.
+    ...["unshare", "--mount", ...(confinement ? ["--pid", "--kill-child"] : [])],
+    ...["sh", "-ec", MOUNT, "sh", ...mounts, "--"],
+    ...(confinement ? ["setpriv", TENANT_CAPABILITIES] : []),
+    ...["unshare", `--root=${scratch}`, "--wd=/volumes", "/restic"],
+  ];
+}
+
+async function run(
+  argv: readonly string[],
+  options: { cwd: string; env: NodeJS.ProcessEnv },
+  signal: AbortSignal,
+): Promise<ResticExit> {
+  signal.throwIfAborted();
+  // It ends with the agent, and yields CPU time and memory to the tasks.
+  const modest = ["--pdeathsig=KILL", "nice", "choom", "-n", "1000", "--", ...argv];
+  const child = spawn("setpriv", modest, {
+    ...options,
+    detached: true,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const output = { stdout: "", stderr: "" };
+  for (const name of ["stdout", "stderr"] as const)
+    child[name].setEncoding("utf8").on("data", (text: string) => {
+      if (output[name].length < OUTPUT_LENGTH) output[name] += text;
+    });
+  const stop = (): void => {
+    ignoreErrors(() => child.pid && process.kill(-child.pid, "SIGINT"));
+    setTimeout(() => child.kill("SIGKILL"), GRACE_MS).unref();
+  };
+  signal.addEventListener("abort", stop);
+  const exit = await exitOf(child);
+  signal.removeEventListener("abort", stop);
+  if (exit.code === null && !signal.aborted)
+    throw new Error(describeExit(exit.error ? "setpriv" : "restic", exit));
+  // Some releases exit with 0 after SIGINT.
+  return { ...output, code: signal.aborted ? null : exit.code };
+}

@@ -1,0 +1,171 @@
+/** Schedules, reports and permissions of backups. The tests play the agents' part. */
+import { expect, test } from "vitest";
+import { machine, openProject } from "./project.ts";
+import { app } from "./shell.ts";
+
+const MINUTE = 60_000;
+const BACKUP = {
+  schedule: "0 0 29 2 *",
+  repository: "/srv/ok",
+  secrets: { RESTIC_PASSWORD: "key" },
+};
+const HOURLY = { schedule: "0 * * * *" };
+const SAVED = {
+  backups: [{ id: "abcdef01", time: "2026-01-01T00:00:00.000Z", volumes: ["data"] }],
+};
+const shared = (...names) => ({ volumes: names.map((name) => ({ shared: name, path: name })) });
+const db = (backup = {}, { rimrock, ...more } = {}) =>
+  app("db", {
+    volumes: [{ name: "data", size: 10 }],
+    ...more,
+    rimrock: { ...rimrock, backup: { ...BACKUP, ...backup } },
+  });
+
+async function open(agents = [machine("a")], options = {}) {
+  const project = await openProject(agents, options);
+  const { cluster, operator } = project;
+  await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
+  const termsOf = (task) => task.info.rimrock_terms.backup;
+  const active = () => cluster.tasks().filter(termsOf);
+  const report = (task, body) =>
+    task.report({
+      state: body.problem ? "TASK_FAILED" : "TASK_FINISHED",
+      data: Buffer.from(JSON.stringify({ backups: [], ...body })),
+    });
+  return {
+    ...project,
+    active: () => active().map(termsOf),
+    status: async () => (await project.cli("status")).out,
+    events: async (verb) =>
+      (await cluster.request("GET", `/events/search?types=service.${verb}`)).json.events.length,
+    async finish(body) {
+      report(active()[0], body);
+      await cluster.advance(5_000);
+    },
+    respond(bodyOf) {
+      const { onLaunch } = cluster;
+      cluster.onLaunch = (task) =>
+        termsOf(task) ? report(task, bodyOf(termsOf(task))) : onLaunch(task);
+    },
+  };
+}
+
+test("a scheduled backup runs without free CPUs, and a failure is reported until a retry succeeds", async () => {
+  const { apply, cluster, active, finish, status, events, volumes, cli } = await open([
+    machine("a", 1),
+  ]);
+  await apply(db(HOURLY));
+  expect(active()).toEqual([]);
+  await cluster.advance(60 * MINUTE);
+  expect(active()).toMatchObject([
+    { series: "/shop/db", keep: 7, volume_ids: [(await volumes())[0].id] },
+  ]);
+  for (const _ of [1, 2]) {
+    await finish({ problem: "a disk is full" });
+    expect(await status()).toContain("a disk is full");
+    await cluster.advance(15 * MINUTE);
+  }
+  await finish(SAVED);
+  expect(await status()).not.toMatch(/backup/);
+  expect([await events("backup_failed"), await events("backed_up")]).toEqual([1, 1]);
+  expect((await cli("volume list")).out).toContain("BACKUP");
+  expect((await volumes())[0].last_backup).toBeDefined();
+});
+
+test("a backup that hangs is overdue, is not started twice, and ends with its service", async () => {
+  const { apply, cluster, active, status, events, run } = await open();
+  await apply(db(HOURLY));
+  await cluster.advance(121 * MINUTE);
+  expect(await status()).toContain("overdue");
+  expect([active().length, await events("backup_overdue")]).toEqual([1, 1]);
+  await run("delete /shop -y");
+  expect(cluster.tasks()).toEqual([]);
+});
+
+test("a stopped service is skipped, and a dead machine is reported", async () => {
+  const { apply, cluster, active, status, run, task, cli } = await open();
+  await apply(db({ ...HOURLY, command: "dump" }));
+  await run("stop /shop/db");
+  await cluster.advance(121 * MINUTE);
+  expect([active(), await status()]).toEqual([[], expect.not.stringContaining("backup")]);
+  expect((await cli("volume backup /shop/db")).err).toContain("needs a ready instance");
+  await run("start /shop/db");
+  task("serve").agent.disconnect();
+  await cluster.advance(65 * MINUTE);
+  expect(await status()).toContain("agent a is unreachable");
+  expect((await cli("volume restore /shop/db")).err).toContain("--agent");
+});
+
+test("the members of a set take turns at one repository", async () => {
+  const { apply, cluster, active, finish, cli } = await open();
+  await apply(db(HOURLY, { instances: 2, rimrock: { set: {} } }));
+  await cluster.advance(70 * MINUTE);
+  for (const series of ["/shop/db#0", "/shop/db#1"]) {
+    expect(active()).toMatchObject([{ series }]);
+    await finish(SAVED);
+  }
+  expect((await cli("volume backup /shop/db")).err).toContain("--member");
+});
+
+test("a restore from a dead machine fills the volumes that move along from their own backups", async () => {
+  const { apply, cluster, task, cli, respond, hosts } = await open([machine("a"), machine("b")]);
+  await apply(
+    db({}, shared("data")),
+    db({ volumes: ["media"] }, { id: "web", ...shared("data", "media", "cache") }),
+  );
+  const restored = [];
+  respond(({ action, series, volume_ids }) => {
+    if (action === "restore")
+      restored.push(`${series} ${volume_ids.map((it) => it.split("#")[1])}`);
+    return series === "/shop/db"
+      ? SAVED
+      : { backups: [{ ...SAVED.backups[0], volumes: ["media"] }] };
+  });
+  const { agent } = task("serve");
+  const other = agent.hostname === "a" ? "b" : "a";
+  agent.disconnect();
+  await cluster.advance(2 * MINUTE);
+  const { code, err } = await cli(`volume restore /shop/db --agent ${other}`);
+  expect([code, err]).toEqual([0, expect.stringContaining("'cache', so it starts empty")]);
+  expect(restored).toEqual(["/shop/db data", "/shop/web media"]);
+  agent.reconnect();
+  await cluster.advance(MINUTE);
+  expect(hosts()).toEqual([other]);
+}, 60_000);
+
+test("mistakes in the definition are rejected", async () => {
+  const { deploy } = await open();
+  for (const [definition, message] of [
+    [db({ repository: "sftp:host:/path" }), "must be like s3:"],
+    [db({ repository: "s3:https://s3.example.test/b" }), "is required for S3"],
+    [db({ secrets: { RESTIC_PASSWORD: "key", RESTIC_PASSWORD_COMMAND: "key" } }), "_COMMAND"],
+    [db({ secrets: { RESTIC_PASSWORD: "typo" } }), "typo"],
+    [db({ schedule: "often" }), "schedule"],
+    [db({ schedule: "0 0 31 2 *" }), "never"],
+    [db({ keep: 0 }), "keep"],
+    [db({ volumes: ["other"] }), "must name volumes"],
+    [db({}, { volumes: [] }), "needs a persistent or shared volume"],
+    [db({}, { instances: 2 }), "rimrock.set"],
+  ]) {
+    const { code, err } = await deploy(definition);
+    expect([code > 0, err]).toEqual([true, expect.stringContaining(message)]);
+  }
+});
+
+test("a tenant reaches no host path, secret, backup or volume of others", async () => {
+  const { cluster, operator, apply, cli, volumes } = await open(undefined, { secure: true });
+  await apply(db());
+  await operator.isolation.set({ mode: "strict", allow: { host_paths: ["/srv/ok"] } });
+  const token = await cluster.token({ kind: "framework", principal: "team", roles: ["team"] });
+  const post = async (path, body) =>
+    (await cluster.request("POST", path, body, { token })).json.message;
+  const save = (backup) => post("/services", db(backup, { role: "team" }));
+  expect(await save({ repository: "/srv/other" })).toContain("Strict isolation");
+  expect(await save()).toContain("may not use it");
+  await cli("secret allow key --principal team");
+  expect(await save()).toBeUndefined();
+  const route = "/volumes/backup-tasks?backup=abcdef01";
+  expect(await post(`${route}&action=list&service=/shop/db`)).toContain("no service");
+  const { name } = (await volumes()).find(({ service }) => service === "/shop/db");
+  expect(await post(`${route}&action=restore&service=db&volume=${name}`)).toContain("no volume");
+});

@@ -1,0 +1,63 @@
+/** `/volumes/backup-tasks`. */
+
+import { anyText, oneOf, wholeNumber } from "../../../api/parameters.ts";
+import { type BackupTask, backupActions } from "../../../protocol/services/backups.ts";
+import { defined } from "../../../std/assert.ts";
+import { parametersOf, refuse, required } from "../../route.ts";
+import { findService } from "../core/selectors.ts";
+import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
+import { checkUse, volumeNamed } from "./volumes.ts";
+
+const PARAMETERS = {
+  service: anyText,
+  action: oneOf(backupActions),
+  member: wholeNumber({ min: 0, max: 99_999 }),
+  agent: anyText,
+  backup: anyText,
+  volume: texts,
+};
+
+export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): BackupTask {
+  const { env: visit } = asking;
+  const { service, action, member, agent, backup = "", volume } = parametersOf(asking, PARAMETERS);
+  const { id: serviceId, spec } = serviceNamed(visit, required(service, "service"));
+  if (action === "restore" && !/^[\da-f]{8,64}$/.test(backup))
+    refuse(400, `Specify the ID of a backup. See: rimrock volume backups ${serviceId}`);
+  const place =
+    action === "restore"
+      ? { snapshot: backup, ...targetsOf(visit, required(volume, "volume"), spec.role) }
+      : { agentId: agent?.slice(0, 255) };
+  const work = { serviceId, action: required(action, "action"), member, ...place };
+  const { backupTask } = accepted(visit.command({ type: "START_BACKUP_TASK", work }));
+  const { id, state } = defined(backupTask, "an accepted request has a task");
+  return { id, state };
+}
+
+function targetsOf(
+  visit: ServicesVisit,
+  names: readonly string[],
+  role: string,
+): { agentId: string | undefined; volumeIds: readonly string[] } {
+  const found = [...new Set(names)].map((name) => volumeNamed(visit, name));
+  const agentId = found[0]?.volume.agent_id;
+  for (const each of found) {
+    const { volume } = each;
+    checkUse(visit, each, "upload");
+    if (volume.state !== "detached" || volume.role !== role || volume.agent_id !== agentId)
+      refuse(
+        409,
+        `Cannot restore into ${volume.name}: the volumes must be detached, on one agent, and in the role '${role}'.`,
+      );
+  }
+  return { agentId, volumeIds: found.map(({ volume }) => volume.id) };
+}
+
+export function oneBackupTask(asking: Asking<"GET /volumes/backup-tasks">): BackupTask {
+  const { env: visit } = asking;
+  const id = required(parametersOf(asking, { id: anyText }).id, "id");
+  const state = visit.state();
+  const task = state.backupTasks.get(id);
+  if (!task || !findService(state, visit.caller, task.serviceId))
+    refuse(404, "There is no such backup task. Results are kept for two minutes.");
+  return { id, state: task.state, why: task.why, backups: state.cold.backupResults.get(id) };
+}

@@ -1,0 +1,42 @@
+/** What is stored about backups. The repository itself is the record of which ones exist. */
+
+import type { BackupAction, BackupTask } from "../../../../protocol/services/backups.ts";
+import type { Row } from "../../../../std/table.ts";
+
+/** The backups of a service, or of one member of a set. */
+export interface Series {
+  readonly serviceId: string;
+  readonly member?: number | undefined;
+}
+
+export interface SeriesRow extends Series, Row {
+  /** The first scheduled time after this is due. Absent while the service is stopped. */
+  readonly sinceMs?: number | undefined;
+  readonly last?: { readonly atMs: number; readonly volumeIds: readonly string[] } | undefined;
+  readonly failure?: { readonly atMs: number; readonly why: string } | undefined;
+  readonly isOverdue?: boolean | undefined;
+}
+
+export interface BackupWork extends Series {
+  readonly action: BackupAction;
+  /** A backup gets its agent and volumes at its launch. */
+  readonly agentId?: string | undefined;
+  readonly volumeIds?: readonly string[] | undefined;
+  readonly snapshot?: string | undefined;
+}
+
+export interface BackupTaskRow extends BackupWork, Omit<BackupTask, "backups">, Row {
+  readonly role: string;
+  readonly repository: string;
+  /** When it is given up or, once it has ended, forgotten. */
+  readonly dueMs: number;
+}
+
+/** Also the host name of its snapshots, which therefore does not depend on the machine. */
+export function seriesName({ serviceId, member }: Series): string {
+  return member === undefined ? serviceId : `${serviceId}#${member}`;
+}
+
+export function isActive({ state }: BackupTaskRow): boolean {
+  return state === "pending" || state === "running";
+}

@@ -1,0 +1,198 @@
+/**
+ * The tasks that back up, list and restore. The agent performs them itself; as tasks, they get the
+ * master's checks of their author, secrets and isolation, and reliable status updates.
+ */
+
+import {
+  type BackupOptions,
+  type BackupReport,
+  isBackupTask,
+} from "../../../../protocol/services/backups.ts";
+import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
+import type * as mesos from "../../../../protocol/v1/mesos.ts";
+import { decodeUtf8 } from "../../../../protocol/wire/utf8.ts";
+import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";
+import type { Verdict } from "../../../../sdk/placement/reasons.ts";
+import { Spread } from "../../../../sdk/placement/spread.ts";
+import { DAY_MS, MINUTE_MS } from "../../../../std/periods.ts";
+import { ok } from "../../../../std/result.ts";
+import type { Author } from "../../../core/contract.ts";
+import { storedMessage } from "../../../core/launches.ts";
+import { secretOf } from "../../../task/container-info.ts";
+import { needsOf } from "../../model/needs.ts";
+import type { Definition } from "../rows.ts";
+import { ownedOf, rowsOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { announce, type Turn } from "../turn.ts";
+import { type BackupTaskRow, type BackupWork, isActive, seriesName } from "./rows.ts";
+import { readySourceOf, type Source } from "./source.ts";
+
+/** For a launch, and for the caller to read the result. */
+export const WAIT_MS = 2 * MINUTE_MS;
+/** Without CPUs, so that a machine whose CPUs are all allocated is still backed up. */
+const PARTS = [{ scalars: { mem: 32 } }];
+
+export function backupTasksOf(state: State, serviceId: string): readonly BackupTaskRow[] {
+  return rowsOf(state.backupTasks, state.index.backupTasksOfService.get(serviceId));
+}
+
+export function addTask(turn: Turn, { spec }: Definition, work: BackupWork): BackupTaskRow {
+  const { state, nowMs, dirty } = turn;
+  const seq = state.tables.newSeq();
+  state.session.revive(spec.role);
+  dirty.add(spec.id);
+  return state.backupTasks.put({
+    ...work,
+    seq,
+    id: `backup-${nowMs}-${seq}`,
+    role: spec.role,
+    repository: spec.rimrock.backup?.repository ?? "",
+    state: "pending",
+    dueMs: nowMs + WAIT_MS,
+  });
+}
+
+/** Two backups that initialize one repository at once would corrupt it, and pruning locks it. */
+export function awaitsRepository({ index }: State, task: BackupTaskRow): boolean {
+  const { state, action, role, repository } = task;
+  return (
+    state === "pending" &&
+    action === "backup" &&
+    index.writersOfRepository.has(`${role} ${repository}`)
+  );
+}
+
+export function launchBackupTasks({ state, nowMs, dirty }: Turn, pool: OfferPool<Author>): void {
+  const ids = pool.roles().flatMap((role) => [...state.index.pendingBackupsOfRole.get(role)]);
+  for (const task of rowsOf(state.backupTasks, ids)) {
+    const { serviceId, role, member, action } = task;
+    const service = state.services.get(serviceId);
+    const options = service?.spec.rimrock.backup;
+    if (!service || options?.repository !== task.repository || awaitsRepository(state, task))
+      continue;
+    const source = action === "backup" ? readySourceOf(state, service.spec, member) : ok(task);
+    if (!source.ok) continue;
+    const { agentId, volumeIds } = source.value;
+    const constraints = agentId ? [] : needsOf(service.spec).constraints;
+    // Agents have run these tasks since the release that added shared volumes.
+    const needs = { role, parts: PARTS, constraints, abilities: ["shared_volumes"] } as const;
+    const record = ({ misfit }: Verdict): void => {
+      const why = misfit && `the agent is ${misfit.phrase}`;
+      if (why !== task.why) state.backupTasks.put({ ...task, why });
+    };
+    const placement = pool
+      .placer({ needs, spread: new Spread(), instances: 1, rejections: { record } })
+      .next({ agentId });
+    if (placement === undefined) continue;
+    const { site, parts } = placement;
+    const info = {
+      ...taskBody(task, { service, options, source: source.value }),
+      agent_id: { value: site.agentId },
+      resources: parts[0]?.resources,
+    };
+    pool.launch(placement, { type: "LAUNCH", launch: { task_infos: [info] } }, service.author);
+    const launched = { agentId: site.agentId, volumeIds, why: undefined, dueMs: nowMs + DAY_MS };
+    state.backupTasks.put({ ...task, ...launched, state: "running" });
+    dirty.add(serviceId);
+  }
+}
+
+function taskBody(
+  task: BackupTaskRow,
+  { service, options, source }: { service: Definition; options: BackupOptions; source: Source },
+): Omit<mesos.TaskInfo, "agent_id"> {
+  const { id, action, role, repository, snapshot } = task;
+  const { secrets, keep, command } = options;
+  const variables = Object.entries(secrets).map(
+    ([name, source]): mesos.EnvironmentVariable => ({
+      name,
+      type: "SECRET",
+      secret: secretOf(name, { [name]: { source } }),
+    }),
+  );
+  // Only for the master's check of the author. Strict isolation would refuse root by name.
+  const { user } = ownedOf(service);
+  const series = seriesName(task);
+  const volumes = { role, volume_ids: source.volumeIds, task_id: source.taskId };
+  return {
+    name: `${action === "list" ? "backups" : action} of ${series}`,
+    task_id: { value: id },
+    command: {
+      value: "false",
+      environment: { variables },
+      ...(user && user !== "root" && { user }),
+    },
+    rimrock_terms: { backup: { action, repository, series, keep, command, snapshot, ...volumes } },
+  };
+}
+
+/** Returns false for the update of any other task. */
+export function handleBackupUpdate(turn: Turn, status: mesos.TaskStatus): boolean {
+  const { task_id, state, reason, data } = status;
+  if (!isBackupTask(task_id.value)) return false;
+  const task = turn.state.backupTasks.get(task_id.value);
+  const { ledger } = turn.state.session;
+  if (task?.state !== "running") {
+    if (isTerminal(state) || isAway(state)) ledger.forget(task_id.value);
+    else ledger.kill(task_id.value);
+  } else if (isAway(state)) failTask(turn, task, "its agent became unreachable");
+  else if (isTerminal(state) && data?.length) endTask(turn, task, readReport(data));
+  else if (isTerminal(state)) {
+    const why = `its task ended early (${storedMessage(status) ?? state})`;
+    // The agent's own update, which has the report, may still follow.
+    if (reason !== "REASON_RECONCILIATION") failTask(turn, task, why);
+    else turn.state.backupTasks.put({ ...task, why, dueMs: turn.nowMs + WAIT_MS });
+    turn.dirty.add(task.serviceId);
+  }
+  return true;
+}
+
+function readReport(data: Uint8Array): BackupReport {
+  try {
+    const { backups, problem }: BackupReport = JSON.parse(decodeUtf8(data) ?? "");
+    return { backups: [...backups], problem };
+  } catch {
+    return { backups: [], problem: "the agent's report is malformed" };
+  }
+}
+
+export function failTask(turn: Turn, task: BackupTaskRow, problem: string): void {
+  endTask(turn, task, { backups: [], problem });
+}
+
+function endTask(turn: Turn, task: BackupTaskRow, { backups, problem: why }: BackupReport): void {
+  const { state, nowMs: atMs } = turn;
+  const { id, serviceId, role, action, volumeIds = [] } = task;
+  state.backupTasks.put({
+    ...task,
+    state: why ? "failed" : "succeeded",
+    why,
+    dueMs: atMs + WAIT_MS,
+  });
+  state.cold.backupResults.put(id, backups);
+  turn.dirty.add(serviceId);
+  if (state.index.pendingBackupsOfRole.has(role)) state.session.revive(role);
+  const name = seriesName(task);
+  const [series, service] = [state.backups.get(name), state.services.get(serviceId)];
+  if (action !== "backup" || !series || !service) return;
+  const [made] = backups;
+  state.backups.put({
+    ...series,
+    ...(made && { sinceMs: atMs, last: { atMs, volumeIds }, isOverdue: undefined }),
+    failure: why ? { atMs, why } : undefined,
+  });
+  if (!why) announce(turn, service, "service.backed_up", `Saved backup ${made?.id} of ${name}.`);
+  else if (!series.failure)
+    announce(turn, service, "service.backup_failed", failureText(name, why));
+}
+
+export function failureText(series: string, why: string): string {
+  return `The backup of ${series} failed: ${why}.`;
+}
+
+export function activeBackup(
+  tasks: readonly BackupTaskRow[],
+  member: number | undefined,
+): BackupTaskRow | undefined {
+  return tasks.find((it) => it.action === "backup" && it.member === member && isActive(it));
+}

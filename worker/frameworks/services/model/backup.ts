@@ -1,0 +1,73 @@
+/** The field `rimrock.backup`. */
+
+import * as v from "valibot";
+import { BACKUPS_MAX, requiredSecrets } from "../../../protocol/services/backups.ts";
+import {
+  isResident,
+  persistentVolumesOf,
+  type RunSpec,
+  sharedVolumesOf,
+} from "../../../protocol/services/run-spec.ts";
+import { scheduleSchema } from "../../jobs/model/job-schema.ts";
+import { nextDueMs, readTimetable } from "../../jobs/model/schedule.ts";
+import type { Problems } from "../../task/refusal.ts";
+import { fields, listOf, text, whole } from "../../task/schema.ts";
+import { secretNamesOf } from "../../task/secrets.ts";
+import { secretSource, word } from "../../task/task-schema.ts";
+import { mostInstancesOf } from "./pool.ts";
+
+/** Backends such as sftp and rclone run programs, and others use the machine's credentials. */
+const REPOSITORY = /^(?:s3:(?:https?:\/\/)?[\w.:[\]-]{1,260})?\/[^/\p{Cc}]\P{Cc}{0,1000}$/u;
+
+export const backupSchema = fields({
+  schedule: scheduleSchema,
+  repository: v.pipe(
+    text,
+    v.check(
+      (it) => REPOSITORY.test(it),
+      "must be like s3:https://HOST/BUCKET/PREFIX, or an absolute path",
+    ),
+  ),
+  secrets: fields({
+    RESTIC_PASSWORD: secretSource,
+    AWS_ACCESS_KEY_ID: v.optional(secretSource),
+    AWS_SECRET_ACCESS_KEY: v.optional(secretSource),
+  }),
+  keep: v.optional(whole(1, BACKUPS_MAX), 7),
+  command: v.optional(v.pipe(word, v.nonEmpty("must not be empty"))),
+  volumes: v.optional(listOf(text)),
+});
+
+/** Without their keys. */
+export function backupSecretsOf({ rimrock }: RunSpec): readonly string[] {
+  return Object.values(rimrock.backup?.secrets ?? {}).flatMap((source) => source.split(":", 1));
+}
+
+/** Those of its tasks and of its backups. */
+export function allSecretsOf(spec: RunSpec): readonly string[] {
+  return [...new Set([...secretNamesOf(spec), ...backupSecretsOf(spec)])];
+}
+
+export function* backupProblems(spec: RunSpec): Problems {
+  const { backup, set, step, everyAgent } = spec.rimrock;
+  if (backup === undefined) return;
+  const path = "/rimrock/backup";
+  const timetable = readTimetable(backup.schedule);
+  if (!timetable.ok) yield [`${path}/schedule`, timetable.error];
+  else if (nextDueMs(backup.schedule, 0) === undefined)
+    yield [`${path}/schedule`, "never triggers: no such date or time exists"];
+  for (const name of requiredSecrets(backup.repository))
+    if (!backup.secrets[name]) yield [`${path}/secrets/${name}`, "is required for S3"];
+  const names = [
+    ...persistentVolumesOf(spec).map((it) => it.containerPath),
+    ...new Set(sharedVolumesOf(spec).map((it) => it.name)),
+  ];
+  const { volumes = names } = backup;
+  if (names.length === 0) yield [path, "needs a persistent or shared volume"];
+  else if (volumes.length === 0 || volumes.some((it) => !names.includes(it)))
+    yield [`${path}/volumes`, `must name volumes of the service: ${names.join(", ")}`];
+  if (new Set(names).size < names.length) yield [path, "needs volumes with different names"];
+  if (step) yield [path, "cannot be used in a step; move it to a service that mounts the volume"];
+  if (isResident(spec) && !set && (everyAgent || mostInstancesOf(spec) > 1))
+    yield [path, "needs rimrock.set to identify several instances with volumes of their own"];
+}

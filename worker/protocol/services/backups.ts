@@ -1,0 +1,82 @@
+/** Backups of services' volumes, which agents make with restic. */
+
+import type { Schedule } from "../jobs/job.ts";
+
+/** No other variable reaches restic: some would make it run commands or read the host's files. */
+export interface BackupSecrets {
+  /** The secret with the password that encrypts the repository. Required. */
+  readonly RESTIC_PASSWORD: string;
+  /** The secret with the access key's ID. Required for S3. */
+  readonly AWS_ACCESS_KEY_ID?: string | undefined;
+  /** The secret with the access key. Required for S3. */
+  readonly AWS_SECRET_ACCESS_KEY?: string | undefined;
+}
+
+export interface BackupOptions {
+  /** When to back up, as in a job: `0 3 * * *`. Required. */
+  readonly schedule: Schedule;
+  /** `s3:https://HOST/BUCKET/PREFIX`, or an absolute path on the volume's machine. Required. */
+  readonly repository: string;
+  /** The names of the stored secrets that restic gets. Required. */
+  readonly secrets: BackupSecrets;
+  /** How many backups to keep. Default: 7. */
+  readonly keep: number;
+  /** A shell command that runs first in the service's container, such as `pg_dump -f FILE`. */
+  readonly command?: string | undefined;
+  /** The names of the volumes to back up. Default: all. */
+  readonly volumes?: readonly string[] | undefined;
+}
+
+/** The most that can be kept, and that are listed. */
+export const BACKUPS_MAX = 500;
+
+export const backupActions = ["backup", "list", "restore"] as const;
+export type BackupAction = (typeof backupActions)[number];
+
+export interface BackupRequest {
+  readonly service: string;
+  readonly action: BackupAction;
+  /** Required for a set with volumes of its own. */
+  readonly member?: number | undefined;
+  /** For `list`: the ID of the agent that reads the repository. Default: the volume's, or any. */
+  readonly agent?: string | undefined;
+  /** For `restore`: the backup's ID. */
+  readonly backup?: string | undefined;
+  /** For `restore`: the IDs of the empty, detached volumes to fill. */
+  readonly volume?: readonly string[] | undefined;
+}
+
+export interface VolumeBackup {
+  /** The short ID of restic's snapshot. */
+  readonly id: string;
+  readonly time: string;
+  /** The names of its volumes. */
+  readonly volumes: readonly string[];
+}
+
+export interface BackupTask {
+  readonly id: string;
+  readonly state: "pending" | "running" | "succeeded" | "failed";
+  /** Why it has failed. */
+  readonly why?: string | undefined;
+  /** The new backup, or the listed ones from oldest to newest. */
+  readonly backups?: readonly VolumeBackup[] | undefined;
+}
+
+/** The `data` of a backup task's last status, as JSON. A backup may exist despite a problem. */
+export interface BackupReport {
+  readonly backups: readonly VolumeBackup[];
+  readonly problem?: string | undefined;
+}
+
+/** Without S3's keys, restic would use the machine's own cloud credentials. */
+export function requiredSecrets(repository: string): readonly (keyof BackupSecrets)[] {
+  return repository.startsWith("/")
+    ? ["RESTIC_PASSWORD"]
+    : ["RESTIC_PASSWORD", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
+}
+
+/** Among the tasks of the services framework. */
+export function isBackupTask(taskId: string): boolean {
+  return /^backup-[\d.]+-\d+$/.test(taskId);
+}
