@@ -65,19 +65,21 @@ export function mesosContainerObstacle(
   { isNested }: ContainerPlace,
 ): string | undefined {
   const { hostname, volumes = [], linux_info, rlimit_info } = container;
-  if (hostname !== undefined && !HOSTNAME.test(hostname)) {
+  const overrides = imageOverrides(container.docker?.parameters);
+  if (!overrides.ok) return overrides.error;
+  // Docker allows underscores.
+  const checked = overrides.value ? hostname?.replaceAll("_", "-") : hostname;
+  if (checked !== undefined && !HOSTNAME.test(checked)) {
     return `the container's \`hostname\` '${hostname}' is not valid; use letters, digits, '-' and '.'`;
   }
   for (const volume of volumes) {
     const why = volumeObstacle(volume, isNested);
     if (why !== undefined) return `the volume at '${volume.container_path}' ${why}`;
   }
-  const overrides = imageOverrides(container.docker?.parameters);
-  if (!overrides.ok) return overrides.error;
   return linuxObstacle(linux_info, isNested) ?? rlimitObstacle(rlimit_info);
 }
 
-const HOSTNAME = /^[A-Za-z0-9](?:[\w.-]{0,62}[A-Za-z0-9])?$/;
+const HOSTNAME = /^[A-Za-z0-9](?:[A-Za-z0-9.-]{0,62}[A-Za-z0-9])?$/;
 
 function volumeMount({ container_path, mode, host_path, source }: mesos.Volume): VolumeMount {
   const fields = { containerPath: container_path, readOnly: mode === "RO" };

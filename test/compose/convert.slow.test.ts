@@ -1,4 +1,5 @@
 /** `rimrock apply` of Compose files, read by the real Compose, on a cluster in memory. */
+import { execSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -177,6 +178,16 @@ volumes: {data: }`,
       { "pg/PG_VERSION": "17", "state/a/x": "", "state/b/x": "", ".gitignore": "state" },
     );
     expect((await printed()).web.volumes.map((it) => "shared" in it)).toEqual([true, true, false]);
+  });
+
+  test("sources and a build's output are copied, wherever they are mounted", async () => {
+    const { printed, folder } = await open(web("volumes: [./db:/app/db, ./dist:/site]"), {
+      "db/schema.rb": "",
+      "dist/index.html": "",
+      ".gitignore": "dist",
+    });
+    execSync("git init -q && git add .", { cwd: folder });
+    expect((await printed()).web.files).toHaveLength(2);
   });
 
   test("a missing folder stays a volume after Compose has filled it locally", async () => {

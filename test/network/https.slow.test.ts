@@ -1,8 +1,9 @@
 /** `rimrock ingress enable` with Debian's Caddy, and Pebble as the certificate authority. */
+import { copyFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { newFolder, textOf } from "../e2e/harness.ts";
 import { makeAuthority } from "../support/authority.ts";
-import { requirement } from "../support/require.ts";
+import { newerCaddy, requirement } from "../support/require.ts";
 import { TestBed } from "./bed.ts";
 import { ACME_FLAGS, askSecurely, startPebble } from "./pebble.ts";
 import { deploy, nodeService } from "./services.ts";
@@ -12,7 +13,9 @@ const SERVER = `http.createServer(({ headers }, response) =>
 const HOST = "shop.example.test";
 const SERVED = "200 https 10.77.0.1, 127.0.0.1";
 
-const needs = (["test-bed", "proxies", "pebble", "openssl"] as const).map(requirement);
+const needs = (["test-bed", "proxies", "pebble", "newer-caddy", "openssl"] as const).map(
+  requirement,
+);
 const title = needs.reduce((text, need) => need.title(text), "HTTPS with Caddy");
 
 describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
@@ -56,14 +59,17 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     await bed.setUplink("up");
   });
 
-  test("a secret's certificate is served and replaced, and the ACME account is kept", async () => {
-    for (const _ of ["first", "renewed"]) {
+  test("a secret's certificate is served and replaced, also by a newer Caddy, and a broken one is rolled back", async () => {
+    copyFileSync(newerCaddy(), node.pathOf("/run/newer-caddy"));
+    for (const program of ["caddy", "/run/newer-caddy"]) {
       const { ca, cert, key } = makeAuthority(newFolder(), "*.apps.example.test");
       bed.control.write("/run/own.pem", cert + key);
       await bed.sh("rimrock secret set apps-tls </run/own.pem");
-      await enable("--certificate apps-tls");
+      await enable(`--certificate apps-tls --program ${program}`);
       expect((await get("a.apps.example.test", { ca })).answer).toBe(SERVED);
     }
+    await bed.sh("echo no key | rimrock secret set apps-tls");
+    await expect(enable("")).rejects.toThrow(/PEM/);
     await bed.eventually("the other host is served", async () => (await get()).answer === SERVED);
     expect(textOf(pebble.server)).not.toContain("2 accounts");
     expect(await bed.sh("rimrock ingress status")).toMatch(
@@ -79,7 +85,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
       "/run/Caddyfile",
       file.replace(/^\{$/m, "{\nacme_ca https://acme.example.test:14000/dir"),
     );
-    node.start(["caddy", "run", "--config", "/run/Caddyfile"]);
+    node.start(["/usr/bin/caddy", "run", "--config", "/run/Caddyfile"]);
     await bed.eventually("it serves", async () => (await get()).answer === "200 https 10.77.0.1");
   });
 });

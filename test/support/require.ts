@@ -14,6 +14,7 @@ export type RequirementName =
   | "docker"
   | "compose"
   | "pebble"
+  | "newer-caddy"
   | "django-app"
   | "qemu"
   | "postgres"
@@ -76,6 +77,8 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   },
   compose: () =>
     onPath("docker-compose") ? undefined : "Compose missing; conda-forge has it as docker-compose",
+  "newer-caddy": () =>
+    newerCaddy() ? undefined : "a newer Caddy missing; put conda-forge's at the end of the PATH",
   pebble: () => (onPath("pebble") ? undefined : "Pebble missing; apt-get install pebble"),
   "django-app": () =>
     ["django", "psycopg2", "redis", "gunicorn"].every((name) =>
@@ -202,6 +205,12 @@ export function postgresPrograms(): string | undefined {
     ? readdirSync(root).map((version) => `${root}/${version}/bin`)
     : [];
   return folders.findLast((folder) => existsSync(`${folder}/initdb`));
+}
+
+/** One that is not Debian's. */
+export function newerCaddy(): string | undefined {
+  const paths = (process.env.PATH ?? "").split(":").map((folder) => `${folder}/caddy`);
+  return paths.findLast((path) => !/^(\/usr)?\/bin\//.test(path) && existsSync(path));
 }
 
 function writable(path: string): boolean {

@@ -1,7 +1,7 @@
 # The tests make debian-programs from installed packages (../laptop.ts).
 FROM debian-programs AS db
 ENV PGDATA=/var/lib/postgresql/data
-RUN mkdir -p -m 700 $PGDATA && chown postgres: $PGDATA && ln -s /usr/lib/postgresql/*/bin/* /usr/local/bin
+RUN mkdir -p -m 700 $PGDATA /dump && chown postgres: $PGDATA /dump && ln -s /usr/lib/postgresql/*/bin/* /usr/local/bin
 COPY db/start.sh /
 USER postgres
 STOPSIGNAL SIGINT

@@ -119,10 +119,16 @@ test.for([
 });
 
 test("Caddy keeps its settings and machine until it is disabled", async () => {
-  const { ingress, running, secrets } = await setUp([router(), router()]);
+  const { ingress, running, secrets, deploy } = await setUp([router(), router()]);
   expect((await ingress("enable --acme --email a@b.example --agent agent-2")).code).toBe(0);
   expect(await running()).toEqual(["agent-2"]);
   expect((await ingress("enable")).out).toContain("No changes");
+  const rival = app("/shop/web", {
+    networks: [{ name: "rimrock-private" }],
+    ports: [{ port: 80, hostPort: 0 }],
+    rimrock: { publish: [{ port: 443, containerPort: 80 }] },
+  });
+  expect((await deploy(rival)).err).toContain("443/tcp, because /rimrock-ingress does");
   expect((await ingress("enable --agent agent-1")).err).toContain("ingress disable");
   await ingress("disable");
   expect(await secrets()).toEqual([]);

@@ -103,7 +103,8 @@ function isStep(conversion: Conversion): boolean {
   const isOneShot =
     restart === "no" &&
     ports.length === 0 &&
-    (conditions.length === 0 || service.command != null) &&
+    (conditions.length === 0 || (service.command != null && service.volumes.length === 0)) &&
+    !service.expose &&
     !healthcheck &&
     Object.values(project.services).some((other) => other.restart !== "no");
   if (isOneShot)

@@ -24,6 +24,7 @@ const DATABASE =
   /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
 /** Where images keep what they write. */
 const DATA_PATH = /^\/var\/(?:lib|log)\/|\/(?:data|db|uploads?)(?:\/|$)/;
+const PLACEHOLDER = /^\.(?:git)?(?:keep|ignore)$/;
 
 export function isDatabase({ image = "" }: Service): boolean {
   return DATABASE.test(image);
@@ -118,8 +119,8 @@ function addLocalPath(
   const isData = (): boolean =>
     volumes.has(volume) ||
     content === "NONE" ||
-    writers.some(({ target }) => DATA_PATH.test(target)) ||
-    isIgnored(source, folder);
+    (!isInput(source, folder) &&
+      (writers.some(({ target }) => DATA_PATH.test(target)) || isIgnored(source, folder)));
   if (writers.length > 0 && content !== "FILE" && isData()) {
     const unsent =
       "; its local files are not sent (use rimrock volume upload, or add :ro to copy them)";
@@ -142,7 +143,16 @@ function contentOf(path: string): "NONE" | "FILE" | "FOLDER" {
   if (!found.isDirectory()) return "FILE";
   // A folder that a container has made its own cannot be read.
   const names = ignoreErrors(() => readdirSync(path));
-  return names?.every((name) => /^\.(?:git)?(?:keep|ignore)$/.test(name)) ? "NONE" : "FOLDER";
+  return names?.every((name) => PLACEHOLDER.test(name)) ? "NONE" : "FOLDER";
+}
+
+/** The project itself, the output of a build, or a folder with files that git tracks. */
+function isInput(path: string, project: string): boolean {
+  const isBuilt = /^(?:dist|build|public|vendor|node_modules)$/.test(basename(path));
+  const { tracked = [], prefix = "" } = ignoreErrors(() => ignoringAt(path, project)) ?? {};
+  const isSource = (file: string): boolean =>
+    file.startsWith(prefix) && !PLACEHOLDER.test(basename(file));
+  return isWithin(project, path) || isBuilt || [...tracked].some(isSource);
 }
 
 function isIgnored(path: string, project: string): boolean {

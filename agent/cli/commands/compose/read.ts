@@ -32,8 +32,10 @@ export function readCompose(
   const files = isFolder
     ? ["--project-directory", folder]
     : paths.flatMap((it) => ["-f", resolve(it)]);
+  const envFiles = environment.COMPOSE_ENV_FILES?.replace(/[^,]+/g, (path) => resolve(path));
+  const env = { ...environment, COMPOSE_ENV_FILES: envFiles };
   const run = ([program = "", ...words]: readonly string[], cwd = ".") =>
-    spawnSync(program, words, { cwd, env: environment, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
+    spawnSync(program, words, { cwd, env, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
   const isUsable = (program: string[]): boolean =>
     run([...program, "config", "--help"]).stdout?.includes("--environment") === true;
   const compose = [["docker", "compose"], ["docker-compose"]].find(isUsable) ?? fail(MISSING);

@@ -24,11 +24,16 @@ export function certificatesOf({ certificates }: Settings): readonly string[] {
   return certificates ? certificates.split(",") : [];
 }
 
-/** `versions`: those of the certificates' secrets, so that a new one restarts Caddy. */
-export function caddyDefinition(settings: CaddySettings, versions: readonly number[]): object {
-  const { agent, image = CADDY_IMAGE, program } = settings;
+/** `versions`: a word for the current value of each certificate's secret. */
+export function caddyDefinition(settings: CaddySettings, versions: readonly string[]): object {
+  const { agent, image = CADDY_IMAGE, program, router } = settings;
   const port = Number(settings.metricsPort ?? METRICS_PORT);
-  const config = JSON.stringify(configOf(settings, port), undefined, 2);
+  const copies = versions.map((version) => `data/${version}.pem`);
+  const endpoint = `http://${router}${HAS_HOST_PATH}`;
+  const forms = {
+    "caddy.json": { permission: { module: "http", endpoint } },
+    "caddy-2.6.json": { ask: endpoint },
+  };
   return {
     id: INGRESS_SERVICE,
     instances: 1,
@@ -37,9 +42,12 @@ export function caddyDefinition(settings: CaddySettings, versions: readonly numb
     resourceLimits: { cpus: "unlimited", mem: 2_048 },
     labels: labelsOf(settings),
     ...(program === undefined && { image }),
-    cmd: `cd "$MESOS_SANDBOX" && exec ${shellQuoted(program ?? "caddy")} run --config caddy.json`,
-    env: { XDG_DATA_HOME: "data", RIMROCK_CERTIFICATE_VERSIONS: versions.join() },
-    files: [{ name: "caddy.json", base64: Buffer.from(config).toString("base64") }],
+    cmd: scriptOf(shellQuoted(program ?? "caddy"), copies),
+    env: { XDG_DATA_HOME: "data" },
+    files: Object.entries(forms).map(([name, onDemand]) => {
+      const config = configOf(settings, { healthPort: port, copies, onDemand });
+      return { name, base64: Buffer.from(JSON.stringify(config)).toString("base64") };
+    }),
     volumes: [
       { name: "data", size: 100 },
       ...certificatesOf(settings).map((secret, at) => ({ secret, path: fileOf(at) })),
@@ -61,16 +69,36 @@ export function caddyDefinition(settings: CaddySettings, versions: readonly numb
       },
     ],
     taskKillGracePeriodSeconds: GRACE_SECONDS + 2,
-    rimrock: { drainSeconds: 0, offline: "always" },
+    rimrock: { drainSeconds: 0, crashLimit: 3, offline: "always" },
   };
+}
+
+/**
+ * A task always gets a secret's newest value. Caddy reads a copy of the deployed one, so that the
+ * rollback from a broken certificate works. Caddy 2.8 changed how to ask the router.
+ */
+function scriptOf(caddy: string, copies: readonly string[]): string {
+  return [
+    'set -e; umask 077; cd "$MESOS_SANDBOX"',
+    ...copies.map((copy, at) => `[ -s ${copy} ] || cat ${fileOf(at)} >${copy}`),
+    `${caddy} list-modules | grep -q tls.permission.http && config=caddy || config=caddy-2.6`,
+    `exec ${caddy} run --config $config.json`,
+  ].join("\n");
 }
 
 function fileOf(index: number): string {
   return `certificate-${index}.pem`;
 }
 
-/** Source: caddyserver.com/docs/json. It uses only what version 2.6 has. */
-function configOf(settings: CaddySettings, healthPort: number): object {
+/** Source: caddyserver.com/docs/json. */
+function configOf(
+  settings: CaddySettings,
+  {
+    healthPort,
+    copies,
+    onDemand,
+  }: { healthPort: number; copies: readonly string[]; onDemand: object },
+): object {
   const { router, email, directory } = settings;
   const toRouter = {
     handler: "reverse_proxy",
@@ -97,13 +125,10 @@ function configOf(settings: CaddySettings, healthPort: number): object {
     health: server(`127.0.0.1:${healthPort}`, toRouter),
   };
   const automation = email && {
-    on_demand: { ask: `http://${router}${HAS_HOST_PATH}` },
+    on_demand: onDemand,
     policies: [{ on_demand: true, issuers: [{ module: "acme", email, ca: directory }] }],
   };
-  const files = certificatesOf(settings).map((_, at) => ({
-    certificate: fileOf(at),
-    key: fileOf(at),
-  }));
+  const files = copies.map((copy) => ({ certificate: copy, key: copy }));
   return {
     // Any task on the machine could otherwise reconfigure it.
     admin: { disabled: true, config: { persist: false } },

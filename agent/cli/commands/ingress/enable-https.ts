@@ -7,16 +7,27 @@ import {
   fail,
   failUsage,
 } from "../../toolkit/command.ts";
-import { printable, warn } from "../../toolkit/print.ts";
-import { change } from "../service/changes.ts";
+import { printable, timeOf, warn } from "../../toolkit/print.ts";
+import { change, judgePlan } from "../service/changes.ts";
 import { type CaddySettings, caddyDefinition, certificatesOf } from "./caddy.ts";
 import { routedHosts } from "./state.ts";
-import { type Agent, machinesByRouter, runsImages, type Settings, TOKEN_SECRET } from "./tunnel.ts";
+import {
+  type Agent,
+  hashOf,
+  machinesByRouter,
+  runsImages,
+  type Settings,
+  TOKEN_SECRET,
+} from "./tunnel.ts";
 
 export const httpsFlags = {
   acme: { kind: "switch", help: "get certificates from Let's Encrypt, and accept its terms" },
   email: { kind: "text", placeholder: "ADDRESS", help: "the contact address for --acme" },
-  "acme-directory": { kind: "text", placeholder: "URL", help: "use this ACME server instead" },
+  "acme-directory": {
+    kind: "text",
+    placeholder: "URL",
+    help: 'use this ACME server instead; "" resets it',
+  },
   certificate: {
     kind: "texts",
     placeholder: "SECRET",
@@ -40,19 +51,24 @@ export async function enableHttps(
   const { services, secrets } = context.operator;
   const settings = place(context, withFlags(known, values), agents);
   const { secrets: stored = [] } = await secrets.list();
-  const versions = certificatesOf(settings).map(
-    (name) =>
-      stored.find((secret) => secret.name === name)?.version ??
-      fail(`there is no secret ${name}; run: cat CHAIN.pem KEY.pem | rimrock secret set ${name}`),
-  );
+  const versions = certificatesOf(settings).map((name) => {
+    const { version, updated } =
+      stored.find((secret) => secret.name === name) ??
+      fail(`there is no secret ${name}; run: cat CHAIN.pem KEY.pem | rimrock secret set ${name}`);
+    return hashOf(`${name} ${version} ${timeOf(updated)}`);
+  });
   const definition = JSON.stringify(caddyDefinition(settings, versions));
   const hosts = await routedHosts(context);
   const code = await change(context, values, async (how) => {
-    const changed = await services.deploy(definition, how);
     // Only an operator can store it, so it shows a later command that the labels can be trusted.
-    if (!how.plan && known.agent === undefined)
+    if (!how.plan && !stored.some(({ name }) => name === TOKEN_SECRET)) {
+      const { plan } = await services.deploy(definition, { plan: true });
+      const misfit = plan.services[0]?.misfit;
+      if (misfit?.impossible && !how.anyway) warn(context, printable(misfit.why));
+      judgePlan(plan, values);
       await secrets.set(TOKEN_SECRET, { value: Buffer.from("caddy") });
-    return { ...changed, hosts };
+    }
+    return { ...(await services.deploy(definition, how)), hosts };
   });
   if (code !== 0 || context.json) return code;
   const wildcards = hosts.filter((host) => host.startsWith("*"));
@@ -61,7 +77,7 @@ export async function enableHttps(
   const lines = [
     `Open the TCP ports 80 and 443 of ${settings.agent}, and point each host's DNS record at it.`,
     hosts.length > 0
-      ? `These hosts are public: ${hosts.join(", ")}`
+      ? `These hosts become public: ${hosts.join(", ")}`
       : "No service has a host yet. Add one with: rimrock service deploy FILE --host HOST",
   ];
   context.terminal.out(`\n${lines.map((line) => printable(line)).join("\n")}\n`);
@@ -70,7 +86,7 @@ export async function enableHttps(
 
 function withFlags(known: Settings, values: Values): Settings {
   const { acme, email = known.email, agent = known.agent, certificate } = values;
-  const directory = values["acme-directory"] ?? known.directory;
+  const directory = (values["acme-directory"] ?? known.directory) || undefined;
   const certificates =
     certificate.length > 0 ? certificate.filter(Boolean).join() : known.certificates;
   if (!acme && known.email === undefined) {
@@ -108,7 +124,9 @@ function place(context: CommandContext, settings: Settings, all: readonly Agent[
   if (hasImages || settings.program || settings.image) return { ...settings, ...first };
   warn(
     context,
-    printable(`${first.agent} cannot run images, so caddy must be installed in its PATH`),
+    printable(
+      `${first.agent} cannot run images, so it needs caddy in its PATH, and an agent that runs as root`,
+    ),
   );
   return { ...settings, ...first, program: "caddy" };
 }

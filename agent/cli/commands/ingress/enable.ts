@@ -1,6 +1,5 @@
 /** `rimrock ingress enable`. It changes nothing until the control plane has accepted the plan. */
 
-import { createHash } from "node:crypto";
 import { INGRESS_SERVICE, ROUTER_ATTRIBUTE } from "../../../../worker/protocol/router.ts";
 import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
 import { HOSTNAME } from "../../../../worker/protocol/services/hosts.ts";
@@ -23,6 +22,7 @@ import { cloudflareOf, readIngress, routedHosts, setupFacts, tokenUpdated } from
 import {
   type Agent,
   definitionOf,
+  hashOf,
   IMAGE,
   METRICS_PORT,
   machinesByRouter,
@@ -227,9 +227,4 @@ async function readToken(
         `the input is ${token ? "not a tunnel token" : "empty"}; copy the text that starts ` +
           "with eyJ from the tunnel's install command in Cloudflare's dashboard",
       );
-}
-
-/** A token has a long random secret, so its hash reveals nothing. */
-function hashOf(token: string): string {
-  return createHash("sha256").update(token).digest("hex").slice(0, 12);
 }

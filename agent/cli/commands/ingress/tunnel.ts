@@ -1,5 +1,6 @@
 /** The service that runs `cloudflared`: where it can run, its definition, and its token. */
 
+import { createHash } from "node:crypto";
 import { lackOf, limitsLacking } from "../../../../worker/protocol/abilities.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { INGRESS_SERVICE, ROUTER_ATTRIBUTE, routerOf } from "../../../../worker/protocol/router.ts";
@@ -126,4 +127,9 @@ export function tunnelIdOf(token: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** A token has a long random secret, so its hash reveals nothing. */
+export function hashOf(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 12);
 }

@@ -47,9 +47,11 @@ export const caddy: ProxyProgram = {
   },
 };
 
-/** A wildcard's certificate would need access to the domain's DNS. */
+/** A wildcard would need access to DNS, and for a local name Caddy would install a CA. */
 function addressOf(host: string, { hasHttps, httpPort }: ProxyOptions): string {
-  return hasHttps && !host.startsWith("*") ? `https://${host}` : `http://${host}:${httpPort}`;
+  return hasHttps && !/^\*|(?:^|\.)(?:localhost|local|internal|arpa|\d+)$/.test(host)
+    ? `https://${host}`
+    : `http://${host}:${httpPort}`;
 }
 
 /** `route` keeps the order of the rules. Caddy's plain path matcher would ignore case. */

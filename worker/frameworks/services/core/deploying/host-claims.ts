@@ -3,7 +3,7 @@
  * one team would lead to another's service. The cost depends on a host's services, not on all.
  */
 
-import { LOCAL_DOMAIN, localHostOf } from "../../../../protocol/router.ts";
+import { INGRESS_SERVICE, LOCAL_DOMAIN, localHostOf } from "../../../../protocol/router.ts";
 import {
   dnsLabelOf,
   dnsNameOf,
@@ -151,11 +151,11 @@ function portClash(
   { specs }: TreeChange,
   changedIds: ReadonlySet<string>,
 ): string | undefined {
-  if (!specs.some(({ rimrock }) => rimrock.publish)) return undefined;
+  if (!specs.some((spec) => fixedPortsOf(spec).length > 0)) return undefined;
   const kept = state.services.rows().flatMap(({ id, spec }) => (changedIds.has(id) ? [] : spec));
   const owners = new Map<string, RunSpec>();
   for (const spec of [...kept, ...specs]) {
-    for (const key of spec.rimrock.publish?.map(portKeyOf) ?? []) {
+    for (const key of fixedPortsOf(spec)) {
       const owner = owners.get(key);
       owners.set(key, spec);
       if (owner === undefined) continue;
@@ -165,6 +165,12 @@ function portClash(
     }
   }
   return undefined;
+}
+
+/** Caddy's machine has a router, and so opens every published port. */
+function fixedPortsOf({ id, labels, rimrock }: RunSpec): readonly string[] {
+  const isCaddy = id === INGRESS_SERVICE && labels["ingress.agent"] !== undefined;
+  return [...(isCaddy ? ["80/tcp", "443/tcp"] : []), ...(rimrock.publish?.map(portKeyOf) ?? [])];
 }
 
 /** `/db-shop` and `/shop/db` have the same DNS name. */
