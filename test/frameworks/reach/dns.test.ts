@@ -2,7 +2,7 @@ import { decode, encode } from "dns-packet";
 import { afterEach, expect, test, vi } from "vitest";
 import { Directory, type Found } from "../../../agent/dns/directory.ts";
 import { answerMessage } from "../../../agent/dns/message.ts";
-import { dnsAddress } from "../../../agent/options/values.ts";
+import { addressWith } from "../../../agent/options/values.ts";
 import { dnsLabelOf } from "../../../worker/protocol/services/endpoints.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { err, ok } from "../../../worker/std/result.ts";
@@ -75,7 +75,7 @@ test("a service's label is a valid one", () => {
 });
 
 test("--dns takes an address with an optional port", () => {
-  expect(dnsAddress("127.0.0.1")).toEqual(ok({ ip: "127.0.0.1", port: 53 }));
+  expect(addressWith(53)("127.0.0.1")).toEqual(ok({ ip: "127.0.0.1", port: 53 }));
   for (const text of ["53", "localhost:53", "127.0.0.1:", "127.0.0.1:65536", "127.0.0.1:1:2"])
-    expect(dnsAddress(text).ok).toBe(false);
+    expect(addressWith(53)(text).ok).toBe(false);
 });
