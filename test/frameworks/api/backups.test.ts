@@ -125,13 +125,17 @@ test("a restore from a dead machine fills the volumes that move along from their
   const other = agent.hostname === "a" ? "b" : "a";
   agent.disconnect();
   await cluster.advance(2 * MINUTE);
-  const { code, err } = await cli(`volume restore /shop/db --agent ${other}`);
+  // The command polls in real time, while the cluster's time passes only on request.
+  const ticks = setInterval(() => cluster.advance(200), 50);
+  const { code, err } = await cli(`volume restore /shop/db --agent ${other}`).finally(() =>
+    clearInterval(ticks),
+  );
   expect([code, err]).toEqual([0, expect.stringContaining("'cache', so it starts empty")]);
   expect(restored).toEqual(["/shop/db data", "/shop/web media"]);
   agent.reconnect();
   await cluster.advance(MINUTE);
   expect(hosts()).toEqual([other]);
-}, 60_000);
+}, 30_000);
 
 test("mistakes in the definition are rejected", async () => {
   const { deploy } = await open();
@@ -157,13 +161,12 @@ test("a tenant reaches no host path, secret, backup or volume of others", async 
   await apply(db());
   await operator.isolation.set({ mode: "strict", allow: { host_paths: ["/srv/ok"] } });
   const token = await cluster.token({ kind: "framework", principal: "team", roles: ["team"] });
-  const post = async (path, body) =>
-    (await cluster.request("POST", path, body, { token })).json.message;
+  const post = async (path, body) => (await cluster.request("POST", path, body, { token })).text;
   const save = (backup) => post("/services", db(backup, { role: "team" }));
   expect(await save({ repository: "/srv/other" })).toContain("Strict isolation");
   expect(await save()).toContain("may not use it");
   await cli("secret allow key --principal team");
-  expect(await save()).toBeUndefined();
+  expect(await save()).toContain('"deployment"');
   const route = "/volumes/backup-tasks?backup=abcdef01";
   expect(await post(`${route}&action=list&service=/shop/db`)).toContain("no service");
   const { name } = (await volumes()).find(({ service }) => service === "/shop/db");
