@@ -53,10 +53,13 @@ instance is restarted and keeps its persistent volumes.`,
     }
     if (values.replace && !values.yes && canAsk(context)) {
       const { instances, shared_volumes } = await services.kill(id, names, { mode, plan: true });
+      const shared = shared_volumes
+        ? ` The group's shared volumes (${shared_volumes.join(", ")}) are replaced with empty ones for all its services.`
+        : "";
       if (shared_volumes || instances.some(({ volumes }) => volumes.length > 0))
         await confirmOrFail(
           context,
-          `Replace these instances of ${id} with new ones on other agents, with empty volumes? The old volumes are kept.`,
+          `Replace these instances of ${id} with new ones on other agents, with empty volumes?${shared} The old volumes are kept.`,
         );
     }
     const killed = await services.kill(id, names, { mode, force: values.force });

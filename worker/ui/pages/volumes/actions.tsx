@@ -39,7 +39,7 @@ function described(volume: Volume): string {
 export function actionsOf(volume: Volume): readonly RowAction[] {
   const { state } = volume;
   const offered = [
-    ["Attach", Attach, state === "detached" && !volume.shared_by],
+    ["Attach", Attach, state === "detached"],
     ["Download", Download, state !== "creating"],
     ["Restore", Restore, state !== "creating" && state !== "in-use"],
     ["Delete", Delete, state !== "in-use"],
@@ -119,8 +119,12 @@ function Restore({ volume }: OfVolume) {
 }
 
 function Attach({ volume }: OfVolume) {
-  const { id, name, service, member } = volume;
-  const read = useRead(() => get("GET /services/instances", { id: service, limit: 1_000 }));
+  const { id, name, service, member, shared_by } = volume;
+  const read = useRead(async () =>
+    shared_by
+      ? { instances: [] }
+      : await get("GET /services/instances", { id: service, limit: 1_000 }),
+  );
   const [instance, setInstance] = useState("");
   // A set's volume can go only to its own member.
   const choices = member === undefined ? (read.data?.instances ?? []) : [];
@@ -136,8 +140,10 @@ function Attach({ volume }: OfVolume) {
       act={act}
     >
       <p>
-        A new instance of {service} on {hostOf(volume)} replaces a stopped or unreachable instance.
-        The replaced instance's volumes are detached and keep their data.
+        {shared_by
+          ? `This volume replaces '${volume.path}' of ${service}, whose services must be stopped or unreachable.`
+          : `A new instance of ${service} on ${hostOf(volume)} replaces a stopped or unreachable instance.`}{" "}
+        The replaced volumes are detached and keep their data.
       </p>
       <div>
         {choices.length > 1 && (

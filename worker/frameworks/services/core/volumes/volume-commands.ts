@@ -17,6 +17,7 @@ import { parentOf } from "../../model/ids.ts";
 import type { Command, Reply } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
 import { memberInId, stopInstance } from "../instances/instances.ts";
+import { obstacleOf } from "../placing/reach.ts";
 import type { InstanceRow, ServiceRow, StrayRow, VolumeSize } from "../rows.ts";
 import {
   definitionOf,
@@ -39,7 +40,7 @@ import {
   sharedToReplace,
   writersOf,
 } from "./replacing.ts";
-import { holderOf, isShared, usersOf } from "./shared-rows.ts";
+import { holderOf, isShared, siblingsOf, usersOf } from "./shared-rows.ts";
 import { endStray, ownedOfStray } from "./strays.ts";
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./volumes.ts";
 
@@ -103,12 +104,8 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
     return conflict(
       `Service '${id}' already has a pending volume on ${waiting.hostname}. See: rimrock volume list --service ${isShared(waiting) ? parentOf(id) : id}`,
     );
-  const left = isTemporary && leftBehind(state, service, agentId);
-  if (left)
-    return conflict(
-      `Service '${left}' mounts these shared volumes, and has volumes of its own that would stay behind. ` +
-        `Move each with 'rimrock volume create', 'upload' and 'attach'.`,
-    );
+  const hopeless = isTemporary && moveRefusal(state, service, command);
+  if (hopeless) return hopeless;
   const request = { agentId, hostname, member, author: authorOf(caller) };
   const own = isResident(spec) ? [requestVolumes(turn, service, request)] : [];
   const rows = [...own, ...requestReplacements(turn, service, request)];
@@ -119,6 +116,24 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
     state.strays.put({ ...row, batch: rows[1]?.id, isTemporary });
   }
   return ok({ volumeKeys: rows.map((it) => it.id) });
+}
+
+/** What would make a move or restore fail only after all data has been copied. */
+function moveRefusal(
+  state: State,
+  service: ServiceRow,
+  { agentId, hostname }: Of<"CREATE_VOLUMES">,
+): Reply | undefined {
+  const { id, spec } = service;
+  const left = leftBehind(state, service, agentId);
+  if (left)
+    return conflict(
+      `Service '${left}' mounts these shared volumes, and has volumes of its own that would stay behind. ` +
+        `Move each with 'rimrock volume create', 'upload' and 'attach'.`,
+    );
+  const obstacle = siblingsOf(state, spec).length > 1 && obstacleOf(state, spec)(agentId);
+  if (obstacle) return conflict(`Agent ${hostname} is ${obstacle}. Choose another agent.`);
+  return isResident(spec) ? lockRefusal(state, id) : undefined;
 }
 
 function mayReplace(state: State, caller: Caller, volumes: readonly StrayRow[]): boolean {
