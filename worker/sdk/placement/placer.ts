@@ -13,7 +13,7 @@ import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./fail
 import { type Constraint, constraintText, type Needs } from "./needs.ts";
 import { type Leftovers, roomFor } from "./packing.ts";
 import type { Misfit, Rejections } from "./reasons.ts";
-import type { Holder } from "./reservations.ts";
+import { type Holder, persistenceId } from "./reservations.ts";
 import { findVolume, type Share, takeShare, usableResources } from "./share.ts";
 import { fieldOf, type Site } from "./site.ts";
 
@@ -72,6 +72,8 @@ export interface Claim {
         readonly volumes: "NEW" | "EXISTING";
         /** Fits what it has reserved to the needs: see `Share.isResizing`. */
         readonly resizes?: boolean | undefined;
+        /** With EXISTING: the ids of the volumes that it has. Any others are created. */
+        readonly volumeIds?: readonly string[] | undefined;
       }
     | undefined;
 }
@@ -294,7 +296,11 @@ function roleMisfit(lot: Lot, needs: Needs, holder: Holder | undefined): Misfit 
 
 function volumeMisfit(lot: Lot, needs: Needs, holder: Holder): Misfit | undefined {
   const usable = usableResources(lot.resources, needs, holder);
-  const missing = needs.volumes?.find((volume) => !findVolume(usable, volume, holder));
+  const isHeld = (path: string) =>
+    holder.volumeIds?.includes(persistenceId(holder.key, path)) ?? true;
+  const missing = needs.volumes?.find(
+    (volume) => isHeld(volume.containerPath) && !findVolume(usable, volume, holder),
+  );
   const reason = "NoCorrespondingReservationFound";
   return missing && { reason, phrase: `missing the persistent volume '${missing.containerPath}'` };
 }

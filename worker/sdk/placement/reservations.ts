@@ -14,6 +14,7 @@ export interface Holder {
   readonly principal: string | undefined;
   /** Its volumes take the sizes in its needs, and what it no longer needs is unreserved. */
   readonly resizes?: boolean | undefined;
+  readonly volumeIds?: readonly string[] | undefined;
 }
 
 export function persistenceId(key: string, containerPath: string): string {

@@ -29,7 +29,7 @@ export interface Share {
   readonly volumes: readonly mesos.Resource[];
   /** The RESERVE and CREATE that have to precede the launch. */
   readonly preparations: readonly mesos.OfferOperation[];
-  /** The preparations resize a volume, which can only be used on a later offer. */
+  /** The preparations resize or add a volume, which can only be used on a later offer. */
   readonly isResizing?: true | undefined;
 }
 
@@ -105,7 +105,10 @@ export function takeShare(
     ...stock.rest().filter((it) => !isSurplus(it)),
     ...resources.filter((it) => !touched.has(it)),
   ];
-  return ok({ share: { parts, volumes, preparations, ...(resize && { isResizing: true }) }, rest });
+  return ok({
+    share: { parts, volumes, preparations, ...(holder?.resizes && !trims && { isResizing: true }) },
+    rest,
+  });
 }
 
 /** The holder's own resources, then the role's, then unreserved ones. */

@@ -94,7 +94,8 @@ export function rollback(asking: Asking<"POST /services/rollback">): Promise<Cha
   return apply(visit, how, () => {
     const service = serviceNamed(visit, id);
     const spec = version ? versionNamed(visit, service, version).spec : previous(visit, service);
-    return { change: changeTo(visit, spec), isRollBack: true };
+    const change = valid(changeSpecs([spec], { ...readingOf(visit), isRollBack: true }));
+    return { change, isRollBack: true };
   });
 }
 

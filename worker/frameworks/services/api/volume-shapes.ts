@@ -12,7 +12,7 @@ import { definitionOf, instancesOfService, ownedOf, straysOf } from "../core/sel
 import type { State } from "../core/state.ts";
 import { isOnLostAgent, isShared, mountedBy, usersOf } from "../core/volumes/shared-rows.ts";
 import { ownedOfStray } from "../core/volumes/strays.ts";
-import { volumeSizesOf } from "../core/volumes/volumes.ts";
+import { heldSizesOf } from "../core/volumes/volumes.ts";
 import { parentOf } from "../model/ids.ts";
 import { timeOf } from "./shapes.ts";
 
@@ -49,7 +49,7 @@ function ofInstance(state: State, instance: InstanceRow): readonly OwnedVolume[]
   const atRest: VolumeState = service ? "idle" : "kept";
   const isCreating = !launch && !reservation.isConfirmed && instance.incarnation === 0;
   const isAway = lostSinceMs !== undefined && !instance.isDrained;
-  return shown(volumeSizesOf(definition.spec), ownedOf(definition), {
+  return shown(heldSizesOf(instance, definition.spec), ownedOf(definition), {
     service: serviceId,
     instance_id: id,
     member,

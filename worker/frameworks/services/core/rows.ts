@@ -267,6 +267,8 @@ export interface Reservation {
   readonly role: string;
   /** Persistence ids, in the order of the definition's persistent volumes. */
   readonly volumeIds: readonly string[];
+  /** Set once volumes were added or attached: after a rollback, the definition lacks some. */
+  readonly volumes?: readonly VolumeSize[] | undefined;
   /** An offer or a task has shown that the agent has it. */
   readonly isConfirmed: boolean;
 }

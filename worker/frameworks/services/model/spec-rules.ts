@@ -54,7 +54,7 @@ export function* specProblems(spec: RunSpec, reading: Reading): Problems {
   yield* privateNetworkProblems(spec);
   yield* hostProblems(spec, reading);
   if (spec.rimrock.placement === "pack") yield* packingProblems(spec);
-  if (stored !== undefined) yield* updateProblems(stored, spec, dialect);
+  if (stored !== undefined) yield* updateProblems(stored, spec, reading);
 }
 
 function marathonProblems(spec: RunSpec | undefined) {
@@ -158,7 +158,11 @@ function* packingProblems(spec: RunSpec): Problems {
 
 const NEW_SERVICE = "If you need to make this change, please create a new service.";
 
-function* updateProblems(before: RunSpec, after: RunSpec, dialect: Reading["dialect"]): Problems {
+function* updateProblems(
+  before: RunSpec,
+  after: RunSpec,
+  { dialect, isRollBack }: Reading,
+): Problems {
   const changes = (part: (spec: RunSpec) => unknown) => !isSameJson(part(before), part(after));
   if (changes(({ rimrock }) => rimrock.set === undefined)) {
     yield [
@@ -169,11 +173,17 @@ function* updateProblems(before: RunSpec, after: RunSpec, dialect: Reading["dial
   if (!isResident(before) && !isResident(after)) return;
   // Marathon refuses to resize. A mount disk is taken whole, so its volume has a fixed size.
   const resizes = dialect !== "MARATHON";
+  const has = (spec: RunSpec, path: string) =>
+    persistentVolumesOf(spec).some((it) => it.containerPath === path);
+  const isFixed = (path: string) =>
+    !resizes || (has(before, path) && (!isRollBack || has(after, path)));
   const layoutOf = (spec: RunSpec) =>
-    persistentVolumesOf(spec).map((each) => [
-      each.containerPath,
-      resizes && each.type !== "mount" ? { ...each, size: undefined } : each,
-    ]);
+    persistentVolumesOf(spec)
+      .filter((it) => isFixed(it.containerPath))
+      .map((each) => [
+        each.containerPath,
+        resizes && each.type !== "mount" ? { ...each, size: undefined } : each,
+      ]);
   if (changes((spec) => Object.fromEntries(layoutOf(spec)))) {
     yield [
       "",
@@ -184,10 +194,11 @@ function* updateProblems(before: RunSpec, after: RunSpec, dialect: Reading["dial
     if (resizes)
       yield [
         "",
-        "Only the size of a persistent volume can be changed, and volumes of type 'mount' (a whole dedicated disk) cannot be resized",
+        "Persistent volumes can be added and resized, but not removed or renamed. Volumes of type 'mount' (a whole dedicated disk) cannot be resized",
       ];
     return;
   }
+  if (changes(isResident)) return;
   const fixed = (what: string, forApps: string = what) =>
     isPod(after)
       ? `${what} cannot be updated if a pod has persistent volumes`

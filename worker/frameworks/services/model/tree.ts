@@ -17,6 +17,8 @@ export interface Tree {
 
 export interface Reading {
   readonly dialect: Dialect;
+  /** It may take away a volume that an update has added. The data is kept. */
+  readonly isRollBack?: boolean | undefined;
   readonly tree: Tree;
   /** For a service that names no role, outside a group that enforces one. */
   readonly defaultRole: string;

@@ -90,7 +90,12 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
   const tree = changedTree(treeOf(state), frame);
   // Others may have taken an id, or added a dependency, in the meantime.
   const specs = restored.map(({ spec }) => spec);
-  const checked = changeSpecs(specs, { dialect: "MARATHON", tree, defaultRole: "*" });
+  const checked = changeSpecs(specs, {
+    dialect: "MARATHON",
+    tree,
+    defaultRole: "*",
+    isRollBack: true,
+  });
   if (!checked.ok) return err(refusalText(checked.error));
   const change = { ...frame, specs, groups: [...frame.groups, ...checked.value.groups] };
   const takeover =

@@ -1,6 +1,6 @@
 /** Places one service's waiting instances on a batch of offers. */
 
-import { sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import { isResident, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { precedes } from "../../../../sdk/placement/candidates.ts";
 import type { Failures } from "../../../../sdk/placement/failures.ts";
 import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";
@@ -19,7 +19,7 @@ import { needsOf } from "../../model/needs.ts";
 import { isInProject } from "../../model/project.ts";
 import { failedLaunches } from "../instances/backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "../instances/fleet.ts";
-import { dropUnreserved, hasVolumes, putInstance, stagedLaunch } from "../instances/instances.ts";
+import { dropUnreserved, putInstance, stagedLaunch } from "../instances/instances.ts";
 import { restartPolicyOf } from "../instances/offline-mode.ts";
 import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
@@ -254,8 +254,13 @@ function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
 
 function claimOf({ definition: { spec }, homeId }: Placing, instance: InstanceRow): Claim {
   const { id: key, site, reservation } = instance;
-  const volumes = reservation?.isConfirmed && hasVolumes(instance) ? "EXISTING" : "NEW";
-  const held = { key, volumes, resizes: volumes === "EXISTING" } as const;
+  const volumes = reservation?.isConfirmed && isResident(spec) ? "EXISTING" : "NEW";
+  const held = {
+    key,
+    volumes,
+    resizes: volumes === "EXISTING",
+    volumeIds: reservation?.volumeIds,
+  } as const;
   return { agentId: site?.agentId ?? homeId, reservation: reserves(spec) ? held : undefined };
 }
 

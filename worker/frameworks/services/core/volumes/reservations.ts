@@ -13,7 +13,7 @@ import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
 import type { Fleet } from "../instances/fleet.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { createInstance, memberInId, putInstance, removeInstance } from "../instances/instances.ts";
-import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
+import type { InstanceRow, InstanceSite, Reservation, VolumeSize } from "../rows.ts";
 import { definitionOf, instancesOfService, rowsOf, straysOf } from "../selectors.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { hasStoppingUsers, isShared } from "./shared-rows.ts";
@@ -33,7 +33,8 @@ export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
   for (const holding of holdings) {
     const instance = state.instances.get(holding.key);
     if (instance === undefined) reviewOrphan(turn, pool, holding);
-    else if (instance.launch === undefined) confirm(turn, instance, holding);
+    else if (instance.launch === undefined)
+      confirm(turn, withAdded(turn, pool, instance, holding), holding);
   }
   for (const { key } of holdings) turn.offeredKeys.add(key);
   for (const role of pool.roles()) {
@@ -47,6 +48,27 @@ export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
       else if (isGone) state.releases.delete(release.id);
     }
   }
+}
+
+/** A volume that a service has gained counts from the offer that shows it. No launch precedes that. */
+function withAdded(
+  turn: Turn,
+  pool: OfferPool<Author>,
+  instance: InstanceRow,
+  holding: Holding,
+): InstanceRow {
+  const { reservation } = instance;
+  if (!reservation || !holdsAll(holding, reservation)) return instance;
+  if (holding.volumeIds.length === reservation.volumeIds.length) return instance;
+  const added = { volumeIds: holding.volumeIds, volumes: sizesIn(pool, holding) };
+  return putInstance(turn, { ...instance, reservation: { ...reservation, ...added } });
+}
+
+function sizesIn(pool: OfferPool<Author>, holding: Holding): readonly VolumeSize[] {
+  return pool.volumesOf(holding).map(({ disk, scalar }) => ({
+    path: disk?.volume?.container_path ?? "",
+    sizeMb: scalar?.value ?? 0,
+  }));
 }
 
 /** An instance follows its data, also to an agent that has returned under a new id. */
@@ -82,10 +104,7 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
     return;
   }
   if (adopt(turn, serviceId, holding)) return;
-  const volumes = pool.volumesOf(holding).map(({ disk, scalar }) => ({
-    path: disk?.volume?.container_path ?? "",
-    sizeMb: scalar?.value ?? 0,
-  }));
+  const volumes = sizesIn(pool, holding);
   const seen = { agentId, hostname, volumes, pending: undefined };
   if (isSameJson(known, { ...known, ...seen })) return;
   if (isShared({ serviceId })) wakeGroup(turn, parentOf(serviceId));

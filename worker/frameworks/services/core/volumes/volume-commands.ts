@@ -219,7 +219,9 @@ function findReplaced(
   if (deploying) return deploying;
   const { spec } = service;
   const pathsOf = (sizes: readonly VolumeSize[]) => sizes.map(({ path }) => path).sort();
-  if (spec.role !== role || !isSameJson(pathsOf(volumes), pathsOf(volumeSizesOf(spec))))
+  const isUsable =
+    isResident(spec) && volumeSizesOf(spec).every(({ path }) => pathsOf(volumes).includes(path));
+  if (spec.role !== role || !isUsable)
     return conflict(
       `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. ` +
         `Copy the data with 'rimrock volume download' and 'upload'.`,

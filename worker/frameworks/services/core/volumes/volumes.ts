@@ -6,7 +6,11 @@
  * detached: they have a stray row, which `attach` turns into an instance again.
  */
 
-import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import {
+  isResident,
+  persistentVolumesOf,
+  type RunSpec,
+} from "../../../../protocol/services/run-spec.ts";
 import type { OfferPool } from "../../../../sdk/placement/offer-pool.ts";
 import type { Verdict } from "../../../../sdk/placement/reasons.ts";
 import { persistenceId } from "../../../../sdk/placement/reservations.ts";
@@ -35,6 +39,17 @@ export function volumeSizesOf(spec: RunSpec): readonly VolumeSize[] {
   return persistentVolumesOf(spec).map(({ containerPath: path, size }) => ({ path, sizeMb: size }));
 }
 
+/** Those that the instance has, with their sizes in `spec`. */
+export function heldSizesOf(
+  { id, reservation }: InstanceRow,
+  spec: RunSpec,
+): readonly VolumeSize[] {
+  const sizes = [...volumeSizesOf(spec), ...(reservation?.volumes ?? [])];
+  return (reservation?.volumeIds ?? []).flatMap(
+    (held) => sizes.find(({ path }) => persistenceId(id, path) === held) ?? [],
+  );
+}
+
 /** Its volumes may hold data, and nobody has asked to destroy them. */
 export function mayHaveData(instance: InstanceRow): boolean {
   const { goal, incarnation, reservation } = instance;
@@ -46,21 +61,25 @@ export function instancesWithData(state: State, serviceId: string): readonly Ins
   return instancesOfService(state, serviceId).filter(mayHaveData);
 }
 
-/** Whether instances of `after` can run on the volumes of `before`. Sizes may differ. */
+/** Whether instances of `after` can run on the volumes of `before`. It may resize and add some. */
 export function takesVolumesOf(after: RunSpec, before: RunSpec): boolean {
-  const layoutOf = (spec: RunSpec) => [
-    spec.role,
-    spec.rimrock.set === undefined,
-    Object.fromEntries(persistentVolumesOf(spec).map((it) => [it.containerPath, it.type])),
-  ];
-  return isSameJson(layoutOf(after), layoutOf(before));
+  const kindOf = (spec: RunSpec) => [spec.role, spec.rimrock.set === undefined];
+  const types = new Map(persistentVolumesOf(after).map((it) => [it.containerPath, it.type]));
+  const hasAll = persistentVolumesOf(before).every((it) => types.get(it.containerPath) === it.type);
+  return hasAll && isSameJson(kindOf(after), kindOf(before));
 }
 
 /** A removed service may come back with other volumes, or in another role. */
 export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): void {
   for (const instance of unsettled) {
     const { goal, serviceId, version } = instance;
-    if (goal !== "STOPPED" || version >= definition.createdAt || !hasVolumes(instance)) continue;
+    if (!hasVolumes(instance)) continue;
+    // The update that gave the service its first volume was rolled back.
+    if (!isResident(definition.spec) && !instance.launch) {
+      detach(turn, instance);
+      continue;
+    }
+    if (goal !== "STOPPED" || version >= definition.createdAt) continue;
     const { spec } = definitionAt(turn.state, serviceId, version);
     if (!takesVolumesOf(definition.spec, spec)) detach(turn, instance);
   }
@@ -85,7 +104,7 @@ export function detach(turn: Turn, instance: InstanceRow): void {
     hostname: site.hostname,
     role: reservation.role,
     owned: ownedOf(definition),
-    volumes: volumeSizesOf(definition.spec),
+    volumes: heldSizesOf(instance, definition.spec),
     incarnation,
   });
 }
@@ -152,7 +171,7 @@ export function attach(
     goal: replaced?.goal === "RUNNING" ? "RUNNING" : "STOPPED",
     incarnation,
     site: { agentId, hostname, hostPorts: [] },
-    reservation: { role, volumeIds, isConfirmed: true },
+    reservation: { role, volumeIds, volumes, isConfirmed: true },
     lostSinceMs: agent === undefined || agent.isLost ? nowMs : undefined,
     // It starts on data, so it must not introduce itself as a new member.
     firstRunMs: member === undefined ? undefined : nowMs,

@@ -1,11 +1,6 @@
 /** The task of an app's instance. */
 
-import {
-  APP_TASK,
-  isPod,
-  persistentVolumesOf,
-  portsOf,
-} from "../../../../protocol/services/run-spec.ts";
+import { APP_TASK, isPod, portsOf } from "../../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { isRunning, shownState, taskHealth } from "../../core/instances/instance-facts.ts";
 import type { Failure, InstanceRow, Task } from "../../core/rows.ts";
@@ -68,10 +63,10 @@ export function ipAddressesJson({ ipAddresses }: Task) {
   }));
 }
 
-export function localVolumesJson({ instance, spec }: InstanceSnapshot) {
-  return (instance.reservation?.volumeIds ?? []).map((persistenceId, index) => ({
+export function localVolumesJson({ instance }: InstanceSnapshot) {
+  return (instance.reservation?.volumeIds ?? []).map((persistenceId) => ({
     runSpecId: instance.serviceId,
-    containerPath: persistentVolumesOf(spec)[index]?.containerPath,
+    containerPath: persistenceId.slice(persistenceId.indexOf("#") + 1),
     uuid: instance.id.slice(-UUID_LENGTH),
     persistenceId,
   }));
