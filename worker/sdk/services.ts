@@ -141,7 +141,10 @@ export class Services extends RouteGroup {
    */
   delete(
     id: string,
-    options: ChangeOptions & { readonly volumes?: boolean | undefined } = {},
+    options: ChangeOptions & {
+      readonly volumes?: boolean | undefined;
+      readonly keep_volumes?: boolean | undefined;
+    } = {},
   ): Promise<Changed> {
     return this.routes.call("POST /services/delete", { ...options, id });
   }

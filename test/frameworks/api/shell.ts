@@ -50,7 +50,9 @@ export async function openShell(options: ClusterOptions = {}) {
     if (answer !== undefined)
       Object.assign(keyboard, { isTerminal: true, window: { rows: 24, columns: 80 } });
     Object.assign(keyboard, { isRedirected: input !== undefined });
-    keyboard.type(answer ?? JSON.stringify(input) ?? "");
+    // A terminal delivers one line at a time.
+    for (const line of (answer ?? JSON.stringify(input) ?? "").split(/(?<=\n)/))
+      keyboard.type(line);
     keyboard.end();
     const printed = { out: "", err: "" };
     let onPrint = (): void => {};

@@ -81,6 +81,24 @@ describe("removal", () => {
     expect([await shell.inUse(), shell.onDisk()]).toEqual([before, before]);
   });
 
+  test("service delete --keep-volumes leaves them for the next deployment", async () => {
+    const shell = await setUp();
+    const before = await shell.inUse();
+    expect((await shell.run("delete /t --keep-volumes --volumes")).err).toContain("not both");
+    expect((await shell.run("delete /t --keep-volumes")).out).toContain("Keeps 1 persistent");
+    await shell.deploy(db());
+    expect(await shell.inUse()).toEqual(before);
+  });
+
+  test.each([
+    ["\n", 1],
+    ["n\n", 0],
+  ])("the answer %j to the prompt keeps %i volumes", async (first, kept) => {
+    const shell = await setUp();
+    expect((await shell.run("delete /t/db", { answer: `${first}y\n` })).err).toContain("[Y/n]");
+    expect([shell.cluster.tasks().length, shell.onDisk().length]).toEqual([0, kept]);
+  });
+
   test("service delete and a group of Marathon's API destroy volumes", async () => {
     const { cluster, ...shell } = await setUp();
     expect((await shell.run("delete /t/db")).out).toMatch(/Destroys 1 persistent volume/);

@@ -142,6 +142,11 @@ export const journeys: Journeys = {
     await panel("Recent changes").getByText("Created").waitFor();
     expect(await page.content()).not.toContain("hunter2");
     await inspect("service-database");
+    await page.getByRole("button", { name: "Delete…" }).click();
+    await page.getByText("Keeps 1 persistent volume").waitFor();
+    await inspect("service-delete-keep");
+    await page.getByLabel("Keep its volumes").uncheck();
+    await page.getByText("Destroys 1 persistent volume").waitFor();
     await services.delete("/ledger/db", { force: true });
     await secrets.remove("ledger/password");
   },

@@ -93,9 +93,12 @@ export interface ServiceRoutes {
     query: ServiceChange & OfVersion;
     response: services.Changed;
   };
-  /** Delete a service or a group, with its versions and volumes */
+  /** Delete a service or a group, with its instances' volumes unless `keep_volumes` is set */
   "POST /services/delete": {
-    query: ServiceChange & { readonly volumes?: boolean | undefined };
+    query: ServiceChange & {
+      readonly volumes?: boolean | undefined;
+      readonly keep_volumes?: boolean | undefined;
+    };
     response: services.Changed;
   };
   /** Kill instances, orphaned tasks or orphaned volumes */

@@ -6,7 +6,7 @@ import type {
   Plan,
 } from "../../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
-import { canAsk, confirmOrFail, yesFlag } from "../../toolkit/change.ts";
+import { ask, canAsk, confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -18,7 +18,7 @@ import {
 } from "../../toolkit/command.ts";
 import { readDefinitions, registryFlag } from "../../toolkit/definition-file.ts";
 import { lastOf } from "../../toolkit/names.ts";
-import { printJson } from "../../toolkit/print.ts";
+import { printable, printJson } from "../../toolkit/print.ts";
 import { openSpareConnections } from "../../toolkit/spare-connections.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { printPlan } from "./plan-text.ts";
@@ -231,16 +231,28 @@ export const remove = defineCommand({
     "Its versions are kept for 30 days. Shared volumes are kept, unless you add --volumes.",
   flags: {
     volumes: { kind: "switch", help: "also destroy shared volumes that no other service uses" },
+    "keep-volumes": { kind: "switch", help: "keep all volumes; deploying again reattaches them" },
     ...changeFlags,
     ...yesFlag,
   },
   operands: serviceOperand,
   examples: ["rimrock service delete web", "rimrock service delete /shop --plan"],
-  run: (values, context) =>
-    change(context, values, (how) =>
-      context.operator.services.delete(serviceIn(context), {
-        ...how,
-        volumes: values.volumes || undefined,
-      }),
-    ),
+  run: async (values, context) => {
+    const { services } = context.operator;
+    const id = serviceIn(context);
+    const volumes = values.volumes || undefined;
+    const isOpen = !volumes && !values.yes && !values.plan && canAsk(context);
+    const keep_volumes =
+      values["keep-volumes"] || (isOpen && (await asksToKeep(context, id))) || undefined;
+    return await change(context, values, (how) =>
+      services.delete(id, { ...how, volumes, keep_volumes }),
+    );
+  },
 });
+
+async function asksToKeep(context: CommandContext, id: string): Promise<boolean> {
+  const { plan } = await context.operator.services.delete(id, { plan: true });
+  if (!plan.services.some((service) => service.destroys_data)) return false;
+  const answer = await ask(context, `Keep the persistent volumes of ${printable(id)}? [Y/n] `);
+  return !/^\s*no?\s*$/i.test(answer ?? "");
+}

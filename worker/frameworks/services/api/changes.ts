@@ -101,7 +101,9 @@ export function rollback(asking: Asking<"POST /services/rollback">): Promise<Cha
 
 export function remove(asking: Asking<"POST /services/delete">): Promise<Changed> {
   const { env: visit } = asking;
-  const { id: given, volumes, ...how } = parametersOf(asking, { ...OF_ONE, volumes: truth });
+  const table = { ...OF_ONE, volumes: truth, keep_volumes: truth };
+  const { id: given, volumes, keep_volumes, ...how } = parametersOf(asking, table);
+  if (volumes && keep_volumes) refuse(400, "Use --volumes or --keep-volumes, not both.");
   const id = idOf(given);
   // A script with an unset variable would send "/".
   if (id === ROOT)
@@ -120,6 +122,7 @@ export function remove(asking: Asking<"POST /services/delete">): Promise<Changed
     );
   return apply(visit, how, () => ({
     destroysShared: volumes,
+    keepsVolumes: keep_volumes,
     change: groupOf(visit.state(), id)
       ? removeGroup(id, treeOf(visit.state()))
       : { ...NO_CHANGE, removedSpecs: [serviceNamed(visit, id).id] },

@@ -2,7 +2,7 @@
 
 import { useState } from "hono/jsx/dom";
 import type { Deployment, Service } from "../../../protocol/services/answers.ts";
-import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, isResident } from "../../../protocol/services/run-spec.ts";
 import { asEntered } from "../../../sdk/paths.ts";
 import { send } from "../../client/api.ts";
 import { pageLink, serviceLink } from "../../client/links.ts";
@@ -21,14 +21,14 @@ export function serviceActions(service: Service): readonly PageAction[] {
     keys: [key],
     run,
   });
-  const planned = (label: string, verb: "restart" | "delete", next: string) => () =>
+  const restart = () =>
     openDialog(
-      `${label} ${id}?`,
+      `Restart ${id}?`,
       <Planned
-        label={label}
-        request={(options) => send(`POST /services/${verb}`, { id, ...options })}
-        command={["service", verb, id]}
-        onDone={() => navigate(next)}
+        label="Restart"
+        request={(options) => send("POST /services/restart", { id, ...options })}
+        command={["service", "restart", id]}
+        onDone={() => navigate(serviceLink(id))}
       />,
     );
   // A pool's count cannot be set: it can only be stopped and started.
@@ -49,13 +49,33 @@ export function serviceActions(service: Service): readonly PageAction[] {
   return [
     action("Edit", "e", () => openEditor(service)),
     scaleAction,
-    action("Restart", "r", planned("Restart", "restart", serviceLink(id))),
+    action("Restart", "r", restart),
     action("Roll back", "b", () => confirmRollBack(id)),
     {
-      ...action("Delete", "X", planned("Delete", "delete", pageLink("services"))),
+      ...action("Delete", "X", () => openDialog(`Delete ${id}?`, <Delete service={service} />)),
       isDestructive: true,
     },
   ];
+}
+
+function Delete({ service: { id, definition } }: { readonly service: Service }) {
+  const [keeps, setKeeps] = useState(isResident(definition));
+  const query = { id, keep_volumes: keeps || undefined };
+  return (
+    <Planned
+      label="Delete"
+      request={(options) => send("POST /services/delete", { ...query, ...options })}
+      command={["service", "delete", id, ...(keeps ? ["--keep-volumes"] : [])]}
+      onDone={() => navigate(pageLink("services"))}
+    >
+      {isResident(definition) && (
+        <label>
+          <input type="checkbox" checked={keeps} onChange={() => setKeeps(!keeps)} /> Keep its
+          volumes
+        </label>
+      )}
+    </Planned>
+  );
 }
 
 function Scale({ service: { id, definition } }: { readonly service: Service }) {
