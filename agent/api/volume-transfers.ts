@@ -1,5 +1,5 @@
 /**
- * Downloads and uploads volumes, for calls through the link. The master's side has authorized them.
+ * Downloads, uploads and measures volumes. The master's side has authorized these calls.
  *
  * An upload is unpacked beside the volume, and replaces it only once it is complete and on disk.
  * It may come in several calls, because a request to a Worker has a limited size.
@@ -12,18 +12,22 @@ import { agentErrors, volumeErrors } from "../../worker/api/agent-errors.ts";
 import type { Answer, ErrorAnswer } from "../../worker/api/answer.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
-import type { Uploaded } from "../../worker/protocol/services/volumes.ts";
+import type { Uploaded, VolumeUsage } from "../../worker/protocol/services/volumes.ts";
 import { err, type Result } from "../../worker/std/result.ts";
+import { measureFolder } from "../containerizer/disk-watch.ts";
 import { removeTree, runProgram } from "../containerizer/host/programs.ts";
 import { type VolumeName, volumeKey } from "../core/rows.ts";
 import type { LinkedRequest } from "../shell/linked-call.ts";
 import type { Log } from "../shell/log.ts";
 import { packFolder, type Unpacked, unpackArchive } from "../shell/volume-archive.ts";
-import { makeScratchFolder, makeVolume, replaceVolume } from "../shell/volumes.ts";
+import { makeScratchFolder, makeVolume, replaceVolume, volumePath } from "../shell/volumes.ts";
 import type { AgentAnswer } from "./exchange.ts";
 
 /** An upload whose next part does not come in this time is dropped. */
 const IDLE_MS = 300_000;
+/** A measurement is reused, so that a polling client keeps the disk busy for 1% of the time. */
+const REUSE_FACTOR = 100;
+const REUSE_MAX_MS = 600_000;
 
 export interface VolumeFacts {
   readonly workDirectory: string;
@@ -47,13 +51,16 @@ export class VolumeTransfers {
   readonly #facts: VolumeFacts;
   /** By `volumeKey`. A new upload ends the one before. */
   readonly #uploads = new Map<string, Upload>();
+  /** Bytes, by folder. */
+  readonly #measured = new Map<string, Promise<number | undefined>>();
 
   constructor(facts: VolumeFacts) {
     this.#facts = facts;
   }
 
   async answer(asked: link.VolumeCall, call: Call): Promise<AgentAnswer> {
-    const volume = { role: asked.role, persistenceId: asked.persistence_id };
+    const volume = { role: asked.role, persistenceId: asked.measured_id ?? asked.persistence_id };
+    if (asked.measured_id !== undefined) return await this.#measure(volume);
     if (asked.upload === undefined) return this.#download(volume, asked);
     const answer = await this.#takePart(volume, asked.upload, call);
     // The platform may lose the response to a request that is not read to its end.
@@ -66,6 +73,24 @@ export class VolumeTransfers {
     if (state === "RECOVERING") return agentErrors.RECOVERING();
     if (state === "MISSING") return volumeErrors.VOLUME_MISSING(volume.persistenceId);
     return state === "IN_USE" && !is_live ? volumeErrors.VOLUME_IN_USE() : undefined;
+  }
+
+  async #measure(volume: VolumeName): Promise<Answer> {
+    const refused = this.#refusal(volume, { is_live: true });
+    if (refused !== undefined) return refused;
+    const folder = volumePath(this.#facts.workDirectory, volume);
+    if (!folder.ok) return volumeErrors.VOLUME_FAILED(folder.error);
+    const { value: path } = folder;
+    const startMs = performance.now();
+    const forgetLater = (): void => {
+      const ms = Math.min(REUSE_MAX_MS, REUSE_FACTOR * (performance.now() - startMs));
+      setTimeout(() => this.#measured.delete(path), ms).unref();
+    };
+    if (!this.#measured.has(path))
+      this.#measured.set(path, measureFolder(path).finally(forgetLater));
+    const bytes = await this.#measured.get(path);
+    if (bytes === undefined) return volumeErrors.VOLUME_FAILED(`du cannot measure ${path}`);
+    return json({ used_mb: bytes / 1_048_576 });
   }
 
   #download(volume: VolumeName, asked: link.VolumeCall): AgentAnswer {
@@ -194,7 +219,7 @@ async function skipRest(body: Call["body"]): Promise<void> {
   }
 }
 
-function json(uploaded: Uploaded): Answer {
+function json(body: Uploaded | VolumeUsage): Answer {
   const headers = { "Content-Type": "application/json" };
-  return { status: 200, headers, body: JSON.stringify(uploaded) };
+  return { status: 200, headers, body: JSON.stringify(body) };
 }

@@ -86,6 +86,7 @@ test(
       "GET /session/begin 404",
       "GET /session/callback 401",
       // No service of the lab has a volume.
+      "GET /volumes/usage 404",
       "GET /volumes/archive 404",
       "PUT /volumes/archive 404",
     ]);

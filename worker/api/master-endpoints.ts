@@ -215,6 +215,11 @@ export const masterEndpoints = {
   "/services/endpoints/*": { ...definitions("services"), permission: may("READ_ENDPOINTS") },
   "/services/network/*": { kind: "CHANGE", builtIn: "services", permission: may("REGISTER_AGENT") },
   "/services/*": definitions("services"),
+  "/volumes/usage": {
+    kind: "READ",
+    permission: sees("VIEW_FRAMEWORK", "VIEW_TASK"),
+    errors: [relayErrors, volumeErrors],
+  },
   "/volumes/archive": {
     kind: "STREAM",
     permission: BUILT_IN_CHANGE.permission,

@@ -33,7 +33,10 @@ export interface Success<T> extends Answer {
 export type Outcome<T> = Success<T> | ErrorAnswer;
 
 /** An agent writes its own response, which the edge passes on unread. */
-type Unread = RawRoute | `${string} /agent/:agent/${"upgrade" | "port-forward"}`;
+type Unread =
+  | RawRoute
+  | "GET /volumes/usage"
+  | `${string} /agent/:agent/${"upgrade" | "port-forward"}`;
 export type Reply<R extends EdgeRoute> = R extends Unread ? EdgeAnswer : Outcome<ResponseOf<R>>;
 export type Handler<R extends EdgeRoute> = (context: ContextOf<R>) => Reply<R> | Promise<Reply<R>>;
 export type Handlers = { readonly [R in EdgeRoute]: Handler<R> };

@@ -9,6 +9,7 @@ import type {
   VolumeFilter,
   Volumes as VolumeList,
   VolumePage,
+  VolumeUsage,
   VolumeUse,
 } from "../protocol/services/volumes.ts";
 import type { CallOptions } from "./master-client.ts";
@@ -27,6 +28,11 @@ export class Volumes extends RouteGroup {
   /** Returns a volume. With `use`, rejects unless the caller can perform that action on it now. */
   get(id: string, options: { use?: VolumeUse } & CallOptions = {}): Promise<Volume> {
     return this.routes.call("GET /volumes/volume", { ...options, id });
+  }
+
+  /** Asks a volume's agent how much disk space it uses. */
+  usage(id: string, options: CallOptions = {}): Promise<VolumeUsage> {
+    return this.routes.call("GET /volumes/usage", { ...options, id });
   }
 
   /** Creates empty, detached volumes for one instance of a service on the agent with ID `agent`. */

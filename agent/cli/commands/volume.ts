@@ -7,7 +7,12 @@ import { pipeline } from "node:stream/promises";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { statesHelp } from "../../../worker/sdk/views/states.ts";
 import { applicable, type Columns } from "../../../worker/sdk/views/view.ts";
-import { volumeStateViews } from "../../../worker/sdk/views/volume.ts";
+import {
+  type MeasuredVolume,
+  usedText,
+  volumeStateViews,
+  withUsage,
+} from "../../../worker/sdk/views/volume.ts";
 import { formatAmount } from "../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
@@ -37,7 +42,7 @@ const NAMING = `VOLUME is a name from "rimrock volume list", or the ID of a serv
 const oneVolume = { kind: "words", placeholder: "VOLUME" } as const;
 const volumeAndFile = { kind: "words", placeholder: "VOLUME FILE" } as const;
 
-export const volumeColumns: Columns<Volume> = {
+export const volumeColumns = {
   NAME: ({ name }) => name,
   STATE: ({ state }) => state,
   HOST: hostOf,
@@ -45,7 +50,7 @@ export const volumeColumns: Columns<Volume> = {
   MEMBER: ({ member }) => String(member ?? ""),
   BACKUP: ({ last_backup = "" }) => last_backup,
   REASON: ({ why = "" }) => why,
-};
+} satisfies Columns<Volume>;
 
 const list = defineList({
   name: "volume list",
@@ -64,12 +69,13 @@ const list = defineList({
   examples: ["rimrock volume list", "rimrock volume list --service /shop/db -o name"],
   run: async ({ service, agent }, context) => {
     const { operator } = context;
-    const { NAME, ...others } = volumeColumns;
-    return printListing(context, {
-      items: await allPages<"volumes", Volume>("volumes", (page) =>
-        operator.volumes.list({ service, agent, ...page }),
-      ),
-      columns: { ...(NAME && { NAME }), SERVICE: (volume) => volume.service, ...others },
+    const { NAME, STATE, HOST, SIZE, ...others } = volumeColumns;
+    const volumes = await allPages<"volumes", Volume>("volumes", (page) =>
+      operator.volumes.list({ service, agent, ...page }),
+    );
+    return printListing<MeasuredVolume>(context, {
+      items: context.output?.form === "name" ? volumes : await withUsage(operator, volumes),
+      columns: { NAME, SERVICE: (it) => it.service, STATE, HOST, SIZE, USED: usedText, ...others },
       wide: { ROLE: ({ role }) => role, SINCE: ({ since }) => since, ID: ({ id }) => id },
       empty: (service ?? agent) ? "no volumes match the filters" : "there are no volumes",
     });

@@ -137,6 +137,7 @@ const builtInRequests: Requests = {
   "/blobs/part": [put("", `${BLOB}&part=${EMPTY}`)],
   "/blobs/commit": [post({ parts: [], layers: [] }, BLOB)],
   "/blobs/prune": [post({}, `?role=${ROLE}`)],
+  "/volumes/usage": [get("?id=none")],
   "/volumes/archive": [get("?id=none"), put("", "?id=none")],
   "/volumes": [get()],
   "/runs": [get(), post({ command: "true", role })],

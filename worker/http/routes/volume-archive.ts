@@ -1,12 +1,13 @@
 /**
  * `/volumes/archive`: streams a volume's data between the caller and its agent. The services
  * framework knows whose volume it is, so it authorizes each request; the data does not pass it.
+ * `/volumes/usage` takes the same way.
  */
 
 import { entranceErrors } from "../../api/access-errors.ts";
 import { volumeErrors } from "../../api/agent-errors.ts";
 import { relayErrors } from "../../api/edge-errors.ts";
-import { BUILT_IN_CHANGE } from "../../api/master-endpoints.ts";
+import { BUILT_IN_CHANGE, masterEndpoints } from "../../api/master-endpoints.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { anyText, truth, wholeNumber } from "../../api/parameters.ts";
 import type { AgentId } from "../../protocol/ids.ts";
@@ -20,6 +21,10 @@ import { targetOf } from "../target.ts";
 const offset = wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER });
 
 export const volumeArchiveRoutes = {
+  "GET /volumes/usage": (context) => {
+    const query = readQuery(context, { id: anyText });
+    return query.ok ? transfer(context, { id: query.value.id }) : query.error;
+  },
   "GET /volumes/archive": (context) => {
     const query = readQuery(context, { id: anyText, live: truth });
     if (!query.ok) return query.error;
@@ -40,18 +45,19 @@ export const volumeArchiveRoutes = {
 
 interface Transfer {
   readonly id: string | undefined;
-  readonly use: VolumeUse;
+  /** Without it, the volume is only measured, which its viewers may do. */
+  readonly use?: VolumeUse;
   readonly part?: Pick<link.VolumeUpload, "key" | "offset" | "more">;
   readonly body?: ReadableStream<Uint8Array>;
 }
 
-async function transfer(
-  context: EdgeContext,
-  { id = "", use, part, body }: Transfer,
-): Promise<EdgeAnswer> {
+async function transfer(context: EdgeContext, asked: Transfer): Promise<EdgeAnswer> {
+  const { id = "", use, part, body } = asked;
   const { cluster, principal } = context.var;
-  const type = part ? (part.more ? "UPLOAD_VOLUME_PART" : "UPLOAD_VOLUME") : "DOWNLOAD_VOLUME";
-  const caller = await cluster.master.admit(principal, type, BUILT_IN_CHANGE.permission);
+  const reading = use ? "DOWNLOAD_VOLUME" : "GET_CONTAINERS";
+  const type = part ? (part.more ? "UPLOAD_VOLUME_PART" : "UPLOAD_VOLUME") : reading;
+  const { permission } = use ? BUILT_IN_CHANGE : masterEndpoints["/volumes/usage"];
+  const caller = await cluster.master.admit(principal, type, permission);
   if (!caller.ok) return refusedCall(caller.error);
   const { url } = context.req;
   const checked = await cluster.framework("services").request({
@@ -59,7 +65,7 @@ async function transfer(
     caller: caller.value,
     clusterUrl: new URL(url).origin + targetOf(url).prefix,
     method: "GET",
-    path: `/volumes/volume?${new URLSearchParams({ id, use })}`,
+    path: `/volumes/volume?${new URLSearchParams({ id, ...(use && { use }) })}`,
     headers: {},
   });
   if (checked.status === 403) await cluster.master.agentRefused(principal, type);
@@ -71,22 +77,10 @@ async function transfer(
   if (found === undefined) return relayErrors.AGENT_NOT_FOUND(agentId);
   if (typeof found !== "string" && "refused" in found) return refusedCall(found.refused);
   const relayId = typeof found === "string" ? found : found.relayId;
-  // A set-user-id file would give a tenant's task the rights of any user of the machine.
-  const keeps_set_id = caller.value.kind !== "framework";
   const call = {
     // An older agent sees only this, and answers 501.
     call: { type: "UNKNOWN" },
-    volume: {
-      role: volume.role,
-      persistence_id: volume.id,
-      is_live: use === "download-live",
-      // A shared volume may outgrow its reservation, and its backup must still be restorable.
-      upload: part && {
-        ...part,
-        size_mb: volume.shared_by ? Number.MAX_SAFE_INTEGER : volume.size_mb,
-        keeps_set_id,
-      },
-    },
+    volume: volumeCall(volume, asked, { isTenant: caller.value.kind === "framework" }),
     request_id: principal.requestId,
     ...(principal.proof && { proof: principal.proof }),
   } as const;
@@ -100,4 +94,21 @@ async function transfer(
   }
   await answer.body?.cancel();
   return volumeErrors.VOLUME_CALL_UNKNOWN({ id: agentId, hostname: volume.hostname ?? "" });
+}
+
+function volumeCall(
+  { role, id, shared_by, size_mb }: Volume,
+  { use, part }: Transfer,
+  { isTenant }: { isTenant: boolean },
+): link.VolumeCall {
+  // An agent that cannot measure finds no volume, instead of sending its archive.
+  if (use === undefined) return { role, persistence_id: "", measured_id: id };
+  const upload = part && {
+    ...part,
+    // A shared volume may outgrow its reservation, and an operator must be able to restore it.
+    size_mb: shared_by && !isTenant ? Number.MAX_SAFE_INTEGER : size_mb,
+    // A set-user-id file would give a tenant's task the rights of any user of the machine.
+    keeps_set_id: !isTenant,
+  };
+  return { role, persistence_id: id, is_live: use === "download-live", ...(upload && { upload }) };
 }

@@ -5,7 +5,7 @@ import type * as link from "../link/messages.ts";
 import type { ProbeQuery, ProbeResult } from "../probe.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
 import type * as rimrock from "../rimrock/operator.ts";
-import type { OfVolume, Uploaded, UploadPart } from "../services/volumes.ts";
+import type { OfVolume, Uploaded, UploadPart, VolumeUsage } from "../services/volumes.ts";
 import type { OutputStream } from "../task-output.ts";
 
 /** The IDs of a task and its framework. */
@@ -73,6 +73,8 @@ export interface ClusterRoutes {
   "POST /agent/:agent/port-forward/receive": { query: OfForward; file: "application/recordio" };
   /** Send frames of a port forward to the agent */
   "POST /agent/:agent/port-forward/send": { query: OfForward; upload: "application/octet-stream" };
+  /** Measure the disk space that a volume uses on its agent */
+  "GET /volumes/usage": { query: OfVolume; response: VolumeUsage };
   /** Download a volume as a gzipped tar archive; `live` allows this while it is in use */
   "GET /volumes/archive": {
     query: OfVolume & { readonly live?: boolean | undefined };

@@ -297,6 +297,7 @@ export interface VolumeCall {
   readonly persistence_id: string;
   readonly is_live?: boolean;
   readonly upload?: VolumeUpload;
+  readonly measured_id?: string;
 }
 
 /** `rimrock.link.VolumeUpload` */

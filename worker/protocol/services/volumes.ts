@@ -43,6 +43,11 @@ export interface Volume {
   readonly why?: string | undefined;
 }
 
+export interface VolumeUsage {
+  /** The disk space that its files take. For a volume with many files, up to 10 minutes old. */
+  readonly used_mb: number;
+}
+
 export interface Volumes {
   readonly volumes: readonly Volume[];
 }

@@ -1,13 +1,19 @@
 /** The persistent volumes of services, a page at a time. */
 
 import { HardDrive } from "lucide";
-import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
+import type { VolumeState } from "../../../protocol/services/volumes.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
-import { volumeStateViews } from "../../../sdk/views/volume.ts";
+import {
+  type MeasuredVolume,
+  usedText,
+  volumeStateViews,
+  withUsage,
+} from "../../../sdk/views/volume.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, serviceLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
+import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { useStore } from "../../client/store.ts";
 import { Chips, FilterBar } from "../../parts/list/filter-bar.tsx";
@@ -24,6 +30,8 @@ import { actionsOf, changes, hostOf, openNewVolume } from "./actions.tsx";
 const FILTERS: FilterNames<"GET /volumes"> = ["text", "state", "service", "agent"];
 /** Creating, attaching and deleting a volume make no event. */
 const POLL_MS = 5_000;
+/** Measuring takes a request to an agent for each volume. */
+const MEASURE_MS = 60_000;
 
 const NOTES: { readonly [S in VolumeState]?: string } = {
   idle: "Its instance is not running.",
@@ -31,7 +39,7 @@ const NOTES: { readonly [S in VolumeState]?: string } = {
   detached: "Orphaned: no instance owns it.",
 };
 
-const columns: readonly Column<Volume>[] = [
+const columns: readonly Column<MeasuredVolume>[] = [
   {
     head: "State",
     cell: ({ state }) => <State state={state} mark={stateMark(state, volumeStateViews)} />,
@@ -49,6 +57,7 @@ const columns: readonly Column<Volume>[] = [
   },
   { head: "Agent", cell: (volume) => <a href={agentLink(volume.agent_id)}>{hostOf(volume)}</a> },
   { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
+  { head: "Used", kind: "number", cell: usedText },
   { head: "Last backup", cell: ({ last_backup: at }) => at && <Time at={at} /> },
   { head: "Note", kind: "text", cell: ({ why, state }) => why ?? NOTES[state] },
   {
@@ -68,7 +77,15 @@ export function VolumesPage() {
     on: { types: ["service"] },
     everyMs: POLL_MS,
   });
-  const { count, size_mb = 0, states } = read.data ?? {};
+  const { count, size_mb = 0, states, volumes = [] } = read.data ?? {};
+  const measured = useRead(() => withUsage(operator, volumes), {
+    keys: [volumes.map(({ id, state }) => id + state)],
+    everyMs: MEASURE_MS,
+  });
+  const rows = volumes.map((it) => {
+    const used_mb = measured.data?.find(({ id }) => id === it.id)?.used_mb;
+    return used_mb === undefined ? it : { ...it, used_mb };
+  });
   const empty =
     Object.keys(filters).length > 0 ? (
       <Empty>
@@ -95,11 +112,11 @@ export function VolumesPage() {
       <Loaded
         read={read}
         what="the volumes"
-        show={({ volumes }) =>
+        show={() =>
           volumes.length === 0 ? (
             empty
           ) : (
-            <Table label="Volumes" columns={columns} rows={volumes} keyOf={({ id }) => id} />
+            <Table label="Volumes" columns={columns} rows={rows} keyOf={({ id }) => id} />
           )
         }
       />
