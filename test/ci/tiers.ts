@@ -44,6 +44,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/temporary": ["agent/dev/"],
   "e2e/work-queue": ["docs/examples/", "worker/sdk/"],
   "e2e/workloads": ["docs/examples/", "test/workloads/", "worker/frameworks/runs/"],
+  "frameworks/api/volume-move": ["agent/api/", "agent/cli/", "worker/frameworks/services/"],
   "frameworks/api/volume-guide": ["docs/examples/move-postgresql/", "agent/api/", "agent/cli/"],
   "frameworks/limits/jobs": ["worker/frameworks/jobs/"],
   "frameworks/limits/services": ["worker/frameworks/services/"],

@@ -7,12 +7,8 @@ import { pipeline } from "node:stream/promises";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { statesHelp } from "../../../worker/sdk/views/states.ts";
 import { applicable, type Columns } from "../../../worker/sdk/views/view.ts";
-import {
-  type MeasuredVolume,
-  usedText,
-  volumeStateViews,
-  withUsage,
-} from "../../../worker/sdk/views/volume.ts";
+import { volumeStateViews } from "../../../worker/sdk/views/volume.ts";
+import { type MeasuredVolume, usedText, withUsage } from "../../../worker/sdk/volume-usage.ts";
 import { formatAmount } from "../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {

@@ -50,9 +50,7 @@ export async function openShell(options: ClusterOptions = {}) {
     if (answer !== undefined)
       Object.assign(keyboard, { isTerminal: true, window: { rows: 24, columns: 80 } });
     Object.assign(keyboard, { isRedirected: input !== undefined });
-    // A terminal delivers one line at a time.
-    for (const line of (answer ?? JSON.stringify(input) ?? "").split(/(?<=\n)/))
-      keyboard.type(line);
+    keyboard.type(answer ?? JSON.stringify(input) ?? "");
     keyboard.end();
     const printed = { out: "", err: "" };
     let onPrint = (): void => {};

@@ -24,7 +24,7 @@ const example = join(ROOT, "docs/examples/move-postgresql");
 afterAll(endEverything);
 
 test.skipIf(postgres.missing || root.missing)(
-  postgres.title("the guide backs up PostgreSQL and moves it to another agent"),
+  postgres.title("the guide moves PostgreSQL to another agent"),
   async () => {
     const cluster = await createCluster();
     const operator = new Operator({ master: cluster.url });

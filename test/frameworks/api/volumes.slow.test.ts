@@ -91,11 +91,11 @@ describe("removal", () => {
   });
 
   test.each([
-    ["\n", 1],
-    ["n\n", 0],
-  ])("the answer %j to the prompt keeps %i volumes", async (first, kept) => {
+    ["y\n", 1],
+    ["destroy\n", 0],
+  ])("the answer %j to the prompt keeps %i volumes", async (answer, kept) => {
     const shell = await setUp();
-    expect((await shell.run("delete /t/db", { answer: `${first}y\n` })).err).toContain("[Y/n]");
+    expect((await shell.run("delete /t/db", { answer })).err).toContain("and keep the");
     expect([shell.cluster.tasks().length, shell.onDisk().length]).toEqual([0, kept]);
   });
 
@@ -205,7 +205,7 @@ describe("resizing", () => {
 
   test("a volume cannot be renamed", async () => {
     const { err } = await (await setUp()).deploy(db(withVolumes({ other: 10 })));
-    expect(err).toContain("Only the size of a persistent volume can be changed");
+    expect(err).toContain("can be added and resized, but not removed or renamed");
   });
 });
 

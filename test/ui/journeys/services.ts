@@ -172,7 +172,7 @@ export const journeys: Journeys = {
     await inspect("service-step");
     await visit("volumes");
     await page.getByText("/wiki (shared)").waitFor();
-    await page.getByRole("row", { name: /wiki.*1 MiB \d/ }).waitFor();
+    await page.getByRole("row", { name: /wiki.*1 MB \d/ }).waitFor();
     await inspect("volumes-shared");
     await services.delete("/wiki", { volumes: true });
   },

@@ -141,7 +141,7 @@ export interface ServiceRoutes {
     query: volumes.OfVolume & { readonly use?: volumes.VolumeUse };
     response: volumes.Volume;
   };
-  /** Create empty, detached volumes for one service instance on an agent, including its shared ones */
+  /** Create empty, detached volumes for one instance on an agent, including its shared ones */
   "POST /volumes/create": {
     query: {
       readonly service: string;

@@ -241,18 +241,28 @@ export const remove = defineCommand({
     const { services } = context.operator;
     const id = serviceIn(context);
     const volumes = values.volumes || undefined;
-    const isOpen = !volumes && !values.yes && !values.plan && canAsk(context);
-    const keep_volumes =
-      values["keep-volumes"] || (isOpen && (await asksToKeep(context, id))) || undefined;
-    return await change(context, values, (how) =>
+    const isDecided = volumes || values["keep-volumes"] || values.yes || values.plan;
+    const choice =
+      !isDecided && canAsk(context) ? await askAboutData(context, id, values) : undefined;
+    const keep_volumes = values["keep-volumes"] || choice === "keep" || undefined;
+    return await change(context, { ...values, yes: values.yes || choice !== undefined }, (how) =>
       services.delete(id, { ...how, volumes, keep_volumes }),
     );
   },
 });
 
-async function asksToKeep(context: CommandContext, id: string): Promise<boolean> {
+/** Also confirms the deletion. Asks nothing if no data is at stake. */
+async function askAboutData(
+  context: CommandContext,
+  id: string,
+  values: Values,
+): Promise<"keep" | "destroy" | undefined> {
   const { plan } = await context.operator.services.delete(id, { plan: true });
-  if (!plan.services.some((service) => service.destroys_data)) return false;
-  const answer = await ask(context, `Keep the persistent volumes of ${printable(id)}? [Y/n] `);
-  return !/^\s*no?\s*$/i.test(answer ?? "");
+  if (!plan.services.some((service) => service.destroys_data)) return undefined;
+  judgePlan(plan, values);
+  const ids = plan.services.map((service) => service.id);
+  const question = `Delete ${lastOf(ids, 10)}, and keep the persistent volumes? Type "destroy" to delete them too.`;
+  const answer = (await ask(context, `${printable(question)} [y/N/destroy] `))?.trim() ?? "";
+  if (answer === "destroy") return answer;
+  return /^y(es)?$/i.test(answer) ? "keep" : fail("canceled; nothing was changed");
 }

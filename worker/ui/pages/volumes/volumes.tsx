@@ -3,12 +3,8 @@
 import { HardDrive } from "lucide";
 import type { VolumeState } from "../../../protocol/services/volumes.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
-import {
-  type MeasuredVolume,
-  usedText,
-  volumeStateViews,
-  withUsage,
-} from "../../../sdk/views/volume.ts";
+import { volumeStateViews } from "../../../sdk/views/volume.ts";
+import { type MeasuredVolume, usedText, withUsage } from "../../../sdk/volume-usage.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, serviceLink } from "../../client/links.ts";

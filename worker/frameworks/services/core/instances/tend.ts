@@ -137,7 +137,8 @@ function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
     ? reservation.role === spec.role
     : site === undefined || staysInPlace(spec);
   if (!keepsPlace) {
-    removeInstance(turn, instance);
+    if (mayHaveData(instance)) detach(turn, instance);
+    else removeInstance(turn, instance);
     return;
   }
   putInstance(turn, {

@@ -50,7 +50,7 @@ export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
   }
 }
 
-/** A volume that a service has gained counts from the offer that shows it. No launch precedes that. */
+/** An added volume counts from the offer that shows it. No launch precedes that. */
 function withAdded(
   turn: Turn,
   pool: OfferPool<Author>,
