@@ -21,6 +21,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "agent/shell/full-disk": ["agent/shell/"],
   "agent/shell/networks": ["agent/containerizer/network/"],
   "bench/peers/peers": ["test/bench/peers/"],
+  "compose/production": ["agent/private-network/", "worker/frameworks/services/", "test/compose/"],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],
   "core/claim/fairness": ["worker/core/claim/"],
   "core/framework/slow-reader": ["worker/core/framework/", "worker/durable/"],
