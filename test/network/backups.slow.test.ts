@@ -27,7 +27,9 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
   };
   const secrets = Object.fromEntries(Object.keys(KEYS).map((name) => [name, `backup:${name}`]));
   const setKeys = (more = {}) =>
-    bed.operator.secrets.set("backup", { value: Buffer.from(JSON.stringify({ ...KEYS, ...more })) });
+    bed.operator.secrets.set("backup", {
+      value: Buffer.from(JSON.stringify({ ...KEYS, ...more })),
+    });
   const cli = (line) => bed.sh(`rimrock ${line} 2>&1`);
   const fails = (line, pattern) => expect(cli(line)).rejects.toThrow(pattern);
   const sql = ({ address }, text) => bed.sh(`psql -h ${address} -U postgres -Atc "${text}"`);
@@ -84,7 +86,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
   afterAll(() => bed.close());
 
   test("the first backup initializes a repository that plain restic reads", async () => {
-    await fails("volume restore /shop/db", /has no backup;/);
+    await fails("volume restore /shop/db", /there is no repository/);
     const [, id] = /Saved backup (\w+)/.exec(await cli("volume backup /shop/db"));
     expect(await cli("volume backups /shop/db")).toMatch(new RegExp(`${id} .* dump`));
     const read = `restic --no-cache -r ${bucket} dump latest /dump/db.sql | grep -c '^[0-9]'`;

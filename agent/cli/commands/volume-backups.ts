@@ -1,6 +1,11 @@
 /** `rimrock volume backup`, `backups` and `restore`. */
 
 import type { BackupRequest, VolumeBackup } from "../../../worker/protocol/services/backups.ts";
+import {
+  isResident,
+  type RunSpec,
+  sharedVolumesOf,
+} from "../../../worker/protocol/services/run-spec.ts";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
@@ -69,9 +74,8 @@ backup omits start empty.`,
   examples: ["rimrock volume restore /shop/db", "rimrock volume restore /shop/db --agent node2"],
   run: async ({ backup: id, agent: word, member, yes }, context) => {
     const { operator } = context;
-    const { id: service, volumes = [] } = await operator.services.get(
-      oneOperand(context, "specify one service"),
-    );
+    const name = oneOperand(context, "specify one service");
+    const { id: service, definition, volumes = [] } = await operator.services.get(name);
     const own = volumes.filter(
       (it) => it.state !== "detached" && (member === undefined || (it.member ?? member) === member),
     );
@@ -83,15 +87,19 @@ backup omits start empty.`,
         `${service} has no backup${id ? ` '${id}'` : ""}; see: rimrock volume backups ${service}`,
       );
     const what = `${service} from backup ${chosen.id} of ${chosen.time}`;
-    if (!yes) await confirmOrFail(context, `Restart ${what}? Its current volumes are kept.`);
+    for (const risk of risksOf(chosen, id ? [] : all, own)) warn(context, risk);
+    if (!yes) await confirmOrFail(context, `Restart ${what}? The old volumes are kept, detached.`);
     const result = await replaceVolumes(context, {
       ...{ service, agent, member },
       fill: async ({ volumes, signal, stopWriters }) => {
-        const rest = await restoreInto(context, volumes, { service, member, chosen, signal });
-        if (rest.length === volumes.length)
+        const mine = volumes.filter((it) => !it.shared_by || mounts(definition, it));
+        const filled = await restoreInto(context, mine, { service, member, chosen, signal });
+        if (filled.length === 0)
           fail(`${service} has none of the backup's volumes: ${chosen.volumes.join(", ")}`);
-        if (rest.length > 0)
-          await fillOthers(context, rest, { service, old: await stopWriters(), signal });
+        const rest = volumes.filter((it) => !filled.includes(it));
+        const old = await stopWriters();
+        if ((await fillOthers(context, rest, { service, old, signal })) && !yes)
+          await confirmOrFail(context, "This affects other services. Switch to the new volumes?");
       },
     });
     const kept = result.replaced.map(({ name }) => name).join(" ");
@@ -109,7 +117,28 @@ function currentAgent(service: string, [volume]: readonly Volume[]): string {
   );
 }
 
-/** Returns the volumes that the backup does not have. */
+function risksOf(
+  chosen: VolumeBackup,
+  all: readonly VolumeBackup[],
+  own: readonly Volume[],
+): string[] {
+  const older = all.findLast(({ tag }) => tag !== chosen.tag);
+  const omitted = own.map(({ path }) => path).filter((it) => !chosen.volumes.includes(it));
+  const lost = own.find(({ state, why }) => why && state !== "creating");
+  return [
+    older && `the volumes were moved or replaced after backup ${older.id} of ${older.time}`,
+    omitted[0] &&
+      `volumes that the backup omits start empty, unless other services mount them: ${omitted.join(", ")}`,
+    lost &&
+      `make sure that ${lost.hostname} is off; otherwise its instances run until it reconnects`,
+  ].flatMap((it) => it ?? []);
+}
+
+function mounts(spec: RunSpec, { path, shared_by }: Volume): boolean {
+  return shared_by !== undefined && sharedVolumesOf(spec).some(({ name }) => name === path);
+}
+
+/** Returns the volumes that the backup has. */
 async function restoreInto(
   context: CommandContext,
   volumes: readonly Volume[],
@@ -121,15 +150,18 @@ async function restoreInto(
   const volume = volumes.filter(({ path }) => chosen.volumes.includes(path)).map(({ id }) => id);
   if (volume.length > 0)
     await runTask(context, { ...request, action: "restore", backup: chosen.id, volume });
-  return volumes.filter(({ id }) => !volume.includes(id));
+  return volumes.filter(({ id }) => volume.includes(id));
 }
 
-/** Other services' volumes are copied or, from a dead machine, restored from their own backups. */
+/**
+ * Other services' volumes are copied or, from a dead machine, restored from their own backups.
+ * Returns whether another service loses its current data.
+ */
 async function fillOthers(
   context: CommandContext,
   volumes: readonly Volume[],
   { service, old, signal }: { service: string; old: readonly Volume[]; signal: AbortSignal },
-): Promise<void> {
+): Promise<boolean> {
   let empty = volumes;
   const users = new Set<string>();
   for (const to of volumes) {
@@ -137,33 +169,41 @@ async function fillOthers(
     const others =
       from?.shared_by?.filter((id) => id !== service && id !== `${service}.before`) ?? [];
     if (from && !from.why && others.length > 0) {
+      warn(context, `'${to.path}' keeps its current data, because ${others[0]} mounts it`);
       await copyVolume(context, { from, to, signal });
       empty = empty.filter((it) => it !== to);
     } else for (const id of others) users.add(id);
   }
   for (const user of users) {
-    if (!(await context.operator.services.get(user)).definition.rimrock.backup) continue;
-    const request = { service: user, agent: volumes[0]?.agent_id, signal };
+    const { definition } = await context.operator.services.get(user);
+    const theirs = empty.filter((it) => mounts(definition, it));
+    if (!definition.rimrock.backup || theirs.length === 0) continue;
+    const member = definition.rimrock.set && isResident(definition) ? 0 : undefined;
+    const request = { service: user, member, agent: volumes[0]?.agent_id, signal };
     const chosen = (await runTask(context, { ...request, action: "list" })).at(-1);
-    if (!chosen || !empty.some(({ path }) => chosen.volumes.includes(path))) continue;
-    warn(context, `${user} moves too, and is restored from its backup of ${chosen.time}`);
-    empty = await restoreInto(context, empty, { ...request, chosen });
+    const filled = chosen ? await restoreInto(context, theirs, { ...request, chosen }) : [];
+    for (const { path } of filled)
+      warn(context, `'${path}' of ${user} returns to its backup of ${chosen?.time}`);
+    empty = empty.filter((it) => !filled.includes(it));
   }
   for (const { path } of empty)
     warn(context, `no backup has the volume '${path}', so it starts empty`);
+  return users.size > 0;
 }
 
 async function runTask(
-  { operator }: CommandContext,
+  { operator, terminal }: CommandContext,
   request: BackupRequest & { signal?: AbortSignal },
 ): Promise<readonly VolumeBackup[]> {
   const { service, action, signal } = request;
   const { id } = await operator.volumes.startBackupTask(request);
-  for (;;) {
+  for (let said = ""; ; ) {
     await sleep(operator.clock, POLL_MS);
     signal?.throwIfAborted();
     const { state, why, backups = [] } = await operator.volumes.getBackupTask(id);
     if (state === "succeeded") return backups;
     if (state === "failed") fail(`cannot ${VERBS[action]} ${service}: ${why}`);
+    if (state !== said && action !== "list") terminal.err(`  The ${action} is ${state}\n`);
+    said = state;
   }
 }

@@ -1,9 +1,9 @@
 /**
- * Performs the tasks that have `rimrock_terms.backup`, which only the services framework can launch.
+ * Performs the tasks with `rimrock_terms.backup`, which only the services framework can launch.
  * They have no container, so they end with the agent's process, and the framework repeats them.
  */
 
-import { lstatSync, readdirSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { confinementOf } from "../../../worker/protocol/isolation.ts";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
@@ -109,16 +109,23 @@ async function perform(work: Work): Promise<BackupReport> {
   const folders =
     terms.action === "backup" ? volumes.map((it) => orThrow(volumePath(workDirectory, it))) : [];
   const confinement = confinementOf(launch.task);
+  const missing = `there is no repository at ${terms.repository}; mount it, or start a new one with 'rimrock volume backup'`;
+  if (terms.repository.startsWith("/") && !confinement && !existsSync(terms.repository)) {
+    if (!terms.may_create) throw new Error(missing);
+    mkdirSync(terms.repository, 0o700);
+  }
   const restic = await prepareRestic({ ...terms, secrets, folders, scratch, confinement });
   const repository = new Repository(restic, terms, signal);
-  const exists = await repository.exists();
-  if (terms.action === "list") return { backups: exists ? await repository.list() : [] };
+  if (!(await repository.exists())) {
+    if (!terms.may_create) throw new Error(missing);
+    await repository.initialize();
+  }
+  if (terms.action === "list") return { backups: await repository.list() };
   if (terms.action === "restore") {
     await repository.restore(RESTORED);
     await fillVolumes(work);
     return { backups: [] };
   }
-  if (!exists) await repository.initialize();
   if (terms.command) await runCommand(work, terms.command);
   // restic would skip a missing directory with a warning.
   for (const folder of folders) lstatSync(folder);

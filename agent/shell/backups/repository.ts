@@ -53,11 +53,13 @@ export class Repository {
   /** Oldest first. Reading takes no lock, so that a locked or full repository can be restored. */
   async list(): Promise<readonly VolumeBackup[]> {
     const text = await this.#succeed("snapshots", "--json", "--no-lock", this.#host);
-    const found: { id: string; time: string; paths: string[] }[] = JSON.parse(text) ?? [];
+    const found: { id: string; time: string; paths: string[]; tags?: string[] }[] =
+      JSON.parse(text) ?? [];
     return found
-      .map(({ id, time, paths }) => ({
+      .map(({ id, time, paths, tags }) => ({
         id: id.slice(0, 8),
         time: new Date(time).toISOString(),
+        tag: tags?.[0],
         volumes: paths.map(volumeNameOf),
       }))
       .sort((a, b) => a.time.localeCompare(b.time))
@@ -77,7 +79,8 @@ export class Repository {
       if (id && (exit.code === 0 || (exit.code === INCOMPLETE && stderr === "")))
         return { id, time, volumes: sources.map(volumeNameOf) };
       // An incomplete snapshot must not become the one that is restored.
-      if (id) await this.#withLock("forget", id);
+      if (id && (await this.#withLock("forget", id)).code !== 0)
+        throw new Error(`backup ${id} is incomplete; remove it with 'restic forget ${id}'`);
       if (!LOCKED.test(stderr) || tries === LOCK_WAIT.tries)
         throw failure(id ? { ...exit, stderr } : exit);
       await sleep(LOCK_WAIT.pauseMs, undefined, { signal: this.#signal });

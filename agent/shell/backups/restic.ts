@@ -42,7 +42,7 @@ const GRACE_MS = 3_000;
 export interface ResticOptions {
   readonly repository: string;
   readonly secrets: Readonly<Record<string, string>>;
-  /** The directories of the volumes to read. They have one parent. */
+  /** The directories of the volumes to back up, with one parent. Without any, it only reads. */
   readonly folders: readonly string[];
   /** An empty, private directory. */
   readonly scratch: string;
@@ -81,8 +81,6 @@ export async function prepareRestic(options: ResticOptions): Promise<Restic> {
   if (confinement && !isIsolated)
     throw new Error("strict isolation needs an agent that can create mount namespaces");
   const isPath = repository.startsWith("/");
-  // A missing parent may be a file system that is not mounted.
-  if (isPath && !confinement && !existsSync(repository)) mkdirSync(repository, 0o700);
   const command = isIsolated ? await isolated(program, options) : [program];
   const scratch = isIsolated ? "/" : options.scratch;
   const proxies = Object.entries(process.env).filter(([name]) => /^(https?|no)_proxy$/i.test(name));
@@ -126,12 +124,21 @@ async function isolated(program: string, options: ResticOptions): Promise<readon
       confinement &&
       allowedSource(confinement, { path, readOnly: false, isDocker: false }, realpathSync);
     if (found?.ok === false) throw new Error(found.error);
-    mount(found?.value.path ?? path, "repository", { mode: "rw", identity: found?.value.identity });
+    const mode = folders.length > 0 ? "rw" : "ro";
+    mount(found?.value.path ?? path, "repository", { mode, identity: found?.value.identity });
   }
   return [
     // To test whether a lock is stale, restic sends SIGHUP to the process that the lock names.
-    ...["unshare", "--mount", ...(confinement ? ["--pid", "--kill-child"] : [])],
-    ...["sh", "-ec", MOUNT, "sh", ...mounts, "--"],
+    ...["unshare", "--mount", ...(confinement ? ["--pid", "--kill-child", "--uts"] : [])],
+    // Under the machine's name, it would take the locks of processes that it cannot see for stale.
+    ...[
+      "sh",
+      "-ec",
+      confinement ? `echo restic >/proc/sys/kernel/hostname; ${MOUNT}` : MOUNT,
+      "sh",
+      ...mounts,
+      "--",
+    ],
     ...(confinement ? ["setpriv", TENANT_CAPABILITIES] : []),
     ...["unshare", `--root=${scratch}`, "--wd=/volumes", "/restic"],
   ];

@@ -66,14 +66,19 @@ test.skipIf(cgroups.missing || installed.missing)(
     await until(() => locks().length > 0, { what: () => "restic has its lock" });
     killed.kill("SIGKILL");
     await once(killed, "close");
+    // A confined restic cannot see the process, so it must leave a recent lock alone.
     await output("volume", "backup", "notes");
+    expect(locks()).toHaveLength(1);
+    await operator.isolation.set({ mode: "trusted" });
+    await output("volume", "backup", "notes");
+    await operator.isolation.set({ mode: "strict" });
     expect(JSON.parse(restic("snapshots", "--json"))).toMatchObject([{ hostname: "/notes" }]);
-    expect(restic("dump", "latest", "/data/dump")).toBe("nobody\nnobody\n");
+    expect(restic("dump", "latest", "/data/dump")).toBe("nobody\nnobody\nnobody\n");
 
     await sh("echo later >dump");
     await output("volume", "restore", "notes");
     expect(await sh("cat dump; readlink link; stat -c '%U %a' . tool")).toContain(
-      "nobody\nnobody\n/etc/hostname\nnobody 700\nnobody 755",
+      "nobody\nnobody\nnobody\n/etc/hostname\nnobody 700\nnobody 755",
     );
     const [old] = (await operator.volumes.list({ state: ["detached"] })).volumes;
     const { id } = await operator.volumes.startBackupTask({

@@ -58,7 +58,7 @@ test("a scheduled backup runs without free CPUs, and a failure is reported until
   expect(active()).toEqual([]);
   await cluster.advance(60 * MINUTE);
   expect(active()).toMatchObject([
-    { series: "/shop/db", keep: 7, volume_ids: [(await volumes())[0].id] },
+    { series: "/shop/db", keep: 7, may_create: true, volume_ids: [(await volumes())[0].id] },
   ]);
   for (const _ of [1, 2]) {
     await finish({ problem: "a disk is full" });
@@ -70,6 +70,8 @@ test("a scheduled backup runs without free CPUs, and a failure is reported until
   expect([await events("backup_failed"), await events("backed_up")]).toEqual([1, 1]);
   expect((await cli("volume list")).out).toContain("BACKUP");
   expect((await volumes())[0].last_backup).toBeDefined();
+  await cluster.advance(60 * MINUTE);
+  expect(active()).toMatchObject([{ may_create: false }]);
 });
 
 test("a backup that hangs is overdue, is not started twice, and ends with its service", async () => {
@@ -82,7 +84,7 @@ test("a backup that hangs is overdue, is not started twice, and ends with its se
   expect(cluster.tasks()).toEqual([]);
 });
 
-test("a stopped service is skipped, and a dead machine is reported", async () => {
+test("a stopped service catches up when it starts, and a dead machine is reported", async () => {
   const { apply, cluster, active, status, run, task, cli } = await open();
   await apply(db({ ...HOURLY, command: "dump" }));
   await run("stop /shop/db");
@@ -90,6 +92,8 @@ test("a stopped service is skipped, and a dead machine is reported", async () =>
   expect([active(), await status()]).toEqual([[], expect.not.stringContaining("backup")]);
   expect((await cli("volume backup /shop/db")).err).toContain("needs a ready instance");
   await run("start /shop/db");
+  expect([active().length, await status()]).toEqual([1, expect.not.stringContaining("overdue")]);
+  expect(task("serve").info.rimrock_terms.restart.mode).toBe("crash");
   task("serve").agent.disconnect();
   await cluster.advance(65 * MINUTE);
   expect(await status()).toContain("agent a is unreachable");
@@ -137,6 +141,30 @@ test("a restore from a dead machine fills the volumes that move along from their
   expect(hosts()).toEqual([other]);
 }, 30_000);
 
+test("a backup waits for a restore, and is not made up on the restored volumes", async () => {
+  const { apply, cluster, operator, active, finish, run } = await open();
+  await apply(db(HOURLY));
+  const call = (verb, ...args) => cluster.until(operator.volumes[verb](...args));
+  const [{ id }] = (await call("create", "/shop/db", { agent: cluster.agents[0].id })).volumes;
+  await cluster.advance(5_000);
+  await call("startBackupTask", {
+    service: "/shop/db",
+    action: "restore",
+    backup: "abcdef01",
+    volume: [id],
+  });
+  await cluster.advance(70 * MINUTE - (cluster.nowMs() % (60 * MINUTE)));
+  expect(active()).toMatchObject([{ action: "restore" }]);
+  await run("stop /shop/db");
+  await call("attach", id);
+  await finish({});
+  await run("start /shop/db");
+  await cluster.advance(30 * MINUTE);
+  expect(active()).toEqual([]);
+  await cluster.advance(30 * MINUTE);
+  expect(active()).toMatchObject([{ action: "backup", volume_ids: [id] }]);
+});
+
 test("mistakes in the definition are rejected", async () => {
   const { deploy } = await open();
   for (const [definition, message] of [
@@ -146,6 +174,7 @@ test("mistakes in the definition are rejected", async () => {
     [db({ secrets: { RESTIC_PASSWORD: "typo" } }), "typo"],
     [db({ schedule: "often" }), "schedule"],
     [db({ schedule: "0 0 31 2 *" }), "never"],
+    [db({ schedule: "R3/2030-01-01T00:00:00Z/P1D" }), "forever"],
     [db({ keep: 0 }), "keep"],
     [db({ volumes: ["other"] }), "must name volumes"],
     [db({}, { volumes: [] }), "needs a persistent or shared volume"],

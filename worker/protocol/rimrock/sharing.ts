@@ -57,6 +57,7 @@ export interface BackupTerms {
   readonly command?: string;
   readonly task_id?: string;
   readonly snapshot?: string;
+  readonly may_create?: boolean;
 }
 
 /** `rimrock.sharing.TaskTerms` */

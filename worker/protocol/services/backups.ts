@@ -14,7 +14,7 @@ export interface BackupSecrets {
 
 export interface BackupOptions {
   /** When to back up, as in a job: `0 3 * * *`. Required. */
-  readonly schedule: Schedule;
+  readonly schedule: Schedule | string;
   /** `s3:https://HOST/BUCKET/PREFIX`, or an absolute path on the volume's machine. Required. */
   readonly repository: string;
   /** The names of the stored secrets that restic gets. Required. */
@@ -50,6 +50,8 @@ export interface VolumeBackup {
   /** The short ID of restic's snapshot. */
   readonly id: string;
   readonly time: string;
+  /** Changes when the service's volumes are moved or replaced. */
+  readonly tag?: string | undefined;
   /** The names of its volumes. */
   readonly volumes: readonly string[];
 }

@@ -25,7 +25,7 @@ export function offlineStatus(spec: RunSpec, instances: readonly InstanceRow[]):
   const forgetful = hostsWhere(() => true)
     ? hostsWhere((it) => it.restart?.forgets_secrets)
     : secretNamesOf(spec).length > 0 && "its machines";
-  const risk = mustNotRunTwice(spec) ? ` (${TWICE})` : "";
+  const risk = mustNotRunTwice(spec) || spec.rimrock.backup ? ` (${TWICE})` : "";
   const steps = [
     mode !== "always" && `set rimrock.offline to always${risk}`,
     forgetful && `run the agent with --keep-secrets on ${forgetful}`,

@@ -15,7 +15,7 @@ import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
 import { hostBucketsOf } from "../model/hosts.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
-import { type BackupTaskRow, type SeriesRow, seriesName } from "./backups/rows.ts";
+import { type BackupTaskRow, repositoryKey, type SeriesRow, seriesName } from "./backups/rows.ts";
 import type { Command, Reply } from "./commands.ts";
 import { InstanceLists } from "./instances/instance-lists.ts";
 import type { Notice } from "./notices.ts";
@@ -90,7 +90,7 @@ function emptyIndex() {
     backupsOfService: new SetIndex(),
     backupTasksOfService: new SetIndex(),
     pendingBackupsOfRole: new SetIndex(),
-    writersOfRepository: new SetIndex(),
+    usersOfRepository: new SetIndex(),
     lostOfHost: new SetIndex(),
     uninformed: new Set<string>(),
     timers: new TimerQueue<string>(),
@@ -183,8 +183,8 @@ function openBackups(tables: Tables, index: Index, ledger: TaskLedger) {
     backupTasks: tables.open<BackupTaskRow>("backup_task", idOf, [
       index.backupTasksOfService.follower(({ serviceId }) => [serviceId]),
       index.pendingBackupsOfRole.follower(({ state, role }) => (state === "pending" ? [role] : [])),
-      index.writersOfRepository.follower(({ state, action, role, repository }) =>
-        state === "running" && action === "backup" ? [`${role} ${repository}`] : [],
+      index.usersOfRepository.follower((it) =>
+        it.state === "running" && it.action !== "list" ? [repositoryKey(it)] : [],
       ),
       (id, _, after) =>
         after && (after.state === "running" ? ledger.add(id, after.agentId) : ledger.forget(id)),

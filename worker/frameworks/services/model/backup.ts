@@ -1,13 +1,19 @@
 /** The field `rimrock.backup`. */
 
 import * as v from "valibot";
-import { BACKUPS_MAX, requiredSecrets } from "../../../protocol/services/backups.ts";
+import { type Schedule, scheduleOf } from "../../../protocol/jobs/job.ts";
+import {
+  BACKUPS_MAX,
+  type BackupOptions,
+  requiredSecrets,
+} from "../../../protocol/services/backups.ts";
 import {
   isResident,
   persistentVolumesOf,
   type RunSpec,
   sharedVolumesOf,
 } from "../../../protocol/services/run-spec.ts";
+import { DAY_MS } from "../../../std/periods.ts";
 import { scheduleSchema } from "../../jobs/model/job-schema.ts";
 import { nextDueMs, readTimetable } from "../../jobs/model/schedule.ts";
 import type { Problems } from "../../task/refusal.ts";
@@ -18,6 +24,7 @@ import { mostInstancesOf } from "./pool.ts";
 
 /** Backends such as sftp and rclone run programs, and others use the machine's credentials. */
 const REPOSITORY = /^(?:s3:(?:https?:\/\/)?[\w.:[\]-]{1,260})?\/[^/\p{Cc}]\P{Cc}{0,1000}$/u;
+const FAR_FUTURE_MS = 200 * 365 * DAY_MS;
 
 export const backupSchema = fields({
   schedule: scheduleSchema,
@@ -38,6 +45,10 @@ export const backupSchema = fields({
   volumes: v.optional(listOf(text)),
 });
 
+export function backupScheduleOf({ schedule }: BackupOptions): Schedule {
+  return typeof schedule === "string" ? scheduleOf(schedule) : schedule;
+}
+
 /** Without their keys. */
 export function backupSecretsOf({ rimrock }: RunSpec): readonly string[] {
   return Object.values(rimrock.backup?.secrets ?? {}).flatMap((source) => source.split(":", 1));
@@ -52,10 +63,10 @@ export function* backupProblems(spec: RunSpec): Problems {
   const { backup, set, step, everyAgent } = spec.rimrock;
   if (backup === undefined) return;
   const path = "/rimrock/backup";
-  const timetable = readTimetable(backup.schedule);
+  const timetable = readTimetable(backupScheduleOf(backup));
   if (!timetable.ok) yield [`${path}/schedule`, timetable.error];
-  else if (nextDueMs(backup.schedule, 0) === undefined)
-    yield [`${path}/schedule`, "never triggers: no such date or time exists"];
+  else if (nextDueMs(backupScheduleOf(backup), FAR_FUTURE_MS) === undefined)
+    yield [`${path}/schedule`, "must repeat forever, but ends or never triggers"];
   for (const name of requiredSecrets(backup.repository))
     if (!backup.secrets[name]) yield [`${path}/secrets/${name}`, "is required for S3"];
   const names = [

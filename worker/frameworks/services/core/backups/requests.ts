@@ -65,10 +65,12 @@ export function requestBackupTask(turn: Turn, caller: Identity, work: BackupWork
   const source = (action === "backup" ? readySourceOf : sourceOf)(state, service.spec, member);
   if (action === "backup" && !source.ok)
     return conflict(`Cannot back up '${id}': ${source.error}.`);
+  const mayCreate = action === "backup";
   // One that has begun may lack the caller's latest data.
-  const pending = tasks.filter((it) => action === "backup" && it.state === "pending");
+  const pending = tasks.filter((it) => mayCreate && it.mayCreate && it.state === "pending");
   const agentId = work.agentId ?? (source.ok ? source.value.agentId : undefined);
   return ok({
-    backupTask: activeBackup(pending, member) ?? addTask(turn, service, { ...work, agentId }),
+    backupTask:
+      activeBackup(pending, member) ?? addTask(turn, service, { ...work, agentId, mayCreate }),
   });
 }

@@ -10,8 +10,14 @@ export interface Series {
 }
 
 export interface SeriesRow extends Series, Row {
-  /** The first scheduled time after this is due. Absent while the service is stopped. */
-  readonly sinceMs?: number | undefined;
+  /** The first scheduled time after this is due. */
+  readonly sinceMs: number;
+  /** Absent while the service is stopped. */
+  readonly startedMs?: number | undefined;
+  /** The ids of its current volumes, joined. */
+  readonly volumes?: string | undefined;
+  /** Of the last backup. */
+  readonly repository?: string | undefined;
   readonly last?: { readonly atMs: number; readonly volumeIds: readonly string[] } | undefined;
   readonly failure?: { readonly atMs: number; readonly why: string } | undefined;
   readonly isOverdue?: boolean | undefined;
@@ -23,6 +29,8 @@ export interface BackupWork extends Series {
   readonly agentId?: string | undefined;
   readonly volumeIds?: readonly string[] | undefined;
   readonly snapshot?: string | undefined;
+  /** The backup may initialize a missing repository. */
+  readonly mayCreate?: boolean | undefined;
 }
 
 export interface BackupTaskRow extends BackupWork, Omit<BackupTask, "backups">, Row {
@@ -39,4 +47,8 @@ export function seriesName({ serviceId, member }: Series): string {
 
 export function isActive({ state }: BackupTaskRow): boolean {
   return state === "pending" || state === "running";
+}
+
+export function repositoryKey({ role, repository }: BackupTaskRow): string {
+  return `${role} ${repository.replace(/\/+$/, "")}`;
 }

@@ -2,14 +2,16 @@
 
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { HOUR_MS, MINUTE_MS } from "../../../../std/periods.ts";
+import { isSameJson } from "../../../../std/plain-json.ts";
 import { nextDueMs } from "../../../jobs/model/schedule.ts";
+import { backupScheduleOf } from "../../model/backup.ts";
 import type { Fleet } from "../instances/fleet.ts";
 import type { Definition } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, type Turn } from "../turn.ts";
 import { type BackupTaskRow, isActive, type SeriesRow, seriesName } from "./rows.ts";
-import { membersOf, readySourceOf } from "./source.ts";
+import { membersOf, readySourceOf, sourceOf } from "./source.ts";
 import {
   activeBackup,
   addTask,
@@ -27,28 +29,41 @@ export function seriesOf(state: State, serviceId: string): readonly SeriesRow[] 
 }
 
 export function scheduleBackups(turn: Turn, { target: { id: serviceId } }: Fleet): void {
-  const { state, nowMs } = turn;
+  const { state } = turn;
   const service = state.services.get(serviceId);
   const members = new Set(service && membersOf(service));
   for (const row of seriesOf(state, serviceId))
     if (!members.has(row.member)) state.backups.delete(seriesName(row));
   for (const task of backupTasksOf(state, serviceId)) reviewTask(turn, task, service);
-  if (service === undefined) return;
-  const tasks = backupTasksOf(state, serviceId);
-  for (const member of members) {
-    const series = { serviceId, member };
-    const known = state.backups.get(seriesName(series));
-    const sinceMs = instancesOf(service.spec) > 0 ? (known?.sinceMs ?? nowMs) : undefined;
-    const row = { ...(known ?? { ...series, seq: state.tables.newSeq() }), sinceMs };
-    const [startMs, overdueMs] = timesOf(state, row);
-    const isOverdue = overdueMs <= nowMs || undefined;
-    if (!known || known.sinceMs !== sinceMs || known.isOverdue !== isOverdue)
-      state.backups.put({ ...row, isOverdue });
-    if (isOverdue && !row.isOverdue)
-      announce(turn, service, "service.backup_overdue", overdueText(row));
-    if (startMs <= nowMs && !activeBackup(tasks, member))
-      addTask(turn, service, { ...series, action: "backup" });
-  }
+  if (service) for (const member of members) reviewSeries(turn, service, member);
+}
+
+function reviewSeries(turn: Turn, service: Definition, member: number | undefined): void {
+  const { state, nowMs } = turn;
+  const { id: serviceId, spec } = service;
+  const known = state.backups.get(seriesName({ serviceId, member }));
+  const active = activeBackup(backupTasksOf(state, serviceId), member);
+  const source = sourceOf(state, spec, member);
+  const volumes = source.ok ? source.value.volumeIds?.join() : known?.volumes;
+  // What a dead machine has missed must not be made up while its successor still loads a dump.
+  const isReplaced = known?.volumes !== undefined && known.volumes !== volumes;
+  const row: SeriesRow = {
+    ...(known ?? { serviceId, member, seq: state.tables.newSeq() }),
+    volumes,
+    sinceMs: known && !isReplaced ? known.sinceMs : nowMs,
+    startedMs: instancesOf(spec) > 0 ? (known?.startedMs ?? nowMs) : undefined,
+  };
+  const [startMs, overdueMs] = timesOf(state, row);
+  const isOverdue = overdueMs <= nowMs || undefined;
+  if (!isSameJson(known, { ...row, isOverdue })) state.backups.put({ ...row, isOverdue });
+  if (isOverdue && !row.isOverdue)
+    announce(turn, service, "service.backup_overdue", overdueText(row));
+  if (isReplaced && active?.state === "pending")
+    failTask(turn, active, "its volumes were replaced");
+  // A repository that has vanished may be a file system that is not mounted.
+  const mayCreate = row.repository !== spec.rimrock.backup?.repository;
+  if (startMs <= nowMs && !active)
+    addTask(turn, service, { serviceId, member, action: "backup", mayCreate });
 }
 
 function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undefined): void {
@@ -56,7 +71,9 @@ function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undef
   const { id, action, member, role, why } = task;
   const isWaiting = service && task.state === "pending" && action === "backup";
   const source = isWaiting ? readySourceOf(state, service.spec, member) : undefined;
-  if (service && nowMs < task.dueMs) {
+  if (task.state === "pending" && task.repository !== service?.spec.rimrock.backup?.repository)
+    failTask(turn, task, "its repository was changed before it started");
+  else if (service && nowMs < task.dueMs) {
     // Its instance may have started since the last offer.
     if (source?.ok) state.session.revive(role);
   } else if (!isActive(task)) {
@@ -78,14 +95,14 @@ function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undef
 
 function timesOf(
   state: State,
-  { serviceId, sinceMs, failure }: SeriesRow,
+  { serviceId, sinceMs, startedMs, failure }: SeriesRow,
 ): [startMs: number, overdueMs: number] {
-  const schedule = state.services.get(serviceId)?.spec.rimrock.backup?.schedule;
-  if (schedule === undefined || sinceMs === undefined) return [Infinity, Infinity];
-  const after = (ms: number): number => nextDueMs(schedule, ms) ?? Infinity;
+  const backup = state.services.get(serviceId)?.spec.rimrock.backup;
+  if (backup === undefined || startedMs === undefined) return [Infinity, Infinity];
+  const after = (ms: number): number => nextDueMs(backupScheduleOf(backup), ms) ?? Infinity;
   const dueMs = after(sinceMs);
   const retryMs = failure ? Math.min(after(failure.atMs), failure.atMs + RETRY_MS) : 0;
-  return [Math.max(dueMs, retryMs), dueMs + HOUR_MS];
+  return [Math.max(dueMs, retryMs), Math.max(dueMs, startedMs) + HOUR_MS];
 }
 
 export function backupTimesOf(state: State, serviceId: string): readonly number[] {

@@ -24,7 +24,13 @@ import type { Definition } from "../rows.ts";
 import { ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, type Turn } from "../turn.ts";
-import { type BackupTaskRow, type BackupWork, isActive, seriesName } from "./rows.ts";
+import {
+  type BackupTaskRow,
+  type BackupWork,
+  isActive,
+  repositoryKey,
+  seriesName,
+} from "./rows.ts";
 import { readySourceOf, type Source } from "./source.ts";
 
 /** For a launch, and for the caller to read the result. */
@@ -52,14 +58,9 @@ export function addTask(turn: Turn, { spec }: Definition, work: BackupWork): Bac
   });
 }
 
-/** Two backups that initialize one repository at once would corrupt it, and pruning locks it. */
+/** Two backups must not initialize one repository, and none may prune what is being restored. */
 export function awaitsRepository({ index }: State, task: BackupTaskRow): boolean {
-  const { state, action, role, repository } = task;
-  return (
-    state === "pending" &&
-    action === "backup" &&
-    index.writersOfRepository.has(`${role} ${repository}`)
-  );
+  return task.action === "backup" && index.usersOfRepository.has(repositoryKey(task));
 }
 
 export function launchBackupTasks({ state, nowMs, dirty }: Turn, pool: OfferPool<Author>): void {
@@ -101,7 +102,7 @@ function taskBody(
   task: BackupTaskRow,
   { service, options, source }: { service: Definition; options: BackupOptions; source: Source },
 ): Omit<mesos.TaskInfo, "agent_id"> {
-  const { id, action, role, repository, snapshot } = task;
+  const { id, action, role, repository, snapshot, mayCreate: may_create } = task;
   const { secrets, keep, command } = options;
   const variables = Object.entries(secrets).map(
     ([name, source]): mesos.EnvironmentVariable => ({
@@ -113,7 +114,7 @@ function taskBody(
   // Only for the master's check of the author. Strict isolation would refuse root by name.
   const { user } = ownedOf(service);
   const series = seriesName(task);
-  const volumes = { role, volume_ids: source.volumeIds, task_id: source.taskId };
+  const access = { role, volume_ids: source.volumeIds, task_id: source.taskId, may_create };
   return {
     name: `${action === "list" ? "backups" : action} of ${series}`,
     task_id: { value: id },
@@ -122,7 +123,7 @@ function taskBody(
       environment: { variables },
       ...(user && user !== "root" && { user }),
     },
-    rimrock_terms: { backup: { action, repository, series, keep, command, snapshot, ...volumes } },
+    rimrock_terms: { backup: { action, repository, series, keep, command, snapshot, ...access } },
   };
 }
 
@@ -162,7 +163,7 @@ export function failTask(turn: Turn, task: BackupTaskRow, problem: string): void
 
 function endTask(turn: Turn, task: BackupTaskRow, { backups, problem: why }: BackupReport): void {
   const { state, nowMs: atMs } = turn;
-  const { id, serviceId, role, action, volumeIds = [] } = task;
+  const { id, serviceId, role, action, repository, volumeIds = [] } = task;
   state.backupTasks.put({
     ...task,
     state: why ? "failed" : "succeeded",
@@ -178,7 +179,7 @@ function endTask(turn: Turn, task: BackupTaskRow, { backups, problem: why }: Bac
   const [made] = backups;
   state.backups.put({
     ...series,
-    ...(made && { sinceMs: atMs, last: { atMs, volumeIds }, isOverdue: undefined }),
+    ...(made && { sinceMs: atMs, repository, last: { atMs, volumeIds }, isOverdue: undefined }),
     failure: why ? { atMs, why } : undefined,
   });
   if (!why) announce(turn, service, "service.backed_up", `Saved backup ${made?.id} of ${name}.`);

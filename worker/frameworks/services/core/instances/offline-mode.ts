@@ -12,7 +12,8 @@ export function offlineModeOf(spec: RunSpec): OfflineMode {
   const { offline, set } = spec.rimrock;
   if (hasCustomExecutor(spec) || spec.rimrock.step) return "never";
   if (offline !== undefined) return offline;
-  if (!mustNotRunTwice(spec)) return "always";
+  // It may have been restored elsewhere while its machine was down.
+  if (!mustNotRunTwice(spec)) return spec.rimrock.backup ? "crash" : "always";
   const isReplacedAutomatically =
     set?.replaceAfterSeconds !== undefined || schedulingOf(spec).unreachableStrategy !== "disabled";
   return isReplacedAutomatically ? "never" : "crash";
