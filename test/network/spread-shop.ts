@@ -14,7 +14,7 @@ export function member(id, program, more) {
   return {
     id,
     args,
-    cpus: 0.2,
+    cpus: 0.8,
     mem: 256,
     networks: [{ name: "rimrock-private" }],
     ports: [],
@@ -29,7 +29,7 @@ export const web = (V, more) =>
     env: { V },
     ports: [{ port: 8000, hostPort: 0 }],
     healthChecks: [
-      { protocol: "TCP", intervalSeconds: 2, timeoutSeconds: 1, maxConsecutiveFailures: 0 },
+      { protocol: "TCP", intervalSeconds: 5, timeoutSeconds: 4, maxConsecutiveFailures: 0 },
     ],
     rimrock: { hosts: ["shop.test"], publish: [{ port: 80, containerPort: 8000 }] },
     ...more,

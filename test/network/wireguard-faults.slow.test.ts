@@ -45,8 +45,7 @@ describe.skipIf(needs.missing)(needs.title("WireGuard with a relay"), () => {
   }, 240_000);
 
   test("a gang's members reach each other, also with the launcher", async () => {
-    const gang =
-      "rimrock run --gang --instances 3 --per-agent 1 --mem 256 --network rimrock-private";
+    const gang = "rimrock run --gang 3 --cpus 1 --per-agent 1 --mem 256 --network rimrock-private";
     expect((await bed.sh(`${gang} -- node -e '${RANK}'`)).match(/met 0,1,2/g)).toHaveLength(3);
     const script = "for host in $(cat $PBS_NODEFILE); do $RIMROCK_RSH $host hostname -I; done";
     const output = await bed.sh(`${gang} --launcher -- sh -c '${script}'`);

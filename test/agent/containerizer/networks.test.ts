@@ -5,6 +5,7 @@ import { afterAll, beforeEach, expect, test } from "vitest";
 import {
   bridgeDevice,
   parseSubnet,
+  rangeConflict,
   subnetConflict,
 } from "../../../agent/containerizer/network/default-bridge.ts";
 import { machineMtu } from "../../../agent/containerizer/network/mtu.ts";
@@ -201,4 +202,19 @@ test.each([
   ];
   const defaultRoute = async () => ({ ok: route !== undefined, value: route });
   expect(await machineMtu({ links: async () => ({ ok: true, value }), defaultRoute })).toBe(mtu);
+});
+
+test("the private range must not overlap the machine's routes, except its own and defaults", () => {
+  const clash = (device: string, address: string, mask: string, more = {}) =>
+    rangeConflict(
+      { ...options, ...more },
+      `Iface\n${device}\t${address}\t0\t3\t0\t0\t0\t${mask}\t0\n`,
+    );
+  expect(clash("tun0", "0005EF0A", "00FFFFFF")).toContain("the route to 10.239.5.0/24 on tun0");
+  expect(clash("tun0", "0005EF0A", "00FFFFFF", { privateRange: "10.60.0.0/16" })).toBeUndefined();
+  expect(clash("tun0", "00000000", "00000080")).toBeUndefined();
+  expect(clash(bridgeDevice("10.238.1.0/24"), "0001EE0A", "00FFFFFF")).toBeUndefined();
+  expect(clash("eth0", "00000000", "00000000", { bridgeSubnet: "10.238.0.0/20" })).toContain(
+    "bridge",
+  );
 });

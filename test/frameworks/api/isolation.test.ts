@@ -153,3 +153,28 @@ test("a tenant and another principal cannot join each other's projects", async (
   for (const id of ["/blog/a", "/blog/b"]) expect((await asTenant(id)).status).toBe(201);
   expect((await asOperator("/blog/db")).text).toContain("would share a private network");
 });
+
+test("a tenant's old instance keeps others out of its project, and cannot return by a rollback", async () => {
+  const networks = [{ mode: "container", name: "rimrock-private" }];
+  const { post, cluster } = await withTenant([
+    { ...NEW, lacks: [], networks: [{ name: "rimrock-private" }] },
+  ]);
+  const spy = (more) =>
+    post("/services?force=true&anyway=true", app("/shop/spy", { role: "*", ...more }));
+  const db = () => cluster.request("POST", "/v2/apps", app("/shop/db", { role: "*", networks }));
+  await post("/v2/apps", app("/shop/spy", { role: "*", networks }));
+  await cluster.advance(10_000);
+  const { deployment } = JSON.parse((await spy({ cpus: 999 })).text);
+  expect((await db()).text).toContain("would share a private network");
+  cluster.tasks()[0].end("TASK_FAILED", "Command exited");
+  await cluster.advance(10_000);
+  expect((await db()).status).toBe(201);
+  const cancelled = await post(`/services/deployments/${deployment.id}/cancel`, {});
+  expect(cancelled.text).toContain("would share a private network");
+});
+
+test("only an agent with a key can report to the private network", async () => {
+  const { post, cluster } = await withTenant();
+  expect((await post("/services/network/report", {})).status).toBe(403);
+  expect((await cluster.request("POST", "/services/network/report", {})).status).toBe(403);
+});

@@ -228,3 +228,67 @@ test("the master rejects shared volumes in the terms of another framework's task
     message: expect.stringContaining("Only services"),
   });
 });
+
+const at = (hostname) => ({ constraints: [["hostname", "IS", hostname]] });
+const meshed = (name, cpus = 8) =>
+  machine(name, cpus, { networks: [{ name: "rimrock-private", maps_ports: true, tunnels: true }] });
+const mounting = (...names) => ({
+  volumes: names.map((shared) => ({ shared, path: `/${shared}` })),
+});
+const places = (it) =>
+  it.cluster
+    .tasks()
+    .map(({ info, agent }) => `${info.command.value}@${agent.hostname}`)
+    .sort()
+    .join(" ");
+
+test("a project spreads over the agents with WireGuard, and volumes tie only their users", async () => {
+  const it = await openProject([meshed("a"), meshed("b"), machine("plain", 4)]);
+  await it.apply(
+    member("db", { ...mounting("data"), ...at("a") }),
+    member("x", mounting("one")),
+    member("y", mounting("one", "two")),
+    member("z", { ...mounting("two"), ...at("b") }),
+    member("web", { instances: 2, cpus: 2 }),
+  );
+  expect(places(it)).toBe("db@a web@a web@b x@b y@b z@b");
+  await it.cli("agent drain a -y");
+  await it.cluster.advance(60_000);
+  expect(places(it)).toBe("web@b web@b x@b y@b z@b");
+  await it.deploy(member("/shop/late", at("plain")));
+  await it.cluster.advance(5_000);
+  expect((await it.get("late")).why).toContain("without WireGuard");
+});
+
+test("a project that needs an agent without WireGuard stays there as a whole", async () => {
+  const it = await openProject([meshed("a"), meshed("b"), machine("plain")]);
+  await it.apply(member("db"), member("web", { ...at("plain"), dependencies: ["db"] }));
+  expect(places(it)).toBe("db@plain web@plain");
+});
+
+test("a changed constraint moves a project without volumes", async () => {
+  const it = await openProject();
+  for (const host of ["a", "b"]) await it.apply(member("db"), member("web", at(host)));
+  await it.cluster.advance(60_000);
+  expect(places(it)).toBe("db@b web@b");
+});
+
+test("projects that start together leave room for each other's later services", async () => {
+  const it = await openProject([machine("a"), machine("b", 24)]);
+  const apps = [user("db", { cpus: 0.1 }), member("web", { cpus: 5, dependencies: ["db"] })];
+  await it.deploy({ id: "/x", groups: ["p", "q", "r", "s"].map((id) => ({ id, apps })) });
+  await it.cluster.advance(60_000);
+  expect(it.running()).toHaveLength(8);
+});
+
+test("a kept volume on a drained agent does not stop a member that serves elsewhere", async () => {
+  const it = await openProject();
+  await it.apply(user("db"), member("web", single));
+  await it.apply(member("web", single));
+  await it.cluster.advance(10_000);
+  await it.cli(`agent drain ${it.hosts()[0]} -y`);
+  await it.cluster.advance(30_000);
+  await it.apply(user("db"), member("web", single));
+  await it.cluster.advance(30_000);
+  expect(it.running()).toEqual(["web"]);
+});

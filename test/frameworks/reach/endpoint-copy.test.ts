@@ -107,3 +107,15 @@ test("after an outage, an emptied service keeps its instances for a while, but n
   release();
   expect(shown()).toEqual([0, 1, undefined]);
 });
+
+test("a service without room in the table keeps its names in its project", () => {
+  const own = { aliases: ["api"], published: [], running: [], ready: [] };
+  const service = () => ({ number: 1, role: "shop", ports: [], private: own });
+  const sizes = new Map([
+    ["/small", 1],
+    ["/huge", 1],
+  ]);
+  const copy = new EndpointCopy(() => {});
+  copy.take(messageOf("", new EndpointTable({ ...source, service }, sizes, "salt").all()));
+  expect(copy.list()?.[1]).toMatchObject({ service: "UNKNOWN", role: "shop", private: own });
+});

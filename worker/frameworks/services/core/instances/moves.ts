@@ -4,6 +4,8 @@ import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
 import { rollingBounds, staysInPlace } from "../placing/bounds.ts";
 import { canSpareOne } from "../placing/preemption.ts";
+import { tiedServices } from "../placing/ties.ts";
+import { instancesOfService } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
 import type { Fleet } from "./fleet.ts";
 import { isDone } from "./instance-facts.ts";
@@ -39,8 +41,13 @@ function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
   const { target, definition, active, displaced } = fleet;
   scale(turn, fleet);
   // The rest of its project has moved, cannot reach it, and may need it to become healthy.
+  const hasMoved =
+    fleet.home &&
+    tiedServices(turn.state, definition.spec)
+      .flatMap(({ id }) => instancesOfService(turn.state, id))
+      .some((it) => it.launch && it.site?.agentId === fleet.home?.agentId);
   for (const it of [...displaced].filter(
-    ({ site }) => fleet.home || fleet.cutOff.has(site?.agentId ?? ""),
+    ({ site }) => hasMoved || fleet.cutOff.has(site?.agentId ?? ""),
   ))
     if (!turn.dirty.has(target.id) && it.launch && !it.launch.stop && !it.lostSinceMs)
       stopInstance(turn, it);

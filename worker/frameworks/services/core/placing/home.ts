@@ -1,21 +1,21 @@
 /** The agent of tied services (`ties.ts`). It follows from where volumes and instances are. */
 
-import { projectOf } from "../../../../protocol/networks.ts";
 import {
   instancesOf,
   type RunSpec,
   schedulingOf,
   sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
+import { admits } from "../../../../sdk/placement/constraints.ts";
 import { type Constraint, type Needs, totalScalars } from "../../../../sdk/placement/needs.ts";
-import type { Site } from "../../../../sdk/placement/site.ts";
+import { fieldOf, type Site } from "../../../../sdk/placement/site.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { parentOf } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { leastInstancesOf } from "../../model/pool.ts";
 import { isInProject } from "../../model/project.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
-import { definitionOf, instancesOfService } from "../selectors.ts";
+import { agentOf, definitionOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { DEFAULT_SIZE_MB, isOnLostAgent } from "../volumes/shared-rows.ts";
 import { spreads } from "./reach.ts";
@@ -31,17 +31,29 @@ export interface Home {
 /** Undefined if the service is not tied, or is free to choose an agent. */
 export function homeOf(state: State, spec: RunSpec): Home | undefined {
   if (!isTied(state, spec)) return undefined;
-  const volume = usedVolumes(state, spec).find((it) => !it.pending || !isOnLostAgent(state, it));
+  const { closuresOfAgent } = state.index;
+  // A pending volume holds no data, so it need not wait for its agent.
+  const volume = usedVolumes(state, spec).find(
+    (it) =>
+      !it.pending ||
+      !(it.pending.misfit || isOnLostAgent(state, it) || closuresOfAgent.has(it.agentId)),
+  );
   if (volume) return { agentId: volume.agentId, hostname: volume.hostname ?? "", isPinned: true };
-  const instances = tiedServices(state, spec).flatMap(({ id }) => instancesOfService(state, id));
+  const members = tiedServices(state, spec);
+  const instances = members.flatMap(({ id }) => instancesOfService(state, id));
   const pin = instances.find((it) => it.reservation && it.goal !== "DECOMMISSIONED")?.site;
   if (pin) return { ...pin, isPinned: true };
+  const wanted = members
+    .flatMap((it) => (instancesOf(it.spec) > 0 && needsOf(it.spec).constraints) || [])
+    .filter(isAboutAgent);
+  const suits = (agent?: Site) =>
+    !agent || wanted.every((it) => admits(it, fieldOf(agent, it.field)));
   // The others stay with a running step, and with an instance that is not replaced when it is lost.
   const canStay = (it: InstanceRow): boolean => {
     const own = definitionOf(state, it).spec;
     if (!it.site || !isInProject(own)) return false;
     if (it.lostSinceMs) return schedulingOf(own).unreachableStrategy === "disabled";
-    return own.rimrock.step || !state.index.closuresOfAgent.has(it.site.agentId);
+    return own.rimrock.step || (!closuresOfAgent.has(it.site.agentId) && suits(agentOf(state, it)));
   };
   // The newest launch counts, so a project that has moved stays when its lost machine returns.
   const site = instances
@@ -78,9 +90,6 @@ export function jointNeeds(first: Member, others: readonly Member[]): Needs {
   const disks = new Map(
     shared.map(({ name, size: disk = DEFAULT_SIZE_MB }) => [name, { scalars: { disk } }]),
   );
-  // The other constraints compare the instances of one service.
-  const isAboutAgent = ({ operator, value }: Constraint) =>
-    value && operator !== "GROUP_BY" && operator !== "MAX_PER";
   return {
     ...needsOf(first.spec),
     volumes: [],
@@ -90,13 +99,20 @@ export function jointNeeds(first: Member, others: readonly Member[]): Needs {
   };
 }
 
-/** The agents of the other projects. Offers do not show what those have yet to start. */
-export function otherHomes(state: State): readonly Site[] {
-  const members = state.services.rows().filter(({ spec }) => isInProject(spec));
-  const projects = new Map(members.map(({ spec }) => [projectOf(spec), spec]));
-  return [...projects.values()].flatMap(
-    (it) => state.agents.get(homeOf(state, it)?.agentId ?? "") ?? [],
-  );
+/** The other constraints compare the instances of one service. */
+function isAboutAgent({ operator, value }: Constraint): boolean {
+  return Boolean(value) && operator !== "GROUP_BY" && operator !== "MAX_PER";
+}
+
+/** The services that are being deployed, and are tied to an agent. Offers do not show them yet. */
+export function unstartedMembers(state: State): readonly (Definition & { readonly site: Site })[] {
+  return [...state.index.deploymentsOfService.headings()].sort().flatMap((id) => {
+    const row = instancesOfService(state, id).some(({ launch }) => launch)
+      ? undefined
+      : state.services.get(id);
+    const site = row && state.agents.get(homeOf(state, row.spec)?.agentId ?? "");
+    return site ? { ...row, site } : [];
+  });
 }
 
 /** Precedes the reason why offers do not fit. Empty outside a project. */

@@ -33,10 +33,10 @@ import { addressVariables } from "./address-variables.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
 import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
-import { homeOf, otherHomes, projectNeeds } from "./home.ts";
+import { homeOf, projectNeeds, unstartedMembers } from "./home.ts";
 import { withVerdicts } from "./offer-record.ts";
 import { agentsOf, obstacleOf, spreads } from "./reach.ts";
-import { isTied } from "./ties.ts";
+import { isTied, tiedServices } from "./ties.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
 const WORK_PER_LAUNCH = 10;
@@ -108,17 +108,30 @@ function chooseHome(turn: Turn, placing: Placing): Site | undefined {
   const { spec } = definition;
   const rejections = { record: (it: Verdict) => it.misfit && verdicts.push(it) };
   const [needs, failures] = [projectNeeds(state, definition), failuresOf(turn, placing)];
-  const choose = (wish: Partial<Wish>): Site | undefined =>
-    pool
-      .placer({ needs, failures, spread: new Spread(otherHomes(state)), instances: 1, ...wish })
-      .peek();
+  const peek = (wish: Partial<Wish>): Site | undefined =>
+    pool.placer({ needs, failures, spread: new Spread(), instances: 1, ...wish }).peek();
+  const choose = (wish: Partial<Wish>): Site | undefined => {
+    const any = peek(wish);
+    const coming = any ? unstartedMembers(state) : [];
+    const crowding = (agentId: string): string | undefined => {
+      const there = coming.filter(({ site }) => site.agentId === agentId);
+      if (there.length === 0) return undefined;
+      const both = projectNeeds(state, definition, [...tiedServices(state, spec), ...there]);
+      return peek({ needs: both, obstacle: (id) => (id === agentId ? undefined : "other") })
+        ? undefined
+        : "promised";
+    };
+    const obstacle = (id: string) => wish.obstacle?.(id) ?? crowding(id);
+    const spread = new Spread(coming.map(({ site }) => site));
+    return (any && peek({ needs: wish.needs ?? needs, obstacle, spread })) ?? any;
+  };
   if (!spreads(state, spec)) return choose({ rejections });
   const [obstacle, used] = [obstacleOf(state, spec), agentsOf(state, spec).all];
   if (used.size === 0) {
     // An agent without WireGuard takes a whole project that fits no other.
     const members = siblingsOf(state, spec).filter((it) => isInProject(it.spec));
     const whole = { needs: projectNeeds(state, definition, members) };
-    const lone = !choose({ ...whole, obstacle }) && choose(whole);
+    const lone = !peek({ ...whole, obstacle }) && choose(whole);
     if (lone) return lone;
   }
   if (!isTied(state, spec) && !spec.rimrock.step) return undefined;
