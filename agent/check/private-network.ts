@@ -15,7 +15,8 @@ export function privateSubnetIn(workDirectory: string): string | undefined {
 
 export const wireGuardCheck: Check = {
   title: "wireguard",
-  run: async ({ config: { workDirectory } }) => {
+  run: async ({ config: { workDirectory, containerizer, router } }) => {
+    if (containerizer !== "cgroups" && !router) return { state: "OK", detail: "not needed" };
     const lack = whyNoWireGuard();
     if (lack)
       return { state: "LACKING", detail: `the private network ends at this machine: ${lack}` };

@@ -43,6 +43,7 @@ export function isolate(member: Member, range: string): Promise<Result<void, str
       ...openPorts.map(({ protocol, port }) => `-A INPUT -p ${protocol} --dport ${port} -j ACCEPT`),
       // A new member on another machine may not be known yet, and succeeds by sending again.
       `-A INPUT -s ${ip}/24 -p tcp --syn -j REJECT --reject-with tcp-reset`,
+      `-A INPUT ! -s ${members} -p tcp --syn -j REJECT --reject-with tcp-reset`,
       // The sender filters too, so that an outdated peer does not admit an address's next holder.
       "-A OUTPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
       `-A OUTPUT -d ${ip}/24 -j ACCEPT`,

@@ -32,6 +32,7 @@ import { ensureRules, tunnelMtu } from "./wireguard.ts";
 
 /** In the meta directory. */
 export const SUBNET_FILE = "private-subnet";
+const UNREACHABLE = "the control plane is unreachable";
 const TIMEOUT_MS = 10_000;
 
 interface Options {
@@ -58,6 +59,7 @@ export class OwnPeer {
   #subnet: string | undefined;
   #facts: Omit<PeerReport, "heard" | "silent" | "members"> | undefined;
   #isNeeded = false;
+  #hasLeft = false;
   #mtu = 0;
   #problem: string | undefined;
   /** Why the last report failed. */
@@ -92,7 +94,15 @@ export class OwnPeer {
 
   /** This agent as the others see it. */
   get pushed(): Peer | undefined {
-    return this.#options.endpoints.peers.find(({ subnet }) => subnet === this.#subnet);
+    const { endpoints, facts } = this.#options;
+    return endpoints.peers.find(
+      (it) => it.subnet === this.#subnet && it.hostname === facts.hostname,
+    );
+  }
+
+  /** A clause, while the control plane rejects this agent's reports. */
+  get refusal(): string | undefined {
+    return this.#failure === UNREACHABLE ? undefined : this.#failure;
   }
 
   /** The others, to which packets go through the tunnel or stay on this machine. */
@@ -121,7 +131,7 @@ export class OwnPeer {
     this.#options.endpoints.follow();
     this.#machine = new MachineView();
     await this.update();
-    if (this.#subnet === undefined) await this.#report();
+    if (this.pushed === undefined) await this.#report();
     if (this.#subnet && this.#facts)
       return ok({ privateSubnet: this.#subnet, bridgeMtu: this.#mtu });
     return err(`the agent has no subnet: ${this.#failure ?? this.#problem}`);
@@ -139,7 +149,7 @@ export class OwnPeer {
 
   /** For an agent that exits with its tasks. */
   async leave(): Promise<void> {
-    this.members = undefined;
+    this.#hasLeft = true;
     await this.update();
     await this.#tunnel
       .remove(this.range)
@@ -147,7 +157,7 @@ export class OwnPeer {
   }
 
   async #update(): Promise<void> {
-    if (!this.#isNeeded || this.members === undefined) return;
+    if (!this.#isNeeded || this.#hasLeft) return;
     const problem = await this.#setUp().then(
       () => undefined,
       ({ message }: Error) => message,
@@ -168,10 +178,13 @@ export class OwnPeer {
       machine: `${readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim()} ${statSync("/proc/self/ns/net").ino}`,
       publicKey: lack ? undefined : await this.#tunnel.publicKey(),
     };
-    if (machine) await ensureRules(this.range, machine);
     const { pushed } = this;
-    if (pushed && !lack)
-      await this.#tunnel.update({ ...pushed, ...this.#facts }, endpoints.peers, this.#mtu);
+    try {
+      if (pushed && !lack)
+        await this.#tunnel.update({ ...pushed, ...this.#facts }, endpoints.peers, this.#mtu);
+    } finally {
+      if (machine) await ensureRules(this.range, machine);
+    }
   }
 
   async #send(): Promise<void> {
@@ -185,7 +198,12 @@ export class OwnPeer {
       members,
     };
     // Comparing with the pushed entry also notices a control plane that was restored from a backup.
-    if (isSameJson(pushed, { ...pushed, ...report, isLost: undefined }) && !this.#sent) return;
+    if (
+      isSameJson(pushed, { ...pushed, ...report, isLost: undefined }) &&
+      !this.#sent &&
+      !this.#failure
+    )
+      return;
     if (this.#sent && isSameJson(report, this.#sent.report)) {
       if (performance.now() - this.#sent.atMs > TIMEOUT_MS) this.#sent = undefined;
       return;
@@ -217,9 +235,8 @@ export class OwnPeer {
   async #post(path: string, body: object): Promise<Result<string, string>> {
     const posted = await this.poster?.post(path, JSON.stringify(body), { timeoutMs: TIMEOUT_MS });
     if (posted?.ok) return posted;
-    if (posted?.error.code === "STATUS") return err(posted.error.body.slice(0, 500));
-    return err(
-      posted?.error.code === "REFUSED" ? posted.error.why : "the control plane is unreachable",
-    );
+    if (posted?.error.code === "STATUS" && posted.error.status < 429)
+      return err(posted.error.body.slice(0, 500));
+    return err(posted?.error.code === "REFUSED" ? posted.error.why : UNREACHABLE);
   }
 }

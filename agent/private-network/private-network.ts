@@ -157,6 +157,7 @@ export class PrivateNetwork implements Projects {
     await until(PUSH_WAIT_MS, () =>
       peer.pushed?.members.some((it) => it.ip === ip && (!service || it.launch === launch)),
     );
+    if (peer.refusal) return peer.refusal;
     if (peer.pushed === undefined) return "the agent receives no endpoints; see its log";
     if (endpoints.list()?.find(({ id }) => id === service)?.service === UNKNOWN)
       log(
@@ -184,10 +185,9 @@ export class PrivateNetwork implements Projects {
     while (!signal.aborted && endpoints.peers.some(isAwaited))
       await sleep(LINK_POLL_MS).then(peer.update);
     const [own, all] = [peer.pushed, endpoints.peers];
-    const apart = all
-      .map((it) => (own && !it.isLost && isInProject(it) ? apartText(own, it, all) : undefined))
-      .find(Boolean);
-    if (!apart || !admission || name) return apart;
+    const needed = all.filter((it) => !it.isLost && (isInProject(it) || (it.isRouter && !name)));
+    const apart = needed.map((it) => own && apartText(own, it, all)).find(Boolean);
+    if (!apart || !admission || name) return name && apart;
     // The control plane knows which side of the project has to give way.
     const admitted = await peer.admit(admission);
     return admitted.ok ? undefined : admitted.error;

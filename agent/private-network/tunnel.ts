@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { type Peer, relayOf } from "../../worker/protocol/link/peers.ts";
 import { ignoreErrors, readIfExists, readIfReadable } from "../containerizer/host/files.ts";
+import { bridgeDevice } from "../containerizer/network/default-bridge.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";
 import { changeLinks, ensureDevice, type Link, removeDevice, run } from "./wireguard.ts";
 
@@ -55,6 +56,11 @@ export class Tunnel {
         throw new Error("another agent has the machine's tunnel");
       });
     const links = await ensureDevice(own, { keyFile: this.#keyFile, mtu });
+    // An earlier agent's empty bridge would hide the machine that has its subnet now.
+    const routes = readIfReadable("/proc/net/route") ?? "";
+    for (const bridge of remote.map(({ subnet }) => bridgeDevice(subnet)))
+      if (routes.includes(bridge) && !(await run("ip", ["link", "show", "master", bridge])))
+        await run("ip", ["link", "del", bridge]);
     const nowMs = performance.now();
     const down = remote.filter(({ publicKey = "" }) => !links.get(publicKey)?.isUp);
     this.#downMs = new Map(down.map(({ subnet }) => [subnet, this.#downMs.get(subnet) ?? nowMs]));

@@ -62,6 +62,8 @@ export async function ensureRules(range: string, machine: MachineView): Promise<
   const within = `-s ${members} -d ${members}`;
   for (const [table, rule] of [
     ["nat", `POSTROUTING ${within} -m conntrack ! --ctstate DNAT -j ACCEPT`],
+    // Only the tunnel and the bridges, whose names begin with r, carry members' addresses.
+    ["mangle", `FORWARD ${within} ! -i r+ -j DROP`],
     ["filter", `FORWARD ${within} -i ${DEVICE} -j ACCEPT`],
   ] as const) {
     if (!present.value.has(`${table} -A ${rule}`))
@@ -76,17 +78,18 @@ export async function ensureDevice(
 ): Promise<ReadonlyMap<string, Link>> {
   const { members } = halvesOf(own.range);
   const [ip, port = ""] = [addressIn(own.subnet, 1), own.endpoint.split(":")[1]];
+  // Without the device, packets must not follow the default route in plain text.
+  await run("ip", ["route", "replace", "blackhole", members, "metric", "9999"]);
   const dump = await run("wg", ["show", DEVICE, "dump"]).catch(async () => {
-    // Without the device, packets must not follow the default route in plain text.
-    await run("ip", ["route", "replace", "blackhole", members, "metric", "9999"]);
     await run("ip", ["link", "add", DEVICE, "type", "wireguard"]).catch(() =>
       run("wireguard-go", [DEVICE]),
     );
     return "";
   });
   const [device = [], ...links] = dump.split("\n").map((line) => line.split("\t"));
-  if (device[1] !== own.publicKey || device[2] !== port)
-    await run("wg", ["set", DEVICE, "private-key", keyFile, "listen-port", port]);
+  // A pipe works even where a security profile limits the files that wg may read.
+  const setKey = `cat "$0" | wg set ${DEVICE} private-key /dev/stdin listen-port ${port}`;
+  if (device[1] !== own.publicKey || device[2] !== port) await run("sh", ["-c", setKey, keyFile]);
   const script = `ip route show ${members} dev ${DEVICE} | grep -qwF ${ip} && exit
     ip address flush dev ${DEVICE}; ip address add ${ip}/32 dev ${DEVICE}
     ip link set ${DEVICE} mtu ${mtu} up; ip route replace ${members} dev ${DEVICE} src ${ip}`;

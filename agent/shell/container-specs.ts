@@ -181,7 +181,7 @@ function withMembership(
   if (path === undefined || builtIn !== "services") return spec;
   const service = `/${path.replaceAll("_", "/")}`;
   const [project, launch] = [projectOf({ id: service, role }), `${instance}${incarnation}`];
-  const admission = { group: dirname(service), role };
+  const admission = { group: dirname(service), role, service };
   return {
     ...spec,
     membership: { project, service, role, launch, admission, isRestart: Boolean(restart) },

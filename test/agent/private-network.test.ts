@@ -13,6 +13,7 @@ import { PortServer } from "../../agent/gateway/port-server.ts";
 import { Publisher } from "../../agent/gateway/publisher.ts";
 import { describeProject } from "../../agent/private-network/project.ts";
 import { LIMITS } from "../../agent/router/limits.ts";
+import { whyApart } from "../../worker/protocol/link/peers.ts";
 import { projectOf } from "../../worker/protocol/networks.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
 import { ok } from "../../worker/std/result.ts";
@@ -122,4 +123,23 @@ test("another program keeps its port while it or the agent restarts", async () =
   // A second agent of the cluster on this machine has nothing to open or report.
   await once(server.listen(port), "listening");
   expect(await agent()()).toEqual([]);
+});
+
+test("neither a dead machine nor a failed command separates peers", () => {
+  const peer = (name: string, more: object) =>
+    ({
+      hostname: name,
+      machine: name,
+      subnet: name,
+      publicKey: name,
+      heard: [],
+      silent: [],
+      ...more,
+    }) as never;
+  const why = (a: object, b: object) =>
+    whyApart(peer("a", a), peer("b", b), [peer("a", a), peer("b", b)]);
+  expect(why({ silent: ["b"] }, { heard: ["a"] })).toBeUndefined();
+  expect(why({ silent: ["b"] }, { silent: ["a"] })).toContain("allow UDP");
+  expect(why({ problem: "wg failed" }, { heard: ["a"] })).toBeUndefined();
+  expect(why({ problem: "wg failed" }, {})).toBe("on a, wg failed");
 });

@@ -58,6 +58,14 @@ describe.skipIf(needs.missing)(needs.title("WireGuard with a relay"), () => {
       "/tmp/job.json",
       JSON.stringify({ name: "dump", cmd: "curl -fsS db:5432", networks }),
     );
+    // The other principal's project in the same group has the job's role.
+    bed.control.write(
+      "/tmp/other.json",
+      JSON.stringify({ ...db(node2, "/shop/other"), role: "*", instances: 0 }),
+    );
+    await bed.sh(
+      `RIMROCK_TOKEN=$(rimrock token create --kind framework --principal other) rimrock service deploy /tmp/other.json`,
+    );
     await bed.sh("rimrock job add /tmp/job.json; rimrock job run dump --wait");
     const output = await bed.sh(`token=$(rimrock token create --kind framework --principal team)
       RIMROCK_TOKEN=$token rimrock run --network rimrock-private:/shop -- true 2>&1 || :`);

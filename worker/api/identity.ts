@@ -34,7 +34,7 @@ export interface Identity {
   readonly secrets?: readonly SecretGrant[] | undefined;
   /** For a built-in framework, the master adds what binds tenants, if the cluster is strict. */
   readonly strict?: Confinement | undefined;
-  /** For a built-in framework, the master adds the agent that a machine's key belongs to. */
+  /** For a built-in framework, the master adds the connected agent of a machine's key. */
   readonly agentId?: string | undefined;
   /** Set for an operator as the author of a definition that a tenant has created. */
   readonly actsForTenant?: true;

@@ -83,7 +83,9 @@ export class Gate {
     if (!caller.ok) return caller;
     const state = this.#ports.state();
     const machine = state.tables.credential.get(caller.value.proof?.id ?? "")?.machine;
-    if (caller.value.kind === "agent") return ok({ ...caller.value, agentId: machine?.agentId });
+    const agent = state.tables.agent.get(machine?.agentId ?? "");
+    const agentId = agent?.connection.state === "CONNECTED" ? agent.id : undefined;
+    if (caller.value.kind === "agent") return ok({ ...caller.value, agentId });
     if (permission.kind !== "OBJECTS" && call !== "READ_SERVICES") return caller;
     const secrets = secretGrantsOf(state, caller.value);
     return ok({ ...caller.value, secrets, strict: strictIsolation(state.tables) });

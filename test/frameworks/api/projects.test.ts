@@ -252,6 +252,9 @@ test("a project spreads over the agents with WireGuard, and volumes tie only the
     member("web", { instances: 2, cpus: 2 }),
   );
   expect(places(it)).toBe("db@a web@a web@b x@b y@b z@b");
+  expect((await it.deploy(member("/shop/both", mounting("data", "one")))).err).toContain(
+    "on different agents",
+  );
   await it.cli("agent drain a -y");
   await it.cluster.advance(60_000);
   expect(places(it)).toBe("web@b web@b x@b y@b z@b");

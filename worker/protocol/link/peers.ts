@@ -51,6 +51,7 @@ export interface PeerMember {
 export interface Admission {
   readonly group: string;
   readonly role: string;
+  readonly service?: string | undefined;
   /** For a job or run, from its task's terms. */
   readonly author?: string | undefined;
 }
@@ -79,9 +80,11 @@ export function relayOf(a: Peer, b: Peer, all: readonly Peer[]): Peer | undefine
 export function whyApart(a: Peer, b: Peer, all: readonly Peer[]): string | undefined {
   if (a.range !== b.range) return "their --network-private-range differs";
   if (a.machine === b.machine) return undefined;
-  for (const { hostname, publicKey, problem } of [a, b]) {
+  for (const { hostname, publicKey, problem, subnet } of [a, b]) {
     if (!publicKey) return `${hostname} has no WireGuard; run rimrock-agent check there`;
-    if (problem) return `on ${hostname}, ${problem}`;
+    // A failed command does not break a tunnel that works.
+    if (problem && !all.some((it) => !it.isLost && it.heard.includes(subnet)))
+      return `on ${hostname}, ${problem}`;
   }
   if (!lacksLink(a, b) || relayOf(a, b, all)) return undefined;
   return `allow UDP to ${a.endpoint} or ${b.endpoint}, or set --network-private-endpoint`;

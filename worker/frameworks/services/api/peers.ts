@@ -1,14 +1,14 @@
 /** The routes through which agents join the private network. They are part of the agents' link. */
 
 import * as v from "valibot";
-import type { Author } from "../../../api/identity.ts";
+import { type Author, isTenant } from "../../../api/identity.ts";
 import {
   ADMIT_PATH,
   type Admission,
   apartText,
   REPORT_PATH,
 } from "../../../protocol/link/peers.ts";
-import { isOnPrivateNetwork, projectOf } from "../../../protocol/networks.ts";
+import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/networks.ts";
 import { mayChange } from "../../core/rights.ts";
 import { bodyOf, type Paths, refuse } from "../../route.ts";
 import { agentsOf, obstacleOf } from "../core/placing/reach.ts";
@@ -19,9 +19,10 @@ import { accepted, type ServicesVisit } from "./asking.ts";
 const BYTE = "(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
 const address = (end: string) => v.pipe(v.string(), v.regex(RegExp(`^(?:${BYTE}\\.){3}${end}$`)));
 const text = v.pipe(v.string(), v.regex(/^\P{Cc}{0,1000}$/u));
-const name = v.optional(v.pipe(text, v.regex(/^[\w./-]+$/)));
+const optional = v.optional(text);
+const name = v.optional(v.pipe(text, v.regex(MEMBER_NAME)));
 const subnets = v.pipe(v.array(address("0/24")), v.maxLength(32_768));
-const member = { ip: address(BYTE), project: text, launch: text, tenant: v.optional(text) };
+const member = { ip: address(BYTE), project: text, launch: text, tenant: optional };
 const reportSchema = v.object({
   hostname: text,
   machine: text,
@@ -32,13 +33,18 @@ const reportSchema = v.object({
     address(`${BYTE}:[1-9]\\d*`),
     v.check((it) => Number(it.split(":")[1]) < 65_536),
   ),
-  problem: v.optional(text),
+  problem: optional,
   isRouter: v.boolean(),
   heard: subnets,
   silent: subnets,
-  members: v.pipe(v.array(v.object({ ...member, service: name, name })), v.maxLength(256)),
+  members: v.pipe(v.array(v.object({ ...member, service: optional, name })), v.maxLength(256)),
 });
-const admissionSchema = v.object({ group: text, role: text, author: v.optional(v.string()) });
+const admissionSchema = v.object({
+  group: text,
+  role: text,
+  service: optional,
+  author: v.optional(v.string()),
+});
 
 export const peerPaths: Paths<ServicesVisit> = {
   [REPORT_PATH]: {
@@ -56,7 +62,7 @@ export const peerPaths: Paths<ServicesVisit> = {
 };
 
 function callingAgent({ caller }: ServicesVisit): string {
-  return caller.agentId ?? refuse(403, "the agent has no key; start it with --join");
+  return caller.agentId ?? refuse(403, "the agent is not registered with a key");
 }
 
 function parsed<T>(schema: v.GenericSchema<unknown, T>, body: unknown): T {
@@ -66,27 +72,31 @@ function parsed<T>(schema: v.GenericSchema<unknown, T>, body: unknown): T {
 }
 
 /** Decided at each launch, because a group may change hands after a job was saved. */
-function admit(visit: ServicesVisit, { group, role, author }: Admission): string {
+function admit(visit: ServicesVisit, { group, role, service, author }: Admission): string {
   const [state, agentId] = [visit.state(), callingAgent(visit)];
   const all = rowsOf(state.services, state.index.servicesOfGroup.get(group)).filter((it) =>
     isOnPrivateNetwork(it.spec),
   );
-  const ofRole = all.filter(({ spec }) => spec.role === role);
-  const services = ofRole.length > 0 ? ofRole : all;
   const guest: Author | undefined = author && JSON.parse(author);
+  // A tenant must not attract an operator's job by adding a project to the group.
+  const own = all.filter((it) => !guest || !isTenant(it.author) || it.owner === guest.value);
+  const roles = (own.length > 0 ? own : all).map(({ spec }) => spec.role);
+  const services = all.filter(({ spec }) =>
+    roles.includes(role) ? spec.role === role : roles.includes(spec.role),
+  );
   const caller = guest && { ...guest, acls: visit.caller.acls };
-  const spec = services[0]?.spec;
+  const spec = (services.find(({ id }) => id === service) ?? services[0])?.spec;
   if (!spec || (caller && !services.every((it) => mayChange(caller, ownedOf(it)))))
     refuse(403, `the group ${group} has no services on it, or you may not change them`);
   if (services.some((it) => it.spec.role !== spec.role))
     refuse(409, `the services of ${group} have several roles; use the role of those to reach`);
-  const obstacle = obstacleOf(state, spec)(agentId);
+  const obstacle = !guest && obstacleOf(state, spec)(agentId);
   if (obstacle) refuse(409, `the agent is ${obstacle}`);
   // Jobs and runs are placed without regard to the project.
   for (const id of guest ? agentsOf(state, spec).all : []) {
     const [own, other] = [state.peers.get(agentId), state.peers.get(id)];
     const why = own && other && !other.isLost && apartText(own, other, state.peers.rows());
-    if (why) refuse(409, why);
+    if (why) refuse(409, `${why}; fix that, or constrain the task to ${other.hostname}`);
   }
   return projectOf(spec);
 }

@@ -128,10 +128,11 @@ function chooseHome(turn: Turn, placing: Placing): Site | undefined {
   if (!spreads(state, spec)) return choose({ rejections });
   const [obstacle, used] = [obstacleOf(state, spec), agentsOf(state, spec).all];
   if (used.size === 0) {
-    // An agent without WireGuard takes a whole project that fits no other.
+    // An agent without WireGuard takes the whole project if one of its services fits no other.
     const members = siblingsOf(state, spec).filter((it) => isInProject(it.spec));
     const whole = { needs: projectNeeds(state, definition, members) };
-    const lone = !peek({ ...whole, obstacle }) && choose(whole);
+    const fits = (it: Definition) => peek({ needs: projectNeeds(state, it), obstacle });
+    const lone = !members.every(fits) && choose(whole);
     if (lone) return lone;
   }
   if (!isTied(state, spec) && !spec.rimrock.step) return undefined;

@@ -1,6 +1,7 @@
 /** Keeps the reports of the agents on the private network, and assigns their subnets. */
 
 import { halvesOf, type PeerReport } from "../../../../protocol/link/peers.ts";
+import { projectOf } from "../../../../protocol/networks.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { err, ok } from "../../../../std/result.ts";
@@ -8,6 +9,7 @@ import { addressIn, overlaps, rangeOf } from "../../../../std/subnets.ts";
 import { isInProject } from "../../model/project.ts";
 import type { Reply } from "../commands.ts";
 import type { PeerRow } from "../rows.ts";
+import { definitionOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
 
 export function reportPeer(turn: Turn, agentId: string, report: PeerReport): Reply {
@@ -27,7 +29,13 @@ export function reportPeer(turn: Turn, agentId: string, report: PeerReport): Rep
     return refused(
       `${range} has no free subnet; remove dead machines with rimrock agent gone, or enlarge --network-private-range`,
     );
-  const members = report.members.filter(({ ip }) => overlaps(ip, subnet));
+  // A machine gets the connections to a service only for instances that were placed on it.
+  const members = report.members.filter(({ ip, service, launch, project }) => {
+    const instance = turn.state.instances.get(launch.replace(/\.\d+$/, ""));
+    const spec = instance?.site?.agentId === agentId && definitionOf(turn.state, instance).spec;
+    const isOwn = spec && spec.id === service && projectOf(spec) === project;
+    return overlaps(ip, subnet) && (service === undefined || isOwn);
+  });
   putPeer(turn, { ...report, agentId, subnet, members, seq: known?.seq ?? tables.newSeq() });
   return ok({});
 }

@@ -2,7 +2,7 @@
 
 import { apartText, whyApart } from "../../../../protocol/link/peers.ts";
 import { projectOf } from "../../../../protocol/networks.ts";
-import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { portsOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { isInProject } from "../../model/project.ts";
 import { instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -54,17 +54,30 @@ export function obstacleOf(state: State, spec: RunSpec): (agentId: string) => st
     return undefined;
   };
   for (const id of all) if (!obstacle(id)) settled.add(id);
-  return obstacle;
+  const routers = portsOf(spec).some(({ hostPort }) => hostPort !== undefined)
+    ? peers.filter((it) => it.isRouter && it.publicKey && !it.isLost)
+    : [];
+  const unrouted = (id: string): string | undefined => {
+    const own = state.peers.get(id);
+    const whys = routers.map((it) => own && apartText(own, it, peers));
+    return whys.every(Boolean) ? whys[0] && `out of the routers' reach: ${whys[0]}` : undefined;
+  };
+  // An update must not take a service away from the routers. If they reach none of it, it stays.
+  if ([...settled].every(unrouted)) return obstacle;
+  return (id) => obstacle(id) ?? (pinned.has(id) ? undefined : unrouted(id));
 }
 
 /** Sentences about the routers and the project's agents that do not reach the service's. */
 export function reachWarnings(state: State, spec: RunSpec): readonly string[] {
   const all = isInProject(spec) ? state.peers.rows() : [];
-  const live = all.filter(({ isLost, publicKey }) => !isLost && publicKey);
+  const live = all.filter(({ isLost }) => !isLost);
   const own = live.filter(({ members }) => members.some(({ service }) => service === spec.id));
   const others = live.filter(
-    (it) => it.isRouter || it.members.some(({ project }) => project === projectOf(spec)),
+    (it) =>
+      (it.isRouter && portsOf(spec).length > 0) ||
+      it.members.some(({ project }) => project === projectOf(spec)),
   );
   const texts = own.flatMap((a) => others.flatMap((b) => apartText(a, b, all) ?? []));
-  return texts.slice(0, 5).map((text) => `On the private network, ${text}.`);
+  const plain = own.some((it) => !it.publicKey) ? " Routers use unencrypted host ports." : "";
+  return texts.slice(0, 5).map((text) => `On the private network, ${text}.${plain}`);
 }

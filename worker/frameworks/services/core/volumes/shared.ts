@@ -91,6 +91,11 @@ export function sharedMountsOf(state: State, spec: RunSpec): readonly SharedVolu
 
 /** A message, if the service names a volume whose data the caller may not use. */
 export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
+  const rows = sharedVolumesOf(spec).flatMap(({ name }) => findShared(state, spec, name) ?? []);
+  const kept = rows.filter(({ pending }) => !pending);
+  const isNew = kept.some((it) => !usersOf(state, it).some(({ id }) => id === spec.id));
+  if (isNew && new Set(kept.map(({ agentId }) => agentId)).size > 1)
+    return `${spec.id} mounts shared volumes on different agents. Bring them together with: rimrock volume move`;
   const foreign = sharedVolumesOf(spec).find(({ name }) => {
     const row = findShared(state, spec, name);
     const users = siblingsOf(state, spec).filter((it) =>
