@@ -56,7 +56,8 @@ test.each(Object.entries(callers))(
 function rightful({ tokens, site }: Lab, step: Step): string {
   if (actionOf(step) === "ADMINISTER") return site.admin;
   if (actionOf(step) === "JOIN") return tokens.join;
-  if (step.name.includes("/agent-link/")) return tokens.agent;
+  if (step.name.includes("/agent-link/") || actionOf(step) === "REGISTER_AGENT")
+    return tokens.agent;
   const isOwn = step.name.startsWith("scheduler") || step.permission.kind === "CONTAINER";
   return isOwn ? tokens.framework : tokens.operator;
 }

@@ -6,6 +6,16 @@ import { deploy, on } from "./services.ts";
 import { db, inside, soon, spreadShop, web } from "./spread-shop.ts";
 
 const needs = requirement("wireguard");
+const GANG = "rimrock run --gang 3 --per-agent 1 --cpus 1 --mem 256 --network rimrock-private";
+const SUM = `#include <mpi.h>
+#include <stdio.h>
+int main() {
+  int one = 1, sum;
+  MPI_Init(0, 0);
+  MPI_Allreduce(&one, &sum, 1, MPI_INT, MPI_SUM, MPI_COMM_WORLD);
+  printf("sum %d\\n", sum);
+  return MPI_Finalize();
+}`;
 const RANK = `http.createServer((_, it) => it.end(process.env.RIMROCK_MEMBER_INDEX)).listen(process.env.PORT);
 const ask = (at) => fetch("http://" + at).then((it) => it.text(), (error) => {
   if (error.cause.code === "ENOTFOUND") throw error;
@@ -45,12 +55,24 @@ describe.skipIf(needs.missing)(needs.title("WireGuard with a relay"), () => {
   }, 240_000);
 
   test("a gang's members reach each other, also with the launcher", async () => {
-    const gang = "rimrock run --gang 3 --cpus 1 --per-agent 1 --mem 256 --network rimrock-private";
-    expect((await bed.sh(`${gang} -- node -e '${RANK}'`)).match(/met 0,1,2/g)).toHaveLength(3);
+    expect((await bed.sh(`${GANG} -- node -e '${RANK}'`)).match(/met 0,1,2/g)).toHaveLength(3);
     const script = "for host in $(cat $PBS_NODEFILE); do $RIMROCK_RSH $host hostname -I; done";
-    const output = await bed.sh(`${gang} --launcher -- sh -c '${script}'`);
+    const output = await bed.sh(`${GANG} --launcher -- sh -c '${script}'`);
     expect(new Set(output.match(/10\.60\.\d+/g)).size).toBe(3);
   });
+
+  test.skipIf(requirement("mpi").missing).each(["mpich", "openmpi"])(
+    "%s runs across the machines",
+    async (kind) => {
+      for (const node of bed.nodes) {
+        node.write("/opt/sum.c", SUM);
+        await node.sh(`mpicc.${kind} -o /opt/sum /opt/sum.c`);
+      }
+      expect(
+        await bed.sh(`${GANG} --launcher --limit 60s -- mpirun.${kind} -n 3 /opt/sum`),
+      ).toContain("sum 3");
+    },
+  );
 
   test("a job joins a project, but another principal's run does not", async () => {
     const networks = [{ name: "rimrock-private", project: "/shop" }];

@@ -35,6 +35,7 @@ export type RequirementName =
   | "proxies"
   | "server-tools"
   | "mpi"
+  | "wireguard"
   | "workloads"
   | "minio"
   | "restic"

@@ -132,6 +132,15 @@ const builtInRequests: Requests = {
   "/ping": [get()],
   "/marathon/ping": [get()],
   "/services/endpoints": [get()],
+  "/services/network": [
+    post(
+      {
+        ...{ hostname: "m", machine: "m", range: "10.238.0.0/15", endpoint: "192.0.2.1:51837" },
+        ...{ isRouter: false, heard: [], silent: [], members: [] },
+      },
+      "/report",
+    ),
+  ],
   "/services": [get(), post(app)],
   "/blobs/check": [post({ digests: [EMPTY] }, `?role=${ROLE}`)],
   "/blobs/part": [put("", `${BLOB}&part=${EMPTY}`)],

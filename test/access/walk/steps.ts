@@ -86,7 +86,8 @@ function endpointSteps(lab: Lab): readonly Step[] {
       const call = calls[at] ?? "UNKNOWN";
       unwalked.delete(call);
       const row = "kind" in endpoint ? endpoint : rows[call];
-      const { kind, permission } = "builtIn" in endpoint && asked.body ? BUILT_IN_CHANGE : row;
+      const { kind, permission } =
+        "builtIn" in endpoint && asked.body && row.kind !== "CHANGE" ? BUILT_IN_CHANGE : row;
       const name = `${asked.method ?? (asked.body ? "POST" : "GET")} ${path}`;
       const isPublic = realmOf(key) === "PUBLIC";
       return {

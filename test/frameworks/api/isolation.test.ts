@@ -159,14 +159,15 @@ test("a tenant's old instance keeps others out of its project, and cannot return
   const { post, cluster } = await withTenant([
     { ...NEW, lacks: [], networks: [{ name: "rimrock-private" }] },
   ]);
+  const rimrock = { drainSeconds: 5 };
   const spy = (more) =>
     post("/services?force=true&anyway=true", app("/shop/spy", { role: "*", ...more }));
   const db = () => cluster.request("POST", "/v2/apps", app("/shop/db", { role: "*", networks }));
-  await post("/v2/apps", app("/shop/spy", { role: "*", networks }));
+  await post("/v2/apps", app("/shop/spy", { role: "*", networks, rimrock }));
   await cluster.advance(10_000);
-  const { deployment } = JSON.parse((await spy({ cpus: 999 })).text);
+  const upgradeStrategy = { minimumHealthCapacity: 0, maximumOverCapacity: 0 };
+  const { deployment } = JSON.parse((await spy({ cpus: 999, upgradeStrategy, rimrock })).text);
   expect((await db()).text).toContain("would share a private network");
-  cluster.tasks()[0].end("TASK_FAILED", "Command exited");
   await cluster.advance(10_000);
   expect((await db()).status).toBe(201);
   const cancelled = await post(`/services/deployments/${deployment.id}/cancel`, {});

@@ -271,7 +271,8 @@ test("a project that needs an agent without WireGuard stays there as a whole", a
 
 test("a changed constraint moves a project without volumes", async () => {
   const it = await openProject();
-  for (const host of ["a", "b"]) await it.apply(member("db"), member("web", at(host)));
+  for (const host of ["a", "b"])
+    await it.apply(member("db"), member("web", { ...at(host), env: { host } }));
   await it.cluster.advance(60_000);
   expect(places(it)).toBe("db@b web@b");
 });

@@ -48,12 +48,16 @@ export function homeOf(state: State, spec: RunSpec): Home | undefined {
     .filter(isAboutAgent);
   const suits = (agent?: Site) =>
     !agent || wanted.every((it) => admits(it, fieldOf(agent, it.field)));
+  // A constraint that no agent meets must not keep the other members from restarting.
+  const mayStay = (agent?: Site) => suits(agent) || !state.agents.rows().some(suits);
   // The others stay with a running step, and with an instance that is not replaced when it is lost.
   const canStay = (it: InstanceRow): boolean => {
     const own = definitionOf(state, it).spec;
     if (!it.site || !isInProject(own)) return false;
     if (it.lostSinceMs) return schedulingOf(own).unreachableStrategy === "disabled";
-    return own.rimrock.step || (!closuresOfAgent.has(it.site.agentId) && suits(agentOf(state, it)));
+    return (
+      own.rimrock.step || (!closuresOfAgent.has(it.site.agentId) && mayStay(agentOf(state, it)))
+    );
   };
   // The newest launch counts, so a project that has moved stays when its lost machine returns.
   const site = instances
