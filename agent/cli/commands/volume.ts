@@ -108,7 +108,7 @@ const show = defineCommand({
       ],
       [state !== "creating", `volume download ${name} FILE`, "back up the volume"],
       [state === "kept", "service deploy FILE", `deploy ${service} again with this volume`],
-      [state === "detached", `volume attach ${name}`, `attach the volume to ${service}`],
+      [state === "detached" && !why, `volume attach ${name}`, `attach the volume to ${service}`],
     ]);
     const title = `volume ${name} is ${state}`;
     return printPage({ title, facts, tables: [], next, json: volume }, context);
@@ -202,6 +202,11 @@ an archive, upload it to the new volume, and attach that.`,
     const agent = await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
     const { volumes: asked } = await operator.volumes.create(service, { agent, member });
     const names = asked.map(({ name }) => name);
+    if (asked.length > 1 && asked.some((it) => it.shared_by))
+      warn(
+        context,
+        "Attaching one of these empty volumes attaches all, so upload to each of them.",
+      );
     const volumes = await untilCreated(context, asked);
     const pending = volumes.find(({ state }) => state === "creating");
     if (pending === undefined) return printDone(context, names.join("\n"), { volumes });
@@ -217,7 +222,7 @@ const move = defineCommand({
   summary: "Move a volume and its services to another agent",
   description: `Stops the instances that use the volume, copies it, and starts them on the other agent. Volumes
 that must be on one agent move together. The old copies are kept, detached. If the command is
-interrupted, the instances start again where they were, and you can repeat it.
+interrupted before the copy is attached, they start again where they were, and you can repeat it.
 
 ${NAMING}`,
   flags: {
@@ -239,6 +244,12 @@ ${NAMING}`,
       return printDone(context, done, { volumes: [volume], replaced: [] });
     }
     if (why) fail(`cannot copy ${volume.name}. ${why} Wait for it, or restore a backup.`);
+    const [measured] = await withUsage(operator, [volume]);
+    if (measured?.used_mb && measured.used_mb > volume.size_mb) {
+      const over = `${volume.name} holds ${usedText(measured)}, which exceeds its size`;
+      if (shared_by) warn(context, `${over}; only an operator can move it unless you raise 'size'`);
+      else fail(`${over}; raise 'size' in the definition of ${volume.service} first`);
+    }
     if (!yes) await confirmOrFail(context, `Stop its instances, and move ${described(volume)}?`);
     const moved = await replaceVolumes(context, {
       ...{ agent, member, service: shared_by?.[0] ?? volume.service },
@@ -247,13 +258,18 @@ ${NAMING}`,
         for (const from of await stopWriters()) {
           const to = counterpartOf(from, volumes);
           if (to) await copyVolume(context, { from, to, signal });
-          else warn(context, `${from.name} is not copied, because the service does not mount it`);
         }
       },
     });
     const lines = moved.volumes.map((it) => `Attached ${described(it)}.`);
     const old = moved.replaced.map((it) => it.name).join(" ");
-    lines.push(`The old data is kept. To delete it, run: rimrock volume delete ${old}`);
+    const left = moved.replaced.filter((it) => !counterpartOf(it, moved.volumes));
+    for (const it of left)
+      lines.push(
+        `${it.name} was not mounted, so it was not copied: it exists only on ${hostOf(it)}.`,
+      );
+    if (left.length === 0)
+      lines.push(`The old data is kept. To delete it, run: rimrock volume delete ${old}`);
     return printDone(context, lines.join("\n"), moved);
   },
 });

@@ -140,9 +140,10 @@ async function discard(context: CommandContext, asked: readonly Volume[]): Promi
 
 async function untilStarted(context: CommandContext, done: Replaced): Promise<void> {
   const { services, clock } = context.operator;
-  const undo = done.replaced[0]
-    ? ` To return to the old data, stop the services and run: rimrock volume attach ${done.replaced[0].name}`
-    : "";
+  const [old] = done.replaced;
+  const undo =
+    old && `; to undo that, stop the services and run: rimrock volume attach ${old.name}`;
+  progress(context, `Attached the new volumes${undo ?? ""}`);
   for (const id of usersOf(done.volumes)) {
     for (let polls = 1, said = ""; ; polls++) {
       const { counts, definition, instances, why = "" } = await services.get(id);
@@ -150,7 +151,7 @@ async function untilStarted(context: CommandContext, done: Replaced): Promise<vo
       const own = instances.find((it) => done.volumes.some((each) => each.instance_id === it.id));
       if (own?.state === "running" || own?.state === "stopped") break;
       if (definition.rimrock.step || counts.ready >= counts.wanted) break;
-      if (polls === START_POLLS) fail(`${id} has its new volumes, but is not ready. ${why}${undo}`);
+      if (polls === START_POLLS) fail(`${id} has its new volumes, but is not ready. ${why}`);
       if (why !== said) progress(context, `Starting ${id}: ${why}`);
       said = why;
       await sleep(clock, START_POLL_MS);

@@ -35,7 +35,7 @@ describe.each([
 
   test("are replaced together, and attaching an old one undoes that", async () => {
     const it = await setUp(...apps);
-    const [old, fresh] = [await it.inState("in-use"), await it.create()];
+    const [old, fresh] = [await it.inState("in-use"), await it.create({ temporary: false })];
     await expect(it.call("attach", fresh[0])).rejects.toThrow("Stop the service first");
     for (const [next, last, agent] of [
       [fresh, old, it.to],
@@ -62,7 +62,7 @@ describe.each([
     const old = await it.inState("in-use");
     it.from.disconnect();
     await it.cluster.advance(200_000);
-    await it.call("attach", (await it.create())[0]);
+    await it.call("attach", (await it.create({ temporary: false }))[0]);
     expect(it.to.tasks.size).toBe(all.length);
     it.from.reconnect();
     await it.cluster.advance(30_000);
@@ -74,6 +74,7 @@ describe.each([
     const it = await setUp(...apps);
     const manual = await it.create({ temporary: false });
     const [first] = await it.create();
+    await expect(it.call("attach", first)).rejects.toThrow("incomplete");
     await it.call("pause", first);
     await it.cluster.advance(60_000);
     expect([it.running(), it.hosts()]).toEqual([all, [it.from.hostname]]);
@@ -116,4 +117,29 @@ test("shared volumes do not go where one of their services cannot follow", async
     user("web", [shared("a")], { constraints: [["hostname", "IS", "a"]] }),
   );
   expect((await it.operator.volumes.get((await it.create())[0])).why).toContain("hostname");
+});
+
+test("a move does not destroy the copy of another instance's volume", async () => {
+  const it = await setUp(user("db", [own], { instances: 2 }));
+  const [{ instance_id: instance }] = await it.volumes();
+  await it.call("pause", (await it.create())[0], { instance });
+  await expect(it.create()).rejects.toThrow("is being moved");
+});
+
+test("a copy from before the service gained a volume can be attached", async () => {
+  const it = await setUp(user("db", [own]));
+  const [id] = await it.create({ temporary: false });
+  await it.apply(user("db", [own, { name: "wal", size: 5 }]));
+  for (const verb of ["pause", "attach"]) await it.call(verb, id);
+  expect(await it.inState("in-use")).toEqual([id, id.replace("#data", "#wal")]);
+});
+
+test("--keep-volumes keeps a first volume whose rollback is not finished", async () => {
+  const it = await setUp(user("db", []));
+  await it.apply(user("db", [own]));
+  it.cluster.onKill = () => {};
+  await it.run("rollback /shop/db");
+  await it.run("delete /shop/db --force --keep-volumes");
+  await it.end("db", "TASK_KILLED");
+  expect(await it.volumes()).toHaveLength(1);
 });

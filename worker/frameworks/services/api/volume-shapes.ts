@@ -79,6 +79,7 @@ function ofStray(state: State, stray: StrayRow): readonly OwnedVolume[] {
     role,
     agent_id: agentId,
     hostname,
+    ...(stray.isTemporary && { why: "An incomplete copy from a move or restore." }),
     ...(pending && { why: misfit ?? WAITING }),
   });
 }

@@ -265,7 +265,7 @@ export interface InstanceSite {
 
 export interface Reservation {
   readonly role: string;
-  /** Persistence ids, in the order of the definition's persistent volumes. */
+  /** Persistence ids. */
   readonly volumeIds: readonly string[];
   /** Set once volumes were added or attached: after a rollback, the definition lacks some. */
   readonly volumes?: readonly VolumeSize[] | undefined;

@@ -143,7 +143,8 @@ function Attach({ volume }: OfVolume) {
         {shared_by
           ? `This volume replaces '${volume.path}' of ${service}, whose services must be stopped or unreachable.`
           : `A new instance of ${service} on ${hostOf(volume)} replaces a stopped or unreachable instance.`}{" "}
-        The replaced volumes are detached and keep their data.
+        The replaced volumes are detached and keep their data. Volumes that were created or detached
+        with this one are attached too.
       </p>
       <div>
         {choices.length > 1 && (

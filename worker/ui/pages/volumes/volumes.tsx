@@ -32,7 +32,7 @@ const MEASURE_MS = 60_000;
 const NOTES: { readonly [S in VolumeState]?: string } = {
   idle: "Its instance is not running.",
   kept: "Orphaned until its service is deployed again.",
-  detached: "Orphaned: no instance owns it.",
+  detached: "No instance owns it.",
 };
 
 const columns: readonly Column<MeasuredVolume>[] = [

@@ -35,6 +35,7 @@ import {
 import type { State } from "../state.ts";
 import { sharingRefusal } from "../volumes/shared.ts";
 import { volumeRefusal } from "../volumes/volume-commands.ts";
+import { instancesWithData } from "../volumes/volumes.ts";
 import { overShares } from "./admission.ts";
 import { replacedDeployments } from "./failing.ts";
 import { foreignProjectRefusal } from "./foreign-project.ts";
@@ -148,7 +149,8 @@ export function planOf(
   const tree = treeOf(state);
   const deleted = change.removedSpecs.flatMap((id): ServiceChange[] => {
     const before = state.services.get(id);
-    const keepsVolumes = (before && isResident(before.spec) && keeps(id)) || undefined;
+    const hasData = before && (isResident(before.spec) || instancesWithData(state, id).length > 0);
+    const keepsVolumes = (hasData && keeps(id)) || undefined;
     return before ? [{ id, before, spec: undefined, kind: "DELETE", keepsVolumes }] : [];
   });
   const moves = new Map(

@@ -104,7 +104,7 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
     return conflict(
       `Service '${id}' already has a pending volume on ${waiting.hostname}. See: rimrock volume list --service ${isShared(waiting) ? parentOf(id) : id}`,
     );
-  const hopeless = isTemporary && moveRefusal(state, service, command);
+  const hopeless = isTemporary && moveRefusal(turn, service, command);
   if (hopeless) return hopeless;
   const request = { agentId, hostname, member, author: authorOf(caller) };
   const own = isResident(spec) ? [requestVolumes(turn, service, request)] : [];
@@ -120,11 +120,17 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
 
 /** What would make a move or restore fail only after all data has been copied. */
 function moveRefusal(
-  state: State,
+  { state, nowMs }: Turn,
   service: ServiceRow,
   { agentId, hostname }: Of<"CREATE_VOLUMES">,
 ): Reply | undefined {
   const { id, spec } = service;
+  // A repeat takes over from an earlier attempt, but that one may be about another instance.
+  const isAmbiguous = !spec.rimrock.set && instancesWithData(state, id).length > 1;
+  if (isAmbiguous && straysOf(state, id).some(({ pause }) => pause && nowMs < pause.untilMs))
+    return conflict(
+      `Another volume of '${id}' is being moved or restored. If that was interrupted, retry in a minute.`,
+    );
   const left = leftBehind(state, service, agentId);
   if (left)
     return conflict(
@@ -158,9 +164,10 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   if (own && !own.ok) return own;
   if (rows.some(({ pending }) => pending))
     return conflict(`The volume has not been created yet on ${named.hostname}.`);
-  if (named.pause && named.pause.untilMs <= nowMs)
+  const isPaused = named.pause ? nowMs < named.pause.untilMs : command.onlyPauses;
+  if (named.isTemporary && !isPaused)
     return conflict(
-      "The services were started again after this volume was filled, so its data may be outdated. Repeat the move or restore.",
+      "The move or restore that created this volume did not finish, so its data may be outdated or incomplete. Repeat that command.",
     );
   const replaced = own?.value.replaced ? [own.value.replaced] : [];
   const oldKeys = [...replaced, ...old].map(({ id }) => id);
@@ -199,7 +206,9 @@ function lockRefusal(state: State, id: string): Result<never, CommandError> | un
   const lock = lockOf(state, id);
   return (
     lock &&
-    conflict(`Deployment ${lock.id} of '${id}' is in progress. Run: rimrock service wait ${id}`)
+    conflict(
+      `Deployment ${lock.id} of '${id}' is in progress. Run: rimrock service wait ${id}; or end it: rimrock service cancel ${id} --keep`,
+    )
   );
 }
 
@@ -219,8 +228,10 @@ function findReplaced(
   if (deploying) return deploying;
   const { spec } = service;
   const pathsOf = (sizes: readonly VolumeSize[]) => sizes.map(({ path }) => path).sort();
-  const isUsable =
-    isResident(spec) && volumeSizesOf(spec).every(({ path }) => pathsOf(volumes).includes(path));
+  // The service may have gained volumes since, or lost them in a rollback.
+  const [held, named] = [pathsOf(volumes), pathsOf(volumeSizesOf(spec))];
+  const { length } = held.filter((path) => named.includes(path));
+  const isUsable = length > 0 && length === Math.min(held.length, named.length);
   if (spec.role !== role || !isUsable)
     return conflict(
       `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. ` +
