@@ -277,7 +277,7 @@ export function agentFacts(
 }
 
 /** Frameworks place tasks by these. */
-function limitsOf({ config, work, endpoints, log }: Setup): AgentLimits {
+function limitsOf({ config, endpoints, log }: Setup): AgentLimits {
   const [mesos, docker] = [
     config.containerizers.includes("mesos"),
     config.containerizers.includes("docker"),
@@ -285,15 +285,11 @@ function limitsOf({ config, work, endpoints, log }: Setup): AgentLimits {
   const cgroups = mesos && config.containerizer === "cgroups";
   const networks = cgroups ? readNetworks(config.networks) : undefined;
   for (const sentence of networks?.skipped ?? []) log(sentence);
-  const key = keyFile(work.path).read();
-  const own =
-    config.joinToken || (key.ok && key.value)
-      ? { tunnels: endpoints.tunnelRange !== undefined }
-      : { problem: "the agent has no key; pass a token with --join" };
+  const tunnels = endpoints.tunnelRange !== undefined;
   const reported =
     networks &&
     reportedNetworks(networks).map((it) =>
-      it.name === PRIVATE_NETWORK && !it.problem ? { ...it, ...own } : it,
+      it.name === PRIVATE_NETWORK && !it.problem ? { ...it, tunnels } : it,
     );
   return {
     lacks_mesos: !mesos,

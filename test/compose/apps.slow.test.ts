@@ -1,9 +1,11 @@
 /** The same folders under `docker compose up` and under Rimrock, on three machines. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { says } from "../e2e/harness.ts";
 import { Load } from "../frameworks/reach/balanced.ts";
-import { TestBed } from "../network/bed.ts";
+import { pidOnHost, TestBed } from "../network/bed.ts";
 import { routerFlags } from "../network/services.ts";
 import { requirement } from "../support/require.ts";
+import { PATH } from "../workloads/machine.ts";
 import { setUpLaptop, setVersion } from "./laptop.ts";
 
 const needs = (["test-bed", "cni", "compose", "django-app"] as const).map(requirement);
@@ -40,6 +42,17 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     expect(expected).toContain("argument: $HOME");
     await apply("probe");
     expect(await bed.sh(probe(address))).toBe(expected);
+  });
+
+  test("a local cluster without authentication needs no setup", async () => {
+    const flags = ["--containerizer=cgroups", "--port=5070", "--data=/run/local"];
+    const cluster = bed.control.start(["rimrock", "start", ...flags], { PATH });
+    await says(cluster, /Ctrl-C/);
+    await bed.control.sh("rimrock apply -f /srv/probe --master 127.0.0.1:5070 --timeout 1m");
+    for (const url of ["localhost:8001", "plain.probe.localhost:5080"])
+      expect(await bed.sh(`${GET} ${url}`)).toContain("on plain");
+    process.kill(pidOnHost(cluster));
+    await cluster.ended;
   });
 
   test("Django with PostgreSQL, Redis, a worker and a migration gives the same results", async () => {
