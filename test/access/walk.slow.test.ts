@@ -46,7 +46,8 @@ test.each(Object.entries(callers))(
         expect([action, action.replace("STANDALONE", "NESTED")], step.name).toContain(denied);
       if (step.permission.kind === "VIEW" && ACTIONS[name]?.includes("GET_ENDPOINT_WITH_PATH")) {
         const unknownTask = { "GET /task-command": 400, "GET /series/task": 404 }[step.name];
-        expect(status, step.name).toBe((name !== "a viewer" && unknownTask) || 200);
+        const usual = step.name === "GET /volumes/usage" ? 404 : 200; // The lab has no volume.
+        expect(status, step.name).toBe((name !== "a viewer" && unknownTask) || usual);
       }
     }
   },
@@ -107,6 +108,8 @@ test(
       // Sums contain no names; `records/usage/routes.test.ts` covers what these two hide.
       "GET /series/resources",
       "GET /series/tasks",
+      // The lab has no volume; `frameworks/api/volumes.slow.test.ts` covers these two.
+      "GET /volumes/usage",
       "GET /volumes",
       "GET /isolation",
       "operator GET_MAINTENANCE_STATUS",

@@ -335,7 +335,13 @@ test("a team resizes its own volume; others neither read, write, delete nor inhe
   const id = encodeURIComponent(shell.onDisk()[0]);
   expect(await deploy({ id: "/t", apps: [] }, own)).toBe(200);
   for (const [token, status] of strangers) {
-    for (const route of ["GET archive", "PUT archive", "POST delete"]) {
+    for (const route of [
+      "GET archive",
+      "PUT archive",
+      "POST delete",
+      "POST pause",
+      ...(status === 404 ? ["GET usage"] : []),
+    ]) {
       const [method, path] = route.split(" ");
       const body = method === "GET" ? undefined : {};
       const response = await cluster.request(method, `/volumes/${path}?id=${id}`, body, { token });
