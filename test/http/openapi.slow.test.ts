@@ -290,6 +290,8 @@ async function volumes(checker: OpenApiChecker) {
   await cluster.advance(3_000);
   await volumes.upload(id, [Buffer.from("new")]);
   expect(await new Response(await volumes.download(id)).text()).toBe("new");
+  await volumes.usage(id);
+  await volumes.pause(id);
   await volumes.attach(id);
   await volumes.delete([old.id]);
   await services.start("/db");

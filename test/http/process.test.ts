@@ -226,7 +226,7 @@ test("the router knows the rows of the endpoint table in order, and the contract
   const rows = routes.filter(({ method, path }) => method === "ALL" && keys.includes(path));
   expect(rows.map(({ path }) => path)).toEqual(keys);
   const atEdge = documentedRoutes.filter(
-    (route) => !/ \/(?:services|jobs|runs|volumes(?!\/archive))/.test(route),
+    (route) => !/ \/(?:services|jobs|runs|volumes(?!\/archive|\/usage))/.test(route),
   );
   expect(routes.map(({ method, path }) => `${method} ${path}`)).toEqual(
     expect.arrayContaining(atEdge),

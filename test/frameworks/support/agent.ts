@@ -221,13 +221,15 @@ export class TestAgent {
     if (command.call?.volume) void this.#transfer(command.call.call_id, command.call.volume);
   }
 
-  async #transfer(call_id: string, { upload }: link.VolumeCall): Promise<void> {
+  async #transfer(call_id: string, { upload, measured_id }: link.VolumeCall): Promise<void> {
     const { relayId } = this.#registered;
     const relay = this.#site.plane.cluster.relay(relayId);
     const ids = { ...this.#sender(), call_id };
     const reply = (status: number, content_type: string, data: Uint8Array) =>
       relay.callReply(relayId, { ...ids, sequence: 0, status, content_type, data, last: true });
     if (this.archive === undefined) return void reply(501, "text/plain", new Uint8Array());
+    const usage = JSON.stringify({ used_mb: this.archive.length / 2 ** 20 });
+    if (measured_id) return void reply(200, "application/json", Buffer.from(usage));
     if (upload === undefined) return void reply(200, "application/gzip", this.archive);
     const pieces = [this.archive.subarray(0, upload.offset)];
     for (let last = false; !last; ) {
