@@ -275,6 +275,7 @@ async function connect(
   const { config, endpoints, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
   setup.peer.poster = poster;
+  setup.peer.agentId = () => state.agent.get("agent")?.id;
   const mounts = {
     mesos: config.containerizers.includes("mesos") && isolators.includes("filesystem/linux"),
     docker: config.containerizers.includes("docker") && process.geteuid?.() === 0,

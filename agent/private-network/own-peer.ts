@@ -49,6 +49,7 @@ interface Options {
 
 export class OwnPeer {
   poster: Poster | undefined;
+  agentId: (() => string | undefined) | undefined;
   /** Undefined until they are recovered. */
   members: readonly PeerMember[] | undefined;
   /** Brings the tunnel up to date, and starts a report if one is due. */
@@ -233,7 +234,8 @@ export class OwnPeer {
   }
 
   async #post(path: string, body: object): Promise<Result<string, string>> {
-    const posted = await this.poster?.post(path, JSON.stringify(body), { timeoutMs: TIMEOUT_MS });
+    const text = JSON.stringify({ ...body, agentId: this.agentId?.() });
+    const posted = await this.poster?.post(path, text, { timeoutMs: TIMEOUT_MS });
     if (posted?.ok) return posted;
     if (posted?.error.code === "STATUS" && posted.error.status < 429)
       return err(posted.error.body.slice(0, 500));

@@ -34,7 +34,10 @@ export interface Identity {
   readonly secrets?: readonly SecretGrant[] | undefined;
   /** For a built-in framework, the master adds what binds tenants, if the cluster is strict. */
   readonly strict?: Confinement | undefined;
-  /** For a built-in framework, the master adds the connected agent of a machine's key. */
+  /**
+   * For a built-in framework, the master adds the connected agent of a machine's key. Without
+   * authentication, agents have no keys, and `*` lets the caller name its agent.
+   */
   readonly agentId?: string | undefined;
   /** Set for an operator as the author of a definition that a tenant has created. */
   readonly actsForTenant?: true;

@@ -7,6 +7,7 @@
 import { admissionErrors, claimErrors } from "../api/access-errors.ts";
 import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
+import { isWhollyOpen } from "../api/realms.ts";
 import { withAcls } from "../core/access/acls.ts";
 import { admitCaller, streamCountOf } from "../core/access/credentials.ts";
 import { strictIsolation } from "../core/facts/isolation.ts";
@@ -86,6 +87,9 @@ export class Gate {
     const agent = state.tables.agent.get(machine?.agentId ?? "");
     const agentId = agent?.connection.state === "CONNECTED" ? agent.id : undefined;
     if (caller.value.kind === "agent") return ok({ ...caller.value, agentId });
+    const isForAgents = "action" in permission && permission.action === "REGISTER_AGENT";
+    if (isForAgents && isWhollyOpen(state.settings.openRealms))
+      return ok({ ...caller.value, agentId: "*" });
     if (permission.kind !== "OBJECTS" && call !== "READ_SERVICES") return caller;
     const secrets = secretGrantsOf(state, caller.value);
     return ok({ ...caller.value, secrets, strict: strictIsolation(state.tables) });

@@ -49,20 +49,23 @@ const admissionSchema = v.object({
 export const peerPaths: Paths<ServicesVisit> = {
   [REPORT_PATH]: {
     POST: async (asking) => {
-      const [visit, agentId] = [asking.env, callingAgent(asking.env)];
-      const report = parsed(reportSchema, await bodyOf(asking));
+      const [visit, body] = [asking.env, await bodyOf(asking)];
+      const agentId = callingAgent(visit, body);
+      const report = parsed(reportSchema, body);
       accepted(visit.command({ type: "REPORT_PEER", agentId, report }));
       return new Response(visit.state().peers.get(agentId)?.subnet);
     },
   },
   [ADMIT_PATH]: {
-    POST: async (asking) =>
-      new Response(admit(asking.env, parsed(admissionSchema, await bodyOf(asking)))),
+    POST: async (asking) => new Response(admit(asking.env, await bodyOf(asking))),
   },
 };
 
-function callingAgent({ caller }: ServicesVisit): string {
-  return caller.agentId ?? refuse(403, "the agent is not registered with a key");
+function callingAgent({ caller }: ServicesVisit, body: unknown): string {
+  if (caller.agentId === "*") return parsed(v.object({ agentId: text }), body).agentId;
+  return (
+    caller.agentId ?? refuse(403, "the agent is not registered with a key; restart it with --join")
+  );
 }
 
 function parsed<T>(schema: v.GenericSchema<unknown, T>, body: unknown): T {
@@ -72,8 +75,9 @@ function parsed<T>(schema: v.GenericSchema<unknown, T>, body: unknown): T {
 }
 
 /** Decided at each launch, because a group may change hands after a job was saved. */
-function admit(visit: ServicesVisit, { group, role, service, author }: Admission): string {
-  const [state, agentId] = [visit.state(), callingAgent(visit)];
+function admit(visit: ServicesVisit, body: unknown): string {
+  const [state, agentId] = [visit.state(), callingAgent(visit, body)];
+  const { group, role, service, author }: Admission = parsed(admissionSchema, body);
   const all = rowsOf(state.services, state.index.servicesOfGroup.get(group)).filter((it) =>
     isOnPrivateNetwork(it.spec),
   );
