@@ -87,7 +87,7 @@ export class Gate {
     const agent = state.tables.agent.get(machine?.agentId ?? "");
     const agentId = agent?.connection.state === "CONNECTED" ? agent.id : undefined;
     if (caller.value.kind === "agent") return ok({ ...caller.value, agentId });
-    const isForAgents = "action" in permission && permission.action === "REGISTER_AGENT";
+    const isForAgents = permission.kind === "ACTION" && permission.action.type === "REGISTER_AGENT";
     if (isForAgents && isWhollyOpen(state.settings.openRealms))
       return ok({ ...caller.value, agentId: "*" });
     if (permission.kind !== "OBJECTS" && call !== "READ_SERVICES") return caller;

@@ -17,6 +17,7 @@ services:
     volumes: [dump:/dump]
     x-rimrock:
       constraints: [[hostname, LIKE, "${DB_MACHINES:-.*}"]]
+      offline: always
       backup:
         schedule: "0 0 29 2 *"
         repository: s3:http://10.77.0.1:9000/backups

@@ -82,8 +82,8 @@ function appOf(conversion: Conversion): object {
       plainEnvironment: true,
       ...network.rimrock,
       ...(step === true && { step }),
-      // As with Docker's restart policies, it must come back after a reboot.
-      ...(isAlone && { offline: "always" }),
+      // As with Docker's restart policies, it returns after a reboot, unless it can be restored.
+      ...(isAlone && !settings.backup && { offline: "always" }),
       ...settingsOf(false),
     },
   };
