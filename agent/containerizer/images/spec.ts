@@ -25,6 +25,13 @@ export interface StopSignal {
   readonly sparesChildren?: boolean | undefined;
 }
 
+declare global {
+  /** The pure core is compiled without the platform's types. */
+  interface AbortSignal {
+    readonly aborted: boolean;
+  }
+}
+
 /** The images and files that the cluster stores for a task's role. */
 export interface RoleBlobs {
   readonly role: string;
