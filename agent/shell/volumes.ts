@@ -185,7 +185,10 @@ export function volumeMounts(
   return {
     agentFolders: found.map((it) => ({
       path: it.path,
-      readOnly: found.every(({ path, readOnly }) => readOnly || path !== it.path),
+      // A shared volume may be mounted twice, once for writing.
+      readOnly:
+        it.readOnly &&
+        !found.some((other) => other.isShared && other.path === it.path && !other.readOnly),
       ...(changesOwner(it, it.path) && { isHandedOver: true }),
       ...(it.isShared &&
         elsewhere.includes(it) && {
