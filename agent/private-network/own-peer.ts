@@ -28,7 +28,7 @@ import type { Poster } from "../shell/link/poster.ts";
 import type { Log } from "../shell/log.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";
 import { Tunnel } from "./tunnel.ts";
-import { ensureRules, tunnelMtu } from "./wireguard.ts";
+import { ensureBlackhole, ensureRules, tunnelMtu } from "./wireguard.ts";
 
 /** In the meta directory. */
 export const SUBNET_FILE = "private-subnet";
@@ -152,6 +152,7 @@ export class OwnPeer {
   async leave(): Promise<void> {
     this.#hasLeft = true;
     await this.update();
+    if (!this.#isNeeded || this.#options.lack) return;
     await this.#tunnel
       .remove(this.range)
       .catch((cause) => this.#options.log(`cannot remove the tunnel: ${cause}`));
@@ -171,6 +172,8 @@ export class OwnPeer {
 
   async #setUp(): Promise<void> {
     const { facts, lack, linkMtu, endpoints } = this.#options;
+    // First, because a router uses members' addresses even if everything below fails.
+    if (!lack) await ensureBlackhole(this.range);
     const machine = this.#machine ?? (this.#facts ? undefined : new MachineView());
     this.#machine = undefined;
     this.#mtu ||= await tunnelMtu(linkMtu);

@@ -7,7 +7,7 @@ import { type Peer, relayOf } from "../../worker/protocol/link/peers.ts";
 import { ignoreErrors, readIfExists, readIfReadable } from "../containerizer/host/files.ts";
 import { bridgeDevice } from "../containerizer/network/default-bridge.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";
-import { changeLinks, ensureDevice, type Link, removeDevice, run } from "./wireguard.ts";
+import { changeLinks, ensureDevice, type Link, run, tearDown } from "./wireguard.ts";
 
 /** WireGuard tries a handshake every 5 s. */
 const SILENT_MS = 12_000;
@@ -89,6 +89,6 @@ export class Tunnel {
   }
 
   async remove(range: string): Promise<void> {
-    if (this.#claim.listening) await removeDevice(range);
+    await tearDown(range, { ownsDevice: this.#claim.listening });
   }
 }

@@ -71,6 +71,11 @@ export async function ensureRules(range: string, machine: MachineView): Promise<
   }
 }
 
+/** Without the device, packets must not follow the default route in plain text. */
+export async function ensureBlackhole(range: string): Promise<void> {
+  await run("ip", ["route", "replace", "blackhole", halvesOf(range).members, "metric", "9999"]);
+}
+
 /** Creates or repairs the device, without disturbing one that works. Returns its links by key. */
 export async function ensureDevice(
   own: Pick<Peer, "range" | "subnet" | "endpoint" | "publicKey">,
@@ -78,8 +83,6 @@ export async function ensureDevice(
 ): Promise<ReadonlyMap<string, Link>> {
   const { members } = halvesOf(own.range);
   const [ip, port = ""] = [addressIn(own.subnet, 1), own.endpoint.split(":")[1]];
-  // Without the device, packets must not follow the default route in plain text.
-  await run("ip", ["route", "replace", "blackhole", members, "metric", "9999"]);
   const dump = await run("wg", ["show", DEVICE, "dump"]).catch(async () => {
     await run("ip", ["link", "add", DEVICE, "type", "wireguard"]).catch(() =>
       run("wireguard-go", [DEVICE]),
@@ -117,8 +120,12 @@ export async function changeLinks(
   if (argv.length > 0) await run("wg", ["set", DEVICE, ...argv]);
 }
 
-/** wireguard-go exits when its device is gone. */
-export async function removeDevice(range: string): Promise<void> {
-  const commands = `link del ${DEVICE}\nroute del blackhole ${halvesOf(range).members}\n`;
+/** wireguard-go exits when its device is gone. Other agents here restore the route at a repair. */
+export async function tearDown(
+  range: string,
+  { ownsDevice }: { readonly ownsDevice: boolean },
+): Promise<void> {
+  const device = ownsDevice ? `link del ${DEVICE}\n` : "";
+  const commands = `${device}route flush type blackhole exact ${halvesOf(range).members}\n`;
   await run("ip", ["-force", "-batch", "-"], commands);
 }

@@ -4,7 +4,7 @@ import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { hasExpired, type PasswordHash, passwordId } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { disconnectMachine } from "../agent/key-binding.ts";
+import { revokeMachine } from "../agent/key-binding.ts";
 import { credentialOf } from "../facts/credential.ts";
 import { cutStream } from "../framework/connection.ts";
 import type { CredentialRow } from "../state/access-rows.ts";
@@ -46,7 +46,7 @@ export function revokeCredential(turn: Turn, { id }: Pick<CredentialRow, "id">):
   credential.delete(id);
   for (const row of stream.rows()) if (row.proof?.id === id) cutStream(turn, row.id);
   for (const row of subscriber.rows()) if (row.principal.proof?.id === id) cutStream(turn, row.id);
-  if (held?.machine) disconnectMachine(turn, held);
+  if (held?.machine) revokeMachine(turn, held);
   if (held?.machine || held?.join) return;
   disownHooks(turn, id);
   const revoked = { id, salt: held?.password?.salt };

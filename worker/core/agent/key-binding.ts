@@ -19,7 +19,7 @@ import type { Registration } from "../state/input.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
-import { forgetAgent } from "./remove.ts";
+import { forgetAgent, notifyServices } from "./remove.ts";
 import { agentSilent } from "./unreachable.ts";
 
 /** Returns the registration with the key's session and its fixed attributes. */
@@ -85,8 +85,17 @@ export function bindKey(turn: Turn, agentId: AgentId): void {
   appendAudit(turn, { call: "AGENT_REGISTER", changes: [change] });
 }
 
+/** For a revoked key. Its agents that are already unreachable may still have tunnels. */
+export function revokeMachine(turn: Turn, key: CredentialRow): void {
+  for (const id of [key.machine?.agentId, key.machine?.formerAgentId]) {
+    const agent = agentUnder(turn, key, id);
+    if (agent !== undefined && !isRegistered(agent)) notifyServices(turn, agent);
+  }
+  disconnectMachine(turn, key);
+}
+
 /** Ends the session of the key's agent, which becomes unreachable and keeps its tasks. */
-export function disconnectMachine(turn: Turn, key: CredentialRow): void {
+function disconnectMachine(turn: Turn, key: CredentialRow): void {
   const agent = agentUnder(turn, key, key.machine?.agentId);
   if (agent !== undefined && isRegistered(agent)) agentSilent(turn, agent);
 }

@@ -7,6 +7,7 @@ import { keyOfSession } from "../../protocol/link/keys.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
+import { runsServices } from "../facts/framework.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { operationsGone } from "../operation/feedback.ts";
 import { removeFromRelay } from "../relay/assign.ts";
@@ -49,12 +50,19 @@ export function removeAgent(turn: Turn, agent: AgentRow, removal: Removal): void
   }
 }
 
-/** Removes an agent silently: frameworks already know that it is unreachable. */
+/** Removes an agent that frameworks already know to be unreachable. */
 export function forgetAgent(turn: Turn, agent: AgentRow): void {
   const { tables, index } = turn.state;
   for (const task of index.tasksOfAgent(agent.id)) completeTask(turn, task);
   for (const { uuid } of index.operationsOfAgent(agent.id)) tables.operation.delete(uuid);
   forget(turn, agent);
+  notifyServices(turn, agent);
+}
+
+/** The services framework then asks about the agent, and takes it off the private network. */
+export function notifyServices(turn: Turn, { id }: AgentRow): void {
+  for (const framework of turn.state.tables.framework.rows().filter(runsServices))
+    sendEvent(turn, framework, { type: "FAILURE", failure: { agent_id: { value: id } } });
 }
 
 function forget(turn: Turn, agent: AgentRow): void {

@@ -10,11 +10,13 @@
  */
 
 import type { StreamId, TaskId } from "../../protocol/ids.ts";
+import { keyOfSession } from "../../protocol/link/keys.ts";
+import { KEY_REVOKED } from "../../protocol/link/peers.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { unreachable } from "../../std/assert.ts";
-import { runsBatchWork } from "../facts/framework.ts";
+import { runsBatchWork, runsServices } from "../facts/framework.ts";
 import { isAwaited } from "../facts/stale.ts";
 import { executorOf } from "../facts/task.ts";
 import type { FrameworkRow, TaskRow } from "../state/rows.ts";
@@ -86,15 +88,16 @@ export function reconcileTask(
   // As in Mesos after a failover, no answer is better than a wrong one; frameworks ask again.
   if (isAwaited(turn, agentId ?? "")) return;
   const facts = { task_id: { value: taskId }, agent_id: agentId ? { value: agentId } : undefined };
-  answer(turn, framework, { ...facts, ...statusOfUnknown(turn, agentId ?? "") });
+  answer(turn, framework, { ...facts, ...statusOfUnknown(turn, framework, agentId ?? "") });
 }
 
 /** Infers the state of an unknown task from its agent. */
 function statusOfUnknown(
   turn: Turn,
+  framework: FrameworkRow,
   agentId: string,
 ): Pick<mesos.TaskStatus, "state" | "message" | "unreachable_time"> {
-  const { agent: agents, goneAgent } = turn.state.tables;
+  const { agent: agents, goneAgent, credential } = turn.state.tables;
   const agent = agents.get(agentId);
   if (agent === undefined) {
     if (!goneAgent.has(agentId)) {
@@ -107,7 +110,9 @@ function statusOfUnknown(
     case "CONNECTED":
       return { state: "TASK_GONE", message: "Reconciliation: Task is unknown to the agent" };
     case "UNREACHABLE": {
-      const message = "Reconciliation: Task's agent is unreachable";
+      const keyId = runsServices(framework) && keyOfSession(agent.sessionId);
+      const isRevoked = keyId && !credential.has(keyId);
+      const message = isRevoked ? KEY_REVOKED : "Reconciliation: Task's agent is unreachable";
       const unreachable_time = nanoseconds(agent.connection.sinceMs);
       return { state: "TASK_UNREACHABLE", message, unreachable_time };
     }

@@ -59,6 +59,7 @@ const MACHINE_FAULTS = [
   /no space left on|disk quota exceeded|input\/output error/i,
   /Failed to write to the sandbox/,
   /before it (started|sent) the command/,
+  / cannot reach each other \(/,
 ];
 /** Docker may have started the container before it stopped responding. */
 const DOCKER_SILENT = /The Docker daemon at .* is not responding/;

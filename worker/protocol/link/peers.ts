@@ -9,6 +9,8 @@ import { addressIn } from "../../std/subnets.ts";
 export const REPORT_PATH = "/services/network/report";
 /** Takes an `Admission`, and responds with the project as text. */
 export const ADMIT_PATH = "/services/network/admit";
+/** How the master tells the services framework that an unreachable agent must lose access. */
+export const KEY_REVOKED = "Reconciliation: Task's agent is unreachable, and its key was revoked";
 
 export interface PeerReport {
   readonly hostname: string;
@@ -90,7 +92,7 @@ export function whyApart(a: Peer, b: Peer, all: readonly Peer[]): string | undef
   return `allow UDP to ${a.endpoint} or ${b.endpoint}, or set --network-private-endpoint`;
 }
 
-/** A clause that names both. */
+/** A clause that names both. Jobs and runs recognize its wording, and try another agent. */
 export function apartText(a: Peer, b: Peer, all: readonly Peer[]): string | undefined {
   const why = whyApart(a, b, all);
   return why && `${a.hostname} and ${b.hostname} cannot reach each other (${why})`;

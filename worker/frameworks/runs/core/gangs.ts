@@ -153,7 +153,11 @@ function repeatIfAllowed(turn: RunsTurn, run: RunRow): void {
   if (action === "END") return;
   state.runs.put({ ...run, gangEnd: undefined });
   for (const member of members) state.instances.put(repeated(turn, member, action));
-  if (avoidsAgent(gangEnd.cause)) noteFailure(turn, run.id, launchOf(culprit));
+  // All members fail if one has no tunnel, and the first of them need not be that one.
+  const cutOff = members.find((it) =>
+    gangEnd.message.includes(`(${launchOf(it).site.hostname} has no WireGuard`),
+  );
+  if (avoidsAgent(gangEnd.cause)) noteFailure(turn, run.id, launchOf(cutOff ?? culprit));
   state.session.revive(run.role);
 }
 

@@ -51,7 +51,8 @@ export const peerPaths: Paths<ServicesVisit> = {
     POST: async (asking) => {
       const [visit, body] = [asking.env, await bodyOf(asking)];
       const agentId = callingAgent(visit, body);
-      const report = parsed(reportSchema, body);
+      const keyId = visit.caller.kind === "agent" ? visit.caller.proof?.id : undefined;
+      const report = { ...parsed(reportSchema, body), keyId };
       accepted(visit.command({ type: "REPORT_PEER", agentId, report }));
       return new Response(visit.state().peers.get(agentId)?.subnet);
     },
@@ -96,7 +97,7 @@ function admit(visit: ServicesVisit, body: unknown): string {
     refuse(409, `the services of ${group} have several roles; use the role of those to reach`);
   const obstacle = !guest && obstacleOf(state, spec)(agentId);
   if (obstacle) refuse(409, `the agent is ${obstacle}`);
-  // Jobs and runs are placed without regard to the project.
+  // Jobs and runs are placed without regard to the project, and move on after this refusal.
   for (const id of guest ? agentsOf(state, spec).all : []) {
     const [own, other] = [state.peers.get(agentId), state.peers.get(id)];
     const why = own && other && !other.isLost && apartText(own, other, state.peers.rows());

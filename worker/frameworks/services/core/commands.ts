@@ -1,12 +1,11 @@
 /** What views ask of the core, and its answers. The core authorizes every command. */
 
-import type { PeerReport } from "../../../protocol/link/peers.ts";
 import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
 import type { BackupTaskRow, BackupWork } from "./backups/rows.ts";
 import type { CommandError } from "./errors.ts";
 import type { Remark } from "./notices.ts";
-import type { Deployment, InstanceRow, StrayRow } from "./rows.ts";
+import type { Deployment, InstanceRow, KeyedReport, StrayRow } from "./rows.ts";
 
 export interface ChangeRequest {
   readonly change: TreeChange;
@@ -71,7 +70,7 @@ export type Command =
     }
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** `agentId` is the caller's. */
-  | { readonly type: "REPORT_PEER"; readonly agentId: string; readonly report: PeerReport }
+  | { readonly type: "REPORT_PEER"; readonly agentId: string; readonly report: KeyedReport }
   | { readonly type: "START_BACKUP_TASK"; readonly work: BackupWork }
   /** Also ends a crash-loop stop. */
   | { readonly type: "RESET_DELAY"; readonly serviceId: string }

@@ -1,7 +1,7 @@
 /** What the services framework stores. Every row is plain JSON. */
 
 import type { ExecRight } from "../../../protocol/exec-rights.ts";
-import type { Peer } from "../../../protocol/link/peers.ts";
+import type { Peer, PeerReport } from "../../../protocol/link/peers.ts";
 import type {
   Gauge,
   GaugeReading,
@@ -401,7 +401,9 @@ export interface AgentRow extends Site, Row {
   readonly tunnels?: true | undefined;
 }
 
-export type PeerRow = Peer & Row & { readonly agentId: string };
+/** `keyId`: of the machine's key that sent it. Absent if agents need no credentials. */
+export type KeyedReport = PeerReport & { readonly keyId?: string | undefined };
+export type PeerRow = Peer & KeyedReport & Row & { readonly agentId: string };
 
 /** An inverse offer that awaits our answer. */
 export interface MaintenanceRow extends Closure, Row {

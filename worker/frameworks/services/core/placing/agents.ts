@@ -112,10 +112,10 @@ export function isAboutAgent({ task_id }: mesos.TaskStatus): boolean {
 }
 
 /** TASK_GONE means that the agent is connected, and has no such task. */
-export function hearOfAgent(turn: Turn, { task_id, state }: mesos.TaskStatus): void {
+export function hearOfAgent(turn: Turn, { task_id, state, message }: mesos.TaskStatus): void {
   turn.state.session.ledger.forget(task_id.value);
   if (state === "TASK_GONE") return;
   const agentId = task_id.value.slice(QUESTION_PREFIX.length);
   loseAgent(turn, agentId);
-  losePeer(turn, agentId, state);
+  losePeer(turn, agentId, { state, message });
 }

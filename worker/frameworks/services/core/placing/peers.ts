@@ -1,6 +1,6 @@
 /** Keeps the reports of the agents on the private network, and assigns their subnets. */
 
-import { halvesOf, type PeerReport } from "../../../../protocol/link/peers.ts";
+import { halvesOf, KEY_REVOKED } from "../../../../protocol/link/peers.ts";
 import { projectOf } from "../../../../protocol/networks.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
@@ -8,11 +8,11 @@ import { err, ok } from "../../../../std/result.ts";
 import { addressIn, overlaps, rangeOf } from "../../../../std/subnets.ts";
 import { isInProject } from "../../model/project.ts";
 import type { Reply } from "../commands.ts";
-import type { PeerRow } from "../rows.ts";
+import type { KeyedReport, PeerRow } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
 
-export function reportPeer(turn: Turn, agentId: string, report: PeerReport): Reply {
+export function reportPeer(turn: Turn, agentId: string, report: KeyedReport): Reply {
   const { peers, tables } = turn.state;
   const refused = (reason: string): Reply => err({ code: "FORBIDDEN", reason });
   const { publicKey, range } = report;
@@ -21,6 +21,11 @@ export function reportPeer(turn: Turn, agentId: string, report: PeerReport): Rep
     .rows()
     .find((it) => it.agentId !== agentId && it.publicKey === (publicKey ?? ""));
   if (twin && !twin.isLost) return refused(`agent ${twin.hostname} has the same WireGuard key`);
+  // All agents know a peer's whole report, so only the machine's key proves that it is the same.
+  if (twin && (twin.keyId ? twin.keyId !== report.keyId : twin.hostname !== report.hostname))
+    return refused(
+      `agent ${twin.hostname} has the same WireGuard key; if this machine replaces it, run rimrock agent gone ${twin.agentId}`,
+    );
   if (twin) peers.delete(twin.agentId);
   const known = peers.get(agentId);
   const taken = new Set(peers.rows().flatMap((it) => (it === known ? [] : it.subnet)));
@@ -51,12 +56,16 @@ function freeSubnet(range: string, taken: ReadonlySet<string>, had?: string): st
   return undefined;
 }
 
-/** An unreachable agent stays, as its tasks may still serve. It reports again when it returns. */
-export function losePeer(turn: Turn, agentId: string, answer: mesos.TaskState): void {
+/** An unreachable agent stays, as its tasks may still serve. One with a revoked key does not. */
+export function losePeer(
+  turn: Turn,
+  agentId: string,
+  { state, message }: Pick<mesos.TaskStatus, "state" | "message">,
+): void {
   const peer = turn.state.peers.get(agentId);
   if (peer === undefined) return;
   putPeer(turn, { ...peer, isLost: true });
-  if (answer !== "TASK_UNREACHABLE") turn.state.peers.delete(agentId);
+  if (state !== "TASK_UNREACHABLE" || message === KEY_REVOKED) turn.state.peers.delete(agentId);
 }
 
 function putPeer({ state, dirty }: Turn, row: PeerRow): void {
