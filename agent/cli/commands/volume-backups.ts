@@ -8,7 +8,7 @@ import {
 } from "../../../worker/protocol/services/run-spec.ts";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
-import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
+import { canAsk, confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import { type CommandContext, defineCommand, fail, oneOperand } from "../toolkit/command.ts";
 import { agentIdOf } from "../toolkit/known-agents.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
@@ -27,12 +27,15 @@ const backup = defineCommand({
   name: "volume backup",
   summary: "Back up a service's volumes now",
   description: "Uses the service's rimrock.backup. The backup continues if you stop waiting.",
-  flags: memberFlag,
+  flags: {
+    ...memberFlag,
+    init: { kind: "switch", help: "create the repository again if it is missing" },
+  },
   operands,
   examples: ["rimrock volume backup /shop/db"],
-  run: async ({ member }, context) => {
+  run: async ({ member, init }, context) => {
     const service = oneOperand(context, "specify one service");
-    const [made] = await runTask(context, { service, member, action: "backup" });
+    const [made] = await runTask(context, { service, member, init, action: "backup" });
     return printDone(context, `Saved backup ${made?.id} of ${service}.`, { backup: made });
   },
 });
@@ -98,8 +101,10 @@ backup omits start empty.`,
           fail(`${service} has none of the backup's volumes: ${chosen.volumes.join(", ")}`);
         const rest = volumes.filter((it) => !filled.includes(it));
         const old = await stopWriters();
-        if ((await fillOthers(context, rest, { service, old, signal })) && !yes)
-          await confirmOrFail(context, "This affects other services. Switch to the new volumes?");
+        if (!(await fillOthers(context, rest, { service, old, signal })) || yes) return;
+        if (!canAsk(context))
+          fail("other services would get empty or older volumes; to accept that, add --yes");
+        await confirmOrFail(context, "This affects other services. Switch to the new volumes?");
       },
     });
     const kept = result.replaced.map(({ name }) => name).join(" ");

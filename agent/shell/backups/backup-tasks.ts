@@ -109,7 +109,7 @@ async function perform(work: Work): Promise<BackupReport> {
   const folders =
     terms.action === "backup" ? volumes.map((it) => orThrow(volumePath(workDirectory, it))) : [];
   const confinement = confinementOf(launch.task);
-  const missing = `there is no repository at ${terms.repository}; mount it, or start a new one with 'rimrock volume backup'`;
+  const missing = `there is no repository at ${terms.repository}; mount it, or start a new one with 'rimrock volume backup SERVICE --init'`;
   if (terms.repository.startsWith("/") && !confinement && !existsSync(terms.repository)) {
     if (!terms.may_create) throw new Error(missing);
     mkdirSync(terms.repository, 0o700);
@@ -129,6 +129,10 @@ async function perform(work: Work): Promise<BackupReport> {
   if (terms.command) await runCommand(work, terms.command);
   // restic would skip a missing directory with a warning.
   for (const folder of folders) lstatSync(folder);
+  if (folders.every(isEmptyDirectory) && (await repository.latestHasData()))
+    throw new Error(
+      "the volumes are empty, but the latest backup is not; run 'rimrock volume restore', or create a file in a volume to back up anyway",
+    );
   const made = await repository.backUp();
   const problem = await repository.removeOld().then(
     () => undefined,

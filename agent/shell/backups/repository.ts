@@ -19,6 +19,7 @@ const CAUSES = [
   [/no space left|quota exceeded|minimum free/i, "a disk is full"],
   [/dial tcp|connection reset|timeout/, "the repository is unreachable"],
   [/Access Denied|Access Key|signature/, "the repository rejected the access key"],
+  [/no matching ID found/, "the backup no longer exists; see 'rimrock volume backups'"],
 ] as const;
 
 export class Repository {
@@ -64,6 +65,14 @@ export class Repository {
       }))
       .sort((a, b) => a.time.localeCompare(b.time))
       .slice(-BACKUPS_MAX);
+  }
+
+  async latestHasData(): Promise<boolean> {
+    const latest = (await this.list()).at(-1);
+    if (latest === undefined) return false;
+    return (
+      JSON.parse(await this.#succeed("stats", "--json", "--no-lock", latest.id)).total_size > 0
+    );
   }
 
   async backUp(): Promise<VolumeBackup> {

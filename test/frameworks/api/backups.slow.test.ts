@@ -45,7 +45,7 @@ test.skipIf(cgroups.missing || installed.missing)(
       repository,
       secrets: { RESTIC_PASSWORD: "key" },
       keep: 1,
-      command: "id -un >>data/dump",
+      command: "[ ! -e data/tool ] || id -un >>data/dump",
     };
     const notes = {
       id: "notes",
@@ -57,6 +57,9 @@ test.skipIf(cgroups.missing || installed.missing)(
     };
     writeFileSync(join(folder, "notes.json"), JSON.stringify(notes));
     await output("apply", "-f", join(folder, "notes.json"), "--wait");
+    // A volume that has never had data is not a problem.
+    for (const _ of [1, 2]) await output("volume", "backup", "notes");
+    const [pruned] = readdirSync(join(repository, "snapshots"));
     await sh("touch tool; chmod 4755 tool; ln -s /etc/hostname link; chmod 700 .");
     await output("volume", "backup", "notes");
 
@@ -75,23 +78,34 @@ test.skipIf(cgroups.missing || installed.missing)(
     expect(JSON.parse(restic("snapshots", "--json"))).toMatchObject([{ hostname: "/notes" }]);
     expect(restic("dump", "latest", "/data/dump")).toBe("nobody\nnobody\nnobody\n");
 
+    await sh("rm dump tool link");
+    await expect.soft(output("volume", "backup", "notes")).rejects.toThrow(/volumes are empty/);
     await sh("echo later >dump");
     await output("volume", "restore", "notes");
     expect(await sh("cat dump; readlink link; stat -c '%U %a' . tool")).toContain(
       "nobody\nnobody\nnobody\n/etc/hostname\nnobody 700\nnobody 755",
     );
     const [old] = (await operator.volumes.list({ state: ["detached"] })).volumes;
-    const { id } = await operator.volumes.startBackupTask({
-      service: "notes",
-      action: "restore",
-      backup: readdirSync(join(repository, "snapshots"))[0],
-      volume: [old.id],
-    });
-    await expect
-      .poll(async () => (await operator.volumes.getBackupTask(id)).why, { timeout: 60_000 })
-      .toMatch(/not empty, so it was left unchanged/);
+    for (const [backup, why] of [
+      [pruned.slice(0, 8), /backup no longer exists/],
+      [readdirSync(join(repository, "snapshots"))[0], /not empty, so it was left unchanged/],
+    ]) {
+      const { id } = await operator.volumes.startBackupTask({
+        service: "notes",
+        action: "restore",
+        backup,
+        volume: [old.id],
+      });
+      await expect
+        .poll(async () => (await operator.volumes.getBackupTask(id)).why, { timeout: 60_000 })
+        .toMatch(why);
+    }
 
     renameSync(repository, join(folder, "outside"));
+    mkdirSync(repository);
+    await expect(output("volume", "backup", "notes")).rejects.toThrow(/no repository.*--init/);
+    await output("volume", "backup", "notes", "--init");
+    renameSync(repository, join(folder, "second"));
     symlinkSync(join(folder, "outside"), repository);
     await expect(output("volume", "backup", "notes")).rejects.toThrow(/does not allow a symlink/);
     await output("service", "delete", "notes", "-y", "--wait");

@@ -112,7 +112,10 @@ test("the members of a set take turns at one repository", async () => {
 });
 
 test("a restore from a dead machine fills the volumes that move along from their own backups", async () => {
-  const { apply, cluster, task, cli, respond, hosts } = await open([machine("a"), machine("b")]);
+  const { apply, cluster, task, cli, respond, hosts, volumes } = await open([
+    machine("a"),
+    machine("b"),
+  ]);
   await apply(
     db({}, shared("data")),
     db({ volumes: ["media"] }, { id: "web", ...shared("data", "media", "cache") }),
@@ -131,9 +134,14 @@ test("a restore from a dead machine fills the volumes that move along from their
   await cluster.advance(2 * MINUTE);
   // The command polls in real time, while the cluster's time passes only on request.
   const ticks = setInterval(() => cluster.advance(200), 50);
-  const { code, err } = await cli(`volume restore /shop/db --agent ${other}`).finally(() =>
-    clearInterval(ticks),
-  );
+  const restore = `volume restore /shop/db --agent ${other}`;
+  const before = await volumes();
+  const refused = await cli(restore);
+  const after = (await volumes()).filter(({ state }) => state === before[0].state);
+  restored.length = 0;
+  const { code, err } = await cli(`${restore} --yes`).finally(() => clearInterval(ticks));
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("--yes")]);
+  expect(after.map(({ id }) => id)).toEqual(before.map(({ id }) => id));
   expect([code, err]).toEqual([0, expect.stringContaining("'cache', so it starts empty")]);
   expect(restored).toEqual(["/shop/db data", "/shop/web media"]);
   agent.reconnect();
@@ -163,6 +171,79 @@ test("a backup waits for a restore, and is not made up on the restored volumes",
   expect(active()).toEqual([]);
   await cluster.advance(30 * MINUTE);
   expect(active()).toMatchObject([{ action: "backup", volume_ids: [id] }]);
+});
+
+test("a repository that was used is initialized again only on request", async () => {
+  const { apply, cluster, operator, active, finish } = await open();
+  await apply(db());
+  for (const [init, may_create] of [
+    [undefined, true],
+    [undefined, false],
+    [true, true],
+  ]) {
+    await cluster.until(
+      operator.volumes.startBackupTask({ service: "/shop/db", action: "backup", init }),
+    );
+    await cluster.advance(5_000);
+    expect(active()).toMatchObject([{ may_create }]);
+    await finish(SAVED);
+  }
+});
+
+test.each([
+  ["db", []],
+  ["web", ["backup"]],
+])(
+  "a restore of %s does not overlap a backup, and precedes waiting ones",
+  async (name, awaited) => {
+    const { apply, cluster, operator, active, finish } = await open();
+    await apply(db(), db({}, { id: "web" }));
+    const call = async (verb, ...args) => {
+      const result = await cluster.until(operator.volumes[verb](...args));
+      await cluster.advance(5_000);
+      return result;
+    };
+    const service = `/shop/${name}`;
+    const [{ id }] = (await call("create", service, { agent: cluster.agents[0].id })).volumes;
+    await call("startBackupTask", { service: "/shop/db", action: "backup" });
+    await call("startBackupTask", { service, action: "backup" });
+    await call("startBackupTask", { service, action: "restore", backup: "abcdef01", volume: [id] });
+    await cluster.advance(5 * MINUTE);
+    for (const action of [...awaited, "restore", "backup"]) {
+      expect(active()).toMatchObject([{ action }]);
+      await finish(SAVED);
+    }
+  },
+);
+
+test("a change of volumes delays a due backup by an hour", async () => {
+  const { apply, cluster, active, finish, status, events } = await open();
+  const schedule = `R/${new Date(cluster.nowMs() + 10 * MINUTE).toISOString().slice(0, 19)}Z/P1D`;
+  await apply(db({ schedule }, shared("data", "dump")));
+  await cluster.advance(11 * MINUTE);
+  await finish({ problem: "a disk is full" });
+  await apply(db({ schedule, volumes: ["dump"] }, shared("data", "dump")));
+  await cluster.advance(50 * MINUTE);
+  expect(active()).toEqual([]);
+  await cluster.advance(11 * MINUTE);
+  expect(active()).toHaveLength(1);
+  await finish(SAVED);
+  expect([await status(), await events("backup_overdue")]).toEqual([
+    expect.not.stringContaining("backup"),
+    0,
+  ]);
+});
+
+test("the plan of a change or rollback that ends the backups has a warning", async () => {
+  const { apply, cluster, operator } = await open();
+  const plain = app("/shop/db", { volumes: [{ name: "data", size: 10 }] });
+  const plan = async (verb, what) =>
+    JSON.stringify(await cluster.until(operator.services[verb](what, { plan: true })));
+  await apply(plain);
+  await apply(db());
+  expect(await plan("deploy", plain)).toContain("no longer be backed up");
+  expect(await plan("rollback", "/shop/db")).toContain("no longer be backed up");
+  expect(await plan("deploy", db(HOURLY, { id: "/shop/db" }))).not.toContain("no longer");
 });
 
 test("mistakes in the definition are rejected", async () => {

@@ -38,6 +38,8 @@ export interface BackupRequest {
   readonly action: BackupAction;
   /** Required for a set with volumes of its own. */
   readonly member?: number | undefined;
+  /** For `backup`: initialize a missing repository, even if the service has used it before. */
+  readonly init?: boolean | undefined;
   /** For `list`: the ID of the agent that reads the repository. Default: the volume's, or any. */
   readonly agent?: string | undefined;
   /** For `restore`: the backup's ID. */

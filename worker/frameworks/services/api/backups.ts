@@ -1,6 +1,6 @@
 /** `/volumes/backup-tasks`. */
 
-import { anyText, oneOf, wholeNumber } from "../../../api/parameters.ts";
+import { anyText, oneOf, truth, wholeNumber } from "../../../api/parameters.ts";
 import { type BackupTask, backupActions } from "../../../protocol/services/backups.ts";
 import { defined } from "../../../std/assert.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
@@ -15,18 +15,27 @@ const PARAMETERS = {
   agent: anyText,
   backup: anyText,
   volume: texts,
+  init: truth,
 };
 
 export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): BackupTask {
   const { env: visit } = asking;
-  const { service, action, member, agent, backup = "", volume } = parametersOf(asking, PARAMETERS);
+  const {
+    service,
+    action,
+    member,
+    agent,
+    backup = "",
+    volume,
+    init,
+  } = parametersOf(asking, PARAMETERS);
   const { id: serviceId, spec } = serviceNamed(visit, required(service, "service"));
   if (action === "restore" && !/^[\da-f]{8,64}$/.test(backup))
     refuse(400, `Specify the ID of a backup. See: rimrock volume backups ${serviceId}`);
   const place =
     action === "restore"
       ? { snapshot: backup, ...targetsOf(visit, required(volume, "volume"), spec.role) }
-      : { agentId: agent?.slice(0, 255) };
+      : { agentId: agent?.slice(0, 255), mayCreate: init };
   const work = { serviceId, action: required(action, "action"), member, ...place };
   const { backupTask } = accepted(visit.command({ type: "START_BACKUP_TASK", work }));
   const { id, state } = defined(backupTask, "an accepted request has a task");

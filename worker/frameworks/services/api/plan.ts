@@ -158,6 +158,8 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
   if (spec && kind !== "SCALE")
     warnings.push(...headerWarnings(spec, before?.spec), ...sharingWarnings(visit, spec));
+  if (before?.spec.rimrock.backup && spec && !spec.rimrock.backup)
+    warnings.push("This removes rimrock.backup, so the volumes will no longer be backed up.");
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const facts = { outdated: stopped, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";

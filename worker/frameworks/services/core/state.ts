@@ -15,7 +15,13 @@ import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
 import { hostBucketsOf } from "../model/hosts.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
-import { type BackupTaskRow, repositoryKey, type SeriesRow, seriesName } from "./backups/rows.ts";
+import {
+  type BackupTaskRow,
+  holdsRepository,
+  repositoryKey,
+  type SeriesRow,
+  seriesName,
+} from "./backups/rows.ts";
 import type { Command, Reply } from "./commands.ts";
 import { InstanceLists } from "./instances/instance-lists.ts";
 import type { Notice } from "./notices.ts";
@@ -183,9 +189,7 @@ function openBackups(tables: Tables, index: Index, ledger: TaskLedger) {
     backupTasks: tables.open<BackupTaskRow>("backup_task", idOf, [
       index.backupTasksOfService.follower(({ serviceId }) => [serviceId]),
       index.pendingBackupsOfRole.follower(({ state, role }) => (state === "pending" ? [role] : [])),
-      index.usersOfRepository.follower((it) =>
-        it.state === "running" && it.action !== "list" ? [repositoryKey(it)] : [],
-      ),
+      index.usersOfRepository.follower((it) => (holdsRepository(it) ? [repositoryKey(it)] : [])),
       (id, _, after) =>
         after && (after.state === "running" ? ledger.add(id, after.agentId) : ledger.forget(id)),
     ]),

@@ -14,6 +14,7 @@ import { findService, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { type BackupWork, isActive } from "./rows.ts";
+import { hasNewRepository } from "./schedule.ts";
 import { membersOf, readySourceOf, sourceOf } from "./source.ts";
 import { activeBackup, addTask, backupTasksOf } from "./tasks.ts";
 
@@ -65,9 +66,17 @@ export function requestBackupTask(turn: Turn, caller: Identity, work: BackupWork
   const source = (action === "backup" ? readySourceOf : sourceOf)(state, service.spec, member);
   if (action === "backup" && !source.ok)
     return conflict(`Cannot back up '${id}': ${source.error}.`);
-  const mayCreate = action === "backup";
+  const mayCreate = action === "backup" && (work.mayCreate || hasNewRepository(state, service));
+  // It could prune the chosen backup, or hang on the broken service while the restore waits.
+  const running = activeBackup(
+    tasks.filter((it) => it.state === "running"),
+    member,
+  );
+  if (action === "restore" && running) state.session.ledger.kill(running.id);
   // One that has begun may lack the caller's latest data.
-  const pending = tasks.filter((it) => mayCreate && it.mayCreate && it.state === "pending");
+  const pending = tasks.filter(
+    (it) => it.action === action && it.mayCreate === mayCreate && it.state === "pending",
+  );
   const agentId = work.agentId ?? (source.ok ? source.value.agentId : undefined);
   return ok({
     backupTask:

@@ -16,6 +16,8 @@ export interface SeriesRow extends Series, Row {
   readonly startedMs?: number | undefined;
   /** The ids of its current volumes, joined. */
   readonly volumes?: string | undefined;
+  /** When `volumes` last changed. */
+  readonly replacedMs?: number | undefined;
   /** Of the last backup. */
   readonly repository?: string | undefined;
   readonly last?: { readonly atMs: number; readonly volumeIds: readonly string[] } | undefined;
@@ -47,6 +49,13 @@ export function seriesName({ serviceId, member }: Series): string {
 
 export function isActive({ state }: BackupTaskRow): boolean {
   return state === "pending" || state === "running";
+}
+
+/** A restore does so while it waits too, so that no further backup prunes before it. */
+export function holdsRepository(task: BackupTaskRow): boolean {
+  return task.action === "restore"
+    ? isActive(task)
+    : task.action === "backup" && task.state === "running";
 }
 
 export function repositoryKey({ role, repository }: BackupTaskRow): string {

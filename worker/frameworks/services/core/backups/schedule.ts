@@ -28,6 +28,11 @@ export function seriesOf(state: State, serviceId: string): readonly SeriesRow[] 
   return rowsOf(state.backups, state.index.backupsOfService.get(serviceId));
 }
 
+/** Only a new one is initialized unasked: one that has vanished may just not be mounted. */
+export function hasNewRepository(state: State, { id, spec }: Definition): boolean {
+  return seriesOf(state, id).every((it) => it.repository !== spec.rimrock.backup?.repository);
+}
+
 export function scheduleBackups(turn: Turn, { target: { id: serviceId } }: Fleet): void {
   const { state } = turn;
   const service = state.services.get(serviceId);
@@ -45,12 +50,11 @@ function reviewSeries(turn: Turn, service: Definition, member: number | undefine
   const active = activeBackup(backupTasksOf(state, serviceId), member);
   const source = sourceOf(state, spec, member);
   const volumes = source.ok ? source.value.volumeIds?.join() : known?.volumes;
-  // What a dead machine has missed must not be made up while its successor still loads a dump.
   const isReplaced = known?.volumes !== undefined && known.volumes !== volumes;
   const row: SeriesRow = {
-    ...(known ?? { serviceId, member, seq: state.tables.newSeq() }),
+    ...(known ?? { serviceId, member, sinceMs: nowMs, seq: state.tables.newSeq() }),
     volumes,
-    sinceMs: known && !isReplaced ? known.sinceMs : nowMs,
+    replacedMs: isReplaced ? nowMs : known?.replacedMs,
     startedMs: instancesOf(spec) > 0 ? (known?.startedMs ?? nowMs) : undefined,
   };
   const [startMs, overdueMs] = timesOf(state, row);
@@ -60,10 +64,13 @@ function reviewSeries(turn: Turn, service: Definition, member: number | undefine
     announce(turn, service, "service.backup_overdue", overdueText(row));
   if (isReplaced && active?.state === "pending")
     failTask(turn, active, "its volumes were replaced");
-  // A repository that has vanished may be a file system that is not mounted.
-  const mayCreate = row.repository !== spec.rimrock.backup?.repository;
   if (startMs <= nowMs && !active)
-    addTask(turn, service, { serviceId, member, action: "backup", mayCreate });
+    addTask(turn, service, {
+      serviceId,
+      member,
+      action: "backup",
+      mayCreate: hasNewRepository(state, service),
+    });
 }
 
 function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undefined): void {
@@ -95,12 +102,14 @@ function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undef
 
 function timesOf(
   state: State,
-  { serviceId, sinceMs, startedMs, failure }: SeriesRow,
+  { serviceId, sinceMs, startedMs, replacedMs, failure }: SeriesRow,
 ): [startMs: number, overdueMs: number] {
   const backup = state.services.get(serviceId)?.spec.rimrock.backup;
   if (backup === undefined || startedMs === undefined) return [Infinity, Infinity];
   const after = (ms: number): number => nextDueMs(backupScheduleOf(backup), ms) ?? Infinity;
-  const dueMs = after(sinceMs);
+  // What a dead machine has missed must not be made up while its successor still loads a dump.
+  const loadedMs = replacedMs ? Math.min(after(replacedMs), replacedMs + HOUR_MS) : 0;
+  const dueMs = Math.max(after(sinceMs), loadedMs);
   const retryMs = failure ? Math.min(after(failure.atMs), failure.atMs + RETRY_MS) : 0;
   return [Math.max(dueMs, retryMs), Math.max(dueMs, startedMs) + HOUR_MS];
 }

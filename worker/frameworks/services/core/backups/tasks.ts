@@ -59,8 +59,9 @@ export function addTask(turn: Turn, { spec }: Definition, work: BackupWork): Bac
 }
 
 /** Two backups must not initialize one repository, and none may prune what is being restored. */
-export function awaitsRepository({ index }: State, task: BackupTaskRow): boolean {
-  return task.action === "backup" && index.usersOfRepository.has(repositoryKey(task));
+export function awaitsRepository({ index, backupTasks }: State, task: BackupTaskRow): boolean {
+  const users = rowsOf(backupTasks, index.usersOfRepository.get(repositoryKey(task)));
+  return task.action !== "list" && users.some((it) => [it.action, task.action].includes("backup"));
 }
 
 export function launchBackupTasks({ state, nowMs, dirty }: Turn, pool: OfferPool<Author>): void {
