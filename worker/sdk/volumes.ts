@@ -57,7 +57,7 @@ export class Volumes extends RouteGroup {
   /**
    * Stops the tasks that use the volumes which attaching `id` would replace, and returns those.
    * The tasks start again when `id` is attached or deleted, or 60 s after the last call; in that
-   * case, `id` can no longer be attached.
+   * case, a temporary volume can no longer be attached.
    */
   pause(
     id: string,

@@ -39,7 +39,7 @@ function described(volume: Volume): string {
 export function actionsOf(volume: Volume): readonly RowAction[] {
   const { state } = volume;
   const offered = [
-    ["Attach", Attach, state === "detached"],
+    ["Attach", Attach, state === "detached" && !volume.why],
     ["Download", Download, state !== "creating"],
     ["Restore", Restore, state !== "creating" && state !== "in-use"],
     ["Delete", Delete, state !== "in-use"],
