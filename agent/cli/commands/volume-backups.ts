@@ -107,7 +107,11 @@ backup omits start empty.`,
         await confirmOrFail(context, "This affects other services. Switch to the new volumes?");
       },
     });
-    const kept = result.replaced.map(({ name }) => name).join(" ");
+    // A volume that the backup omits may be the only copy of its data.
+    const restored = result.replaced.filter(
+      (it) => chosen.volumes.includes(it.path) && own.some(({ id }) => id === it.id),
+    );
+    const kept = restored.map(({ name }) => name).join(" ");
     const next = kept && `\nTo delete the previous volumes: rimrock volume delete ${kept}`;
     return printDone(context, `Restored ${what}.${next}`, { backup: chosen, ...result });
   },

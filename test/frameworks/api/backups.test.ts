@@ -139,10 +139,12 @@ test("a restore from a dead machine fills the volumes that move along from their
   const refused = await cli(restore);
   const after = (await volumes()).filter(({ state }) => state === before[0].state);
   restored.length = 0;
-  const { code, err } = await cli(`${restore} --yes`).finally(() => clearInterval(ticks));
+  const { code, err, out } = await cli(`${restore} --yes`).finally(() => clearInterval(ticks));
   expect([refused.code, refused.err]).toEqual([1, expect.stringContaining("--yes")]);
   expect(after.map(({ id }) => id)).toEqual(before.map(({ id }) => id));
   expect([code, err]).toEqual([0, expect.stringContaining("'cache', so it starts empty")]);
+  const proposed = before.filter(({ name }) => out.includes(name));
+  expect(proposed.map(({ path }) => path)).toEqual(["data"]);
   expect(restored).toEqual(["/shop/db data", "/shop/web media"]);
   agent.reconnect();
   await cluster.advance(MINUTE);
