@@ -190,6 +190,16 @@ volumes: {data: }`,
     expect((await printed()).web.files).toHaveLength(2);
   });
 
+  test("placeholders in git, or a name like public, do not turn data into a copy", async () => {
+    const { printed, folder, write } = await open(
+      web("volumes: [./data:/data, ./public:/app/uploads]"),
+      { "data/uploads/.gitkeep": "", "data/README.md": "" },
+    );
+    execSync("git init -q && git add .", { cwd: folder });
+    write("public/photo.jpg", "");
+    expect((await printed()).web.files).toEqual([]);
+  });
+
   test("a missing folder stays a volume after Compose has filled it locally", async () => {
     const { apply, write, volumes, launched } = await open(web("volumes: [./data:/kept]"));
     await apply();

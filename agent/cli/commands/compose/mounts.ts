@@ -24,6 +24,7 @@ const DATABASE =
   /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
 /** Where images keep what they write. */
 const DATA_PATH = /^\/var\/(?:lib|log)\/|\/(?:data|db|uploads?)(?:\/|$)/;
+const BUILD_OUTPUT = /^(?:dist|build|public|vendor|node_modules)$/;
 const PLACEHOLDER = /^\.(?:git)?(?:keep|ignore)$/;
 
 export function isDatabase({ image = "" }: Service): boolean {
@@ -120,7 +121,8 @@ function addLocalPath(
     volumes.has(volume) ||
     content === "NONE" ||
     (!isInput(source, folder) &&
-      (writers.some(({ target }) => DATA_PATH.test(target)) || isIgnored(source, folder)));
+      (writers.some(({ target }) => DATA_PATH.test(target)) ||
+        (!BUILD_OUTPUT.test(basename(source)) && isIgnored(source, folder))));
   if (writers.length > 0 && content !== "FILE" && isData()) {
     const unsent =
       "; its local files are not sent (use rimrock volume upload, or add :ro to copy them)";
@@ -146,13 +148,14 @@ function contentOf(path: string): "NONE" | "FILE" | "FOLDER" {
   return names?.every((name) => PLACEHOLDER.test(name)) ? "NONE" : "FOLDER";
 }
 
-/** The project itself, the output of a build, or a folder with files that git tracks. */
+/** The project itself, or a folder with sources that git tracks. */
 function isInput(path: string, project: string): boolean {
-  const isBuilt = /^(?:dist|build|public|vendor|node_modules)$/.test(basename(path));
   const { tracked = [], prefix = "" } = ignoreErrors(() => ignoringAt(path, project)) ?? {};
-  const isSource = (file: string): boolean =>
-    file.startsWith(prefix) && !PLACEHOLDER.test(basename(file));
-  return isWithin(project, path) || isBuilt || [...tracked].some(isSource);
+  const inside = [...tracked].filter((entry) => entry.startsWith(prefix));
+  const folders = new Set(inside.map((entry) => posix.dirname(entry)));
+  const isSource = (entry: string): boolean =>
+    !folders.has(entry) && !/^(?:\.|README)/i.test(basename(entry));
+  return isWithin(project, path) || inside.some(isSource);
 }
 
 function isIgnored(path: string, project: string): boolean {

@@ -80,7 +80,9 @@ export function caddyDefinition(settings: CaddySettings, versions: readonly stri
 function scriptOf(caddy: string, copies: readonly string[]): string {
   return [
     'set -e; umask 077; cd "$MESOS_SANDBOX"',
-    ...copies.map((copy, at) => `[ -s ${copy} ] || cat ${fileOf(at)} >${copy}`),
+    ...copies.map(
+      (copy, at) => `[ -s ${copy} ] || { cat ${fileOf(at)} >data/new; mv data/new ${copy}; }`,
+    ),
     `${caddy} list-modules | grep -q tls.permission.http && config=caddy || config=caddy-2.6`,
     `exec ${caddy} run --config $config.json`,
   ].join("\n");
