@@ -219,7 +219,11 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
 function checkIdentity({ config, work }: Setup, { facts }: AgentState): void {
   orRefuse(claimWorkDirectory(work.metaDirectory, thisMachine(facts.ip)));
   // Without the router's attributes: no policy forbids adding, moving or removing a router.
-  const configured = { ...facts.agentInfo, attributes: config.attributes };
+  // Without detected GPUs: one that fails must not keep the agent from recovering its tasks.
+  const { attributes } = config;
+  const hasGpus = config.resources.some(({ name }) => name === "gpus");
+  const resources = facts.agentInfo.resources?.filter(({ name }) => hasGpus || name !== "gpus");
+  const configured = { ...facts.agentInfo, attributes, resources };
   orRefuse(reconfigure(work.metaDirectory, configured, config.reconfigurationPolicy));
 }
 

@@ -34,7 +34,7 @@ import { agentCapabilities } from "./core/registration.ts";
 import { imagesToRestart } from "./core/restarts.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
 import { findDocker } from "./discovery/docker.ts";
-import { discoverGpus } from "./discovery/gpus.ts";
+import { discoverGpus, gpuAttributes, mixedGpusWarning } from "./discovery/gpus.ts";
 import { readMachine, withDiscovered } from "./discovery/machine.ts";
 import type { AgentDns } from "./dns/dns.ts";
 import type { EndpointCopy } from "./endpoints/copy.ts";
@@ -106,8 +106,12 @@ export async function findGpus(config: Config, log: Log): Promise<Result<Setup["
     chosen !== undefined ||
     isolation.isolation?.has("gpu/nvidia") === true ||
     resources.some(({ name }) => name === "gpus");
-  // A machine may have the program, and neither a GPU nor its driver.
-  if (found.ok || isWanted) return found;
+  const warning = found.ok && mixedGpusWarning(found.value);
+  if (warning) log(warning);
+  // A machine may have the program, and neither a GPU nor its driver. An agent that has run before
+  // may have tasks to recover.
+  const isFirstStart = !existsSync(join(config.workDirectory, "meta", "agent-info.json"));
+  if (found.ok || (isWanted && isFirstStart)) return found;
   log(`${found.error}; this agent is starting without GPUs`);
   return ok([]);
 }
@@ -259,6 +263,7 @@ export function agentFacts(
       resources: renderResources(resources, { refinedReservations: true }),
       attributes: [
         ...config.attributes,
+        ...gpuAttributes(gpus, config.attributes),
         ...(setup.router ? routerAttributes(setup.router.info) : []),
       ],
       domain: config.domain,

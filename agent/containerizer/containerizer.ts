@@ -361,7 +361,10 @@ export interface GpuDevice {
   /** The number in its device file's name. */
   readonly minor: number;
   /** Like "GPU-5c2a…", if the driver reports one. */
-  readonly uuid?: string;
+  readonly uuid?: string | undefined;
+  readonly model?: string | undefined;
+  /** MiB. */
+  readonly memory?: number | undefined;
   /** The device files needed to use it; `name` is relative to /dev. */
   readonly files: readonly { readonly name: string; readonly path: string }[];
 }

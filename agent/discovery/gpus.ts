@@ -1,12 +1,11 @@
 /** Finds NVIDIA GPUs and their device files with nvidia-smi(1). Without it there are none. */
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { GPU_MEMORY_ATTRIBUTE, GPU_MODEL_ATTRIBUTE } from "../../worker/protocol/gpu-attributes.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { GpuDevice } from "../containerizer/containerizer.ts";
-
-/** nvidia-smi can hang if the driver is broken. */
-const TIMEOUT_MS = 20_000;
+import { describeFailure, NvidiaSmi } from "./nvidia-smi.ts";
 
 /** Device files that all GPUs share. Not every driver has all of them. */
 const SHARED_FILES = ["nvidiactl", "nvidia-uvm", "nvidia-uvm-tools", "nvidia-modeset"];
@@ -24,10 +23,13 @@ export async function discoverGpus(
   question: GpuQuestion,
 ): Promise<Result<readonly GpuDevice[], string>> {
   const { program, deviceDirectory, chosen } = question;
-  const listed = await ask(program);
-  if (!listed.ok) return listed;
-  const minors = parseMinorNumbers(listed.value);
-  const uuids = parseUuids(listed.value);
+  const smi = new NvidiaSmi(program);
+  const listed = await smi.run(["-q"]);
+  if (listed.state === "FAILED" || listed.state === "HUNG")
+    return err(`${describeFailure(listed)}; check the NVIDIA driver`);
+  const minors = parseMinorNumbers(listed.text);
+  const uuids = parseUuids(listed.text);
+  const readings = minors.length === 0 ? [] : (await smi.read()).readings;
   const missing = chosen?.find((minor) => !minors.includes(minor));
   if (missing !== undefined) {
     const has = minors.length === 0 ? "none" : minors.join(", ");
@@ -42,7 +44,8 @@ export async function discoverGpus(
     (chosen ?? minors).map((minor) => {
       const uuid = uuids.get(minor);
       const files = [fileOf(`nvidia${minor}`), ...shared];
-      return { minor, ...(uuid !== undefined && { uuid }), files };
+      const { model, memory } = readings.find((reading) => reading.uuid === uuid) ?? {};
+      return { minor, uuid, model, memory, files };
     }),
   );
 }
@@ -67,17 +70,21 @@ function parseUuids(text: string): ReadonlyMap<number, string> {
   return uuids;
 }
 
-function ask(program: string): Promise<Result<string, string>> {
-  return new Promise((resolve) => {
-    const options = { timeout: TIMEOUT_MS, killSignal: "SIGKILL", encoding: "utf8" } as const;
-    execFile(program, ["-q"], options, (failure, stdout, stderr) => {
-      if (failure === null) return resolve(ok(stdout));
-      // EACCES: a directory in PATH is not searchable.
-      if (failure.code === "ENOENT" || failure.code === "EACCES") return resolve(ok(""));
-      const why = failure.killed ? `no response in ${TIMEOUT_MS / 1_000} s` : stderr || stdout;
-      return resolve(
-        err(`nvidia-smi failed (${why.trim().split("\n")[0]}); check the NVIDIA driver`),
-      );
-    });
-  });
+/** A machine with mixed GPUs reports its smallest, since a task may get any of them. */
+export function gpuAttributes(
+  gpus: readonly GpuDevice[],
+  given: readonly mesos.Attribute[],
+): readonly mesos.Attribute[] {
+  const named = gpus.filter(({ model }) => model !== undefined);
+  const { model, memory } = named.toSorted((a, b) => (a.memory ?? 0) - (b.memory ?? 0))[0] ?? {};
+  const found: mesos.Attribute[] = [];
+  if (model) found.push({ name: GPU_MODEL_ATTRIBUTE, type: "TEXT", text: { value: model } });
+  if (memory) found.push({ name: GPU_MEMORY_ATTRIBUTE, type: "SCALAR", scalar: { value: memory } });
+  return found.filter(({ name }) => !given.some((attribute) => attribute.name === name));
+}
+
+export function mixedGpusWarning(gpus: readonly GpuDevice[]): string | undefined {
+  const models = [...new Set(gpus.flatMap(({ model }) => model ?? []))];
+  if (models.length < 2) return undefined;
+  return `this machine has different GPUs (${models.join(", ")}), and reports all as the one with the least memory; choose one model with --nvidia-gpu-devices`;
 }

@@ -5,6 +5,7 @@
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { GPU_MEMORY_ATTRIBUTE, GPU_MODEL_ATTRIBUTE } from "../../worker/protocol/gpu-attributes.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeJson, encodeJson } from "../../worker/protocol/wire/json.ts";
 import { contains } from "../../worker/resources/algebra.ts";
@@ -26,7 +27,11 @@ export function reconfigure(
   const path = join(metaDirectory, "agent-info.json");
   const before = readPreviousInfo(path);
   if (!before.ok) return before;
-  const objection = before.value && reconfigurationObjection(before.value, info, policy);
+  // Earlier releases stored detected GPUs too.
+  const hasGpus = info.resources?.some(({ name }) => name === "gpus");
+  const resources = before.value?.resources?.filter(({ name }) => hasGpus || name !== "gpus");
+  const objection =
+    before.value && reconfigurationObjection({ ...before.value, resources }, info, policy);
   if (objection !== undefined) {
     return err(
       `${objection}, and --reconfiguration-policy ${policy} does not allow it; restore the previous ` +
@@ -86,7 +91,9 @@ function resourcesOf(info: mesos.AgentInfo): Resources {
 }
 
 function attributeTexts(info: mesos.AgentInfo): readonly string[] {
-  return (info.attributes ?? []).map((attribute) => encodeJson("mesos.v1.Attribute", attribute));
+  return (info.attributes ?? [])
+    .filter(({ name }) => name !== GPU_MODEL_ATTRIBUTE && name !== GPU_MEMORY_ATTRIBUTE)
+    .map((attribute) => encodeJson("mesos.v1.Attribute", attribute));
 }
 
 function domainText({ domain }: mesos.AgentInfo): string | undefined {

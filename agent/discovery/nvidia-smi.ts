@@ -1,0 +1,106 @@
+/** Runs nvidia-smi(1), which may fail, hang or leave values out, and reads the state of GPUs. */
+import { spawn } from "node:child_process";
+import { errnoOf } from "../containerizer/host/files.ts";
+
+const TIMEOUT_MS = 20_000;
+const FIELDS = "index,uuid,name,memory.total,memory.used,utilization.gpu,temperature.gpu";
+const QUERY = [`--query-gpu=${FIELDS}`, "--format=csv,noheader,nounits"];
+
+/** What nvidia-smi prints about a GPU that cannot compute any more. */
+const BROKEN =
+  /GPU requires reset|GPU is lost|Unable to determine the device handle.*|No devices were found/i;
+
+export interface SmiOutput {
+  readonly state: "OK" | "FAILED" | "HUNG" | "MISSING";
+  /** Both streams. A failed call may still list some GPUs. */
+  readonly text: string;
+}
+
+/** A value that the GPU does not report is undefined. Memory is in MiB. */
+export interface GpuReading {
+  readonly uuid: string;
+  readonly model: string | undefined;
+  readonly memory: number | undefined;
+  readonly memoryUsed: number | undefined;
+  /** The share of time in which it computed, from 0 to 1. */
+  readonly utilization: number | undefined;
+  readonly failure: string | undefined;
+}
+
+export class NvidiaSmi {
+  readonly #program: string;
+  readonly #timeoutMs: number;
+  /** A process that hangs in the driver survives SIGKILL. More of them would only pile up. */
+  #isRunning = false;
+
+  /** `program`: a path, or a name to look up in PATH. */
+  constructor(program = "nvidia-smi", timeoutMs = TIMEOUT_MS) {
+    this.#program = program;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Wait for one call before making the next. Never rejects. */
+  run(args: readonly string[]): Promise<SmiOutput> {
+    const hung = { state: "HUNG", text: `no response in ${this.#timeoutMs / 1_000} s` } as const;
+    if (this.#isRunning) return Promise.resolve(hung);
+    return new Promise<SmiOutput>((resolve) => {
+      const child = spawn(this.#program, args, { stdio: ["ignore", "pipe", "pipe"] });
+      this.#isRunning = true;
+      let [stdout, stderr] = ["", ""];
+      child.on("error", (cause) => {
+        this.#isRunning = false;
+        clearTimeout(timer);
+        resolve(notStarted(cause));
+      });
+      const timer = setTimeout(() => {
+        child.kill("SIGKILL");
+        child.stdout?.destroy();
+        child.stderr?.destroy();
+        setTimeout(resolve, 1_000, hung);
+      }, this.#timeoutMs);
+      child.on("close", (code) => {
+        this.#isRunning = false;
+        clearTimeout(timer);
+        const text = `${stderr}\n${stdout}`.trim();
+        resolve(child.killed ? hung : { state: code === 0 ? "OK" : "FAILED", text });
+      });
+      child.stdout?.setEncoding("utf8").on("data", (text: string) => (stdout += text));
+      child.stderr?.setEncoding("utf8").on("data", (text: string) => (stderr += text));
+    }).catch(notStarted);
+  }
+
+  /** Reads one GPU, or all. */
+  async read(uuid?: string): Promise<SmiOutput & { readonly readings: readonly GpuReading[] }> {
+    const output = await this.run(uuid === undefined ? QUERY : [...QUERY, "-i", uuid]);
+    return { ...output, readings: output.text.split("\n").flatMap(readingOf) };
+  }
+}
+
+function notStarted(cause: unknown): SmiOutput {
+  const text = errnoOf(cause);
+  // EACCES: a directory in PATH is not searchable.
+  return { state: text === "ENOENT" || text === "EACCES" ? "MISSING" : "FAILED", text };
+}
+
+/** A clause. */
+export function describeFailure({ text }: SmiOutput): string {
+  return `nvidia-smi failed (${text.split("\n")[0]?.slice(0, 200) || "no output"})`;
+}
+
+/** The words in nvidia-smi's output that call a GPU broken, if any. */
+export function brokenIn(text: string): string | undefined {
+  return BROKEN.exec(text)?.[0].slice(0, 200);
+}
+
+function readingOf(line: string): readonly GpuReading[] {
+  const [, uuid = "", ...rest] = line.trim().split(", ");
+  if (!uuid.startsWith("GPU-") || rest.length < 5) return [];
+  // A name may contain the separator.
+  const [memory, memoryUsed, percent] = rest
+    .splice(-4)
+    .map((value) => (/^\d+(\.\d+)?$/.test(value) ? Number(value) : undefined));
+  const name = rest.join(", ");
+  const model = name.startsWith("[") ? undefined : name;
+  const utilization = percent === undefined ? undefined : percent / 100;
+  return [{ uuid, model, memory, memoryUsed, utilization, failure: brokenIn(line) }];
+}
