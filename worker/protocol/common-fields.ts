@@ -9,4 +9,10 @@ export interface CommonFields {
   readonly disk?: number;
   /** The number of GPUs. Default: 0. */
   readonly gpus?: number;
+  /** Uses only GPUs whose name contains this text, ignoring case, such as `a100`. */
+  readonly gpuModel?: string;
+  /** The least memory of each GPU, in MiB or as a size such as `40G`. */
+  readonly gpuMemory?: number;
+  /** The number of other devices by kind, such as `{example.com/fuse: 1}`. */
+  readonly devices?: Readonly<Record<string, number>>;
 }

@@ -19,6 +19,8 @@ export interface Wanted {
   readonly gpus?: number;
   /** The number of ports. The offer determines which ports the task gets. */
   readonly ports?: number;
+  /** The number of other devices of a kind, such as `"example.com/fuse": 1`. */
+  readonly [kind: `${string}/${string}`]: number;
 }
 
 export type WantedName = keyof Wanted;
@@ -82,8 +84,10 @@ export function portCountOf(resources: readonly mesos.Resource[]): number {
  * Uses reserved resources first, to leave unreserved resources for other roles.
  */
 export function takeResources(offered: readonly mesos.Resource[], wanted: Wanted): TakeResult {
+  const isKind = (name: string): name is `${string}/${string}` => name.includes("/");
+  const names = [...NAMES, ...Object.keys(wanted).filter(isKind)];
   const shortages: Shortage[] = [];
-  for (const name of NAMES) {
+  for (const name of names) {
     const amount = wanted[name] ?? 0;
     const available = name === "ports" ? portCountOf(offered) : scalarOf(offered, name);
     if (Math.round(amount * 1_000) > Math.round(available * 1_000)) {
@@ -95,7 +99,7 @@ export function takeResources(offered: readonly mesos.Resource[], wanted: Wanted
   const taken: mesos.Resource[] = [];
   const ports: number[] = [];
   let rest = [...offered];
-  for (const name of NAMES) {
+  for (const name of names) {
     const amount = wanted[name] ?? 0;
     if (amount <= 0) continue;
     rest =

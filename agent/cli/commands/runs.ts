@@ -9,6 +9,7 @@ import {
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
 import { nameOf, tasksOf } from "../../../worker/sdk/run-task.ts";
+import { runRequestText } from "../../../worker/sdk/views/resources.ts";
 import { runStateText, runSteps, runTable } from "../../../worker/sdk/views/run.ts";
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
@@ -161,6 +162,7 @@ most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
       why,
       message,
       instances: stateCounts(run.counts),
+      resources: definition && tasksOf(definition).map((task) => runRequestText(task, definition)),
       settings: definition && settingsText(definition),
       role,
       owner,

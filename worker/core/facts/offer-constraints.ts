@@ -6,7 +6,7 @@
  * one group. A constraint tests the first attribute of a name, or the host name, region or zone. An
  * attribute that is not text passes all text predicates; a missing one passes only the negated
  * ones. Expressions are RE2, must match the whole text, and are limited to 4,096 bytes and a
- * program size of 100.
+ * program size of 100. With `rimrock_minimum`, the attribute must also be at least that number.
  */
 
 import { TOTALS } from "../../api/totals.ts";
@@ -40,7 +40,7 @@ type AttributeValue =
   | { readonly kind: "ABSENT" }
   | { readonly kind: "TEXT"; readonly text: string }
   /** A scalar, ranges or a set, which passes every text comparison. */
-  | { readonly kind: "NOT_TEXT" };
+  | { readonly kind: "NOT_TEXT"; readonly scalar: number | undefined };
 
 const ABSENT: AttributeValue = { kind: "ABSENT" };
 
@@ -82,9 +82,11 @@ export function failingText(framework: FrameworkRow, role: string, agent: AgentR
   return [...new Set(texts)].join(" or ");
 }
 
-function constraintText({ selector, predicate }: scheduler.AttributeConstraint): string {
+function constraintText(constraint: scheduler.AttributeConstraint): string {
+  const { selector, predicate, rimrock_minimum: minimum } = constraint;
   const of = selector.attribute_name ?? selector.pseudoattribute_type ?? "?";
   const { exists, not_exists, text_equals, text_not_equals } = predicate;
+  if (minimum !== undefined) return `${of} >= ${minimum}`;
   if (exists !== undefined) return `${of} exists`;
   if (not_exists !== undefined) return `${of} does not exist`;
   if (text_equals !== undefined) return `${of} = ${text_equals.value}`;
@@ -157,12 +159,15 @@ function compileGroups(
   for (const { attribute_constraints: constraints = [] } of messages) {
     if (constraints.length === 0) return err({ code: "GROUP_EMPTY" });
     const group: Constraint[] = [];
-    for (const { selector, predicate } of constraints) {
+    for (const { selector, predicate, rimrock_minimum: minimum } of constraints) {
       const select = compileSelector(selector);
       if (!select.ok) return select;
       const test = compilePredicate(predicate, expressions);
       if (!test.ok) return test;
-      group.push((agent) => test.value(select.value(agent)));
+      group.push((agent) => {
+        const value = select.value(agent);
+        return test.value(value) && (minimum === undefined || numberOf(value) >= minimum);
+      });
     }
     groups.push(group);
   }
@@ -191,7 +196,14 @@ function compileSelector(
 function attributeValue(agent: AgentRow, name: string): AttributeValue {
   const attribute = agentAttributes(agent)?.find((candidate) => candidate.name === name);
   if (attribute === undefined) return ABSENT;
-  return attribute.type === "TEXT" ? textValue(attribute.text?.value ?? "") : { kind: "NOT_TEXT" };
+  if (attribute.type === "TEXT") return textValue(attribute.text?.value ?? "");
+  return { kind: "NOT_TEXT", scalar: attribute.scalar?.value };
+}
+
+/** NaN if it is not a number. */
+function numberOf(value: AttributeValue): number {
+  if (value.kind === "ABSENT") return Number.NaN;
+  return Number(value.kind === "TEXT" ? value.text : value.scalar);
 }
 
 function textValue(text: string | undefined): AttributeValue {

@@ -11,6 +11,7 @@ import {
 import { compileExpression } from "../../protocol/expression.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import { leastGpuMemory } from "../../sdk/placement/gpus.ts";
 import { type Constraint, type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import { isHostname } from "../../sdk/placement/site.ts";
 import type { Spread } from "../../sdk/placement/spread.ts";
@@ -141,7 +142,10 @@ function constraintsOf(
 ): scheduler.OfferConstraintsRoleConstraints | undefined {
   const all = constraints.flatMap((constraint) => {
     const selector = selectorOf(constraint.field);
-    return predicatesOf(constraint).map((predicate) => ({ selector, predicate }));
+    const least = constraint.operator === "GPU_MEMORY" && {
+      rimrock_minimum: leastGpuMemory(Number(constraint.value)),
+    };
+    return predicatesOf(constraint).map((predicate) => ({ selector, predicate, ...least }));
   });
   if (homeRegion === undefined || constraints.some(({ field }) => field === "@region"))
     return all.length > 0 ? { groups: [{ attribute_constraints: all }] } : undefined;
@@ -162,6 +166,8 @@ function selectorOf(field: string): scheduler.AttributeConstraintSelector {
 
 function predicatesOf(constraint: Constraint): readonly scheduler.AttributeConstraintPredicate[] {
   const { operator, value = "" } = constraint;
+  if (operator === "GPU_MODEL")
+    return [{ text_matches: { regex: `(?i).*${value.replace(/[!-/:-@[-^`{-~]/g, "\\$&")}.*` } }];
   const isExpression = operator === "LIKE" || operator === "UNLIKE";
   // The master takes only smaller expressions than a definition may have.
   if (isExpression && compileExpression(value).ok) {

@@ -8,7 +8,8 @@
  */
 
 import * as v from "valibot";
-import { amount, megabytes, whole } from "./schema.ts";
+import { GPU_MODEL_LENGTH } from "../../protocol/claim-limits.ts";
+import { amount, filledText, mapOf, megabytes, spelled, whole } from "./schema.ts";
 
 export const commonEntries = {
   /** CPU cores. */
@@ -19,6 +20,19 @@ export const commonEntries = {
   disk: v.optional(megabytes(amount(0))),
   /** The number of GPUs. Default: 0. */
   gpus: v.optional(whole(0)),
+  /** Uses only GPUs whose name contains this text, ignoring case, such as `a100`. */
+  gpuModel: v.optional(
+    spelled(
+      v.pipe(
+        filledText,
+        v.maxLength(GPU_MODEL_LENGTH, `must not exceed ${GPU_MODEL_LENGTH} characters`),
+      ),
+    ),
+  ),
+  /** The least memory of each GPU, in MiB or as a size such as `40G`. */
+  gpuMemory: v.optional(megabytes(amount(1))),
+  /** The number of other devices by kind, such as `{example.com/fuse: 1}`. */
+  devices: v.optional(mapOf(whole(1))),
 } satisfies Record<string, v.OptionalSchema<v.GenericSchema, undefined>>;
 
 /** `generate.mjs` publishes this type as `CommonFields`. */

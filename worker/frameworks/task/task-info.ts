@@ -38,9 +38,9 @@ export function taskBody(task: TaskFields, { taskId, variables, ports }: Surroun
   });
 }
 
-/** What the fields of common-fields.ts ask of an agent. */
-export function commonNeeds({ cpus, mem, disk, gpus }: CommonFields & Sizes): PartNeeds {
-  return { scalars: { cpus, mem, disk, gpus } };
+/** What the fields of common-fields.ts ask of an agent, besides `gpuConstraints`. */
+export function commonNeeds({ cpus, mem, disk, gpus, devices }: CommonFields & Sizes): PartNeeds {
+  return { scalars: { cpus, mem, disk, gpus, ...devices } };
 }
 
 export function durationOf(seconds: number): mesos.DurationInfo {

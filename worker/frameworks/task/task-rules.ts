@@ -1,5 +1,6 @@
 /** Rules for the fields of one task that a schema cannot express. The sentences are Marathon's. */
 
+import type { CommonFields } from "../../protocol/common-fields.ts";
 import { PRIVATE_NETWORK, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type {
   Artifact,
@@ -12,6 +13,7 @@ import type {
   Variables,
 } from "../../protocol/services/task-fields.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
+import { deviceKindProblem } from "../../sdk/placement/gpus.ts";
 import { constraintProblems } from "./constraints.ts";
 import { containerProblems, leadsOut } from "./container-rules.ts";
 import { below, eachBelow, hasDuplicates, type Problems } from "./refusal.ts";
@@ -30,6 +32,7 @@ export function* taskProblems(task: TaskFields): Problems {
   if (args[0] === "" && !container?.docker) yield ["/args(0)", "must not be empty"];
   yield* below("/env", variableProblems(task.env, task.secrets));
   yield* below("/resourceLimits", limitProblems(task.resourceLimits, task));
+  yield* deviceProblems(task);
   yield* eachBelow("/fetch", task.fetch, artifactProblems);
   yield* placementProblems(task.constraints);
   yield* networkProblems(task.networks, container?.type ?? "MESOS");
@@ -39,6 +42,15 @@ export function* taskProblems(task: TaskFields): Problems {
       "/tty",
       "a terminal is not supported in a container of type DOCKER; use the type MESOS, which runs the same images without Docker",
     ];
+  }
+}
+
+export function* deviceProblems(task: CommonFields): Problems {
+  for (const name of ["gpuModel", "gpuMemory"] as const)
+    if (task[name] !== undefined && !task.gpus) yield [`/${name}`, "needs 'gpus' of 1 or more"];
+  for (const kind of Object.keys(task.devices ?? {})) {
+    const problem = deviceKindProblem(kind);
+    if (problem !== undefined) yield ["/devices", `'${kind}' ${problem}`];
   }
 }
 

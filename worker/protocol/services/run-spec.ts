@@ -81,6 +81,11 @@ export function sizesOf(spec: RunSpec): Sizes {
   return { cpus: sum("cpus"), mem: sum("mem"), disk: sum("disk"), gpus: sum("gpus") };
 }
 
+/** As `sizesOf`, with the devices. */
+export function scalarsOf(spec: RunSpec): Readonly<Record<string, number>> {
+  return { ...sizesOf(spec), ...(!isPod(spec) && spec.devices) };
+}
+
 /** A port definition, a port mapping or a pod's endpoint. */
 export interface Port {
   readonly name?: string | undefined;

@@ -109,6 +109,7 @@ export interface ResponseReconcileOperations {
 export interface AttributeConstraint {
   readonly selector: AttributeConstraintSelector;
   readonly predicate: AttributeConstraintPredicate;
+  readonly rimrock_minimum?: number;
 }
 
 /** `mesos.v1.scheduler.AttributeConstraint.Selector` */

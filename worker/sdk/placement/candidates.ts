@@ -2,13 +2,19 @@
  * Orders agents so that instances spread: first over the values of GROUP_BY, then over zones, then
  * over hosts and agents. Agents on which launches have failed come last, and each failure weighs
  * as much as an instance. Taking one costs a look at each group, not at each agent. To pack,
- * it orders them by their room instead.
+ * it orders them by their room instead. Spared agents follow the others of their group and zone.
  */
 
 import { TimerQueue } from "../../std/timer-queue.ts";
 import type { Constraint } from "./needs.ts";
 import { fieldOf, isHostname, type Site } from "./site.ts";
 import type { Spread } from "./spread.ts";
+
+interface Group<C> {
+  readonly site: Site;
+  readonly isSpared: boolean;
+  readonly queue: TimerQueue<C>;
+}
 
 interface Candidate {
   readonly site: Site;
@@ -24,18 +30,22 @@ export class Candidates<C extends Candidate> {
   readonly #spread: Spread;
   /** By agent id. */
   readonly #failures: ReadonlyMap<string, number>;
+  readonly #isSpared: (candidate: C) => boolean;
   readonly #roomOf: ((candidate: C) => number) | undefined;
   /** Agents that agree in all fields and failures. Queues hold priorities in place of times. */
-  readonly #groups = new Map<string, { readonly site: Site; readonly queue: TimerQueue<C> }>();
+  readonly #groups = new Map<string, Group<C>>();
 
   constructor(
     candidates: Iterable<C>,
     constraints: readonly Constraint[],
     spread: Spread,
     failures: ReadonlyMap<string, number>,
+    isSpared: (candidate: C) => boolean,
     roomOf?: (candidate: C) => number,
   ) {
     this.#fields = roomOf ? [] : spreadFields(constraints);
+    const isEven = constraints.some((it) => it.operator === "GROUP_BY" && isHostname(it.field));
+    this.#isSpared = isEven ? () => false : isSpared;
     this.#roomOf = roomOf;
     this.#failures = failures;
     this.#spread = spread;
@@ -44,10 +54,10 @@ export class Candidates<C extends Candidate> {
 
   add(candidate: C): void {
     const { site } = candidate;
-    const key = [this.#failuresOn(site), ...this.#fields.map((field) => fieldOf(site, field))].join(
-      "\0",
-    );
-    const group = this.#groups.get(key) ?? { site, queue: new TimerQueue<C>() };
+    const isSpared = this.#isSpared(candidate);
+    const values = this.#fields.map((field) => fieldOf(site, field));
+    const key = [this.#failuresOn(site), isSpared, ...values].join("\0");
+    const group = this.#groups.get(key) ?? { site, isSpared, queue: new TimerQueue<C>() };
     this.#groups.set(key, group);
     group.queue.set(candidate, this.#priority(candidate));
   }
@@ -66,7 +76,7 @@ export class Candidates<C extends Candidate> {
 
   #bestQueue(): TimerQueue<C> | undefined {
     let best: { readonly queue: TimerQueue<C>; readonly rank: readonly number[] } | undefined;
-    for (const [key, { site, queue }] of this.#groups) {
+    for (const [key, { site, isSpared, queue }] of this.#groups) {
       const priority = queue.nextDueMs();
       if (priority === undefined) {
         this.#groups.delete(key);
@@ -74,7 +84,7 @@ export class Candidates<C extends Candidate> {
       }
       const failures = this.#failuresOn(site);
       const crowds = this.#fields.map((field) => this.#spread.beside(site, field) + failures);
-      const rank = [Math.sign(failures), ...crowds, priority];
+      const rank = [Math.sign(failures), ...crowds, Number(isSpared), priority];
       if (best === undefined || precedes(rank, best.rank)) best = { queue, rank };
     }
     return best?.queue;

@@ -7,6 +7,7 @@ import { compileExpression, expressionErrors } from "../../protocol/expression.t
 import { unreachable } from "../../std/assert.ts";
 import { describeError } from "../../std/error-table.ts";
 import { Recent } from "../../std/recent.ts";
+import { leastGpuMemory } from "./gpus.ts";
 import type { Constraint } from "./needs.ts";
 import { fieldOf, hasValue, isValue, type Site } from "./site.ts";
 import type { Spread } from "./spread.ts";
@@ -39,6 +40,8 @@ export function checkConstraint({ field, operator, value }: Constraint): string 
       return isCount ? undefined : "MAX_PER needs a positive integer";
     case "IS":
     case "HAS":
+    case "GPU_MODEL":
+    case "GPU_MEMORY":
       return value === undefined ? `${operator} needs a value` : undefined;
     case "LIKE":
     case "UNLIKE": {
@@ -80,6 +83,10 @@ export function admits(
       return isValue(text, value);
     case "HAS":
       return hasValue(text, value);
+    case "GPU_MODEL":
+      return text.toLowerCase().includes(value.toLowerCase());
+    case "GPU_MEMORY":
+      return Number(text) >= leastGpuMemory(Number(value));
     case "CLUSTER":
       return value === "" || text === value;
     case "LIKE":

@@ -5,7 +5,7 @@ import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { AgentRecord } from "../../protocol/records/records.ts";
 import { formatAmount, formatNumber } from "../../std/readable.ts";
 
-export const EXCLUDED = "excluded by the constraint";
+export const EXCLUDED = "excluded by the";
 const HOSTS_NAMED = 5;
 const RESOURCE_NOUNS = new Map([
   ["cpus", "CPU"],

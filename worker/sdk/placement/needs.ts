@@ -77,9 +77,10 @@ export interface Constraint {
   /**
    * UNIQUE allows one instance per value of the field, and MAX_PER up to `value`. GROUP_BY spreads
    * instances evenly, and CLUSTER keeps them together. IS, LIKE and UNLIKE compare the field with
-   * `value`. HAS is like IS, but also matches a member of a set or range.
+   * `value`. HAS is like IS, but also matches a member of a set or range. GPU_MODEL and
+   * GPU_MEMORY stand for a task's `gpuModel` and `gpuMemory`.
    */
-  readonly operator: (typeof CONSTRAINT_OPERATORS)[number] | "HAS";
+  readonly operator: (typeof CONSTRAINT_OPERATORS)[number] | "HAS" | "GPU_MODEL" | "GPU_MEMORY";
   /** The operator's argument: a string, a regular expression or a count. */
   readonly value?: string | undefined;
   /**

@@ -10,7 +10,8 @@ import { Candidates } from "./candidates.ts";
 import { admits, meets, type Peers } from "./constraints.ts";
 import { EXCLUDED } from "./failure-text.ts";
 import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./failures.ts";
-import { type Constraint, constraintText, type Needs } from "./needs.ts";
+import { gpuMismatch, hasGpus } from "./gpus.ts";
+import { type Constraint, constraintText, type Needs, totalScalars } from "./needs.ts";
 import { type Leftovers, roomFor } from "./packing.ts";
 import type { Misfit, Rejections } from "./reasons.ts";
 import { type Holder, persistenceId } from "./reservations.ts";
@@ -147,6 +148,7 @@ export class Placer {
       needs.constraints ?? [],
       spread,
       this.#failures,
+      totalScalars(needs).has("gpus") ? () => false : hasGpus,
       needs.placement === "pack" ? (lot) => roomFor(needs, lot.resources) : undefined,
     );
     for (let lot = this.#candidates.take(); lot !== undefined; lot = this.#candidates.take()) {
@@ -271,12 +273,11 @@ export class Placer {
         share !== undefined && this.#wish.spread.beside(site, constraint.field) >= share;
       return isFull || !meets(site, constraint, this.#wish);
     });
-    return (
-      broken && {
-        reason,
-        phrase: `${EXCLUDED} ${cutText(constraintText(broken), 200)}`,
-      }
-    );
+    if (broken === undefined) return undefined;
+    const phrase =
+      gpuMismatch(broken, fieldOf(site, broken.field)) ??
+      `${EXCLUDED} constraint ${cutText(constraintText(broken), 200)}`;
+    return { reason, phrase };
   }
 }
 

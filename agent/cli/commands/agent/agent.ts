@@ -1,10 +1,15 @@
 import { FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
+import {
+  GPU_MEMORY_ATTRIBUTE,
+  GPU_MODEL_ATTRIBUTE,
+} from "../../../../worker/protocol/gpu-attributes.ts";
 import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
 import { describeNetworks } from "../../../../worker/protocol/networks.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts";
+import { gpusText } from "../../../../worker/sdk/views/resources.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { changeEach, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, oneOperand } from "../../toolkit/command.ts";
@@ -31,7 +36,7 @@ const agentList = defineList({
   name: "agent list",
   changedBy: ["agent", "task"],
   summary: "List the agents (worker machines) and their resources",
-  description: `The CPU and memory columns show each agent's total, with the amount allocated to tasks in
+  description: `The CPU, memory and GPU columns show each agent's total, with the amount allocated to tasks in
 parentheses. Unreachable agents are listed too: their tasks may still be running, and reappear
 when the agent reconnects. Besides an agent state, --state accepts live, away (unreachable or
 stopped), ended (permanently removed) and faulty (unreachable, or unable to start tasks).`,
@@ -53,7 +58,14 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
         STATE: stateText,
         "CPUS (ALLOCATED)": (agent) => usage(agent, "cpus"),
         "MEM MB (ALLOCATED)": (agent) => usage(agent, "mem"),
-        ATTRIBUTES: attributesText,
+        ...(agents.some((agent) => gpusOf(agent)) && {
+          "GPUS (ALLOCATED)": (agent: PlainAgent) =>
+            gpusOf(agent) ? `${gpusOf(agent)} (${scalarIn(agent.allocated, "gpus")})` : "-",
+        }),
+        ATTRIBUTES: ({ attributes }) => {
+          const { [GPU_MODEL_ATTRIBUTE]: _, [GPU_MEMORY_ATTRIBUTE]: __, ...others } = attributes;
+          return attributesText({ attributes: others });
+        },
         // Add this column only if an agent has a problem.
         ...(agents.some(({ since }) => since !== undefined) && {
           SINCE: (agent: PlainAgent) => sinceText(agent, context.operator.clock.now()),
@@ -87,6 +99,10 @@ function sinceText({ since, why }: PlainAgent, nowMs: number): string {
 
 function usage({ resources, allocated }: PlainAgent, name: string): string {
   return `${scalarIn(resources, name)} (${scalarIn(allocated, name)})`;
+}
+
+function gpusOf({ resources, attributes }: PlainAgent): string {
+  return gpusText(scalarIn(resources, "gpus"), attributes);
 }
 
 const agentShow = defineCommand({
@@ -129,6 +145,7 @@ function pageOf(
       id,
       machine: ip && `${hostname}/${ip}`,
       total: resourcesText(resources),
+      GPUs: gpusOf(agent) || undefined,
       allocated: resourcesText(allocated),
       offered: resourcesText(offered),
       attributes: attributesText(agent),

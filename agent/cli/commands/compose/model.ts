@@ -18,6 +18,9 @@ const mapOf = <Item extends v.GenericSchema>(item: Item) =>
 const part = <Entries extends v.ObjectEntries>(entries: Entries) => v.nullish(v.object(entries));
 
 const sizes = { cpus: number, memory: number };
+const gpus = listOf(
+  v.object({ count: v.optional(word), device_ids: words, driver: text, capabilities: words }),
+);
 const grants = listOf(v.object({ source: v.string(), target: text }));
 const settings = mapOf(v.unknown());
 
@@ -76,10 +79,14 @@ const service = v.object({
   }),
   deploy: part({
     replicas: number,
-    resources: part({ limits: part({ ...sizes, pids: number }), reservations: part(sizes) }),
+    resources: part({
+      limits: part({ ...sizes, pids: number }),
+      reservations: part({ ...sizes, devices: gpus }),
+    }),
     update_config: part({ order: text }),
   }),
   cpus: number,
+  gpus,
   mem_limit: number,
   mem_reservation: number,
   pids_limit: number,

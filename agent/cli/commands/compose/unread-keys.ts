@@ -65,8 +65,9 @@ const REJECTED: Rules = [
   [".volumes.*.volume.subpath", "use a separate named volume"],
   [".group_add", "add the user to the group in the image, or write user: USER:GROUP"],
   [".post_start .pre_start .pre_stop", "run the command from the entrypoint, or as a step"],
+  [".runtime=nvidia", "remove it, and ask for GPUs with gpus: [{count: 1}]"],
   [
-    ".gpus .deploy.resources.reservations.devices .runtime",
+    ".runtime",
     "run this container in Docker, from a service file of its own (rimrock init service)",
   ],
 ];

@@ -17,7 +17,7 @@ import {
 } from "../../toolkit/command.ts";
 import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
-import { imageOf, pairs, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
+import { deviceFields, imageOf, pairs, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
 import { attemptSettings, queueFlags, queueSettings } from "../run/queue-flags.ts";
 
@@ -135,6 +135,7 @@ export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
     cpus,
     mem,
     disk,
+    ...orFail(deviceFields(values), failUsage),
     role,
     user,
     ...surroundingsOf(values),

@@ -1,7 +1,8 @@
 import type { ShownJob } from "../../../../worker/protocol/jobs/answers.ts";
 import { jobSteps } from "../../../../worker/sdk/views/job.ts";
+import { requestText } from "../../../../worker/sdk/views/resources.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
-import { formatAmounts, formatSpan } from "../../../../worker/std/readable.ts";
+import { formatSpan } from "../../../../worker/std/readable.ts";
 import { shellText } from "../../../../worker/std/shell-words.ts";
 import { fileNames } from "../../toolkit/change-text.ts";
 import { defineCommand } from "../../toolkit/command.ts";
@@ -44,7 +45,7 @@ export const show = defineCommand({
 });
 
 function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"] {
-  const { cpus, mem, disk, gpus, allowedHours: hours, unreachableSeconds: wait } = job;
+  const { allowedHours: hours, unreachableSeconds: wait } = job;
   const spanOf = (seconds: number | undefined) => (seconds ? formatSpan(seconds * 1_000) : "");
   const joined = (...parts: readonly (string | undefined)[]) => parts.filter(Boolean).join(" ");
   return {
@@ -54,7 +55,7 @@ function factsOf({ definition: job, counts, ...shown }: ShownJob): Page["facts"]
     "allowed hours": hours && joined(`${hours.from}-${hours.to}`, hours.days, hours.zone),
     command: scriptLines(joined(job.container?.docker?.image, job.cmd, shellText(job.args))),
     files: fileNames(job.fetch),
-    resources: formatAmounts({ cpus, mem, ...(disk && { disk }), ...(gpus && { gpus }) }),
+    resources: requestText(job),
     constraints: job.constraints.map((parts) => parts.join(" ")).join(", "),
     role: job.role,
     user: job.user,

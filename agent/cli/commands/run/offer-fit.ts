@@ -5,6 +5,9 @@
 import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { admits } from "../../../../worker/sdk/placement/constraints.ts";
+import { gpuMismatch } from "../../../../worker/sdk/placement/gpus.ts";
+import type { Constraint } from "../../../../worker/sdk/placement/needs.ts";
 import {
   comparedText,
   fieldOf,
@@ -22,6 +25,7 @@ export interface Demand {
   /** Name → value, all of which the agent has to have. */
   readonly attributes: ReadonlyMap<string, string>;
   readonly abilities?: readonly Ability[];
+  readonly gpuConstraints?: readonly Constraint[];
 }
 
 export interface Misfit {
@@ -42,6 +46,11 @@ export function fitTasks(
   for (const [name, value] of demand.attributes) {
     const mismatch = mismatchOf(offer, { name, value });
     if (mismatch) return err({ isPermanent: true, sentence: `${where} ${mismatch}` });
+  }
+  for (const constraint of demand.gpuConstraints ?? []) {
+    const found = fieldOf(siteOf(offer), constraint.field);
+    if (admits(constraint, found)) continue;
+    return err({ isPermanent: true, sentence: `${where} is ${gpuMismatch(constraint, found)}` });
   }
   const fitting: (readonly mesos.Resource[])[] = [];
   let rest = offer.resources ?? [];

@@ -11,6 +11,7 @@ import {
 } from "../../../../worker/protocol/runs.ts";
 import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { gpuConstraints } from "../../../../worker/sdk/placement/gpus.ts";
 import {
   commandInfo,
   containerInfo,
@@ -35,7 +36,14 @@ import {
 import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
 import { warn } from "../../toolkit/print.ts";
-import { imageOf, pairs, taskFlags, taskName, volumeOf } from "../../toolkit/run-command.ts";
+import {
+  deviceFields,
+  imageOf,
+  pairs,
+  taskFlags,
+  taskName,
+  volumeOf,
+} from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
 import { openSpareConnections } from "../../toolkit/spare-connections.ts";
 import { submitRun } from "../runs.ts";
@@ -163,6 +171,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
       cpus,
       mem,
       disk,
+      ...orFail(deviceFields(values), refuse),
       workdir,
       env: Object.fromEntries(orFail(pairs("env", values.env), refuse)),
       ...orFail(runSecrets(values), refuse),
@@ -224,7 +233,7 @@ async function runAttached(
   task: RunTask,
   { role, user, instances, attributes, timeoutMs }: AttachedSettings,
 ): Promise<number> {
-  const { cpus = RUN_DEFAULTS.cpus, mem = RUN_DEFAULTS.mem, disk = 0 } = task;
+  const { cpus = RUN_DEFAULTS.cpus, mem = RUN_DEFAULTS.mem, disk = 0, gpus, devices } = task;
   const name = nameOf(task);
   const idSuffix = `-${crypto.randomUUID().slice(0, SUFFIX_LENGTH)}`;
   const [command, container] = [commandInfo(task, user), containerInfo(task)];
@@ -254,7 +263,12 @@ async function runAttached(
       return { name: own, command: { ...command, environment }, container };
     }),
     idSuffix,
-    demand: { wanted: { cpus, mem, disk }, attributes, abilities },
+    demand: {
+      wanted: { cpus, mem, disk, gpus, ...devices },
+      attributes,
+      abilities,
+      gpuConstraints: gpuConstraints(task),
+    },
     listener: printer,
     readsEarly: instances === 1,
   });

@@ -15,6 +15,8 @@ import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { SchedulerEvent } from "../../../../worker/sdk/event.ts";
 import { neverRan } from "../../../../worker/sdk/never-ran.ts";
+import { hasGpus } from "../../../../worker/sdk/placement/gpus.ts";
+import { siteOf } from "../../../../worker/sdk/placement/site.ts";
 import { Scheduler } from "../../../../worker/sdk/scheduler/scheduler.ts";
 import type { FollowOptions } from "../../../../worker/sdk/task-io/sandbox.ts";
 import type { Transport } from "../../../../worker/sdk/transport.ts";
@@ -137,7 +139,13 @@ export class RunFramework {
   #outputError: unknown;
 
   constructor(request: RunRequest) {
-    const { master, transport, framework, skipsStarting } = request;
+    const { master, transport, skipsStarting } = request;
+    // Without this capability, agents with GPUs make no offers.
+    const capabilities = [
+      ...(request.framework.capabilities ?? []),
+      { type: "GPU_RESOURCES" } as const,
+    ];
+    const framework = { ...request.framework, capabilities };
     this.#request = request;
     this.#scheduler = new Scheduler({ master, transport, framework, skipsStarting });
     // Each instance adds a listener for its output.
@@ -221,9 +229,11 @@ export class RunFramework {
     }
   }
 
-  /** Agents that have dropped or failed a task come last. */
+  /** Agents that have dropped or failed a task come last, and before them those with GPUs. */
   #inOrder(offers: readonly mesos.Offer[]): readonly mesos.Offer[] {
-    const rank = ({ agent_id }: mesos.Offer): number => Number(this.#failedOn.has(agent_id.value));
+    const rank = (offer: mesos.Offer): number =>
+      2 * Number(this.#failedOn.has(offer.agent_id.value)) +
+      Number(hasGpus({ site: siteOf(offer), resources: offer.resources ?? [] }));
     return offers.toSorted((a, b) => rank(a) - rank(b));
   }
 

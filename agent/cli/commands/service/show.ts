@@ -7,10 +7,10 @@ import type {
 import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
+import { requestText } from "../../../../worker/sdk/views/resources.ts";
 import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
-import { formatAmounts } from "../../../../worker/std/readable.ts";
 import { fileNames } from "../../toolkit/change-text.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import {
@@ -93,9 +93,7 @@ function factsOf(service: Service): Page["facts"] {
     files: isPod(service.definition)
       ? service.definition.containers.map(({ artifacts }) => fileNames(artifacts)).filter(Boolean)
       : fileNames(service.definition.fetch),
-    "per instance": formatAmounts(
-      Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0)),
-    ),
+    "per instance": requestText({ ...service.definition, ...resources }),
     offline: service.offline?.summary,
     role,
     labels: Object.entries(labels)

@@ -6,6 +6,7 @@ import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../protocol/limits.ts";
 import type { Port } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { gpuConstraints } from "../../../sdk/placement/gpus.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
@@ -40,7 +41,7 @@ type NamedAttempt = Attempt & { readonly name: string };
 
 export function needsOf(job: Job): Needs {
   const ports = portsOf(job).flatMap(({ hostPort }) => hostPort ?? []);
-  const constraints = placementConstraints(job.constraints);
+  const constraints = [...placementConstraints(job.constraints), ...gpuConstraints(job)];
   return {
     role: job.role,
     parts: [{ ...commonNeeds(job), ports }],

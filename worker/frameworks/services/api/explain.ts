@@ -1,7 +1,7 @@
 /** Says why a service waits: for a delay of its own, or for an offer. */
 
 import { shortId } from "../../../protocol/ids.ts";
-import { sizesOf } from "../../../protocol/services/run-spec.ts";
+import { scalarsOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
 import { isWaiting } from "../core/instances/instance-facts.ts";
 import { claimIdOf } from "../core/placing/claims.ts";
@@ -48,7 +48,7 @@ export async function explain(
     if (why) return { why: together + why, obstacles: [] };
   }
   // Services of one role and size share a question.
-  const needs = { role: spec.role, parts: [{ scalars: { ...sizesOf(spec) } }] };
+  const needs = { role: spec.role, parts: [{ scalars: scalarsOf(spec) }] };
   const { why, obstacles } = await explainer.declined(needs, latest, sentence);
   return { why: await explainer.withHold(claimIdOf(id), together + why), obstacles };
 }

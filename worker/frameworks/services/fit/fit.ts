@@ -9,7 +9,7 @@ import {
   persistentVolumesOf,
   portsOf,
   type RunSpec,
-  sizesOf,
+  scalarsOf,
   withInstances,
 } from "../../../protocol/services/run-spec.ts";
 import { mayUse, topRole } from "../../../resources/roles.ts";
@@ -214,7 +214,7 @@ function takeQuota(
 }
 
 export function amountsOf(spec: RunSpec, instances: number): Amounts {
-  return times({ ...sizesOf(spec) }, instances);
+  return times(scalarsOf(spec), instances);
 }
 
 export function hasFixedPort(spec: RunSpec): boolean {

@@ -2,7 +2,11 @@
 
 import type { Amounts } from "../../../protocol/records/records.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
-import { persistentVolumesOf, type RunSpec, sizesOf } from "../../../protocol/services/run-spec.ts";
+import {
+  persistentVolumesOf,
+  type RunSpec,
+  scalarsOf,
+} from "../../../protocol/services/run-spec.ts";
 import { mayUse } from "../../../resources/roles.ts";
 import { resourceNoun } from "../../../sdk/placement/failure-text.ts";
 import { formatAmount } from "../../../std/readable.ts";
@@ -39,8 +43,8 @@ export function noRoomToGrow(
 }
 
 function reservedBy(spec: RunSpec): Amounts {
-  const sizes = sizesOf(spec);
-  const disk = persistentVolumesOf(spec).reduce((sum, { size }) => sum + size, sizes.disk);
+  const sizes = scalarsOf(spec);
+  const disk = persistentVolumesOf(spec).reduce((sum, { size }) => sum + size, sizes.disk ?? 0);
   return { ...sizes, disk };
 }
 

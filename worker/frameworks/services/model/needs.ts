@@ -13,6 +13,7 @@ import {
   sharedVolumesOf,
   tasksOf,
 } from "../../../protocol/services/run-spec.ts";
+import { gpuConstraints } from "../../../sdk/placement/gpus.ts";
 import type { Needs, PartNeeds } from "../../../sdk/placement/needs.ts";
 import { placementConstraints } from "../../task/constraints.ts";
 import { taskAbilities } from "../../task/container-info.ts";
@@ -50,7 +51,10 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
     role: spec.role,
     acceptedRoles: acceptedRolesOf(spec),
     parts: executor === undefined ? parts : [...parts, { scalars: { ...executor } }],
-    constraints: placementConstraints(constraintsOf(spec)),
+    constraints: [
+      ...placementConstraints(constraintsOf(spec)),
+      ...tasks.flatMap(({ resources }) => gpuConstraints(resources)),
+    ],
     volumes: persistentVolumesOf(spec).map(
       ({ containerPath, type, size, maxSize, constraints }) => ({
         containerPath,

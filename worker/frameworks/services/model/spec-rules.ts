@@ -9,8 +9,8 @@ import {
   persistentVolumesOf,
   portsOf,
   type RunSpec,
+  scalarsOf,
   schedulingOf,
-  sizesOf,
 } from "../../../protocol/services/run-spec.ts";
 import { constraintText } from "../../../sdk/placement/needs.ts";
 import { spreadingConstraint } from "../../../sdk/placement/packing.ts";
@@ -203,8 +203,8 @@ function* updateProblems(
     isPod(after)
       ? `${what} cannot be updated if a pod has persistent volumes`
       : `Services with persistent volumes configured may not change ${forApps}. ${NEW_SERVICE}`;
-  for (const name of ["cpus", "mem", "disk", "gpus"] as const) {
-    if (!resizes && changes((spec) => sizesOf(spec)[name]))
+  for (const name of Object.keys({ ...scalarsOf(before), ...scalarsOf(after) })) {
+    if (!resizes && changes((spec) => scalarsOf(spec)[name] ?? 0))
       yield [isPod(after) ? "" : `/${name}`, fixed(name, "resource requirements")];
   }
   if (changes((spec) => portsOf(spec).flatMap(({ hostPort }) => hostPort ?? [])))

@@ -3,6 +3,7 @@
 import { FEATURE_NAMES } from "../../../protocol/abilities.ts";
 import { describeNetworks } from "../../../protocol/networks.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { gpusText } from "../../../sdk/views/resources.ts";
 import { stateWord } from "../../../sdk/views/states.ts";
 import { pageLink } from "../../client/links.ts";
 import { Facts, Section } from "../../parts/page.tsx";
@@ -46,13 +47,14 @@ export function Summary({ agent }: { readonly agent: ListedAgent }) {
   );
 }
 
-function Machine({ attributes, lacks = [], networks, state, service }: ListedAgent) {
+function Machine({ attributes, lacks = [], networks, state, service, total }: ListedAgent) {
   const pairs = Object.entries(attributes).map((pair) => pair.join("="));
   return (
     <Section title="Machine">
       <Facts
         facts={{
           "Scheduling state": service && service !== state && stateWord(service),
+          GPUs: gpusText(total.gpus, attributes),
           Attributes:
             pairs.length === 0 ? (
               "none"

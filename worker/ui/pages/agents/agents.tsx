@@ -16,7 +16,7 @@ import { agentsVerdict } from "../../text/agent-verdict.ts";
 import { resourceTitle } from "../../text/chart.ts";
 import { filterFlags, listFilters } from "../../text/filters.ts";
 import { addMachine } from "./add-machine.tsx";
-import { agentActions, agentColumns } from "./columns.tsx";
+import { agentActions, agentColumns, gpuAgentColumns } from "./columns.tsx";
 import { HeatMap } from "./heat-map.tsx";
 
 export function AgentsPage() {
@@ -32,6 +32,7 @@ export function AgentsPage() {
       `${resourceTitle(name)} allocated`,
       `${formatAmount(name, allocated.at(-1))} of ${formatAmount(name, total.at(-1))}`,
     ]);
+  const columns = levels.data?.resources.gpus?.total.at(-1) ? gpuAgentColumns : agentColumns;
   useActions([
     {
       title: isMap ? "Show the table" : "Show the heat map",
@@ -65,7 +66,7 @@ export function AgentsPage() {
           <HeatMap filter={list.filters} empty={empty} />
         </div>
       ) : (
-        <List list={list} columns={agentColumns} actions={agentActions} empty={empty} />
+        <List list={list} columns={columns} actions={agentActions} empty={empty} />
       )}
     </Page>
   );

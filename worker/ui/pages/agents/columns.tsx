@@ -2,6 +2,7 @@
 
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { agentWord } from "../../../sdk/views/agent.ts";
+import { gpusText } from "../../../sdk/views/resources.ts";
 import { formatAmount, formatNumber } from "../../../std/readable.ts";
 import { agentLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
@@ -57,6 +58,29 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
     cell: ({ registered }) => <Time at={registered} />,
   },
 ];
+
+/** For clusters with GPUs, in place of the disk. */
+export const gpuAgentColumns = agentColumns.map(
+  (column): ListColumn<ListedAgent> =>
+    column.head !== "Disk"
+      ? column
+      : {
+          head: "GPUs",
+          kind: "text",
+          width: "4fr",
+          sort: "-allocated.gpus",
+          cell: ({ total, allocated, attributes }) => {
+            const text = gpusText(total.gpus, attributes);
+            return (
+              text && (
+                <span>
+                  {text} <small>{allocated.gpus ?? 0} allocated</small>
+                </span>
+              )
+            );
+          },
+        },
+);
 
 function amount(name: string): Pick<ListColumn<ListedAgent>, "sort" | "cell"> {
   return {

@@ -2,8 +2,9 @@
 
 import type { ShownJob } from "../../../protocol/jobs/answers.ts";
 import { jobStateViews } from "../../../sdk/views/job.ts";
+import { requestText } from "../../../sdk/views/resources.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
-import { formatAmounts, formatNumber } from "../../../std/readable.ts";
+import { formatNumber } from "../../../std/readable.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { roleLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
@@ -52,14 +53,14 @@ export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] 
 
 function propertiesOf(job: ShownJob) {
   const { words, next_due, last_success, role, definition, saved, author } = job;
-  const { cpus, mem, each, instances = each?.length } = definition;
+  const { each, instances = each?.length } = definition;
   return {
     Schedule: words,
     "Next run": next_due && <Time at={next_due} />,
     "Last success": last_success ? <Time at={last_success} /> : "None",
     Instances: instances && formatNumber(instances),
     Role: <a href={roleLink(role)}>{role}</a>,
-    Resources: formatAmounts({ cpus, mem }),
+    Resources: requestText(definition),
     Saved: (
       <span>
         <Time at={saved} />

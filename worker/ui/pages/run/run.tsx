@@ -1,19 +1,15 @@
 /** One run: its place in the queue, its progress, its instances or members, and their output. */
 
+import { runRequestText } from "../../../sdk/views/resources.ts";
 import "./run.css";
 import { useEffect, useState } from "hono/jsx/dom";
 import { commandText, messageText, settingsText } from "../../../protocol/run-text.ts";
-import {
-  LAUNCHER_DEFAULT_MEM,
-  RUN_DEFAULTS,
-  type Run,
-  type RunDefinition,
-} from "../../../protocol/runs.ts";
+import type { Run, RunDefinition } from "../../../protocol/runs.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { shownState } from "../../../sdk/views/run.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
-import { formatAmounts, formatSpan } from "../../../std/readable.ts";
+import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { NEW_RUN, pageLink, roleLink } from "../../client/links.ts";
 import { type Read, useRead } from "../../client/read.ts";
@@ -144,16 +140,13 @@ function Definition({ definition }: { readonly definition: RunDefinition }) {
     const texts = tasks.flatMap((task) => text(task) ?? []);
     return texts.length > 0 && texts.map((line) => <div>{line}</div>);
   };
-  const defaultMem = definition.gang?.launcher ? LAUNCHER_DEFAULT_MEM : RUN_DEFAULTS.mem;
   return (
     <Section title="Definition">
       <Facts
         facts={{
           Command: <code>{each(commandText)}</code>,
           Image: each(({ image }) => image),
-          "Resources per task": each(({ cpus = RUN_DEFAULTS.cpus, mem = defaultMem, disk, gpus }) =>
-            formatAmounts({ cpus, mem, ...(disk && { disk }), ...(gpus && { gpus }) }),
-          ),
+          "Resources per task": each((task) => runRequestText(task, definition)),
           Settings: settingsText(definition),
           User: definition.user,
         }}

@@ -1,6 +1,7 @@
 /** One service. */
+
 import type { Service } from "../../../protocol/services/answers.ts";
-import { formatAmounts } from "../../../std/readable.ts";
+import { requestText } from "../../../sdk/views/resources.ts";
 import { roleLink, serviceLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
@@ -63,14 +64,13 @@ export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
 
 function propertiesOf(service: Service) {
   const { id, role, resources, urls = [], version, version_number, author, definition } = service;
-  const requested = Object.entries(resources).filter(([, amount]) => amount > 0);
   const url = mainUrl(urls);
   return {
     Ready: <ReadyCount service={service} />,
     URL: url && <Url url={url} />,
     Type: kindText(definition),
     Role: <a href={roleLink(role)}>{role}</a>,
-    "Per instance": formatAmounts(Object.fromEntries(requested)),
+    "Per instance": requestText({ ...definition, ...resources }),
     Version: version_number && (
       <a href={serviceLink(id, { tab: "history" })}>{`v${version_number}`}</a>
     ),

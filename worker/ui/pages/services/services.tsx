@@ -33,7 +33,8 @@ export const columns: readonly Column<ListedService>[] = [
   {
     head: "Per instance",
     kind: "extra",
-    cell: ({ resources: { cpus, mem } }) => formatAmounts({ cpus, mem }),
+    cell: ({ resources: { cpus, mem, gpus } }) =>
+      formatAmounts({ cpus, mem, ...(gpus && { gpus }) }),
   },
   ...viewColumns(serviceTable, {
     except: [
