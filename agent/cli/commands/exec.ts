@@ -50,22 +50,17 @@ ${TASK_HELP}`,
   ],
   run: async ({ interactive, tty, env, user }, context) => {
     const { operands, keyboard } = context;
-    if (interactive && tty && !keyboard.isTerminal) {
-      fail(
-        "-it requires a terminal, but standard input is not one; use -i without -t for a file or pipe",
-      );
-    }
+    const { size, variables: given } = terminalOf(context, { interactive, tty });
     if (!interactive && keyboard.isRedirected)
       warn(context, "standard input is not passed to the command; add -i to pass it");
     const place = placeOf(await lookUpTask(context, operands.words[0] ?? ""));
-    const { TERM } = context.environment;
-    const texts = tty && TERM !== undefined ? [`TERM=${TERM}`, ...env] : env;
-    const variables = orFail(pairs("env", texts)).map(([name, value]) => ({ name, value }));
+    const all = [...Object.entries(given), ...orFail(pairs("env", env))];
+    const variables = all.map(([name, value]) => ({ name, value }));
     const argv = operands.argv ?? [];
     return await new ExecSession(context, {
       ...place,
       isInteractive: interactive,
-      size: tty ? (keyboard.size() ?? { rows: 24, columns: 80 }) : undefined,
+      size,
       command: {
         shell: false,
         value: argv[0] ?? "",
@@ -77,13 +72,30 @@ ${TASK_HELP}`,
   },
 });
 
+/** The size and the variables that -t gives a command. Fails if -it has no terminal to read. */
+export function terminalOf(
+  { keyboard, environment: { TERM } }: CommandContext,
+  flags: { readonly interactive?: boolean | undefined; readonly tty?: boolean | undefined },
+): { readonly size?: WindowSize; readonly variables: Readonly<Record<string, string>> } {
+  if (!flags.tty) return { variables: {} };
+  if (flags.interactive && !keyboard.isTerminal) {
+    fail(
+      "-it requires a terminal, but standard input is not one; use -i without -t for a file or pipe",
+    );
+  }
+  return {
+    size: keyboard.size() ?? { rows: 24, columns: 80 },
+    variables: TERM === undefined ? {} : { TERM },
+  };
+}
+
 interface Place {
   readonly agentId: string;
   /** The task's container. */
   readonly container: mesos.ContainerID;
 }
 
-function placeOf(task: mesos.Task): Place {
+export function placeOf(task: mesos.Task): Place {
   const { state, agent_id } = task;
   const name = taskLabel(task);
   if (isTerminal(state)) {
@@ -106,7 +118,7 @@ interface ExecRequest extends Place {
 /** How long to wait for the output to end once the command refuses input. */
 const OUTPUT_ENDS_MS = 3_000;
 
-class ExecSession {
+export class ExecSession {
   readonly #context: CommandContext;
   readonly #request: ExecRequest;
   readonly #id: mesos.ContainerID;
@@ -195,10 +207,13 @@ class ExecSession {
     else terminal.out(data.data);
   }
 
-  /** Without a terminal, the first Ctrl-C goes to the command and the second exits. */
+  /**
+   * Without a terminal, the first Ctrl-C goes to the command and the second exits. In raw mode it
+   * is input, so a signal means that the window was closed or this process should stop.
+   */
   #interrupt(): void {
     this.#interrupts++;
-    if (this.#interrupts > 1) {
+    if (this.#interrupts > 1 || (this.#request.isInteractive && this.#request.size)) {
       this.#leave.abort();
       return;
     }
@@ -290,7 +305,7 @@ async function readKeys(
   if (!staysOpen) parts.end();
 }
 
-function dataPart(data: Uint8Array): Part {
+export function dataPart(data: Uint8Array): Part {
   return { type: "PROCESS_IO", process_io: { type: "DATA", data: { type: "STDIN", data } } };
 }
 

@@ -1,10 +1,12 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import type * as link from "../../../worker/protocol/link/messages.ts";
+import { abortable } from "../../../worker/sdk/transport.ts";
 import { reset, splice } from "../../forward/splice.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../toolkit/command.ts";
 import { errorText } from "../toolkit/error-line.ts";
 import { ForwardTarget } from "../toolkit/forward-target.ts";
+import { untilInterrupted } from "../toolkit/log-view.ts";
 import { printable, warn } from "../toolkit/print.ts";
 import { TASK_HELP } from "../toolkit/task-aliases.ts";
 
@@ -33,29 +35,62 @@ ${TASK_HELP}`,
     const [word, ...rest] = context.operands.words;
     if (word === undefined) failUsage("missing an argument: specify a task or service");
     const wishes = (rest.length > 0 ? rest : [""]).map(parsePort);
-    const target = await ForwardTarget.open(
-      context,
-      word,
-      wishes.map(({ port }) => port),
-    );
-    const listeners = new Listeners(context, target);
-    const offInterrupt = context.onInterrupt(() => {
-      listeners.resetAll();
-      target.close();
-    });
-    try {
-      const locals: number[] = [];
-      for (const [index, wish] of wishes.entries()) locals.push(await listeners.add(index, wish));
-      await target.follow((task, ports) => announce(context, { task, ports, locals }));
+    const selectors = wishes.map(({ port }) => port);
+    await untilInterrupted(context, async (signal) => {
+      await forwardPorts(context, { word, wishes, selectors, signal }, (it) =>
+        announce(context, it),
+      );
       return 0;
-    } finally {
-      listeners.close();
-      target.close();
-      await Promise.all([listeners.drained(), target.closed()]);
-      offInterrupt();
-    }
+    });
+    // Ctrl-C is the normal way to end it.
+    return 0;
   },
 });
+
+interface ForwardRequest {
+  /** A task or service. */
+  readonly word: string;
+  readonly wishes: readonly Wish[];
+  /** How the agent finds the port of each wish. */
+  readonly selectors: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+interface Forwarding {
+  readonly task: string;
+  readonly ports: readonly link.ForwardedPort[];
+  readonly locals: readonly number[];
+}
+
+/** Forwards until `signal` aborts, and calls `onTask` for each task that it reaches. */
+export async function forwardPorts(
+  context: CommandContext,
+  { word, wishes, selectors, signal }: ForwardRequest,
+  onTask: (forwarding: Forwarding) => void,
+): Promise<void> {
+  const target = await abortable(ForwardTarget.open(context, word, selectors), signal).catch(
+    (error) => {
+      if (!signal.aborted) throw error;
+    },
+  );
+  if (!target) return;
+  const listeners = new Listeners(context, target);
+  const stop = (): void => {
+    listeners.resetAll();
+    target.close();
+  };
+  signal.addEventListener("abort", stop, { once: true });
+  try {
+    const locals: number[] = [];
+    for (const [index, wish] of wishes.entries()) locals.push(await listeners.add(index, wish));
+    await target.follow((task, ports) => onTask({ task, ports, locals }));
+  } finally {
+    listeners.close();
+    target.close();
+    await Promise.all([listeners.drained(), target.closed()]);
+    signal.removeEventListener("abort", stop);
+  }
+}
 
 interface Wish {
   /** 0: any free port. Undefined: not given. */
@@ -64,7 +99,7 @@ interface Wish {
   readonly port: string;
 }
 
-function parsePort(text: string): Wish {
+export function parsePort(text: string): Wish {
   if (/\/udp$/i.test(text)) failUsage(`cannot forward ${text}: only TCP ports can be forwarded`);
   const match = /^(?:(\d*):)?([^:/\s]*)(?:\/tcp)?$/i.exec(text);
   if (match === null) {
@@ -79,11 +114,7 @@ function parsePort(text: string): Wish {
   return { local: local === undefined ? undefined : Number(local), port };
 }
 
-function announce(
-  { terminal, json }: CommandContext,
-  forward: { task: string; ports: readonly link.ForwardedPort[]; locals: readonly number[] },
-): void {
-  const { task, ports, locals } = forward;
+function announce({ terminal, json }: CommandContext, { task, ports, locals }: Forwarding): void {
   for (const [index, { number: port, name }] of ports.entries()) {
     const local_port = locals[index];
     const remote = printable(`${task} port ${port}${name ? ` (${name})` : ""}`);

@@ -30,6 +30,7 @@ import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
 import { untilInterrupted } from "../toolkit/log-view.ts";
 import { labeledRows, printable, printPage, scriptLines, warn } from "../toolkit/print.ts";
+import { runsGet } from "./runs/get.ts";
 import { runsLogs } from "./runs/logs.ts";
 import { runsQueue } from "./runs/queue.ts";
 import {
@@ -313,4 +314,4 @@ async function killInstance(context: CommandContext, number: number): Promise<nu
   return printDone(context, `Instance ${number} of ${run.id} is ${state}`, run);
 }
 
-export const runsCommands = [list, runsQueue, show, runsLogs, wait, retry, kill, submit];
+export const runsCommands = [list, runsQueue, show, runsLogs, runsGet, wait, retry, kill, submit];

@@ -13,7 +13,7 @@ import type { PortForward } from "../../../worker/sdk/task-io/port-forward.ts";
 import type { ForwardedConnection } from "../../../worker/sdk/task-io/tunnel.ts";
 import { abortable } from "../../../worker/sdk/transport.ts";
 import { backOffMs } from "../../../worker/std/back-off.ts";
-import { type CommandContext, fail } from "./command.ts";
+import { type CommandContext, CommandExit, EXIT_FAILED, fail } from "./command.ts";
 import { errorText } from "./error-line.ts";
 import { allPages } from "./list/pages.ts";
 import { warn } from "./print.ts";
@@ -75,7 +75,7 @@ export class ForwardTarget {
         const isStopped = error.code === "NOT_FOUND" && error.status === undefined;
         if (isStopped && this.#source.kind === "TASK") {
           await forward.closed;
-          fail(`task ${taskLabel(task)} has stopped`);
+          throw new TaskGone(`task ${taskLabel(task)} has stopped`, EXIT_FAILED);
         }
         if (error.code === "UNAUTHENTICATED") throw error;
         const why = isStopped ? "it is stopping" : errorText(error);
@@ -146,6 +146,12 @@ export class ForwardTarget {
 }
 
 class NoInstance extends Error {}
+class TaskGone extends CommandExit {}
+
+/** Whether a forward to a task has failed only because the task has ended. */
+export function isTaskGone(error: unknown): boolean {
+  return error instanceof TaskGone || SchedulerError.is(error, "NOT_FOUND");
+}
 
 function isTemporary(error: unknown, { kind }: Source): boolean {
   if (!SchedulerError.is(error)) return error instanceof NoInstance;
@@ -206,7 +212,8 @@ async function reach(context: CommandContext, source: Source, attempt: Attempt):
 
 function running(task: mesos.Task): mesos.Task {
   const name = taskLabel(task);
-  if (isTerminal(task.state)) fail(`task ${name} has exited (${task.state})`);
+  if (isTerminal(task.state))
+    throw new TaskGone(`task ${name} has exited (${task.state})`, EXIT_FAILED);
   if (containerOf(task) === undefined)
     fail(`task ${name} is not running yet (${task.state}); try again after it has started`);
   return task;

@@ -6,7 +6,13 @@ import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { type AgentPlace, listFolder } from "../../../../worker/sdk/task-io/agent-files.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { err } from "../../../../worker/std/result.ts";
-import { type CommandContext, defineCommand, fail, orFail } from "../../toolkit/command.ts";
+import {
+  type CommandContext,
+  CommandExit,
+  defineCommand,
+  fail,
+  orFail,
+} from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import { agentIdOf, agentLabelOf } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
@@ -95,15 +101,15 @@ ${TASK_HELP}`,
   operands: { kind: "words", placeholder: "TASK PATH [TARGET] | AGENT /PATH [TARGET]" },
   examples: ["rimrock files get web result.json", "rimrock files get web logs ./web-logs"],
   run: async ({ force }, context) => {
-    const { operator, operands, json } = context;
+    const { operands, json } = context;
     const [task = "", path, target, extra] = operands.words;
     if (path === undefined) fail("specify a task and a path: rimrock files get TASK PATH [TARGET]");
     if (extra !== undefined)
       fail(`unexpected argument "${extra}"; usage: rimrock files get TASK PATH [TARGET]`);
     const place = await findFile(context, "get", [task, path]);
     const to = target || orFail(pathIn(".", posix.basename(place.path)));
-    const download = new Download(context, { agentId: place.agentId, force });
-    await download.get(place, to).catch(explainMissing(operator, place));
+    const download = new Download(context, { force });
+    await download.get(place, to);
     download.done();
     if (json) printJson(context, download.summary);
     return download.summary.problems.length === 0 ? 0 : 1;
@@ -123,83 +129,91 @@ interface Summary {
   readonly problems: string[];
 }
 
-class Download {
+export class Download {
   readonly summary: Summary = { files: 0, bytes: 0, same: 0, skipped: [], problems: [] };
   readonly #context: CommandContext;
-  readonly #options: { readonly agentId: string; readonly force: boolean };
+  readonly #force: boolean;
   #shownMs = 0;
   #hasProgress = false;
 
-  constructor(
-    context: CommandContext,
-    options: { readonly agentId: string; readonly force: boolean },
-  ) {
+  constructor(context: CommandContext, { force }: { readonly force: boolean }) {
     this.#context = context;
-    this.#options = options;
+    this.#force = force;
   }
 
-  async get({ path }: AgentPlace, to: string): Promise<void> {
-    const listed = await this.#list(path);
-    if (listed !== undefined) return this.#getFolder(listed, to, 0);
+  async get(place: AgentPlace, to: string): Promise<void> {
+    const { agentId, path } = place;
+    const listed = await this.#list(agentId, path).catch(
+      explainMissing(this.#context.operator, place),
+    );
+    if (listed !== undefined) return this.#getFolder(agentId, listed, to, 0);
     const folder = posix.dirname(path);
-    const siblings = (await this.#list(folder).catch(() => undefined)) ?? [];
+    const siblings = (await this.#list(agentId, folder).catch(() => undefined)) ?? [];
     const found = siblings.find((file) => file.path === path);
     // A link's metadata does not describe its target.
     const isRegular = found !== undefined && kindOf(found.mode ?? 0) === "-";
-    await this.#getFile(isRegular ? found : { path }, to);
+    await this.#getFile(agentId, isRegular ? found : { path }, to);
   }
 
   /** Prints the summary. */
-  done(): void {
+  done(folder = "."): void {
     const { files, bytes, same, skipped } = this.summary;
     this.#clearProgress();
     if (this.#context.json) return;
-    const parts = [`downloaded ${counted(files, "file")}, ${bytes} bytes`];
+    const where = folder === "." ? "" : `, to ${printable(folder)}`;
+    const parts = [`downloaded ${counted(files, "file")}, ${bytes} bytes${where}`];
     if (same > 0) parts.push(`${same} already up to date`);
     if (skipped.length > 0) parts.push(`${skipped.length} skipped (not regular files)`);
     warn(this.#context, parts.join("; "));
   }
 
   /** Undefined if the path is not a folder. */
-  async #list(path: string): Promise<readonly mesos.FileInfo[] | undefined> {
+  async #list(agentId: string, path: string): Promise<readonly mesos.FileInfo[] | undefined> {
     try {
-      return await listFolder(this.#context.operator, { agentId: this.#options.agentId, path });
+      return await listFolder(this.#context.operator, { agentId, path });
     } catch (error) {
       if (SchedulerError.is(error) && error.code === "INVALID_CALL") return undefined;
       throw error;
     }
   }
 
-  async #getFolder(files: readonly mesos.FileInfo[], to: string, depth: number): Promise<void> {
+  async #getFolder(
+    agentId: string,
+    files: readonly mesos.FileInfo[],
+    to: string,
+    depth: number,
+  ): Promise<void> {
     const tooDeep = err(
       `skipped ${to}: it is nested more than ${DEPTH_MAX} directories deep; download it separately`,
     );
     const made = depth > DEPTH_MAX ? tooDeep : makeFolder(to);
-    if (!made.ok) return this.#problem(made.error);
+    if (!made.ok) return this.problem(made.error);
     for (const file of files) {
       const local = pathIn(to, posix.basename(file.path));
       if (!local.ok) {
-        this.#problem(local.error);
+        this.problem(local.error);
         continue;
       }
       const kind = kindOf(file.mode ?? 0);
       if (kind === "d") {
-        const inner = await this.#list(file.path).catch((error: unknown) => this.#failed(error));
-        if (inner !== undefined) await this.#getFolder(inner, local.value, depth + 1);
+        const inner = await this.#list(agentId, file.path).catch((error: unknown) =>
+          this.#failed(error),
+        );
+        if (inner !== undefined) await this.#getFolder(agentId, inner, local.value, depth + 1);
       } else if (kind === "-") {
-        await this.#getFile(file, local.value);
+        await this.#getFile(agentId, file, local.value);
       } else {
         this.summary.skipped.push(file.path);
       }
     }
   }
 
-  async #getFile(file: mesos.FileInfo, to: string): Promise<void> {
-    const request = { ...this.#options, file, to };
+  async #getFile(agentId: string, file: mesos.FileInfo, to: string): Promise<void> {
+    const request = { agentId, force: this.#force, file, to };
     const onProgress = (bytes: number, size: number) => this.#progress(file.path, bytes, size);
     try {
       const fetched = await fetchFile(this.#context.operator, request, onProgress);
-      if (!fetched.ok) return this.#problem(fetched.error);
+      if (!fetched.ok) return this.problem(fetched.error);
       this.summary[fetched.value.wasHere ? "same" : "files"]++;
       this.summary.bytes += fetched.value.bytes;
     } catch (error) {
@@ -211,11 +225,17 @@ class Download {
   #failed(error: unknown): undefined {
     const isOurs = error instanceof Error && ("code" in error || SchedulerError.is(error));
     if (!isOurs) throw error;
-    this.#problem(errorText(error));
+    this.problem(errorText(error));
     return undefined;
   }
 
-  #problem(sentence: string): void {
+  /** Records why one of several downloads has failed. */
+  report(subject: string, error: unknown): void {
+    if (error instanceof CommandExit) this.problem(`${subject}: ${error.message}`);
+    else this.#failed(error);
+  }
+
+  problem(sentence: string): void {
     this.#clearProgress();
     this.summary.problems.push(sentence);
     warn(this.#context, printable(sentence));
@@ -252,12 +272,17 @@ async function findFile(
     return { agentId: await agentIdOf(context.operator, word), path: trimmed(path) };
   }
   const task = await findTask(context, word);
-  const inside = posix.normalize(path);
-  if (inside === ".." || inside.startsWith("../")) {
-    fail(`"${path}" is outside the task's sandbox; specify a path inside it`);
-  }
+  const inside = pathInSandbox(path);
   const suffix = inside === "." ? "" : `/${inside}`;
   return { agentId: task.agent_id.value, path: trimmed(sandboxOf(task) + suffix) };
+}
+
+/** Normalized, and "." for the sandbox itself. */
+export function pathInSandbox(path: string): string {
+  const inside = trimmed(posix.normalize(path));
+  if (/^(?:\.\.(?:\/|$)|\/)/.test(inside))
+    fail(`"${path}" is outside the task's sandbox; specify a path inside it`);
+  return inside;
 }
 
 /** Adds a suggestion to the error for a missing file. Other errors pass unchanged. */

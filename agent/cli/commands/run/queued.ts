@@ -1,74 +1,122 @@
 /** `rimrock run` through the cluster's queue: submits a run, and stays attached to it. */
 
-import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
+import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
 import { warn } from "../../toolkit/print.ts";
-import { printOutput } from "../runs/output.ts";
+import { pathInSandbox } from "../files/files.ts";
+import { downloadResults } from "../runs/get.ts";
+import { printOutput, runningTask } from "../runs/output.ts";
 import { createRun, exitCodeOf, failureHints, outcomeLine } from "../runs/status.ts";
+import { type Forward, keepForwarding, planForward } from "./forward.ts";
+import { planSession, type Session, type SessionFlags } from "./session.ts";
 
 /** How long to wait for killed tasks; longer than an agent's grace period. */
 export const STOP_MS = 10_000;
 
+/** What to do besides showing the run's output, as the flags of the same names say. */
+export interface Attachment extends SessionFlags {
+  readonly forward?: readonly string[];
+  readonly output?: readonly string[];
+  /** Called once the flags have proved valid, before the run is created. */
+  readonly upload?: () => Promise<void>;
+}
+
+/** Returns the exit code. */
 export async function runQueued(
   context: CommandContext,
-  definition: RunDefinition,
+  given: RunDefinition,
+  attachment: Attachment = {},
 ): Promise<number> {
-  const { operator, terminal, json } = context;
+  const { terminal, json } = context;
+  const { interactive, tty, forward: ports = [], output = [], upload } = attachment;
+  const paths = output.map(pathInSandbox);
+  const forward = ports.length > 0 ? planForward(context, given, ports) : undefined;
+  const withPorts = forward?.definition ?? given;
+  const session = interactive || tty ? planSession(context, withPorts, attachment) : undefined;
+  await upload?.();
+  const created = createRun(context, session?.definition ?? withPorts);
+  const run = await follow(context, created, { forward, session });
+  if (run && run.state !== "FINISHED" && (run.instances > 1 || run.state !== "FAILED")) {
+    warn(context, outcomeLine(run));
+    terminal.err(failureHints(run));
+  }
+  let code = run ? exitCodeOf(run) : EXIT_INTERRUPTED;
+  if (run && paths.length > 0) {
+    const { problems } = await downloadResults(context, run, { paths, force: true });
+    if (problems.length > 0) code ||= 1;
+  }
+  const { id } = await created;
+  if (json) terminal.out(`${JSON.stringify({ event: "EXIT", exit_code: code, run: id })}\n`);
+  return code;
+}
+
+/** Returns the ended run, or undefined if the user has killed it. */
+async function follow(
+  context: CommandContext,
+  created: Promise<ListedRun>,
+  {
+    forward,
+    session,
+  }: { readonly forward: Forward | undefined; readonly session: Session | undefined },
+): Promise<Run | undefined> {
   const leave = new AbortController();
-  const created = createRun(context, definition);
   let killed: Promise<void> | undefined;
   let stopTimer: NodeJS.Timeout | undefined;
-  const kill = async (): Promise<void> => {
-    // A failure to create the run is reported below.
-    const run = await created.catch(() => undefined);
-    if (run === undefined) return;
-    await operator.runs.kill(run.id, { signal: AbortSignal.timeout(STOP_MS) }).catch((error) => {
-      warn(
-        context,
-        `could not kill the run (${errorText(error)}); use: rimrock runs kill ${run.id}`,
-      );
-    });
+  let failure: unknown;
+  let isInSession = false;
+  const stop = (): void => {
+    killed ??= kill(context, created);
+    stopTimer ??= setTimeout(() => leave.abort(), STOP_MS);
+  };
+  const stopFor = (error: unknown): void => {
+    failure ??= error;
+    stop();
   };
   const offInterrupt = context.onInterrupt(() => {
+    // A session passes the signal to its command.
+    if (isInSession) return;
     if (killed) return leave.abort();
     warn(context, "killing the run; press Ctrl-C again to exit without waiting");
-    killed = kill();
-    stopTimer = setTimeout(() => leave.abort(), STOP_MS);
+    stop();
   });
   context.onReaderGone(() => {
-    killed ??= kill();
+    stop();
     leave.abort();
   });
   try {
     const { id } = await created;
-    const streams = ["stdout", "stderr"] as const;
-    const choice = {
-      streams,
-      follow: true,
-      tail: undefined,
-      sinceMs: undefined,
-      timestamps: false,
-    };
-    await printOutput(context, id, { ...choice, showsStates: json }, leave.signal).catch(
-      (error) => {
-        warn(context, `the run continues; to stop it, use: rimrock runs kill ${id}`);
-        throw error;
-      },
-    );
-    await killed;
-    const run = killed ? undefined : await operator.runs.get(id);
-    if (run && run.state !== "FINISHED" && (run.instances > 1 || run.state !== "FAILED")) {
-      warn(context, outcomeLine(run));
-      terminal.err(failureHints(run));
+    if (forward) keepForwarding(context, id, forward, leave.signal).catch(stopFor);
+    const task = session && (await runningTask(context, id, leave.signal, { explains: true }));
+    if (task && !killed) {
+      isInSession = true;
+      await session.attach(task).catch(stopFor);
+      isInSession = false;
     }
-    const code = run ? exitCodeOf(run) : EXIT_INTERRUPTED;
-    if (json) terminal.out(`${JSON.stringify({ event: "EXIT", exit_code: code, run: id })}\n`);
-    return code;
+    const whole = { follow: true, tail: undefined, sinceMs: undefined, timestamps: false };
+    const choice = { ...whole, streams: ["stdout", "stderr"] as const, showsStates: context.json };
+    await printOutput(context, id, choice, leave.signal).catch((error) => {
+      if (leave.signal.aborted) return;
+      warn(context, `the run continues; to stop it, use: rimrock runs kill ${id}`);
+      throw error;
+    });
+    await killed;
+    if (failure !== undefined) throw failure;
+    return killed ? undefined : await context.operator.runs.get(id);
   } finally {
     leave.abort();
     offInterrupt();
     clearTimeout(stopTimer);
   }
+}
+
+async function kill(context: CommandContext, created: Promise<ListedRun>): Promise<void> {
+  // The caller reports a failure to create the run.
+  const run = await created.catch(() => undefined);
+  if (run === undefined) return;
+  const signal = AbortSignal.timeout(STOP_MS);
+  await context.operator.runs.kill(run.id, { signal }).catch((error) => {
+    warn(context, `could not kill the run (${errorText(error)}); use: rimrock runs kill ${run.id}`);
+  });
 }

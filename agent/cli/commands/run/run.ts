@@ -7,6 +7,7 @@ import {
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
+  type RunSettings,
   type RunTask,
 } from "../../../../worker/protocol/runs.ts";
 import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
@@ -33,7 +34,7 @@ import {
   EXIT_TIMEOUT,
   exitCodeOf,
 } from "../../toolkit/exit-code.ts";
-import { readFileFlags } from "../../toolkit/files/local-files.ts";
+import { type LocalContent, readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
 import { warn } from "../../toolkit/print.ts";
 import {
@@ -81,9 +82,14 @@ Each instance finds its number, from 1, in $RIMROCK_RUN_INSTANCE, and its line o
 $RIMROCK_RUN_PARAMETER. Blank lines and trailing spaces are dropped.
 
 With --each, --parallel, --priority, --limit, --retries, --backoff, --max-failed, --unreachable,
---kill-grace, --no-requeue, --network, --gang, --pack or more than 1,000 instances, the run waits
-in the cluster's queue and appears in "rimrock runs list" even without --detach. It then
-continues if this command dies.
+--kill-grace, --no-requeue, --network, --gang, --pack, --forward, --output, -i, -t, files over 1 MB
+or more than 1,000 instances, the run waits in the cluster's queue and appears in "rimrock runs
+list" even without --detach. It then continues if this command dies, except with -i or -t.
+
+With -i or -t, the command runs as in "rimrock exec", so its output is not kept in the logs.
+With --forward, the command must listen on $PORT (and $PORT1, ...), because the cluster allocates
+the ports of an agent's network. With --image or --network, the task has its own network, and
+can listen on PORT itself. --output saves files as "rimrock runs get" does, even after a failure.
 
 Each member of a gang gets $RIMROCK_MEMBER_INDEX (from 0), $RIMROCK_MEMBER_COUNT, and the
 ADDRESS:PORT of all members in $RIMROCK_MEMBER_ADDRESSES. If one fails, all are stopped, and a
@@ -103,6 +109,18 @@ Exits with the command's exit code (with several instances, the first nonzero on
   130      you pressed Ctrl-C`,
   flags: {
     detach: { kind: "switch", short: "d", help: "run in the background, and print the run's ID" },
+    interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
+    tty: { kind: "switch", short: "t", help: "allocate a terminal; use -it for a shell" },
+    forward: {
+      kind: "texts",
+      placeholder: "[LOCAL:]PORT",
+      help: "forward a local port to the task while this command runs",
+    },
+    output: {
+      kind: "texts",
+      placeholder: "PATH",
+      help: "download this file or folder of the sandbox at the end, replacing local files",
+    },
     cpus: {
       kind: "number",
       placeholder: "N",
@@ -150,7 +168,9 @@ Exits with the command's exit code (with several instances, the first nonzero on
   examples: [
     "rimrock run --cpus 0.5 --mem 64 -- sh -c 'echo hi; exit 3'",
     "rimrock run --instances 4 --env LEVEL=debug --file worker -- ./worker --once",
-    "rimrock run --file . -- make test",
+    "rimrock run --file . --output dist -- make dist",
+    "rimrock run -it --gpus 1 --gpu-model a100 --mem 8G -- bash",
+    "rimrock run --forward 8888 --mem 2G 'jupyter lab --port $PORT'",
     "rimrock run --image python:3 --file job.py --mem 512M --timeout 10m -- python job.py",
     "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
     "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
@@ -165,6 +185,15 @@ Exits with the command's exit code (with several instances, the first nonzero on
     const mem = values.mem ?? (values.launcher ? LAUNCHER_DEFAULT_MEM : RUN_DEFAULTS.mem);
     const { words, afterDashes } = context.operands;
     const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
+    const { interactive, tty, forward, output } = values;
+    const attached = Object.entries({ interactive, tty, forward: forward[0], output: output[0] });
+    const [attachedFlag] =
+      attached.find(([, value]) => value !== undefined && value !== false) ?? [];
+    if (values.detach && attachedFlag) {
+      const later = { output: "runs get", forward: "port-forward" }[attachedFlag] ?? "exec";
+      refuse(`--${attachedFlag} conflicts with --detach; use "rimrock ${later}" afterwards`);
+    }
+    let archive: LocalContent["archive"];
     const task: RunTask = {
       name: orFail(taskName(values.name), refuse),
       command: afterDashes ? words : (words[0] ?? ""),
@@ -177,14 +206,16 @@ Exits with the command's exit code (with several instances, the first nonzero on
       ...orFail(runSecrets(values), refuse),
       image: orFail(imageOf(values.image, values["image-secret"]), refuse),
       volumes: orFail(parseEach(values.volume, volumeOf), refuse),
-      files: readFileFlags(values.file, "run", refuse),
+      files: readFileFlags(values.file, "run", refuse, (large) => {
+        archive = large;
+      }),
     };
-    warnOfInput(context, [values.each, ...values.file]);
+    checkInput(context, [values.each, ...values.file], interactive);
     const gang = gangSettings(values);
     const { instances = 1, ...queue } = { ...(await queueSettings(values, context)), ...gang };
     const needsQueue =
       instances > DIRECT_INSTANCES_MAX || Object.values(queue).some((it) => it !== undefined);
-    if (values.detach || needsQueue) {
+    if (values.detach || needsQueue || attachedFlag || archive) {
       const definition = {
         ...task,
         role,
@@ -194,7 +225,11 @@ Exits with the command's exit code (with several instances, the first nonzero on
         ...queue,
         attributes: Object.fromEntries(attributes),
       };
-      return values.detach ? submitRun(context, definition) : runQueued(context, definition);
+      const upload = () => uploadFiles(context, definition, archive);
+      if (!values.detach)
+        return runQueued(context, definition, { interactive, tty, forward, output, upload });
+      await upload();
+      return submitRun(context, definition);
     }
     const settings = { user, instances, attributes, timeoutMs: timeout };
     try {
@@ -209,13 +244,31 @@ Exits with the command's exit code (with several instances, the first nonzero on
 });
 
 /** `paths` are the flags' files, one of which may be standard input. */
-function warnOfInput(context: CommandContext, paths: readonly (string | undefined)[]): void {
+function checkInput(
+  context: CommandContext,
+  paths: readonly (string | undefined)[],
+  isPassed: boolean,
+): void {
   const isRead = paths.some((path = "") => /^-$|\/dev\/(?:stdin|fd\/0)\b/.test(path));
-  if (isRead || !context.keyboard.isRedirected) return;
+  if (isRead && isPassed)
+    failUsage("--interactive conflicts with a flag that reads standard input");
+  if (isRead || isPassed || !context.keyboard.isRedirected) return;
   warn(
     context,
-    "standard input is not passed to the task; send the data with --file, or silence this with </dev/null",
+    "standard input is not passed to the task; add -i to pass it, or silence this with </dev/null",
   );
+}
+
+/** Files that do not fit into the definition go to the cluster's image store. */
+async function uploadFiles(
+  context: CommandContext,
+  { role }: RunSettings,
+  archive: LocalContent["archive"],
+): Promise<void> {
+  if (archive === undefined) return;
+  const { publish } = await import("../../toolkit/build/publish.ts");
+  const origin = { folder: undefined, kind: "run", role, refuse: fail, warn: () => {} } as const;
+  await publish(context, [{ task: {}, origin, archive }], {}, async () => []);
 }
 
 const AGENTS_READ = 1_000;

@@ -6,9 +6,8 @@ import { isFinal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, CommandExit } from "../../toolkit/command.ts";
 import { printable, warn } from "../../toolkit/print.ts";
-import { lookUpTask } from "../../toolkit/task-lookup.ts";
 import { type LogChoice, showLogs } from "../logs.ts";
-import { pollRun } from "./status.ts";
+import { locate, pollRun } from "./status.ts";
 
 const PAGE_LENGTH = 200;
 /** Each holds two connections. The output of further running tasks is shown later. */
@@ -52,6 +51,27 @@ export async function printOutput(
     return choice.failed ? 0 : 1;
   }
   return code;
+}
+
+/** Waits until the run has a running task other than `previous`. Undefined if it ends first. */
+export async function runningTask(
+  context: CommandContext,
+  id: string,
+  signal: AbortSignal,
+  { previous, explains }: { readonly previous?: mesos.Task | undefined; readonly explains?: true },
+): Promise<mesos.Task | undefined> {
+  const explain = explains ? waitExplainer(context, signal) : () => {};
+  const found = new AbortController();
+  let task: mesos.Task | undefined;
+  await pollRun(context, id, AbortSignal.any([signal, found.signal]), async (listed) => {
+    if (listed.counts.RUNNING === 0) return await explain(listed);
+    const { tasks, frameworkId = "" } = await context.operator.runs.get(id, { signal });
+    const [first] = tasks;
+    if (first?.state !== "TASK_RUNNING" || first.id === previous?.task_id.value) return;
+    task = await locate(context, first, frameworkId);
+    found.abort();
+  });
+  return task;
 }
 
 /** Says why a run with no running instance is pending, whenever the reason changes. */
@@ -189,24 +209,10 @@ class OutputReader {
     else await shown;
   }
 
-  /** Earlier releases did not store the container, so only the master knows it. */
   async #locate(task: LaunchedTask, frameworkId: string): Promise<mesos.Task | undefined> {
-    const { id, state, agent, containerId, parentContainerId } = task;
-    if (containerId !== undefined) {
-      const parent = parentContainerId === undefined ? undefined : { value: parentContainerId };
-      const container_status = { container_id: { value: containerId, parent } };
-      const status = { task_id: { value: id }, agent_id: { value: agent.id }, state };
-      return {
-        ...status,
-        name: id,
-        framework_id: { value: frameworkId },
-        executor_id: parent && { value: id.slice(0, id.lastIndexOf(".")) },
-        statuses: [{ ...status, container_status }],
-      };
-    }
-    return await lookUpTask(this.#context, id).catch((error: unknown) => {
+    return await locate(this.#context, task, frameworkId).catch((error: unknown) => {
       if (!(error instanceof CommandExit)) throw error;
-      warn(this.#context, `cannot show the output of task ${id}: ${error.message}`);
+      warn(this.#context, `cannot show the output of task ${task.id}: ${error.message}`);
       this.#code = 1;
       return undefined;
     });

@@ -1,6 +1,12 @@
 /** What the commands share: creating and finding a run, polling it, and its state in words. */
 
-import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs.ts";
+import type {
+  LaunchedTask,
+  ListedRun,
+  Run,
+  RunDefinition,
+} from "../../../../worker/protocol/runs.ts";
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { afterFailure, runStateText } from "../../../../worker/sdk/views/run.ts";
@@ -11,6 +17,7 @@ import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_NO_STATUS, EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
 import { matching, type Noun, onlyOne } from "../../toolkit/names.ts";
 import { printable, warn } from "../../toolkit/print.ts";
+import { lookUpTask } from "../../toolkit/task-lookup.ts";
 
 const POLL_MS = { initial: 50, max: 2_000 };
 
@@ -51,6 +58,28 @@ export async function pollRun(
     }
     await sleep(context.operator.clock, ms, signal);
   }
+}
+
+/** Earlier releases did not store the container, so only the master knows it. */
+export async function locate(
+  context: CommandContext,
+  task: LaunchedTask,
+  frameworkId: string,
+): Promise<mesos.Task> {
+  const { id, state, agent, containerId, parentContainerId } = task;
+  if (containerId !== undefined) {
+    const parent = parentContainerId === undefined ? undefined : { value: parentContainerId };
+    const container_status = { container_id: { value: containerId, parent } };
+    const status = { task_id: { value: id }, agent_id: { value: agent.id }, state };
+    return {
+      ...status,
+      name: id,
+      framework_id: { value: frameworkId },
+      executor_id: parent && { value: id.slice(0, id.lastIndexOf(".")) },
+      statuses: [{ ...status, container_status }],
+    };
+  }
+  return await lookUpTask(context, id);
 }
 
 /** A failure counts before the kills that it caused in its group. */

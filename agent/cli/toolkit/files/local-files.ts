@@ -24,6 +24,7 @@ import {
   pack,
   packLarge,
   UNPACKED_BYTES,
+  UPLOADED_BYTES,
   UPLOADED_ENTRIES_MAX,
 } from "./pack.ts";
 import { type Entry, entriesAt, type Place, type Walk } from "./walk.ts";
@@ -94,14 +95,18 @@ function ownerOf({ id, name, role, containers }: Record<string, unknown>, outer:
   };
 }
 
-/** The values of `--file`. The user has typed them, so no path needs a warning. */
+/**
+ * The values of `--file`. The user has typed them, so no path needs a warning. Without `upload`,
+ * files that do not fit into a definition are refused.
+ */
 export function readFileFlags(
   texts: readonly string[],
   kind: DefinitionKind,
   refuse: (reason: string) => never,
+  upload?: Source["upload"],
 ): readonly RunFile[] {
   const origin = { folder: undefined, kind, refuse, warn: () => {} };
-  return readPaths(texts, { ...origin, label: "--file", mounts: [] });
+  return readPaths(texts, { ...origin, label: "--file", mounts: [], upload });
 }
 
 interface Source extends Origin {
@@ -110,7 +115,7 @@ interface Source extends Origin {
   readonly label: "files:" | "--file";
   /** The paths of the task's volumes. */
   readonly mounts: readonly string[];
-  readonly upload?: (archive: LocalContent["archive"]) => void;
+  readonly upload?: ((archive: LocalContent["archive"]) => void) | undefined;
 }
 
 function readPaths(texts: readonly string[], source: Source): readonly RunFile[] {
@@ -179,7 +184,7 @@ function listPlace(
 ): readonly Entry[] {
   const facts = statSync(place.local);
   if (source.label === "--file" && !facts.isFile() && !facts.isDirectory()) {
-    const content = readStream(place.local);
+    const content = readStream(place.local, source.upload ? UPLOADED_BYTES : UNPACKED_BYTES);
     piped.set(place.local, content);
     return [{ ...place, kind: "FILE", bytes: content.length, executable: false }];
   }
@@ -201,8 +206,8 @@ function warnIfOutside(real: string, project: string, { folder, warn }: Origin):
 }
 
 /** Reads a pipe, such as /dev/stdin, until it ends or exceeds the limit. */
-function readStream(path: string): Buffer {
-  const [file, content] = [openSync(path, "r"), Buffer.allocUnsafe(UNPACKED_BYTES + 1)];
+function readStream(path: string, limit: number): Buffer {
+  const [file, content] = [openSync(path, "r"), Buffer.allocUnsafe(limit + 1)];
   try {
     for (let length = 0; ; ) {
       const read = readSync(file, content, length, content.length - length, null);

@@ -25,7 +25,7 @@ import type { Entry } from "./walk.ts";
 export const UNPACKED_BYTES = 16 * 1024 ** 2;
 export const ENTRIES_MAX = 10_000;
 /** Every task downloads and unpacks its own copy. */
-const UPLOADED_BYTES = 1024 ** 3;
+export const UPLOADED_BYTES = 1024 ** 3;
 export const UPLOADED_ENTRIES_MAX = 50_000;
 const LARGEST_SHOWN = 5;
 /** So that the names of many files do not fill a run's definition. */
