@@ -339,8 +339,8 @@ export interface Containerizer {
   totals?(id: ContainerId): ContainerTotals | undefined;
   /** Any number of callers may wait, even after the end. An unknown container is LOST. */
   wait(id: ContainerId): Promise<ContainerTermination>;
-  /** Sends `signal` (like "SIGTERM") to all its processes, but not to nested containers. */
-  kill(id: ContainerId, signal: string): Promise<Result<void, KillError>>;
+  /** Sends `signal` (like "SIGTERM") to its main process or to all, but to no nested container. */
+  kill(id: ContainerId, signal: string, to?: "MAIN"): Promise<Result<void, KillError>>;
   /**
    * Sends the image's stop signal, or SIGTERM. The container then lasts until no process is left,
    * or `destroy`. `signal` is for the layer that knows the image.

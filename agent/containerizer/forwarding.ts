@@ -21,8 +21,8 @@ export abstract class ForwardingContainerizer {
     return this.delegate(id).wait(id);
   }
 
-  kill(id: ContainerId, signal: string) {
-    return this.delegate(id).kill(id, signal);
+  kill(id: ContainerId, signal: string, to?: "MAIN") {
+    return this.delegate(id).kill(id, signal, to);
   }
 
   terminate(id: ContainerId, signal?: StopSignal) {

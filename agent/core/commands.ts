@@ -26,6 +26,7 @@ import { EXECUTOR_SHUTDOWN_GRACE_MS, EXECUTOR_SHUTDOWN_KEPT_MS } from "./limits.
 import { applyOperation } from "./operations.ts";
 import { releaseEnd, setRestartPolicy } from "./restarts.ts";
 import { heldEnd, isAbandoned, isLive, isOfRun, type RunRow } from "./rows.ts";
+import { signalTask } from "./signals.ts";
 import { type AgentState, newSeq, registeredAgent, type StepContext } from "./state.ts";
 import { droppedStatus, type StatusReason } from "./status.ts";
 import { decodeStored } from "./stored.ts";
@@ -119,7 +120,7 @@ function killTask(state: AgentState, context: StepContext, command: link.Command
     return;
   }
   const graceMs = milliseconds(kill.kill_policy?.grace_period);
-  killRun(state, context, run, { cause: "KILLED", graceMs });
+  killRun(state, context, run, { cause: "KILLED", graceMs, isPreemption: kill.is_preemption });
 }
 
 function acknowledge(state: AgentState, context: StepContext, command: link.Command): void {
@@ -179,7 +180,9 @@ function messageToExecutor(state: AgentState, context: StepContext, command: lin
   const id = customExecutors(state).find((row) => isOfExecutor(row, message))?.containerId;
   if (
     id === undefined &&
-    (setGauges(state, context, message) || setRestartPolicy(state, context, message))
+    (setGauges(state, context, message) ||
+      setRestartPolicy(state, context, message) ||
+      signalTask(state, context, message))
   ) {
     state.executorTraffic.messagesPassed++;
     return;

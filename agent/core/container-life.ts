@@ -49,6 +49,7 @@ import {
   type RunRow,
   type RunStage,
 } from "./rows.ts";
+import { sendWarning, warningMsOf } from "./signals.ts";
 import type { AgentState, StepContext } from "./state.ts";
 import {
   aliveStatus,
@@ -250,6 +251,7 @@ interface Kill {
   readonly graceMs?: number;
   /** For a first kill without `graceMs`. Absent: the task's own. */
   readonly defaultGraceMs?: number;
+  readonly isPreemption?: boolean | undefined;
 }
 
 /** Starts to kill a run, or speeds up a kill in progress. Ignores a run that has ended. */
@@ -373,6 +375,9 @@ export function endOverdueRuns(state: AgentState, context: StepContext): void {
     const run = state.run.get(containerId);
     if (run === undefined) {
       state.executorsToCheck.add(containerId);
+    } else if (run.stage.state === "RUNNING" && warningMsOf(state, run) !== undefined) {
+      sendWarning(state, context, run);
+      scheduleRun(state, state.run.put({ ...run, stage: { ...run.stage, isWarned: true } }));
     } else if (run.stage.state === "RUNNING") {
       const graceMs = limitGraceMs(taskInfo(state, run));
       killRun(state, context, run, { cause: "MAX_COMPLETION_TIME", graceMs });
@@ -387,8 +392,8 @@ export function endOverdueRuns(state: AgentState, context: StepContext): void {
 export function scheduleRun(state: AgentState, run: RunRow): void {
   const { stage } = run;
   if (stage.state === "KILLING") state.runTimers.set(run.containerId, stage.graceEndsMs);
-  const deadlineMs = deadlineMsOf(state, run);
-  if (deadlineMs !== undefined) state.runTimers.set(run.containerId, deadlineMs);
+  const dueMs = warningMsOf(state, run) ?? deadlineMsOf(state, run);
+  if (dueMs !== undefined) state.runTimers.set(run.containerId, dueMs);
 }
 
 /** When a running task reaches its `max_completion_time`. */
@@ -435,9 +440,12 @@ function startKilling(state: AgentState, context: StepContext, run: RunningRow, 
   }
   const termMs = context.nowMs;
   const graceEndsMs = termMs + graceMs;
-  state.run.put({ ...before, stage: { state: "KILLING", cause, startedMs, termMs, graceEndsMs } });
+  // SIGTERM would end a program that is saving a checkpoint on its own signal.
+  const isWarned = kill.isPreemption === true && sendWarning(state, context, run);
+  const stage = { state: "KILLING", cause, startedMs, termMs, graceEndsMs } as const;
+  state.run.put({ ...before, stage: isWarned ? { ...stage, isWarned } : stage });
   state.runTimers.set(run.containerId, graceEndsMs);
-  context.effects.push({ type: "TERMINATE", containerId: run.containerId });
+  if (!isWarned) context.effects.push({ type: "TERMINATE", containerId: run.containerId });
 }
 
 function report(state: AgentState, context: StepContext, run: RunRow, facts: StatusFacts): string {

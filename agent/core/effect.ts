@@ -64,6 +64,8 @@ export type Effect =
   | ({ readonly type: "LAUNCH" } & Launch)
   /** Asks every process of the container to end. Lost: recovery sends it again. */
   | { readonly type: "TERMINATE"; readonly containerId: ContainerId }
+  /** To the main process, like "SIGUSR1". Lost: not sent again, so that none arrives twice. */
+  | { readonly type: "SIGNAL_TASK"; readonly containerId: ContainerId; readonly signal: string }
   /** SIGKILL to every process of the container. Lost: recovery does it again. */
   | { readonly type: "DESTROY"; readonly containerId: ContainerId }
   /** Runs one check or health check. `pid` is in the container. Lost: recovery restarts it. */

@@ -152,5 +152,6 @@ function resume(
   }
   scheduleRun(state, owner);
   startChecks(state, context, owner);
-  if (stage.state === "KILLING") context.effects.push({ type: "TERMINATE", containerId });
+  if (stage.state === "KILLING" && !stage.isWarned)
+    context.effects.push({ type: "TERMINATE", containerId });
 }

@@ -39,6 +39,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     resolves_secrets: true,
     runs_several_checks: true,
     runs_launcher: true,
+    sends_signals: true,
     ...(facts.enforcesStrictIsolation && { enforces_strict_isolation: true }),
     ...(facts.limits && { limits: facts.limits }),
     ...(resources === undefined ? {} : { resources }),

@@ -55,14 +55,16 @@ export type RunStage =
   | { readonly state: "LAUNCHING" }
   /** As LAUNCHING, but to be destroyed as soon as it is there. */
   | { readonly state: "LAUNCH_CANCELLED"; readonly cause: KillCause }
-  | { readonly state: "RUNNING"; readonly startedMs: number }
-  /** SIGTERM was sent at `termMs`; SIGKILL follows at `graceEndsMs`. */
+  /** `isWarned`: it has had the signal before its time limit. */
+  | { readonly state: "RUNNING"; readonly startedMs: number; readonly isWarned?: true }
+  /** SIGTERM (if `isWarned`, its own signal) was sent at `termMs`; SIGKILL is at `graceEndsMs`. */
   | {
       readonly state: "KILLING";
       readonly cause: KillCause;
       readonly termMs: number;
       readonly graceEndsMs: number;
       readonly startedMs: number;
+      readonly isWarned?: true;
     }
   /**
    * SIGKILL was sent or, with `held`, the container has ended and may be restarted. That is not a

@@ -262,6 +262,8 @@ export class AgentRunner {
         return (
           this.#backups.cancel(effect.containerId) || containerizer.terminate(effect.containerId)
         );
+      case "SIGNAL_TASK":
+        return containerizer.kill(effect.containerId, effect.signal, "MAIN");
       case "DESTROY":
         return (
           this.#backups.cancel(effect.containerId) || containerizer.destroy(effect.containerId)

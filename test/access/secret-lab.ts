@@ -61,6 +61,7 @@ export async function addAgent(site: TestDeployment, more = {}) {
       runs_several_checks: true,
       platform: "linux/amd64",
       runs_launcher: true,
+      sends_signals: true,
       ...more,
     }),
   ).toBe("ok");

@@ -30,6 +30,7 @@ export const AGENT_FEATURES = [
   "strict_isolation",
   "blobs",
   "launcher",
+  "signals",
 ] as const;
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
@@ -48,6 +49,7 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   blobs: "built images and large files",
   strict_isolation: "strict isolation",
   launcher: "gangs with a launcher",
+  signals: "signals",
 };
 
 /**
@@ -74,6 +76,7 @@ const PHRASES: { readonly [A in AgentFeature | "any_image"]: string } = {
   blobs: "too old to download built images and large files (see rimrock agent upgrade)",
   strict_isolation: "unable to enforce strict isolation (see rimrock isolation show)",
   launcher: "too old to run a gang with a launcher (see rimrock agent upgrade)",
+  signals: "too old to send signals to tasks (see rimrock agent upgrade)",
 };
 
 const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;

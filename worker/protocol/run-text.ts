@@ -10,7 +10,7 @@ export const FIRST_FAILURE = "First failure:";
 /** "priority 5, 2 retries". Empty if the run has only defaults. */
 export function settingsText(settings: RunSettings): string {
   const { priority, parallel, retries, timeLimitSeconds, requeue, gang } = settings;
-  const { backoff, maxFailedInstances: maxFailed } = settings;
+  const { backoff, maxFailedInstances: maxFailed, signal, requeueExitCode, after } = settings;
   const { unreachableSeconds: waitSeconds, taskKillGracePeriodSeconds: graceSeconds } = settings;
   return [
     gang && (gang.launcher ? "gang with a launcher" : "gang"),
@@ -24,6 +24,10 @@ export function settingsText(settings: RunSettings): string {
     waitSeconds !== undefined &&
       `waits ${formatSpan(waitSeconds * 1_000)} for an unreachable agent`,
     graceSeconds !== undefined && `${formatSpan(graceSeconds * 1_000)} to shut down`,
+    signal && `warned by SIG${signal.name}`,
+    requeueExitCode && `requeued on exit code ${requeueExitCode}`,
+    after?.length &&
+      `after ${after.map(({ run, outcome = "success" }) => `${run} (${outcome})`).join(" and ")}`,
     requeue === false && "not requeued if preempted",
   ]
     .filter(Boolean)
@@ -67,7 +71,8 @@ export function commandText({ command, image }: RunTask): string {
 }
 
 /** Why a task ended, and for whom it was preempted. */
-export function endText({ state, message = state, preemptedBy }: LaunchedTask): string {
+export function endText({ state, message = state, reason, preemptedBy }: LaunchedTask): string {
+  if (reason === "REQUEUED") return `Requeued on request (${message})`;
   if (preemptedBy === undefined) return message;
   // The rest of the message is about the signal.
   return `${message.split(":")[0]} (${preemptedBy.replace(":", " ")})`;

@@ -3,6 +3,7 @@
 import type { Backoff, UnreachableAttempt } from "./batch.ts";
 import type { CommonFields } from "./common-fields.ts";
 import type { HostPort, Network } from "./services/task-fields.ts";
+import type { TaskSignal } from "./signals.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as const;
@@ -13,6 +14,7 @@ export const GANG_MEMBERS_MAX = 590;
 /** One call to the master launches all members of an agent. */
 export const GANG_PER_AGENT_MAX = 256;
 export const RUN_RETRIES_MAX = 100;
+export const RUN_DEPENDENCIES_MAX = 100;
 export const PRIORITY_MAX = 1_000_000;
 /** For one entry of `each`, and for all of them. */
 export const RUN_PARAMETER_BYTES = 4 * 1024;
@@ -91,8 +93,8 @@ export interface RunSettings {
   /** The most instances that run at the same time. Default: as many as fit. */
   readonly parallel?: number;
   /**
-   * Within a role, runs with a higher priority start first, and then older ones. It never stops a
-   * running task. -1,000,000 to 1,000,000. Default: 0.
+   * Within a role, runs with a higher priority start first. At equal priority, people take turns.
+   * It never stops a running task. -1,000,000 to 1,000,000. Default: 0.
    */
   readonly priority?: number;
   /** How often an instance that fails is started again, up to 100. Default: 0. */
@@ -106,7 +108,7 @@ export interface RunSettings {
   /**
    * How long to wait for an unreachable agent before an instance starts again elsewhere. The old
    * task is killed only when its agent returns, so both may run at once. Default: 120 with
-   * `retries`. Without, an instance waits for its agent, and a gang fails after 120 s.
+   * `retries` or `gang`. Otherwise an instance waits for its agent.
    */
   readonly unreachableSeconds?: number;
   /** The time from SIGTERM to SIGKILL when a task is stopped. Default: 3. */
@@ -143,6 +145,42 @@ export interface RunSettings {
    * agent is unreachable then, the run still times out, and the agent stops the task 10 s later.
    */
   readonly timeoutSeconds?: number;
+  /**
+   * Up to 100 runs that must end before this one starts. If one ends with another outcome than the
+   * expected one, this run is killed.
+   */
+  readonly after?: readonly Dependency[];
+  /** Warns each task before its time limit, and replaces SIGTERM at a preemption. */
+  readonly signal?: Warning;
+  /** An attempt that exits with this code returns to the queue without using a retry. */
+  readonly requeueExitCode?: number;
+  /** Notes for other programs, up to 4 KB in total. Everyone who may see the run can read them. */
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+export const dependencyOutcomes = ["success", "failure", "any"] as const;
+
+export interface Dependency {
+  /** A run's ID or number. */
+  readonly run: string;
+  /** A run that is killed or times out counts as a failure. Default: `success`. */
+  readonly outcome?: (typeof dependencyOutcomes)[number];
+}
+
+export interface Warning {
+  /** Sent to the task's main process. */
+  readonly name: TaskSignal;
+  /** How long before `timeLimitSeconds`. Default: 60. */
+  readonly seconds?: number;
+}
+
+export interface InstanceChoice {
+  /** The number of one instance, from 1. Default: all that are running. */
+  readonly instance?: number;
+}
+
+export interface SignalChoice extends InstanceChoice {
+  readonly name: TaskSignal;
 }
 
 export interface Gang {
@@ -174,14 +212,24 @@ export type RunState = (typeof runStates)[number];
 
 export interface ListedRun {
   readonly id: string;
+  /** Unique in the cluster, and accepted in place of the ID. Runs of earlier releases have none. */
+  readonly number?: number;
   readonly name: string;
   readonly state: RunState;
   readonly role: string;
   readonly owner?: string;
+  /** The Unix user, if the definition names one. */
+  readonly user?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly timeLimitSeconds?: number;
+  /** The IDs of the runs that it still waits for. */
+  readonly after?: readonly string[];
   readonly instances: number;
   readonly counts: Readonly<Record<InstanceState, number>>;
   /** ISO 8601, like the other times. */
   readonly created: string;
+  /** When the first instance started. Of up to 100 instances, only the latest attempts count. */
+  readonly started?: string;
   readonly deadline?: string;
   readonly ended?: string;
   /** Why it has failed or is killed. */
@@ -224,12 +272,14 @@ export interface LaunchedTask {
   /** The number of its instance, from 1. Earlier releases leave it out. */
   readonly instance?: number;
   /**
-   * Set if the task was stopped at `timeLimitSeconds`, was preempted, or ended after another member
-   * had ended its gang.
+   * Set if the task was stopped at `timeLimitSeconds`, was preempted, was requeued on request, or
+   * ended after another member had ended its gang.
    */
-  readonly reason?: "TIME_LIMIT" | "PREEMPTED" | "GANG_ENDED";
+  readonly reason?: "TIME_LIMIT" | "PREEMPTED" | "REQUEUED" | "GANG_ENDED";
   /** The ID of the claim that it was preempted for, such as `run:ID`. */
   readonly preemptedBy?: string;
+  /** When the cluster learned of its start. */
+  readonly started?: string;
   /** When the cluster learned of its end, or gave it up. */
   readonly ended?: string;
 }
@@ -268,7 +318,7 @@ export interface InstancePage {
 export interface RunFilter {
   /** `live`: all that have not ended. `stuck`: those that wait for an agent without a limit. */
   readonly state?: RunState | "live" | "stuck";
-  /** An id or a name. */
+  /** An ID, a number or a name. */
   readonly run?: string;
   readonly limit?: number;
   readonly cursor?: string;
@@ -284,7 +334,7 @@ export interface RunPage {
 
 export interface QueueFilter {
   readonly role?: string;
-  /** The ID of one run. It keeps its place in the whole queue. */
+  /** The ID or number of one run. It keeps its place in the whole queue. */
   readonly run?: string;
   /** Default: 100. */
   readonly limit?: number;

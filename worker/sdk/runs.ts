@@ -1,6 +1,7 @@
 /** Commands that the cluster runs once, with nobody attached. Use it as `operator.runs`. */
 
 import type {
+  InstanceChoice,
   InstanceFilter,
   InstancePage,
   ListedRun,
@@ -13,6 +14,7 @@ import type {
   RunQueue,
 } from "../protocol/runs.ts";
 import type { ShortRun } from "../protocol/short-form.ts";
+import type { TaskSignal } from "../protocol/signals.ts";
 import type { CallOptions } from "./master-client.ts";
 import { type KeyedOptions, RouteGroup } from "./routes.ts";
 
@@ -57,6 +59,20 @@ export class Runs extends RouteGroup {
   /** Queues the failed and killed instances of a run that has ended again. */
   retry(id: string, { signal }: CallOptions = {}): Promise<ListedRun> {
     return this.routes.call("POST /runs/:id/retry", { id, signal });
+  }
+
+  /** Sends a signal once to the main process of each running task. Delivery is not confirmed. */
+  signal(
+    id: string,
+    name: TaskSignal,
+    options: InstanceChoice & CallOptions = {},
+  ): Promise<ListedRun> {
+    return this.routes.call("POST /runs/:id/signal", { ...options, id, name });
+  }
+
+  /** Stops the running instances, and queues them again without using a retry. */
+  requeue(id: string, options: InstanceChoice & CallOptions = {}): Promise<ListedRun> {
+    return this.routes.call("POST /runs/:id/requeue", { ...options, id });
   }
 
   /** Cancels a run's pending instances, and kills its running instances. */

@@ -23,6 +23,8 @@ export interface StopSignal {
   readonly name?: string | undefined;
   /** As in Docker, the main program stops its own children. */
   readonly sparesChildren?: boolean | undefined;
+  /** Only the command's own process gets it, even if that is a shell. */
+  readonly isMainOnly?: boolean | undefined;
 }
 
 declare global {

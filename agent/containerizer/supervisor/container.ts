@@ -82,13 +82,24 @@ function gatewayOf({ inside, started }: Confined): number | undefined {
 
 /** Spares the gateway, unless that is the only process. */
 export function signalCommands(
-  pids: readonly number[],
+  all: readonly number[],
   container: Confined,
-  { name = "SIGTERM", sparesChildren }: StopSignal,
+  { name = "SIGTERM", sparesChildren, isMainOnly }: StopSignal,
 ): void {
+  const pids = isMainOnly ? firstOf(all) : all;
   const gateway = gatewayOf(container);
   const others = pids.filter((pid) => pid !== gateway && (!sparesChildren || isMain(pid, pids)));
   for (const pid of others.length === 0 ? pids : others) signalProcess(pid, name);
+}
+
+/** An orphan also has its parent outside the container, but started later than the command. */
+function firstOf(pids: readonly number[]): readonly number[] {
+  return pids
+    .flatMap((pid) => ignoreErrors(() => readProcess(pid)) ?? [])
+    .filter(({ parentPid }) => !pids.includes(parentPid))
+    .sort((a, b) => a.startTicks - b.startTicks || a.pid - b.pid)
+    .slice(0, 1)
+    .map(({ pid }) => pid);
 }
 
 /** A shell passes no signal on, so what it has started counts as a main program too. */

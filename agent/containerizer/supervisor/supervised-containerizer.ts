@@ -167,9 +167,9 @@ export class SupervisedContainerizer implements Containerizer {
     return (await retryIfExhausted(() => this.#records.ended(id))) !== undefined;
   }
 
-  async kill(id: ContainerId, signal: string): Promise<Result<void, KillError>> {
+  async kill(id: ContainerId, signal: string, to?: "MAIN"): Promise<Result<void, KillError>> {
     if (!(signal in constants.signals)) return err({ code: "SIGNAL_UNKNOWN", signal });
-    return await this.#signal(id, { name: signal }, () => {});
+    return await this.#signal(id, { name: signal, isMainOnly: to === "MAIN" }, () => {});
   }
 
   async terminate(id: ContainerId, signal: StopSignal = {}): Promise<Result<void, KillError>> {

@@ -113,7 +113,10 @@ export class Machine {
   losePower(): void {
     this.detach();
     for (const id of this.#containers.keys())
-      this.#end(id, { kind: "LOST", message: "the machine restarted" });
+      this.#end(id, {
+        kind: "LOST",
+        message: "The machine was restarted while the container was running",
+      });
   }
 
   /** The custom executors that have a container. */
@@ -171,6 +174,9 @@ export class Machine {
         task?.signalled?.();
         return task && clock.after(task.termMs, () => end(TERMINATED));
       }
+      case "SIGNAL_TASK":
+        // A simulated program has no handlers for other signals than SIGTERM, and ignores them.
+        return undefined;
       case "DESTROY":
         return clock.after(1, () => this.#end(effect.containerId, KILLED));
       case "REMOVE":

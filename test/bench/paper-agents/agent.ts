@@ -61,6 +61,7 @@ export class PaperAgent {
         runs_several_checks: true,
         platform: "linux/amd64",
         runs_launcher: true,
+        sends_signals: true,
         last_command: this.#acknowledged,
         resources: this.#resources,
         ...this.#tasks.inventory(),

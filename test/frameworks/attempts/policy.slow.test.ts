@@ -47,13 +47,13 @@ describe.each(KINDS)("%s", (kind) => {
   test.each([
     ["failure", "retry", "retry"],
     ["time limit", "retry", "retry"],
-    ["reboot", "retry", "retry"],
+    ["reboot", kind === "gang" ? "free" : "retry", "retry"],
     ["bad image", "retry", "retry"],
     ["kill", "end", "end"],
     ["preemption", "free", "end"],
     ["drain", "free", "retry"],
     ["dead machine", "free", "retry"],
-    ["removed machine", kind.startsWith("job") ? "free" : "retry", "retry"],
+    ["removed machine", kind.startsWith("job") || kind === "gang" ? "free" : "retry", "retry"],
     // The gang's other member has started.
     ["full disk", "free", kind === "gang" ? "retry" : "free"],
   ] as const)("after a %s: %s, and without requeue: %s", async (name, ...expected) => {

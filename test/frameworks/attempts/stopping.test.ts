@@ -91,7 +91,6 @@ test("runs kill --instance stops a running or pending instance for good", async 
 test.each([
   ["run", "only the instances 1 to 1"],
   ["gang", "members stop together"],
-  ["array", "until it has started"],
 ] as const)("runs kill --instance 2 is refused for a %s", async (kind, message) => {
   const { cluster } = await startWork(kind);
   await expect(cluster.cli("runs kill work --instance 2")).rejects.toThrow(message);

@@ -30,7 +30,7 @@ async function deployed(definition: object, agents: TestClusterOptions["agents"]
 test.each([
   ["crash", "5s", "Command exited with status 1"],
   ["health kill", "10s", "Health check failed"],
-  ["power cut", "12s", "the machine restarted"],
+  ["power cut", "12s", "The machine was restarted while the container was running"],
 ] as const)("after a %s offline, the task runs again and stays", async (fault, time, why) => {
   const { cluster, agent, ids, shown } = await deployed({ ...WEB, healthChecks: CHECKS });
   const before = ids();

@@ -154,8 +154,53 @@ test("the next attempt waits for the end of a member that has returned", async (
   expect(ids()).toEqual([".1_try2", ".2_try2", ".3_try2"]);
 });
 
-test("a gang without retries fails when a member stays unreachable", async () => {
-  const { live, ids, after } = await startGang();
+test("a gang without retries starts again when a member's machine is lost", async () => {
+  const { live, ids, after } = await startGang({}, { agents: 4 });
+  live()[1].agent.disconnect();
+  await after(GIVEN_UP_MS);
+  expect(ids().filter((id) => id.endsWith("_try2"))).toHaveLength(3);
+});
+
+test("a member that fails because another's machine is lost does not fail the gang", async () => {
+  const { live, ids, after } = await startGang({}, { agents: 4 });
+  live()[1].agent.disconnect();
+  live()[0].end("TASK_FAILED", "Command exited with status 1");
+  expect((await after(UNREACHABLE_MS)).state).toBe("RUNNING");
+  expect(ids().filter((id) => id.endsWith("_try2"))).toHaveLength(3);
+});
+
+test("members get PyTorch's variables, and the run's own win", async () => {
+  const { live } = await startGang({ env: { PET_NNODES: "7" } });
+  const [first, , last] = live();
+  const address = { ADDR: first.agent.ip, PORT: variablesOf(first).PORT };
+  expect(variablesOf(last)).toMatchObject({
+    MASTER_ADDR: address.ADDR,
+    MASTER_PORT: address.PORT,
+    PET_MASTER_ADDR: address.ADDR,
+    PET_MASTER_PORT: address.PORT,
+    PET_NNODES: "7",
+    PET_NODE_RANK: "2",
+  });
+  expect(variablesOf(last).PET_NPROC_PER_NODE).toBeUndefined();
+});
+
+test("a member that exits with requeueExitCode queues the whole gang again", async () => {
+  const { live, ids, after } = await startGang({ requeueExitCode: 75 });
+  live()[1].end("TASK_FAILED", "Command exited with status 75");
+  await after(10_000);
+  expect(ids()).toEqual([".1_try2", ".2_try2", ".3_try2"]);
+  expect(variablesOf(live()[0]).RIMROCK_RUN_ATTEMPT).toBe("2");
+});
+
+test("a requeued gang starts again as a whole", async () => {
+  const { api, id, ids, after } = await startGang();
+  await api.requeue(id, { instance: 2 });
+  await after(10_000);
+  expect(ids()).toEqual([".1_try2", ".2_try2", ".3_try2"]);
+});
+
+test("a gang with requeue: false fails when a member stays unreachable", async () => {
+  const { live, ids, after } = await startGang({ requeue: false });
   const { agent } = live()[1];
   agent.disconnect();
   const message = `Member 1 on ${agent.hostname} became unreachable`;

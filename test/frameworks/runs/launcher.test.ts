@@ -9,6 +9,7 @@ test("a gang with a launcher avoids agents that are too old for it, and says why
     "shared_volumes",
     "blobs",
     "launcher",
+    "signals",
   ]);
   const { api, cluster } = await startRuns({ agents: [{ lacks: ["launcher"] }] });
   const { id } = await api.create(GANG);

@@ -141,6 +141,7 @@ export class TestAgent {
       runs_several_checks: true,
       platform: "linux/amd64",
       runs_launcher: true,
+      sends_signals: true,
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,

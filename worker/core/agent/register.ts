@@ -210,6 +210,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     mountsSharedVolumes: request.mounts_shared_volumes,
     runsSeveralChecks: request.runs_several_checks,
     runsLauncher: request.runs_launcher,
+    sendsSignals: request.sends_signals,
     enforcesStrictIsolation: request.enforces_strict_isolation,
     platform: request.platform?.slice(0, 64),
     lacks: request.limits && lackedFeatures({ ...request.limits, lacks_strict_isolation: false }),

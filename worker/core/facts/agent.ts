@@ -108,6 +108,7 @@ export function lacksOf({
   mountsSharedVolumes,
   runsSeveralChecks,
   runsLauncher,
+  sendsSignals,
   platform,
   lacks = [],
 }: Pick<
@@ -115,6 +116,7 @@ export function lacksOf({
   | "resolvesSecrets"
   | "runsSeveralChecks"
   | "runsLauncher"
+  | "sendsSignals"
   | "mountsSharedVolumes"
   | "platform"
   | "lacks"
@@ -126,5 +128,6 @@ export function lacksOf({
     ...lacks,
     ...(platform ? [] : (["blobs"] as const)),
     ...(runsLauncher ? [] : (["launcher"] as const)),
+    ...(sendsSignals ? [] : (["signals"] as const)),
   ];
 }

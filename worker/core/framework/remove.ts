@@ -7,13 +7,14 @@ import { dropFilters } from "../offer/refuse.ts";
 import { endOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { dropRequests } from "../request/request.ts";
+import type { AgentCommand } from "../state/command-rows.ts";
 import {
   COMPLETED_FRAMEWORKS_LENGTH_MAX,
   COMPLETED_FRAMEWORKS_MAX,
   REMOVAL_PAUSE_MS,
   REMOVED_RUNS_PER_TURN,
 } from "../state/constants.ts";
-import type { AgentCommand, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";

@@ -89,7 +89,7 @@ export function endNotice(turn: Turn, task: TaskRow): void {
 
 function kill(turn: Turn, task: TaskRow, graceMs: number): void {
   count(turn, "rimrock/preemptions");
-  enqueueKill(turn, task, { grace_period: nanoseconds(graceMs) });
+  enqueueKill(turn, task, { grace_period: nanoseconds(graceMs) }, { isPreemption: true });
   const executor = ownExecutorOf(turn.state, task);
   if (executor && !executor.preemption)
     markExecutor(turn, executor, defined(task.preemption, "a victim is marked").endsMs);

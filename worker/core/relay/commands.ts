@@ -9,7 +9,8 @@ import { assert, unreachable } from "../../std/assert.ts";
 import { roughLength } from "../../std/rough-length.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import type { DrainConfig } from "../state/agent-service.ts";
-import type { AgentCommand, AgentRow, CommandRow } from "../state/rows.ts";
+import type { AgentCommand, CommandRow } from "../state/command-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { decodeStored, storedUuid } from "../state/stored.ts";
 import { executorKey, taskKey } from "../state/tables.ts";
@@ -91,7 +92,7 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
       );
     }
     case "KILL_TASK": {
-      const { frameworkId, taskId, run, gracePeriodNs } = command;
+      const { frameworkId, taskId, run, gracePeriodNs, isPreemption } = command;
       const killPolicy =
         gracePeriodNs === undefined
           ? undefined
@@ -101,6 +102,7 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
         task_id: { value: taskId },
         kill_policy: killPolicy,
         run_number: BigInt(run),
+        ...(isPreemption && { is_preemption: true }),
       };
       return { type: "KILL_TASK", number, kill_task };
     }

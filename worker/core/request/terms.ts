@@ -1,5 +1,6 @@
 /** The terms of a task, as its row keeps them, and what a backfill offer demands of them. */
 
+import { TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
 import { healthChecksOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { TaskTerms } from "../state/claim-rows.ts";
@@ -11,6 +12,10 @@ export function validateTerms({ rimrock_terms: terms }: mesos.TaskInfo): string 
   const { limit_grace_seconds: grace = 0 } = terms;
   if (!(grace >= 0 && grace < 2 ** 31))
     return `Task's rimrock_terms.limit_grace_seconds must be from 0 to ${2 ** 31 - 1}`;
+  const { warning_signal: signal, warning_seconds: lead = 0 } = terms;
+  if (signal !== undefined && taskSignalOf(signal) !== signal)
+    return `Task's rimrock_terms.warning_signal must be one of ${TASK_SIGNALS.join(", ")}`;
+  if (!(lead >= 0)) return "Task's rimrock_terms.warning_seconds must not be negative";
   const long = (["unit", "budget"] as const).find(
     (it) => (terms[it] ?? "").length > NAME_LENGTH_MAX,
   );

@@ -41,6 +41,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     runsSeveralChecks: row.runsSeveralChecks,
     platform: row.platform,
     runsLauncher: row.runsLauncher,
+    sendsSignals: row.sendsSignals,
     enforcesStrictIsolation: row.enforcesStrictIsolation,
     lacks: row.lacks && shared.json(row.lacks),
     networks: row.networks && shared.json(row.networks),

@@ -26,7 +26,7 @@ import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow, IsolationSetting } from "./access-rows.ts";
 import type { AgentConnection } from "./agent-connection.ts";
-import type { AgentService, DrainConfig } from "./agent-service.ts";
+import type { AgentService } from "./agent-service.ts";
 import type { AuditRow } from "./audit-rows.ts";
 import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
 import type {
@@ -38,6 +38,7 @@ import type {
   Preemption,
   TaskTerms,
 } from "./claim-rows.ts";
+import type { CommandRow } from "./command-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { SecretRow, SecretUse } from "./secret-rows.ts";
@@ -148,6 +149,7 @@ export interface AgentRow extends Row {
   readonly runsSeveralChecks?: boolean | undefined;
   readonly mountsSharedVolumes?: boolean | undefined;
   readonly runsLauncher?: boolean | undefined;
+  readonly sendsSignals?: boolean | undefined;
   /** Such as "linux/amd64". An agent that reports it can download blobs. */
   readonly platform?: string | undefined;
   readonly enforcesStrictIsolation?: boolean | undefined;
@@ -299,52 +301,6 @@ export interface UpdateRow extends Row {
   readonly streamId?: StreamId;
   /** Set unless it is one of the few short updates that the total of tasks covers. */
   readonly chargedTo?: { readonly holder: string | undefined };
-}
-
-/** A command that the agent has not acknowledged. Its number is its `seq`. */
-export interface CommandRow extends Row {
-  readonly agentId: AgentId;
-  readonly command: AgentCommand;
-}
-export type AgentCommand =
-  /** The TaskInfo is read from the task's body when the command is sent. */
-  | { readonly type: "RUN_TASK"; readonly frameworkId: FrameworkId; readonly taskId: TaskId }
-  | {
-      readonly type: "KILL_TASK";
-      readonly frameworkId: FrameworkId;
-      readonly taskId: TaskId;
-      readonly run: number;
-      /** Nanoseconds as decimal text: 64 bits. */
-      readonly gracePeriodNs?: string;
-    }
-  | { readonly type: "SHUTDOWN_FRAMEWORK"; readonly frameworkId: FrameworkId }
-  /** The FrameworkInfo is read from the framework's row when the command is sent. */
-  | { readonly type: "UPDATE_FRAMEWORK"; readonly frameworkId: FrameworkId }
-  /** Runs missing from the agent's registration; it reports each one that it does not have. */
-  | { readonly type: "RECONCILE_TASKS"; readonly runs: readonly RunKey[] }
-  /** The tasks of one LAUNCH_GROUP; their TaskInfos are read from the tasks' bodies. */
-  | {
-      readonly type: "RUN_TASK_GROUP";
-      readonly frameworkId: FrameworkId;
-      readonly executorId: ExecutorId;
-      readonly taskIds: readonly TaskId[];
-    }
-  /** Once the agent has it on disk the operation is finished. */
-  | { readonly type: "APPLY_OPERATION"; readonly uuid: OperationUuid }
-  | { readonly type: "DRAIN"; readonly config: DrainConfig }
-  /** The agent kills all its tasks and exits. */
-  | { readonly type: "SHUTDOWN"; readonly message: string }
-  | {
-      readonly type: "SHUTDOWN_EXECUTOR";
-      readonly frameworkId: FrameworkId;
-      readonly executorId: ExecutorId;
-    };
-
-/** One run of a task. */
-export interface RunKey {
-  readonly frameworkId: FrameworkId;
-  readonly taskId: TaskId;
-  readonly run: number;
 }
 
 /** A framework in one of its roles: what the allocator makes offers to. */

@@ -28,6 +28,7 @@ export function enqueueKill(
   turn: Turn,
   { agentId, frameworkId, id, run }: TaskRow,
   policy: mesos.KillPolicy | undefined,
+  why?: { readonly isPreemption: true },
 ): void {
   const agent = turn.state.tables.agent.get(agentId);
   if (agent === undefined) return;
@@ -37,5 +38,6 @@ export function enqueueKill(
     taskId: id,
     run,
     gracePeriodNs: policy?.grace_period?.nanoseconds.toString(),
+    ...why,
   });
 }

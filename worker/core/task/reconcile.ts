@@ -129,13 +129,15 @@ function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   const executorId = executorOf(task);
   // This may overtake the agent's update, and without its reason a drained run would not requeue.
   const isDrained = isTerminal(task.statusState) && known?.reason === "REASON_AGENT_DRAINING";
+  // The same holds for the exit code and cause in a failure's message.
+  const failure = task.statusState === "TASK_FAILED" && runsBatchWork(framework) && known?.message;
   answer(turn, framework, {
     reason: isDrained && runsBatchWork(framework) ? known.reason : undefined,
     task_id: { value: task.id },
     state: isUnreachable ? "TASK_UNREACHABLE" : task.statusState,
     message: isUnreachable
       ? "Reconciliation: Task is unreachable"
-      : "Reconciliation: Latest task state",
+      : failure || "Reconciliation: Latest task state",
     agent_id: { value: task.agentId },
     executor_id: executorId && { value: executorId },
     healthy: known?.healthy,

@@ -15,10 +15,13 @@ export type Cause =
   | "KILLED"
   | "PREEMPTED"
   | "DRAINED"
+  /** The task or a person has asked for another attempt. */
+  | "REQUEUED"
   /** Its machine could not start the command. */
   | "NOT_STARTED"
   /** It was lost before it reported a start. It has probably not run. */
   | "FALSE_START"
+  | "REBOOTED"
   /** Its machine is gone, or no longer has the task. */
   | "LOST"
   /** Its machine has been unreachable for `unreachableSeconds`. */
@@ -40,10 +43,12 @@ const POLICY: Readonly<Record<Cause, Record<Kind, Action> & { noRequeue?: Action
   TIME_LIMIT: { run: "RETRY", gang: "RETRY", job: "RETRY" },
   PREEMPTED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE", noRequeue: "END" },
   DRAINED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE", noRequeue: "RETRY" },
+  REQUEUED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE" },
   NOT_STARTED: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
   FALSE_START: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
   UNREACHABLE: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
-  LOST: { run: "RETRY", gang: "RETRY", job: "RELOCATE", noRequeue: "RETRY" },
+  REBOOTED: { run: "RETRY", gang: "RELOCATE", job: "RETRY", noRequeue: "RETRY" },
+  LOST: { run: "RETRY", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
 };
 
 const CAUSE_OF_STATE: { readonly [S in mesos.TaskState]?: Cause } = {
@@ -80,6 +85,7 @@ export function causeOf(status: LastStatus): Cause {
 }
 
 function causeOfFailure({ message = "" }: LastStatus): Cause {
+  if (message.startsWith("The machine was restarted")) return "REBOOTED";
   if (!message.startsWith("Failed to launch container: ")) return "FAILED";
   if (DOCKER_SILENT.test(message)) return "FALSE_START";
   if (busyPortsOf({ message }) !== undefined) return "NOT_STARTED";
@@ -115,7 +121,7 @@ export function actionAfter(
 
 /** Whether the next attempts try other agents first. */
 export function avoidsAgent(cause: Cause): boolean {
-  return ["FAILED", "TIME_LIMIT", "NOT_STARTED", "FALSE_START"].includes(cause);
+  return ["FAILED", "TIME_LIMIT", "REBOOTED", "NOT_STARTED", "FALSE_START"].includes(cause);
 }
 
 /** `retry` counts from 1. */

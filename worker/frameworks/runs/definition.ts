@@ -3,8 +3,10 @@
 import * as v from "valibot";
 import { imageName } from "../../protocol/docker/image-name.ts";
 import {
+  dependencyOutcomes,
   GANG_MEMBERS_MAX,
   GANG_PER_AGENT_MAX,
+  RUN_DEPENDENCIES_MAX,
   RUN_FILES_BYTES,
   RUN_PARAMETERS_BYTES,
   RUN_RETRIES_MAX,
@@ -12,6 +14,7 @@ import {
   type RunSettings,
   type RunTask,
 } from "../../protocol/runs.ts";
+import { TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
 import { bytesOfFiles } from "../../protocol/task-files.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
@@ -48,6 +51,7 @@ import {
   listOf,
   mapOf,
   megabytes,
+  oneOf,
   parse,
   seconds,
   spelled,
@@ -64,6 +68,7 @@ import { idPart, withoutContents } from "./launch.ts";
 const DEFINITION_BYTES = 64 * 1024;
 /** These stay in memory. */
 const ATTRIBUTES_BYTES = 1_024;
+const LABELS_BYTES = 4 * 1_024;
 const USER_BYTES = 255;
 const GROUP_TASKS = 16;
 
@@ -93,6 +98,19 @@ const task = {
   workdir: v.optional(filledText),
 };
 
+/** `after: [build]` is short for `after: [{run: build}]`. */
+const dependency = v.pipe(
+  v.unknown(),
+  v.transform((given): unknown => (isObject(given) ? given : { run: given })),
+  fields({ run: spelled(filledText), outcome: v.optional(oneOf(...dependencyOutcomes)) }),
+);
+
+const signalName = v.pipe(
+  text,
+  v.transform((given): string => taskSignalOf(given) ?? given),
+  oneOf(...TASK_SIGNALS),
+);
+
 const settings = {
   name,
   role: v.optional(text),
@@ -117,6 +135,10 @@ const settings = {
   placement: queue.placement,
   attributes: v.optional(mapOf(text)),
   timeoutSeconds: v.optional(duration(amount(0.001))),
+  after: v.optional(listOf(dependency, RUN_DEPENDENCIES_MAX)),
+  signal: v.optional(fields({ name: signalName, seconds: v.optional(seconds) })),
+  requeueExitCode: v.optional(whole(1, 255)),
+  labels: v.optional(mapOf(spelled(text))),
 };
 
 type WrittenTask = v.InferOutput<v.ObjectSchema<typeof task, undefined>>;
@@ -227,13 +249,17 @@ function* writtenProblems(written: WrittenTask, networks: Networks = []): Proble
 }
 
 function* runProblems(definition: RunDefinition): Problems {
-  const { role, attributes = {} } = definition;
+  const { role, attributes = {}, labels = {} } = definition;
   const tasks = tasksOf(definition);
   const roleProblem = role === undefined ? undefined : checkRole(role);
   if (roleProblem !== undefined) yield ["/role", roleProblem];
   if (utf8Length(JSON.stringify(attributes)) > ATTRIBUTES_BYTES) {
     yield ["/attributes", `must not exceed ${formatBytes(ATTRIBUTES_BYTES)}`];
   }
+  if (utf8Length(JSON.stringify(labels)) > LABELS_BYTES)
+    yield ["/labels", `must not exceed ${formatBytes(LABELS_BYTES)}`];
+  if (definition.requeueExitCode && definition.requeue === false)
+    yield ["/requeueExitCode", "conflicts with 'requeue: false'"];
   if (utf8Length(JSON.stringify(withoutContents(definition))) > DEFINITION_BYTES) {
     yield ["", `Without its files, a run must not exceed ${formatBytes(DEFINITION_BYTES)}`];
   }

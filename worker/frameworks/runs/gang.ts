@@ -63,6 +63,7 @@ export class Members {
   readonly #definition: RunDefinition;
   readonly #placements: readonly Placement[];
   readonly #addresses: string;
+  readonly #first: { readonly address: string; readonly port: string };
   readonly #unit: string;
   /** On the private network, where addresses are not known in advance. */
   readonly #names: readonly string[] | undefined;
@@ -89,6 +90,8 @@ export class Members {
     this.#addresses = placements
       .map((it, at) => `${bracketed(addressOf(it, at))}:${ownPort || portOf(it, 0)}`)
       .join();
+    const first = defined(placements[0], "a gang has a member");
+    this.#first = { address: addressOf(first, 0), port: String(ownPort || portOf(first, 0)) };
     const cpus = totalScalars(run.needs).get("cpus") ?? 0;
     const members = placements.map((it, at) => ({
       address: addressOf(it, at),
@@ -108,6 +111,7 @@ export class Members {
       RIMROCK_MEMBER_COUNT: String(this.#placements.length),
       RIMROCK_MEMBER_ADDRESSES: this.#addresses,
       ...(!this.#launcher && !definition.ports?.length && { PORT: String(port) }),
+      ...(!this.#launcher && this.#trainingVariables(index, definition.gpus)),
       ...definition.env,
     };
     const name = this.#names?.[index];
@@ -115,6 +119,20 @@ export class Members {
       name ? { ...it, labels: { ...it.labels, [MEMBER_LABEL]: name } } : it,
     );
     return { ...definition, env, networks };
+  }
+
+  /** PyTorch reads MASTER_*, and torchrun takes the defaults of its flags from PET_*. */
+  #trainingVariables(index: number, gpus: number | undefined): Record<string, string> {
+    const { address, port } = this.#first;
+    return {
+      MASTER_ADDR: address,
+      MASTER_PORT: port,
+      PET_MASTER_ADDR: address,
+      PET_MASTER_PORT: port,
+      PET_NNODES: String(this.#placements.length),
+      PET_NODE_RANK: String(index),
+      ...(gpus ? { PET_NPROC_PER_NODE: String(gpus) } : {}),
+    };
   }
 
   /** Makes the launch of an instance that of a member. */

@@ -9,6 +9,7 @@ import {
   type RunDefinition,
   type RunTask,
 } from "../../protocol/runs.ts";
+import { WARNING_SECONDS } from "../../protocol/signals.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
@@ -20,6 +21,7 @@ import {
   runVariables,
   tasksOf,
 } from "../../sdk/run-task.ts";
+import { withoutUndefined } from "../../std/plain-json.ts";
 import { bindAnyPorts, bindPorts, portVariables } from "../task/ports.ts";
 import { commonNeeds, durationOf } from "../task/task-info.ts";
 import { memberNeeds } from "./gang.ts";
@@ -86,6 +88,7 @@ export function needsOf(definition: RunDefinition): Needs {
       ...new Set(tasksOf(definition).flatMap((task) => containerAbilities(containerInfo(task)))),
       ...networkAbilities(withNetworks(undefined, definition, bindAnyPorts(allPorts))),
       ...(secretsOf(definition).length > 0 ? (["secrets"] as const) : []),
+      ...(definition.signal ? (["signals"] as const) : []),
       ...(hasUploads ? (["blobs"] as const) : []),
     ],
     ...(definition.placement && { placement: definition.placement }),
@@ -96,6 +99,9 @@ export function needsOf(definition: RunDefinition): Needs {
 interface Attempt {
   readonly frameworkId: string;
   readonly runId: string;
+  readonly runNumber?: number | undefined;
+  /** From 1. */
+  readonly attempt: number;
   /** The instance's, from 1. */
   readonly number: number;
   /** Including this one. */
@@ -109,7 +115,7 @@ interface Attempt {
 export function launchOf(
   definition: RunDefinition,
   { site, parts }: Placement,
-  { frameworkId, runId, number, launches, leftMs, parameter }: Attempt,
+  { frameworkId, runId, runNumber, attempt, number, launches, leftMs, parameter }: Attempt,
 ): { readonly operation: mesos.OfferOperation; readonly taskIds: readonly string[] } {
   const isGroup = "tasks" in definition;
   const isAlone = (definition.instances ?? 1) === 1;
@@ -119,6 +125,17 @@ export function launchOf(
     (leftMs ?? Infinity) + LIMIT_MARGIN_MS,
     (definition.timeLimitSeconds ?? Infinity) * 1_000,
   );
+  const { signal } = definition;
+  // The margin after a run's timeout must not shorten the warning.
+  const endMs = Math.min(leftMs ?? Infinity, limitMs);
+  const terms = withoutUndefined({
+    limit_grace_seconds: limitMs < Infinity ? (grace ?? GRACE_SECONDS) : undefined,
+    warning_signal: signal?.name,
+    warning_seconds:
+      signal && limitMs < Infinity
+        ? (signal.seconds ?? WARNING_SECONDS) + (limitMs - endMs) / 1_000
+        : undefined,
+  });
   // The tasks of a group share a network, so their ports are numbered together.
   const bound = bindPorts(
     tasksOf(definition).flatMap((task, index) =>
@@ -132,6 +149,9 @@ export function launchOf(
     const env = {
       ...portVariables(ports, "container"),
       ...runVariables(task, { runId, number, parameter }),
+      ...(runNumber !== undefined && { RIMROCK_RUN_NUMBER: String(runNumber) }),
+      RIMROCK_RUN_ATTEMPT: String(attempt),
+      ...task.env,
     };
     return {
       name: isAlone ? name : `${name}-${number}`,
@@ -146,8 +166,8 @@ export function launchOf(
       ...(grace !== undefined && { kill_policy: { grace_period: durationOf(grace) } }),
       ...(limitMs < Infinity && {
         max_completion_time: { nanoseconds: BigInt(Math.ceil(limitMs)) * 1_000_000n },
-        rimrock_terms: { limit_grace_seconds: grace ?? GRACE_SECONDS },
       }),
+      ...(Object.keys(terms).length > 0 && { rimrock_terms: terms }),
     };
   });
   const taskIds = tasks.map(({ task_id }) => task_id.value);

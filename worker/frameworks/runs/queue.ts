@@ -14,7 +14,7 @@ import { launchableCount } from "./core/instances.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import { claimIdOf } from "./core/offers.ts";
 import { unreachableOf } from "./core/outlook.ts";
-import { inQueueOrder, type RunRow, tasksPerInstance } from "./core/rows.ts";
+import { type RunRow, tasksPerInstance } from "./core/rows.ts";
 import { earlierTasksOf, listedRun } from "./core/selectors.ts";
 import type { State } from "./core/state.ts";
 
@@ -27,7 +27,8 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
   const state = visit.state();
   const explainer = new Explainer(visit);
   const entries = [...entriesOf(state, filter.role)].filter(
-    ({ run }) => run.id === (filter.run ?? run.id) && maySee(visit.caller, run),
+    ({ run }) =>
+      (filter.run === undefined || run === state.find(filter.run)) && maySee(visit.caller, run),
   );
   const page = entries.slice(0, filter.limit ?? PAGE_LENGTH);
   const runs = page.map(async ({ run, place, ahead }): Promise<QueuedRun> => {
@@ -95,6 +96,11 @@ function queuedBehind(ahead: number): string {
 }
 
 function heldBack(state: State, run: RunRow): string | undefined {
+  if (run.after) {
+    const [first, ...others] = new Set(run.after.map((it) => it.run));
+    const more = others.length > 0 ? ` and ${formatCount(others.length, "other run")}` : "";
+    return `Waiting for the end of run ${first}${more}.`;
+  }
   const retryAtMs = least(state.indexed(state.delayed, run).map((it) => it.retryAtMs));
   if (retryAtMs !== undefined && launchableCount(state, run) === 0)
     return `Waiting to retry at ${new Date(retryAtMs).toISOString()}.`;
@@ -109,10 +115,13 @@ function whyPending(explainer: Explainer<RunsVisit>, run: RunRow): Promise<strin
 
 /** `ahead`: the earlier runs of its role that want the same resources. */
 function* entriesOf(state: State, only: string | undefined) {
-  const pending = state.runs
+  const waiting = state.runs
     .rows()
-    .filter((run) => run.role === (only ?? run.role) && state.countsOf(run).WAITING > 0)
-    .sort((a, b) => Number(a.role > b.role) - Number(a.role < b.role) || inQueueOrder(a, b));
+    .filter((run) => run.role === (only ?? run.role) && state.countsOf(run).WAITING > 0);
+  // The second sort is stable.
+  const pending = state.turns
+    .inOrder(waiting, state.session.claims)
+    .toSorted((a, b) => Number(a.role > b.role) - Number(a.role < b.role));
   const places = new Map<string, number>();
   const sizes = new Map<string, number>();
   for (const run of pending) {

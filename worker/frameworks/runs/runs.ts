@@ -1,21 +1,25 @@
 /** The built-in framework that runs commands once: `<cluster>/runs`. */
 
 import { defaultRoleOf, sightOf } from "../../api/authorizer.ts";
-import { anyText, oneOf, pageSize, single } from "../../api/parameters.ts";
+import { anyText, oneOf, pageSize, single, wholeNumber } from "../../api/parameters.ts";
 import { pathParameter } from "../../api/router.ts";
+import { lackOf } from "../../protocol/abilities.ts";
 import type { RunRoutes } from "../../protocol/http/workloads.ts";
 import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
 import {
   instanceFilters,
   RUN_DEFAULTS,
+  RUN_INSTANCES_MAX,
   type RunDefinition,
   runStates,
 } from "../../protocol/runs.ts";
+import { TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import { needsFor } from "../core/tenants.ts";
 import { fitOf, gangFitOf } from "../fit/fit.ts";
 import { KnownSecrets } from "../fit/secrets.ts";
+import { surveyMachines } from "../fit/survey.ts";
 import {
   bodyOf,
   granted,
@@ -31,6 +35,8 @@ import {
 } from "../route.ts";
 import { expectedRole, runRefusal } from "./core/commands.ts";
 import { runsCore } from "./core/core.ts";
+import { dependenciesOf } from "./core/dependencies.ts";
+import { runningInstances } from "./core/interruptions.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import type { RunRow } from "./core/rows.ts";
 import { findRun, listedRun, listInstances, listRuns, shownRun } from "./core/selectors.ts";
@@ -44,6 +50,10 @@ const filters = {
   limit: pageSize,
   cursor: single("the 'next' of a page", (text) => /^\d+$/.exec(text)?.[0]),
 };
+
+const AGENTS_READ = 1_000;
+const instance = wholeNumber({ min: 1, max: RUN_INSTANCES_MAX });
+const signalName = single(`one of ${TASK_SIGNALS.join(", ")}`, taskSignalOf);
 
 const HIDDEN_GUARANTEES =
   "Quota guarantees of roles that you cannot see may still delay the gang; if it waits, run: rimrock why RUN";
@@ -62,6 +72,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const definition = definitionOf(c.env, await bodyOf(c));
     const forbidden = runRefusal(c.env.caller, definition);
     if (forbidden !== undefined) refuse(403, forbidden);
+    granted(dependenciesOf(c.env.state(), c.env.caller, definition.after));
     const names = secretsOf(definition);
     const sentence = (await KnownSecrets.read(c.env, names)).missing(names);
     if (sentence !== undefined) return { starts: "NEVER", sentence, agents: [] };
@@ -96,6 +107,17 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const run = granted(c.env.command({ type: "KILL_INSTANCE", id, number: Number(text) }));
     return listedRun(c.env.state(), run);
   },
+  "POST /runs/:id/signal": async (c) => {
+    const { name: signal, instance: number } = parametersOf(c, { name: signalName, instance });
+    if (signal === undefined) refuse(400, "The parameter 'name' is required, such as name=USR1.");
+    const id = pathParameter(c, "id");
+    await requireSignals(c.env, granted(findRun(c.env.state(), c.env.caller, id)), number);
+    return listedRun(c.env.state(), granted(c.env.command({ type: "SIGNAL", id, number, signal })));
+  },
+  "POST /runs/:id/requeue": (c) => {
+    const [id, number] = [pathParameter(c, "id"), parametersOf(c, { instance }).instance];
+    return listedRun(c.env.state(), granted(c.env.command({ type: "REQUEUE", id, number })));
+  },
   "POST /runs/:id/kill": (c) => {
     const run = granted(c.env.command({ type: "KILL", id: pathParameter(c, "id") }));
     return listedRun(c.env.state(), run);
@@ -109,12 +131,30 @@ export const runs: BuiltIn<RunsKinds> = {
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,
     notFound:
-      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/ID[/instances], or POST /runs/ID/kill or /retry.",
+      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/ID[/instances], or POST /runs/ID/kill, /retry, /requeue or /signal.",
     servesHead: true,
     masterFailed: ({ status, message }) =>
       new Refused(status === 403 ? 403 : 503, `Could not list the agents: ${message}`),
   }),
 };
+
+/** An older agent would drop the signal without a word. A run with `signal` never lands on one. */
+async function requireSignals(
+  visit: Visit<RunsKinds>,
+  run: RunRow,
+  number: number | undefined,
+): Promise<void> {
+  if (run.needs.abilities?.includes("signals")) return;
+  const used = new Set(
+    runningInstances(visit.state(), run, number).map((it) => it.launch?.site.agentId),
+  );
+  const { machines } = await surveyMachines(visit.operator, {
+    limit: AGENTS_READ,
+    wantsDetails: false,
+  });
+  const old = machines.find(({ id, lacks }) => used.has(id) && lacks?.includes("signals"));
+  if (old) refuse(409, `Agent ${old.hostname} is ${lackOf({ lacks_signals: true }, ["signals"])}.`);
+}
 
 function definitionOf({ caller }: Visit<RunsKinds>, document: unknown): RunDefinition {
   const definition = valid(parseRun(document));

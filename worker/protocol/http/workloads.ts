@@ -243,6 +243,10 @@ export interface RunRoutes {
   "GET /runs/:id/instances": { query: runs.InstanceFilter; response: runs.InstancePage };
   /** Queue the failed and killed instances of a run that has ended again */
   "POST /runs/:id/retry": { response: runs.ListedRun };
+  /** Send a signal, such as USR1, to the main process of a run's running tasks */
+  "POST /runs/:id/signal": { query: runs.SignalChoice; response: runs.ListedRun };
+  /** Stop a run's running instances, and queue them again without using a retry */
+  "POST /runs/:id/requeue": { query: runs.InstanceChoice; response: runs.ListedRun };
   /** Kill a run */
   "POST /runs/:id/kill": { response: runs.ListedRun };
   /** Kill one instance of a run */

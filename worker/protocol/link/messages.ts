@@ -22,6 +22,7 @@ export interface RegisterRequest {
   readonly resolves_secrets?: boolean;
   readonly runs_several_checks?: boolean;
   readonly runs_launcher?: boolean;
+  readonly sends_signals?: boolean;
   readonly enforces_strict_isolation?: boolean;
   readonly limits?: checks.AgentLimits;
   readonly platform?: string;
@@ -172,6 +173,7 @@ export interface CommandKillTask {
   readonly task_id: mesos.TaskID;
   readonly kill_policy?: mesos.KillPolicy;
   readonly run_number: bigint;
+  readonly is_preemption?: boolean;
 }
 
 /** `rimrock.link.Command.Acknowledge` */

@@ -136,6 +136,7 @@ export interface AgentLimits {
   readonly lacks_blobs?: boolean;
   readonly lacks_strict_isolation?: boolean;
   readonly lacks_launcher?: boolean;
+  readonly lacks_signals?: boolean;
   readonly networks?: readonly AgentNetwork[];
 }
 

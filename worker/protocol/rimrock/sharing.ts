@@ -67,6 +67,8 @@ export interface TaskTerms {
   readonly budget?: string;
   readonly restart?: checks.RestartPolicy;
   readonly limit_grace_seconds?: number;
+  readonly warning_signal?: string;
+  readonly warning_seconds?: number;
   readonly author?: string;
   readonly shared_volumes?: readonly SharedVolume[];
   readonly backup?: BackupTerms;

@@ -19,7 +19,7 @@ import { readFileFlags } from "../../toolkit/files/local-files.ts";
 import { parseEach } from "../../toolkit/parse.ts";
 import { deviceFields, imageOf, pairs, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
 import { runSecrets } from "../../toolkit/run-secrets.ts";
-import { attemptSettings, queueFlags, queueSettings } from "../run/queue-flags.ts";
+import { attemptSettings, batchSettings, queueFlags } from "../run/queue-flags.ts";
 
 type Fields = Omit<JobDefinition, "name">;
 
@@ -101,7 +101,7 @@ export async function definitionOf(
   if (values.when && after.length === 0) failUsage("--when needs --after");
   const [from, to] = hours?.split(/-(.*)/) ?? [];
   const parameters = values.param.map((text) => text.split(/=(.*)/s));
-  const queued = await queueSettings({ ...values, array: undefined, network: [] }, context);
+  const queued = await batchSettings({ ...values, array: undefined }, context);
   const { instances, each, parallel, priority, requeue, maxFailedInstances } = queued;
   return {
     instances: each ? undefined : instances,

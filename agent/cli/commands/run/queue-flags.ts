@@ -2,14 +2,22 @@
 
 import { buffer } from "node:stream/consumers";
 import {
+  type Dependency,
+  dependencyOutcomes,
   PRIORITY_MAX,
   RUN_INSTANCES_MAX,
   RUN_PARAMETER_BYTES,
   RUN_PARAMETERS_BYTES,
   RUN_RETRIES_MAX,
   type RunSettings,
+  type Warning,
 } from "../../../../worker/protocol/runs.ts";
 import type { Network } from "../../../../worker/protocol/services/task-fields.ts";
+import {
+  TASK_SIGNALS,
+  taskSignalOf,
+  WARNING_SECONDS,
+} from "../../../../worker/protocol/signals.ts";
 import { formatBytes, formatNumber } from "../../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { decodeText, readTextFile } from "../../../options/text-files.ts";
@@ -90,6 +98,23 @@ export const queueFlags = {
     kind: "switch",
     help: "start an instance again only by --retries, and never after a preemption",
   },
+  "requeue-exit-code": {
+    kind: "integer",
+    placeholder: "N",
+    help: "queue an attempt that exits with N again, without using a retry",
+    minimum: 1,
+    maximum: 255,
+  },
+  signal: {
+    kind: "text",
+    placeholder: "NAME[@SECONDS]",
+    help: `send this signal so long before --limit (default: ${WARNING_SECONDS}), and when preempted`,
+  },
+  after: {
+    kind: "texts",
+    placeholder: "RUN[:OUTCOME]",
+    help: "start after this run (ID or number) ends with success (default), failure or any",
+  },
   network: {
     kind: "texts",
     placeholder: "NAME",
@@ -100,6 +125,20 @@ export const queueFlags = {
 /** A field is undefined unless its flag was given. */
 export async function queueSettings(
   values: FlagValues<typeof queueFlags>,
+  context: CommandContext,
+): Promise<RunSettings> {
+  return {
+    ...(await batchSettings(values, context)),
+    networks: values.network.length === 0 ? undefined : values.network.map(networkOf),
+    requeueExitCode: values["requeue-exit-code"],
+    signal: values.signal === undefined ? undefined : warningOf(values.signal),
+    after: values.after.length === 0 ? undefined : values.after.map(dependencyOf),
+  };
+}
+
+/** The settings that jobs have too. */
+export async function batchSettings(
+  values: Omit<FlagValues<typeof queueFlags>, "network" | "requeue-exit-code" | "signal" | "after">,
   context: CommandContext,
 ): Promise<RunSettings> {
   const { array, parallel, priority, limit, retries } = values;
@@ -121,7 +160,6 @@ export async function queueSettings(
     maxFailedInstances: values["max-failed"],
     timeLimitSeconds: limit && limit / 1_000,
     requeue: values["no-requeue"] ? false : undefined,
-    networks: values.network.length === 0 ? undefined : values.network.map(networkOf),
   };
 }
 
@@ -134,6 +172,22 @@ export function attemptSettings(
     unreachableSeconds: unreachable && unreachable / 1_000,
     taskKillGracePeriodSeconds: grace && grace / 1_000,
   };
+}
+
+function warningOf(text: string): Warning {
+  const [, given = "", seconds] = /^([^@]*)(?:@(\d+)s?)?$/.exec(text) ?? [];
+  const name = taskSignalOf(given);
+  if (name) return { name, seconds: seconds === undefined ? undefined : Number(seconds) };
+  return failUsage(
+    `--signal must be NAME or NAME@SECONDS, such as USR1@90, not "${text}". The names are ${TASK_SIGNALS.join(", ")}`,
+  );
+}
+
+function dependencyOf(text: string): Dependency {
+  const [run, given = "success"] = text.split(/:(.*)/);
+  const outcome = dependencyOutcomes.find((it) => it === given);
+  if (run && outcome) return { run, outcome };
+  return failUsage(`--after must be RUN, RUN:success, RUN:failure or RUN:any, not "${text}"`);
 }
 
 function networkOf(text: string): Network {

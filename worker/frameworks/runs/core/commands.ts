@@ -14,8 +14,9 @@ import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts"
 import { isolationRefusal, needsFor } from "../../core/tenants.ts";
 import { hasFiles, idPart, needsOf, runName, secretsOf } from "../launch.ts";
 import { withNetworks } from "../networks.ts";
+import { dependenciesOf } from "./dependencies.ts";
 import { announce, endIfDone, killLaunch, stopRun } from "./endings.ts";
-import { createInstances, repeatUnsuccessful, saveInstance } from "./instances.ts";
+import { createInstances, repeatUnsuccessful, saveInstance, skipUnstarted } from "./instances.ts";
 import type { CreateRun, KillInstance, RunsKinds, RunsTurn } from "./kinds.ts";
 import { instancesIn } from "./listing.ts";
 import { countedInstances, holderOf, instanceKey, type RunRow } from "./rows.ts";
@@ -42,12 +43,14 @@ export function createRun(
         "This idempotency key was already used for a run with a different definition; use a new key.",
     });
   }
+  const waiting = dependenciesOf(state, caller, definition.after);
+  if (!waiting.ok) return waiting;
   const author = inTrace(authorOf(caller), caller.traceparent);
   const parameterBytes = each && utf8Length(each.join(""));
-  const run = { ...newRun(turn, author, definition), request, parameterBytes };
+  const run = { ...newRun(turn, author, definition), ...waiting.value, request, parameterBytes };
   const full = totalsRefusal(state, run);
   if (full !== undefined) return err({ status: 409, message: `${full}.` });
-  state.session.revive(run.role);
+  if (!run.after) state.session.revive(run.role);
   state.definitions.put(run.id, definition);
   state.archive.putParameters(run.id, each ?? []);
   state.runs.put(run);
@@ -58,7 +61,7 @@ export function createRun(
   return ok(run);
 }
 
-/** None for a gang, which states its claim before it takes offers. */
+/** None for a gang, which states its claim before it takes offers, or a run that must wait. */
 export function expectedRole(
   state: State,
   caller: Caller,
@@ -67,7 +70,8 @@ export function expectedRole(
   if (command.type !== "CREATE") return undefined;
   const { definition, request } = command;
   const isRepeated = request && state.runOfRequest(caller.value, request.key);
-  if (definition.gang || isRepeated || runRefusal(caller, definition)) return undefined;
+  if (definition.gang || definition.after || isRepeated || runRefusal(caller, definition))
+    return undefined;
   return definition.role ?? RUN_DEFAULTS.role;
 }
 
@@ -79,19 +83,20 @@ export function killRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["
     return err({ status: 403, message: `Not authorized to kill the run '${id}'.` });
   if (run.stop || run.endedMs !== undefined) return found;
   stopRun(turn, run, { state: "KILLED", message: `Killed by ${caller.value ?? "an operator"}` });
-  audit(turn, caller, "KILL_RUN", [{ subject: `run ${id}`, field: "state", after: "killed" }]);
-  return ok(turn.state.run(id));
+  audit(turn, caller, "KILL_RUN", [{ subject: `run ${run.id}`, field: "state", after: "killed" }]);
+  return ok(turn.state.run(run.id));
 }
 
 export function killInstance(
   turn: RunsTurn,
   caller: Caller,
-  { id, number }: KillInstance,
+  { id: given, number }: KillInstance,
 ): RunsKinds["reply"] {
   const { state } = turn;
-  const found = findRun(state, caller, id);
+  const found = findRun(state, caller, given);
   if (!found.ok) return found;
   const run = found.value;
+  const { id } = run;
   if (!mayChange(caller, run))
     return err({ status: 403, message: `Not authorized to kill the run '${id}'.` });
   if (number < 1 || number > run.instances)
@@ -108,9 +113,12 @@ export function killInstance(
   const [shown] = instancesIn(state, run, { after: number - 1, limit: 1 });
   if (shown?.state !== "WAITING" && shown?.state !== "RUNNING") return found;
   const row = state.instances.get(instanceKey(shown));
-  if (row === undefined)
-    return conflict(`Instance ${number} of this large array cannot be killed until it has started`);
-  if (row.launch)
+  if (row === undefined) {
+    if (!skipUnstarted(state, shown))
+      return conflict(
+        `Instance ${number} of this large array cannot be killed until it has started`,
+      );
+  } else if (row.launch)
     killLaunch(state, state.instances.put({ ...row, launch: { ...row.launch, isKilled: true } }));
   else saveInstance(state, { ...row, state: "KILLED", retryAtMs: undefined });
   // Another instance may take its place in `parallel`.
@@ -123,10 +131,11 @@ export function killInstance(
 }
 
 /** Opens an ended run again. Its instances keep their numbers, and get their retries anew. */
-export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["reply"] {
+export function retryRun(turn: RunsTurn, caller: Caller, given: string): RunsKinds["reply"] {
   const { state, nowMs } = turn;
-  const found = findRun(state, caller, id);
+  const found = findRun(state, caller, given);
   if (!found.ok) return found;
+  const { id } = found.value;
   const { endedMs, stop: _, keepsFiles, failedOn: __, obstacle: ___, ...before } = found.value;
   const definition = state.definitionOf(before);
   const forbidden = mayChange(caller, before)
@@ -142,6 +151,10 @@ export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds[
     return conflict(`Run '${id}' has no failed instances, so there is nothing to retry.`);
   if (hasFiles(definition) && !keepsFiles)
     return conflict(`The files of run '${id}' are no longer stored. Start a new run instead.`);
+  const waiting = dependenciesOf(state, caller, before.after);
+  if (!waiting.ok) return waiting;
+  const { after, unmet } = waiting.value;
+  if (unmet !== undefined) return conflict(`${unmet}. Retry that run first.`);
   // The owner's earlier token may have expired. Anybody else retries with the owner's rights.
   const isOwner = caller.value === before.owner;
   const author = isOwner ? inTrace(authorOf(caller), caller.traceparent) : before.author;
@@ -149,6 +162,8 @@ export function retryRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds[
   const run = {
     ...before,
     gangEnd: undefined,
+    after,
+    unmet,
     author,
     needs,
     deadlineMs: deadlineOf(definition, nowMs),
@@ -207,6 +222,7 @@ function newRun(
   return {
     seq: state.tables.newSeq(),
     id,
+    number: state.nextNumber,
     name,
     role: needs.role,
     user,
@@ -230,6 +246,8 @@ function newRun(
       maxFailedInstances,
       unreachableSeconds,
       taskKillGracePeriodSeconds,
+      requeueExitCode: definition.requeueExitCode,
+      labels: definition.labels,
     }),
   };
 }

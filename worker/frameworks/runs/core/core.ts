@@ -6,8 +6,9 @@
 
 import { scheduler } from "../../core/scheduler.ts";
 import { createRun, killInstance, killRun, retryRun } from "./commands.ts";
-import { killLaunch, killTasks, stopOverdue } from "./endings.ts";
+import { killLaunch, killTasks, stopOverdue, stopUnmet } from "./endings.ts";
 import { endBackoffs } from "./instances.ts";
+import { interrupt } from "./interruptions.ts";
 import type { RunsKinds } from "./kinds.ts";
 import { launchWaiting, wishesOf } from "./offers.ts";
 import { State } from "./state.ts";
@@ -16,11 +17,12 @@ import { applyUpdate, askAboutUnreachable } from "./updates.ts";
 
 export const runsCore = scheduler<RunsKinds>({
   load: (stored) => new State(stored),
-  dueTimes: ({ deadlines, questions, retryTimes, waitEnds, archive }) => [
+  dueTimes: ({ deadlines, questions, retryTimes, waitEnds, unmet, archive }) => [
     deadlines.nextDueMs(),
     questions.nextDueMs(),
     retryTimes.nextDueMs(),
     waitEnds.nextDueMs(),
+    unmet.nextDueMs(),
     archive.needsSweep ? 0 : undefined,
   ],
   demand: ({ roles }) => ({
@@ -36,18 +38,21 @@ export const runsCore = scheduler<RunsKinds>({
   onCommand(turn, caller, command) {
     if (command.type === "CREATE") return createRun(turn, caller, command);
     if (command.type === "KILL_INSTANCE") return killInstance(turn, caller, command);
+    if (command.type === "SIGNAL" || command.type === "REQUEUE")
+      return interrupt(turn, caller, command);
     return (command.type === "KILL" ? killRun : retryRun)(turn, caller, command.id);
   },
   onTimer(turn) {
     askAboutUnreachable(turn);
     endBackoffs(turn);
     endWaits(turn);
+    stopUnmet(turn);
     turn.state.archive.sweep();
   },
   onRestart(turn) {
     for (const run of turn.state.runs.values()) if (run.stop || run.gangEnd) killTasks(turn, run);
     for (const it of turn.state.instances.rows())
-      if (it.launch?.isKilled) killLaunch(turn.state, it);
+      if (it.launch?.isKilled ?? it.launch?.isRequeued) killLaunch(turn.state, it);
   },
   onUpdate: applyUpdate,
   usesOffers: "LAST",

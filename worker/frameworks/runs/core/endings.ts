@@ -5,6 +5,7 @@ import { formatSpan } from "../../../std/readable.ts";
 import { tooManyFailures } from "../../core/attempts.ts";
 import type { Announcement } from "../../core/contract.ts";
 import { hasFiles, withoutContents } from "../launch.ts";
+import { releaseDependents } from "./dependencies.ts";
 import { extendWait, saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { unreachableOf } from "./outlook.ts";
@@ -14,6 +15,7 @@ import type { State } from "./state.ts";
 
 /** Ended runs that are kept. Their tasks stay in the cluster's history. */
 export const ENDED_MAX = { runs: 1_000, tasks: 10_000 };
+const UNMET_PER_STEP = 100;
 
 export function stopOverdue(turn: RunsTurn): void {
   for (;;) {
@@ -22,6 +24,15 @@ export function stopOverdue(turn: RunsTurn): void {
     const run = turn.state.run(id);
     const span = formatSpan(Math.ceil((turn.state.definitionOf(run).timeoutSeconds ?? 0) * 1_000));
     stopRun(turn, run, { state: "TIMED_OUT", message: `Exceeded the time limit of ${span}` });
+  }
+}
+
+/** Each stop may make further runs due, so a long chain takes several steps. */
+export function stopUnmet(turn: RunsTurn): void {
+  for (let left = UNMET_PER_STEP; left > 0; left--) {
+    const run = turn.state.runs.get(turn.state.unmet.takeDue(turn.nowMs) ?? "");
+    if (run?.unmet === undefined) return;
+    stopRun(turn, run, { state: "KILLED", message: run.unmet });
   }
 }
 
@@ -66,6 +77,7 @@ export function endIfDone(turn: RunsTurn, before: RunRow): void {
   const run = state.runs.put({ ...before, endedMs: turn.nowMs, ...(keepsFiles && { keepsFiles }) });
   if (!keepsFiles) state.definitions.put(run.id, withoutContents(definition));
   const { state: outcome, message = "" } = listedRun(state, run);
+  releaseDependents(state, run, outcome);
   const badEnd = outcome === "KILLED" ? "run.killed" : "run.failed";
   announce(turn, run, { type: outcome === "FINISHED" ? "run.finished" : badEnd, message });
 }
@@ -105,7 +117,7 @@ function forget(state: State, run: RunRow): void {
   for (const instance of state.instancesOf(run)) state.instances.delete(instanceKey(instance));
   state.arrays.delete(run.id);
   state.archive.forget(run.id);
-  state.runs.delete(run.id);
+  state.deleteRun(run);
   state.definitions.delete(run.id);
 }
 

@@ -13,7 +13,7 @@ import { neverArrived } from "../../core/launches.ts";
 import { killTasks } from "./endings.ts";
 import { extendWait, noteFailure, repeated } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { causeOfAbsence, isStopping } from "./outlook.ts";
+import { isStopping } from "./outlook.ts";
 import {
   causeOfTask,
   type GangEnd,
@@ -107,11 +107,12 @@ function endOf(run: RunRow, member: InstanceRow, task: TaskEntry): GangEnd | und
   }
   const cause = causeOfTask(task);
   if (cause === "PREEMPTED") return end(cause, "was preempted");
+  if (cause === "REQUEUED") return end(cause, "was requeued");
   if (cause === "DRAINED") return end(cause, "was stopped because its agent was drained");
   if (cause === "NOT_STARTED") return end(cause, "could not be started");
   if (LOST.has(task.state) && taskOf(member).state === "TASK_STAGING")
     return end("FALSE_START", "could not be started");
-  if (task.isAbandoned) return end(causeOfAbsence(run), "became unreachable");
+  if (task.isAbandoned) return end("UNREACHABLE", "became unreachable");
   return end(cause, cause === "KILLED" ? "was killed" : "failed");
 }
 
@@ -119,8 +120,7 @@ function endOf(run: RunRow, member: InstanceRow, task: TaskEntry): GangEnd | und
 function overrules({ cause }: GangEnd, known: GangEnd | undefined): boolean {
   if (known === undefined) return true;
   return (
-    known.cause === "FAILED" &&
-    ["PREEMPTED", "DRAINED", "FALSE_START", "NOT_STARTED"].includes(cause)
+    known.cause === "FAILED" && !["FINISHED", "FAILED", "TIME_LIMIT", "KILLED"].includes(cause)
   );
 }
 
@@ -152,7 +152,7 @@ function repeatIfAllowed(turn: RunsTurn, run: RunRow): void {
   const action = actionAfter("gang", gangEnd.cause, run, { ...culprit, mayHaveRun });
   if (action === "END") return;
   state.runs.put({ ...run, gangEnd: undefined });
-  for (const member of members) state.instances.put(repeated(turn, member, action));
+  for (const member of members) state.instances.put(repeated(turn, member, action, gangEnd.cause));
   // All members fail if one has no tunnel, and the first of them need not be that one.
   const cutOff = members.find((it) =>
     gangEnd.message.includes(`(${launchOf(it).site.hostname} has no WireGuard`),

@@ -6,7 +6,8 @@
 import { shareOf } from "../../../api/totals.ts";
 import { withFailure } from "../../../sdk/placement/failures.ts";
 import { defined } from "../../../std/assert.ts";
-import { type Action, retryDelayMs } from "../../core/attempts.ts";
+import { least } from "../../../std/least.ts";
+import { type Action, type Cause, retryDelayMs } from "../../core/attempts.ts";
 import type { RunsTurn } from "./kinds.ts";
 import {
   type ArrayRow,
@@ -22,6 +23,10 @@ import type { State } from "./state.ts";
 
 /** A larger run is stored as an array, unless it is a gang. */
 const ROWS_AT_CREATION_MAX = 100;
+/** The array's row lists them, and is written with each launch. */
+const SKIPPED_MAX = 1_000;
+/** Limits the cost of a command that asks for another attempt as soon as it starts. */
+const REQUEUE_DELAY_MS = 5_000;
 
 export function createInstances(state: State, run: RunRow): void {
   const runId = run.id;
@@ -80,14 +85,40 @@ function takeRepeated(state: State, array: ArrayRow): Instance | undefined {
 }
 
 function takeUnstarted(state: State, run: RunRow, array: ArrayRow): Instance | undefined {
-  if (array.started === run.instances) return undefined;
-  return unstarted(run.id, state.arrays.put({ ...array, started: array.started + 1 }).started);
+  const { skipped = [] } = array;
+  let started = array.started + 1;
+  while (skipped.includes(started)) started++;
+  if (started > run.instances) return undefined;
+  const rest = array.skipped && { skipped: skipped.filter((number) => number > started) };
+  state.arrays.put({ ...array, started, ...rest });
+  return unstarted(run.id, started);
+}
+
+/** Kills an instance of an array that has no row. False if that is not possible. */
+export function skipUnstarted(state: State, { runId, number }: Instance): boolean {
+  const array = defined(state.arrays.get(runId), "only an array has instances without rows");
+  const { started, skipped = [], ended } = array;
+  if (number <= started || skipped.includes(number) || skipped.length >= SKIPPED_MAX) return false;
+  state.archive.putResult({ ...unstarted(runId, number), state: "KILLED" });
+  const KILLED = ended.KILLED + 1;
+  state.arrays.put({ ...array, skipped: [...skipped, number], ended: { ...ended, KILLED } });
+  return true;
+}
+
+export function earlierAttempts(instance: Instance): number {
+  return instance.earlierAttempts ?? instance.earlierLaunches ?? 0;
 }
 
 /** Archives the attempt that has ended, and returns the instance as pending. */
 export function requeued<Given extends Instance>(state: State, instance: Given): Given {
   if (instance.launch) state.archive.addAttempt(instance, instance.launch);
-  return { ...instance, state: "WAITING", launch: undefined, earlierLaunches: instance.launches };
+  return {
+    ...instance,
+    state: "WAITING",
+    launch: undefined,
+    earlierLaunches: instance.launches,
+    earlierAttempts: earlierAttempts(instance) + (instance.launch ? 1 : 0),
+  };
 }
 
 /** Like `requeued`, but counts the attempt, and delays a retry. */
@@ -95,8 +126,10 @@ export function repeated(
   { state, nowMs }: RunsTurn,
   instance: InstanceRow,
   action: Exclude<Action, "END">,
+  cause?: Cause,
 ): InstanceRow {
   const next = requeued(state, instance);
+  if (cause === "REQUEUED") return { ...next, retryAtMs: nowMs + REQUEUE_DELAY_MS };
   if (action === "REQUEUE") return next;
   if (action === "RELOCATE") return { ...next, losses: (instance.losses ?? 0) + 1 };
   const retriesUsed = (instance.retriesUsed ?? 0) + 1;
@@ -129,6 +162,7 @@ export function saveInstance(state: State, row: InstanceRow): void {
   state.instances.delete(instanceKey(row));
   state.arrays.put({
     ...array,
+    startedMs: least([array.startedMs, row.launch?.tasks[0]?.startedMs]),
     ended: { ...array.ended, [row.state]: array.ended[row.state] + 1 },
   });
 }

@@ -1,6 +1,7 @@
 /** What the core of runs takes and gives. */
 
 import type { RunDefinition } from "../../../protocol/runs.ts";
+import type { TaskSignal } from "../../../protocol/signals.ts";
 import type { Result } from "../../../std/result.ts";
 import type { Turn } from "../../core/turn.ts";
 import type { RunRow } from "./rows.ts";
@@ -19,6 +20,12 @@ export interface KillInstance {
   readonly number: number;
 }
 
+/** For the running instances, or only for that of `number`. */
+export type Interruption = { readonly id: string; readonly number?: number | undefined } & (
+  | { readonly type: "REQUEUE" }
+  | { readonly type: "SIGNAL"; readonly signal: TaskSignal }
+);
+
 export interface RunRefusal {
   readonly status: 403 | 404 | 409;
   readonly message: string;
@@ -29,6 +36,7 @@ export interface RunsKinds {
   readonly command:
     | CreateRun
     | KillInstance
+    | Interruption
     | { readonly type: "KILL" | "RETRY"; readonly id: string };
   readonly reply: Result<RunRow, RunRefusal>;
   readonly notice: never;

@@ -37,8 +37,11 @@ export function instancesIn(state: State, run: RunRow, range: Range): readonly I
   }
   if (wanted === undefined) {
     const first = Math.max(after, array.started) + 1;
-    for (let number = first; number < first + limit && number <= run.instances; number++)
+    const skipped = new Set(array.skipped);
+    for (let number = first; number < first + limit && number <= run.instances; number++) {
+      if (skipped.has(number)) continue;
       found.push({ ...unstarted(run.id, number), state: run.stop ? "KILLED" : "WAITING" });
+    }
   }
   return found.sort((a, b) => a.number - b.number).slice(0, limit);
 }

@@ -1,4 +1,4 @@
-/** Launches waiting instances, in each role by priority and then by age. */
+/** Launches waiting instances, in each role in the order of `turns.ts`. */
 
 import { GRACE_SECONDS } from "../../../protocol/batch.ts";
 import { runClaimId } from "../../../protocol/run-tasks.ts";
@@ -13,9 +13,9 @@ import type { Pending } from "../../core/pending.ts";
 import { type LaunchRequest, launchQueue } from "../../core/queue.ts";
 import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
-import { launchableCount, takePending } from "./instances.ts";
+import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { inQueueOrder, type RunRow } from "./rows.ts";
+import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 import { takeOverdue } from "./unreachable.ts";
 
@@ -43,7 +43,7 @@ function queueOf(state: State, roles: readonly string[]): readonly RunRow[] {
   const waitingIn = (role: string) =>
     Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
   return roles
-    .flatMap((role) => waitingIn(role).sort(inQueueOrder))
+    .flatMap((role) => state.turns.inOrder(waitingIn(role), state.session.claims))
     .filter(({ id, gang }) => !gang || !state.orphans.holdUp(id));
 }
 
@@ -87,7 +87,8 @@ function requestOf(turn: RunsTurn, run: RunRow): LaunchRequest | undefined {
       const launches = instance.launches + 1;
       const leftMs = run.deadlineMs === undefined ? undefined : run.deadlineMs - nowMs;
       const parameter = run.parameterBytes === undefined ? undefined : parameterOf(instance.number);
-      const attempt = { ...instance, launches, frameworkId, leftMs, parameter };
+      const counts = { launches, runNumber: run.number, attempt: earlierAttempts(instance) + 1 };
+      const attempt = { ...instance, ...counts, frameworkId, leftMs, parameter };
       const launched = launchOf(members?.definitionOf(index) ?? definition, placement, attempt);
       const operation = members?.operationOf(index, launched.operation) ?? launched.operation;
       const tasks = launched.taskIds.map((id) => ({ id, state: "TASK_STAGING" as const }));

@@ -1,15 +1,10 @@
 /** What will become of a run's unreachable instances. */
 
 import type { UnreachableAttempt } from "../../../protocol/batch.ts";
-import { type Action, actionAfter, type Cause } from "../../core/attempts.ts";
+import { type Action, actionAfter } from "../../core/attempts.ts";
 import { type Outlook, shownAbsence, waitEndMs } from "../../core/unreachable.ts";
 import { type Instance, type RunRow, waitSecondsOf } from "./rows.ts";
 import type { State } from "./state.ts";
-
-/** A gang that has not asked for another attempt waits only so that a short outage is harmless. */
-export function causeOfAbsence({ unreachableSeconds, retries }: RunRow): Cause {
-  return unreachableSeconds !== undefined || retries ? "UNREACHABLE" : "LOST";
-}
 
 export function isStopping(run: RunRow, { launch }: Instance): boolean {
   return (run.stop ?? run.gangEnd ?? launch?.isKilled) !== undefined;
@@ -18,7 +13,7 @@ export function isStopping(run: RunRow, { launch }: Instance): boolean {
 export function actionAfterAbsence(run: RunRow, instance: Instance): Action {
   if (isStopping(run, instance)) return "END";
   const history = { ...instance, mayHaveRun: true };
-  return actionAfter(run.gang ? "gang" : "run", causeOfAbsence(run), run, history);
+  return actionAfter(run.gang ? "gang" : "run", "UNREACHABLE", run, history);
 }
 
 /** Describes the first unreachable instance, if there is one. */

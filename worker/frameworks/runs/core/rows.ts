@@ -4,6 +4,7 @@ import { isTenant } from "../../../api/identity.ts";
 import type { Holder } from "../../../api/totals.ts";
 import { UNREACHABLE_SECONDS } from "../../../protocol/batch.ts";
 import {
+  type Dependency,
   type InstanceState,
   type LaunchedTask,
   RUN_DEFAULTS,
@@ -37,11 +38,18 @@ type QueueSettings = Pick<
   | "maxFailedInstances"
   | "unreachableSeconds"
   | "taskKillGracePeriodSeconds"
+  | "requeueExitCode"
+  | "labels"
 >;
 
 export interface RunRow extends Row, Owned, QueueSettings {
   readonly id: string;
+  readonly number?: number;
   readonly name: string;
+  /** The dependencies that are not met yet, by ID. Never empty. */
+  readonly after?: readonly Dependency[] | undefined;
+  /** Why one of them can no longer be met. A timer then stops the run. */
+  readonly unmet?: string | undefined;
   /** The client's key, and a digest of the definition that came with it. */
   readonly request?: { readonly key: string; readonly digest: string };
   readonly author: Author;
@@ -85,6 +93,10 @@ export interface ArrayRow extends Row {
   readonly runId: string;
   /** The instances with higher numbers have never been launched. */
   readonly started: number;
+  /** Those of the higher numbers that were killed singly. They count as results. */
+  readonly skipped?: readonly number[];
+  /** When the first instance started. */
+  readonly startedMs?: number | undefined;
   /** The results in the archive. */
   readonly ended: Readonly<Record<"FINISHED" | "FAILED" | "KILLED", number>>;
   /** After a retry: how many of those results, all beyond the number `after`, are pending again. */
@@ -101,6 +113,8 @@ export interface Instance {
   readonly launches: number;
   /** How many of them belong to earlier attempts. */
   readonly earlierLaunches?: number;
+  /** How many attempts came before this one. Earlier releases did not count them. */
+  readonly earlierAttempts?: number;
   readonly retriesUsed?: number;
   /** Attempts that were repeated for free because of a machine. */
   readonly losses?: number;
@@ -124,6 +138,8 @@ export interface Launch {
   readonly absence?: Absence;
   /** A person has killed this instance alone. */
   readonly isKilled?: true;
+  /** A person has asked to stop this attempt and start another. */
+  readonly isRequeued?: true;
 }
 
 export interface TaskEntry
@@ -132,6 +148,7 @@ export interface TaskEntry
   readonly state: mesos.TaskState;
   readonly message?: string;
   readonly reason?: LaunchedTask["reason"];
+  readonly startedMs?: number | undefined;
   readonly endedMs?: number;
   /** Given up while its agent was unreachable. */
   readonly isAbandoned?: true;
@@ -153,7 +170,7 @@ export function hasFailed(task: TaskEntry): boolean {
 }
 
 export function causeOfTask({ state, message, reason, isDrained }: TaskEntry): Cause {
-  if (reason === "PREEMPTED" || reason === "TIME_LIMIT") return reason;
+  if (reason !== undefined && reason !== "GANG_ENDED") return reason;
   return isDrained ? "DRAINED" : causeOf({ state, message });
 }
 
@@ -161,7 +178,7 @@ export function causeOfTask({ state, message, reason, isDrained }: TaskEntry): C
 export function causeOfLaunch({ tasks }: Launch): Cause {
   const causes = tasks.map(causeOfTask);
   return (
-    causes.find((cause) => cause === "PREEMPTED") ??
+    causes.find((cause) => cause === "PREEMPTED" || cause === "REQUEUED") ??
     causes.find((cause) => cause !== "FINISHED" && cause !== "KILLED") ??
     (causes.includes("KILLED") ? "KILLED" : "FINISHED")
   );
@@ -187,9 +204,4 @@ export function tasksPerInstance({ tasks, instances }: RunRow): number {
 export function holderOf({ owner, author, role }: RunRow): Holder {
   if (role === RUN_DEFAULTS.role || (owner !== undefined && isTenant(author))) return owner;
   return `${owner ?? "anonymous"} in the role ${role}`;
-}
-
-/** Within a role: by priority, then by age. */
-export function inQueueOrder(a: RunRow, b: RunRow): number {
-  return (b.priority ?? 0) - (a.priority ?? 0) || a.seq - b.seq;
 }

@@ -14,6 +14,7 @@ import type {
   RunState,
 } from "../../../protocol/runs.ts";
 import { cutText } from "../../../std/cut-text.ts";
+import { least } from "../../../std/least.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { exitCodeOf } from "../../core/launches.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
@@ -35,7 +36,7 @@ const FAILURES_READ = 3;
 const REPEATED_SHOWN = 20;
 
 export function findRun(state: State, caller: Identity, id: string): Result<RunRow, RunRefusal> {
-  const run = state.runs.get(id);
+  const run = state.find(id);
   if (run !== undefined && maySee(caller, run)) return ok(run);
   const missing = `There is no detached run '${cutText(id, QUOTED_LENGTH)}'.`;
   return err({ status: 404, message: `${missing} List them with: rimrock runs list --all` });
@@ -43,8 +44,9 @@ export function findRun(state: State, caller: Identity, id: string): Result<RunR
 
 export function listRuns(state: State, caller: Identity, filter: RunFilter): RunPage {
   const { limit = PAGE_LENGTH, cursor = Infinity } = filter;
+  const named = state.find(filter.run ?? "");
   const matching = state.runs.rows().filter((run) => {
-    if (filter.run !== undefined && filter.run !== run.id && filter.run !== run.name) return false;
+    if (filter.run !== undefined && run !== named && filter.run !== run.name) return false;
     if (!maySee(caller, run)) return false;
     if (filter.state === "stuck") return unreachableOf(state, run)?.command !== undefined;
     if (filter.state === "live") return run.endedMs === undefined;
@@ -61,18 +63,23 @@ export function listRuns(state: State, caller: Identity, filter: RunFilter): Run
 
 export function listedRun(state: State, run: RunRow): ListedRun {
   const { id, name, role, owner, instances, createdMs, deadlineMs, endedMs } = run;
-  const time = (ms: number) => new Date(ms).toISOString();
   return {
     id,
+    number: run.number,
     name,
     state: stateOf(state, run),
     role,
     owner,
+    user: run.user,
+    labels: run.labels,
+    timeLimitSeconds: run.timeLimitSeconds,
+    after: run.stop ? undefined : run.after?.map((it) => it.run),
     instances,
     counts: { ...state.countsOf(run) },
-    created: time(createdMs),
-    deadline: deadlineMs === undefined ? undefined : time(deadlineMs),
-    ended: endedMs === undefined ? undefined : time(endedMs),
+    created: new Date(createdMs).toISOString(),
+    started: timeOf(startedMsOf(state, run)),
+    deadline: timeOf(deadlineMs),
+    ended: timeOf(endedMs),
     message: run.stop?.message ?? firstFailure(state, run),
     priority: run.priority || undefined,
     gang: run.gang,
@@ -153,16 +160,26 @@ function frameworkIdOf(state: State, instances: readonly Instance[]): string | u
 }
 
 function tasksOf(instance: number, { site, tasks }: Launch): readonly LaunchedTask[] {
-  return tasks.map(({ isAbandoned: _, isDrained: __, endedMs, ...task }) => ({
+  return tasks.map(({ isAbandoned: _, isDrained: __, startedMs, endedMs, ...task }) => ({
     ...task,
     instance,
     agent: { id: site.agentId, hostname: site.hostname },
     exitCode: exitCodeOf(task),
-    ended: endedMs === undefined ? undefined : new Date(endedMs).toISOString(),
+    started: timeOf(startedMs),
+    ended: timeOf(endedMs),
   }));
 }
 
-function stateOf(state: State, run: RunRow): RunState {
+function timeOf(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : new Date(ms).toISOString();
+}
+
+function startedMsOf(state: State, run: RunRow): number | undefined {
+  const starts = state.instancesOf(run).map(({ launch }) => launch?.tasks[0]?.startedMs);
+  return least([state.arrays.get(run.id)?.startedMs, ...starts]);
+}
+
+export function stateOf(state: State, run: RunRow): RunState {
   if (run.stop) return run.endedMs === undefined ? "KILLING" : run.stop.state;
   const counts = state.countsOf(run);
   const states = ["WAITING", "RUNNING", "FAILED", "KILLED"] as const;

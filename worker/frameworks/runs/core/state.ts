@@ -4,7 +4,7 @@ import { principalOfBuiltIn } from "../../../api/built-ins.ts";
 import { type Holder, Holdings, type Usage } from "../../../api/totals.ts";
 import type { InstanceState, RunDefinition } from "../../../protocol/runs.ts";
 import { defined } from "../../../std/assert.ts";
-import type { Table } from "../../../std/table.ts";
+import type { Row, Table } from "../../../std/table.ts";
 import { TimerQueue } from "../../../std/timer-queue.ts";
 import type { ColdTable, Stored } from "../../core/contract.ts";
 import { RoleTally } from "../../core/role-tally.ts";
@@ -24,8 +24,14 @@ import {
   tasksPerInstance,
   waitSecondsOf,
 } from "./rows.ts";
+import { Turns } from "./turns.ts";
 
 type Counts = Record<InstanceState, number>;
+
+/** The highest number of a run, stored only once that run is forgotten. */
+interface NumberRow extends Row {
+  readonly last: number;
+}
 
 const NONE: Readonly<Counts> = { WAITING: 0, RUNNING: 0, FINISHED: 0, FAILED: 0, KILLED: 0 };
 
@@ -49,6 +55,11 @@ export class State {
   readonly delayed = new SetIndex();
   readonly absent = new SetIndex();
   readonly overdue = new SetIndex();
+  /** By the ID of a run, the live runs that wait for it. */
+  readonly dependents = new SetIndex();
+  /** The IDs of the runs to stop for an unmet dependency. All are due at once. */
+  readonly unmet = new TimerQueue<string>();
+  readonly turns = new Turns();
   readonly live = new Holdings();
   readonly liveRoles = new RoleTally("runRoles");
   readonly ended = new Holdings();
@@ -59,6 +70,9 @@ export class State {
   readonly #rows = new Map<string, { readonly counts: Counts; readonly numbers: Set<number> }>();
   readonly #instanceKeyOfTask = new Map<string, string>();
   readonly #runOfRequest = new Map<string, RunRow>();
+  readonly #idOfNumber = new Map<string, string>();
+  readonly #numbers: Table<NumberRow>;
+  #lastNumber: number;
   readonly #isLoaded: boolean = false;
 
   constructor(stored: Stored) {
@@ -67,6 +81,8 @@ export class State {
     this.definitions = stored.cold("definition");
     this.archive = new Archive(this.tables, stored);
     this.orphans = new Orphans(this.tables, this.session);
+    this.#numbers = this.tables.open<NumberRow>("number", () => "number");
+    this.#lastNumber = this.#numbers.get("number")?.last ?? 0;
     this.arrays = this.tables.open<ArrayRow>("array", ({ runId }) => runId, [
       (id, _, after) => {
         // While loading, the runs follow later.
@@ -77,6 +93,8 @@ export class State {
       dueTimes(this.deadlines, (run) =>
         run.stop || run.endedMs !== undefined ? undefined : run.deadlineMs,
       ),
+      dueTimes(this.unmet, (run) => (run.unmet && !run.stop ? 0 : undefined)),
+      this.dependents.follower(({ after = [], stop }) => (stop ? [] : after.map((it) => it.run))),
       (_, before, after) => this.#followRun(before, after),
     ]);
     this.instances = this.tables.open<InstanceRow>("instance", instanceKey, [
@@ -100,6 +118,20 @@ export class State {
     return defined(this.runs.get(id), `run ${id} exists`);
   }
 
+  /** IDs are never all digits. */
+  find(idOrNumber: string): RunRow | undefined {
+    return this.runs.get(this.#idOfNumber.get(idOrNumber) ?? idOrNumber);
+  }
+
+  get nextNumber(): number {
+    return this.#lastNumber + 1;
+  }
+
+  deleteRun({ id, number }: RunRow): void {
+    if (number === this.#lastNumber) this.#numbers.put({ seq: 0, last: number });
+    this.runs.delete(id);
+  }
+
   definitionOf({ id }: RunRow): RunDefinition {
     return defined(this.definitions.get(id), `run ${id} has a definition`);
   }
@@ -112,12 +144,14 @@ export class State {
     counts.FINISHED += array.ended.FINISHED;
     counts.FAILED += array.ended.FAILED - FAILED;
     counts.KILLED += array.ended.KILLED - KILLED;
-    counts[stop ? "KILLED" : "WAITING"] += instances - array.started + FAILED + KILLED;
+    const unstarted = instances - array.started - (array.skipped?.length ?? 0);
+    counts[stop ? "KILLED" : "WAITING"] += unstarted + FAILED + KILLED;
     return counts;
   }
 
   /** The pending instances that `parallel` and their backoff allow to start, and the overdue. */
   wantedCount(run: RunRow): number {
+    if (run.after) return 0;
     const { WAITING, RUNNING } = this.countsOf(run);
     const allowed = Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
     // A gang can start again only with room for every unreachable member.
@@ -165,6 +199,9 @@ export class State {
     if (before) this.#countRun(before, -1);
     if (before?.request) this.#runOfRequest.delete(requestKey(before.owner, before.request.key));
     if (after?.request) this.#runOfRequest.set(requestKey(after.owner, after.request.key), after);
+    if (before?.number && !after) this.#idOfNumber.delete(String(before.number));
+    if (after?.number) this.#idOfNumber.set(String(after.number), after.id);
+    this.#lastNumber = Math.max(this.#lastNumber, after?.number ?? 0);
     if (before && !after) this.#rows.delete(before.id);
     if (after) this.#requeue(after);
   }
@@ -174,6 +211,7 @@ export class State {
     (endedMs === undefined ? this.live : this.ended).add(holderOf(run), usageOf(run), by);
     if (endedMs !== undefined) return;
     this.liveRoles.add(owner, role, by);
+    this.turns.countRun(run, by);
     const entry = this.roles.get(role) ?? { runs: 0, waiting: new Set() };
     entry.runs += by;
     if (entry.runs === 0) this.roles.delete(role);
@@ -187,6 +225,9 @@ export class State {
     if (before) rows.counts[before.state]--;
     if (after) rows.counts[after.state]++;
     const run = this.run(runId);
+    const isRunning = after?.state === "RUNNING";
+    if (isRunning !== (before?.state === "RUNNING"))
+      this.turns.countRunning(run, isRunning ? 1 : -1);
     // An array's rows count once they exceed what it was admitted with.
     const excess = () => Math.max(0, rows.numbers.size * tasksPerInstance(run) - run.tasks);
     const excessBefore = excess();

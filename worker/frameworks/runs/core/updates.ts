@@ -5,7 +5,13 @@ import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { type Action, actionAfter, avoidsAgent, causeOf } from "../../core/attempts.ts";
-import { askAgainAtMs, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
+import {
+  askAgainAtMs,
+  exitCodeOf,
+  neverArrived,
+  storedMessage,
+  wasOvertaken,
+} from "../../core/launches.ts";
 import { announceIfStuck, endIfDone } from "./endings.ts";
 import { updateMember } from "./gangs.ts";
 import { noteFailure, repeated, saveInstance } from "./instances.ts";
@@ -76,7 +82,8 @@ function endAttempt(turn: RunsTurn, run: RunRow, instance: InstanceRow): void {
   const { state } = turn;
   const wasHeldBack = state.wantedCount(run) === 0;
   const action = actionOf(run, instance);
-  const next = action === "END" ? instance : repeated(turn, instance, action);
+  const cause = instance.launch && causeOfLaunch(instance.launch);
+  const next = action === "END" ? instance : repeated(turn, instance, action, cause);
   saveInstance(state, next);
   // An offer that was declined meanwhile may suit it.
   if (next.state === "WAITING" || (wasHeldBack && state.wantedCount(run) > 0))
@@ -110,7 +117,13 @@ function recorded(
   before: Launch,
   status: mesos.TaskStatus,
 ): InstanceRow {
-  const tasks = before.tasks.map((task) => updated(state.run(instance.runId), task, status, nowMs));
+  const run = state.run(instance.runId);
+  const tasks = before.tasks.map((task) => {
+    const after = updated(run, task, status, nowMs);
+    return after !== task && isRequeued(run, instance, after)
+      ? { ...after, reason: "REQUEUED" as const }
+      : after;
+  });
   const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE" && !isOver(task));
   // The tasks of a group return one by one, and earlier releases stored no absence.
   const absence = isAway ? (before.absence ?? { sinceMs: nowMs }) : undefined;
@@ -126,6 +139,13 @@ function recorded(
     askAtMs: isAway ? askAgainAtMs(nowMs, { hasArrived }) : undefined,
   };
   return { ...instance, state: stateOf(tasks), launch };
+}
+
+/** Whether the task has ended in order to start again. */
+function isRequeued(run: RunRow, instance: InstanceRow, task: TaskEntry): boolean {
+  if (run.stop || instance.launch?.isKilled || task.reason !== undefined) return false;
+  if (task.state === "TASK_KILLED") return instance.launch?.isRequeued === true;
+  return task.state === "TASK_FAILED" && exitCodeOf(task) === (run.requeueExitCode ?? Number.NaN);
 }
 
 /** The master responds to the kill of an unreachable task with TASK_UNREACHABLE. */
@@ -145,6 +165,7 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus, nowMs: 
     message: storedMessage(status),
     containerId: container?.value ?? task.containerId,
     parentContainerId: container?.parent?.value ?? task.parentContainerId,
+    startedMs: task.startedMs ?? (status.state === "TASK_RUNNING" ? nowMs : undefined),
     endedMs: task.endedMs ?? (isFinal(status.state) ? nowMs : undefined),
   };
   const cause = isOver(entry) ? causeOf(status) : undefined;
