@@ -39,10 +39,10 @@ export function gpuMismatch(
   found: string | undefined,
 ): string | undefined {
   if (operator === "GPU_MODEL")
-    return `${EXCLUDED} GPU model '${value}' (found ${found ?? "none"})`;
+    return `${EXCLUDED} requested GPU model '${value}' (found ${found ?? "none"})`;
   if (operator !== "GPU_MEMORY") return undefined;
   const has = found === undefined ? "none" : gpuMemoryText(Number(found));
-  return `${EXCLUDED} GPU memory of ${formatAmount("mem", Number(value))} (found ${has})`;
+  return `${EXCLUDED} requested GPU memory of ${formatAmount("mem", Number(value))} (found ${has})`;
 }
 
 export function gpuMemoryText(megabytes: number): string {
