@@ -1,4 +1,4 @@
-/** Reads the flags that describe the task of a run or a job: name, devices, image, volumes and files. */
+/** Reads the flags that describe the task of a run or a job, such as its image and files. */
 
 import { GPU_MODEL_LENGTH } from "../../../worker/protocol/claim-limits.ts";
 import type { CommonFields } from "../../../worker/protocol/common-fields.ts";

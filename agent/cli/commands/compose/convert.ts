@@ -19,8 +19,10 @@ import { networkOf } from "./network.ts";
 const REQUEST = { cpus: 0.05, mem: 64 };
 const STOP_FIRST = { minimumHealthCapacity: 0, maximumOverCapacity: 0 };
 /** In `x-rimrock`, these are fields of the definition. The others go into its block `rimrock`. */
-const DEFINITION_FIELD =
-  /^(?:role|acceptedResourceRoles|constraints|cpus|mem|disk|gpu(?:s|Model|Memory)|devices|resourceLimits|(?:health|readiness)Checks|(?:upgrade|unreachable)Strategy|backoff\w+)$/;
+const DEFINITION_FIELD = new RegExp(
+  "^(?:role|acceptedResourceRoles|constraints|cpus|mem|disk|gpu(?:s|Model|Memory)|devices|" +
+    "resourceLimits|(?:health|readiness)Checks|(?:upgrade|unreachable)Strategy|backoff\\w+)$",
+);
 
 export function groupOf(surroundings: Surroundings, report: Report): object {
   const { project } = surroundings;
