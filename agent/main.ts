@@ -19,6 +19,7 @@ import type { Isolator } from "./containerizer/isolators.ts";
 import { untilNetworksReleased } from "./containerizer/network/networked-containerizer.ts";
 import { volumeState } from "./core/operations.ts";
 import { type AgentState, newState } from "./core/state.ts";
+import { AgentDevices } from "./devices.ts";
 import { outwardAddress } from "./discovery/machine.ts";
 import { AgentDns } from "./dns/dns.ts";
 import { EndpointCopy } from "./endpoints/copy.ts";
@@ -37,8 +38,8 @@ import { PrivateNetwork } from "./private-network/private-network.ts";
 import { startRepairs } from "./repair.ts";
 import {
   agentFacts,
+  configuredInfo,
   describeAgent,
-  findGpus,
   launchParts,
   MESOS_VERSION,
   makeContainerizer,
@@ -129,10 +130,11 @@ async function prepare(given: Config): Promise<Setup> {
   let logFile: LogFile | undefined;
   const log = stderrLog({ json: given.jsonLog, copy: (line) => logFile?.append(line) });
   let config = await withFoundDocker(given, log);
-  const gpus = orRefuse(await findGpus(config, log));
   closeInheritedDescriptors();
   const work = orRefuse(await takeWorkDirectory(config.workDirectory), describeWorkDirectoryError);
   logFile = new LogFile(work.path);
+  const devices = new AgentDevices(config, work, log);
+  orRefuse(await devices.find());
   if (config.isIpDetected)
     config = { ...config, ip: await settledAddress(work.metaDirectory, outwardAddress, log) };
   const outward = new Outward({ certificates: config.certificates, keepAlive: true });
@@ -146,7 +148,7 @@ async function prepare(given: Config): Promise<Setup> {
   const projects = new PrivateNetwork({ peer, endpoints, gateway, log });
   const counters = new Counters();
   const network = { endpoints, gateway, dns, projects, peer, router };
-  return { config, work, gpus, outward, counters, log, ...network };
+  return { config, work, devices, outward, counters, log, ...network };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -156,8 +158,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const { checkpoint, rows } = orRefuse(Checkpoint.open(metaDirectory), describeCheckpointError);
   const { listener, access, tokens, endpoint } = orRefuse(await openApi(setup));
   const { port } = listener;
-  const clock = new SteadyClock(metaDirectory);
-  const isolators = workingIsolators(setup);
+  const [clock, isolators] = [new SteadyClock(metaDirectory), workingIsolators(setup)];
   const state = newState(agentFacts(setup, { port, isolators }, clock), rows);
   checkIdentity(setup, state);
   const id = rows.agent[0]?.id ?? "(new)";
@@ -212,18 +213,15 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
   startRepairs({ ...parts, submit, publisher: startPublisher(setup, state) });
+  setup.devices.watch((agentInfo) => submit({ type: "INFO_CHANGED", agentInfo }));
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
 }
 
 function checkIdentity({ config, work }: Setup, { facts }: AgentState): void {
   orRefuse(claimWorkDirectory(work.metaDirectory, thisMachine(facts.ip)));
-  // Without the router's attributes: no policy forbids adding, moving or removing a router.
-  // Without detected GPUs: one that fails must not keep the agent from recovering its tasks.
-  const { attributes } = config;
-  const hasGpus = config.resources.some(({ name }) => name === "gpus");
-  const resources = facts.agentInfo.resources?.filter(({ name }) => hasGpus || name !== "gpus");
-  const configured = { ...facts.agentInfo, attributes, resources };
+  // No policy forbids moving a router, and a failed device must not prevent the recovery of tasks.
+  const configured = configuredInfo(config, facts.agentInfo.port ?? 0);
   orRefuse(reconfigure(work.metaDirectory, configured, config.reconfigurationPolicy));
 }
 

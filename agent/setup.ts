@@ -7,6 +7,7 @@ import { UNPRIVILEGED_USER } from "../worker/protocol/isolation.ts";
 import { PRIVATE_NETWORK } from "../worker/protocol/networks.ts";
 import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
 import { routerAttributes } from "../worker/protocol/router.ts";
+import type * as mesos from "../worker/protocol/v1/mesos.ts";
 import { quantitiesOf, quantityOf } from "../worker/resources/quantities.ts";
 import { renderResources } from "../worker/resources/render.ts";
 import { ok, type Result } from "../worker/std/result.ts";
@@ -16,7 +17,7 @@ import { takePort } from "./api/port.ts";
 import { reportIsolation } from "./containerizer/cgroups/space/host-facts.ts";
 import { CGROUP_ROOT_FILE, delegatedRoot } from "./containerizer/cgroups/systemd-scope.ts";
 import { type ComposingContainerizer, composeContainerizers } from "./containerizer/composing.ts";
-import type { ContainerizerOptions, GpuDevice } from "./containerizer/containerizer.ts";
+import type { ContainerizerOptions } from "./containerizer/containerizer.ts";
 import { ignoreErrors, readIfReadable, tryFile } from "./containerizer/host/files.ts";
 import { machineFacts } from "./containerizer/images/machine.ts";
 import { platformsOf } from "./containerizer/images/platforms.ts";
@@ -33,8 +34,8 @@ import { liveRunsOf, taskInfo } from "./core/facts.ts";
 import { agentCapabilities } from "./core/registration.ts";
 import { imagesToRestart } from "./core/restarts.ts";
 import type { AgentFacts, AgentState } from "./core/state.ts";
+import type { AgentDevices } from "./devices.ts";
 import { findDocker } from "./discovery/docker.ts";
-import { discoverGpus, gpuAttributes, mixedGpusWarning } from "./discovery/gpus.ts";
 import { readMachine, withDiscovered } from "./discovery/machine.ts";
 import type { AgentDns } from "./dns/dns.ts";
 import type { EndpointCopy } from "./endpoints/copy.ts";
@@ -78,7 +79,7 @@ const BUILT_IMAGE_COLLECTION = { headroom: 0.15, everyMs: 300_000, excluded: [] 
 export interface Setup {
   readonly config: Config;
   readonly work: WorkDirectory;
-  readonly gpus: readonly GpuDevice[];
+  readonly devices: AgentDevices;
   readonly outward: Outward;
   readonly counters: Counters;
   readonly endpoints: EndpointCopy;
@@ -96,28 +97,14 @@ export async function withFoundDocker(config: Config, log: Log): Promise<Config>
   return isFound ? { ...config, containerizers: ["mesos", "docker"] } : config;
 }
 
-/** The GPUs that a containerizer can hand out. */
-export async function findGpus(config: Config, log: Log): Promise<Result<Setup["gpus"], string>> {
-  const { containerizer, containerizers, isolation, resources } = config;
-  if (containerizer !== "cgroups" && !containerizers.includes("docker")) return ok([]);
-  const { gpuDevices: chosen } = isolation;
-  const found = await discoverGpus({ program: "nvidia-smi", deviceDirectory: "/dev", chosen });
-  const isWanted =
-    chosen !== undefined ||
-    isolation.isolation?.has("gpu/nvidia") === true ||
-    resources.some(({ name }) => name === "gpus");
-  const warning = found.ok && mixedGpusWarning(found.value);
-  if (warning) log(warning);
-  // A machine may have the program, and neither a GPU nor its driver. An agent that has run before
-  // may have tasks to recover.
-  const isFirstStart = !existsSync(join(config.workDirectory, "meta", "agent-info.json"));
-  if (found.ok || (isWanted && isFirstStart)) return found;
-  log(`${found.error}; this agent is starting without GPUs`);
-  return ok([]);
-}
-
-function containerizerOptions({ config, work, gpus, log, counters }: Setup): ContainerizerOptions {
-  const machine = readMachine(config.workDirectory, gpus.length);
+function containerizerOptions({
+  config,
+  work,
+  devices,
+  log,
+  counters,
+}: Setup): ContainerizerOptions {
+  const machine = readMachine(config.workDirectory);
   const resources = withDiscovered(config.resources, machine, config.defaultRole);
   return {
     runtimeDirectory: work.runtimeDirectory,
@@ -130,7 +117,7 @@ function containerizerOptions({ config, work, gpus, log, counters }: Setup): Con
     seccomp: config.isolation.seccomp,
     users: config.isolation.users,
     disk: config.isolation.disk,
-    gpus,
+    hasGpus: devices.mayHaveGpus,
     networks: config.networks,
     docker: config.docker,
     imagePulled: (by, tookMs) => counters.imagePulls[by].add(tookMs, Date.now()),
@@ -180,6 +167,7 @@ export async function makeContainerizer(
       ...(await withDelegation(setup, containerizerOptions(setup))),
       resolvers: setup.dns.resolvers,
       projects: setup.projects,
+      devices: setup.devices.pool,
     },
     config.images.isEnabled ? images : undefined,
   );
@@ -243,31 +231,32 @@ function whyNotStrict({ config }: Setup, isolators: readonly Isolator[]): string
   return missing && `the agent needs ${missing} in --isolation`;
 }
 
+/** Without what comes and goes: the router and the detected devices. */
+export function configuredInfo(config: Config, port: number): mesos.AgentInfo {
+  const { hostname, attributes, domain, defaultRole } = config;
+  const all = withDiscovered(config.resources, readMachine(config.workDirectory), defaultRole);
+  const resources = renderResources(all, { refinedReservations: true });
+  return { hostname, port, resources, attributes, domain };
+}
+
 export function agentFacts(
   setup: Setup,
   { port, isolators }: { readonly port: number; readonly isolators: readonly Isolator[] },
   clock: SteadyClock,
 ): AgentFacts {
-  const { config, gpus, log } = setup;
+  const { config, log } = setup;
   const unable = whyNotStrict(setup, isolators);
   if (unable !== undefined)
     log(
       `if the cluster uses strict isolation, tenants' tasks will not run on this agent: ${unable}`,
     );
-  const machine = readMachine(config.workDirectory, gpus.length);
-  const resources = withDiscovered(config.resources, machine, config.defaultRole);
+  const info = configuredInfo(config, port);
+  const attributes = [
+    ...config.attributes,
+    ...(setup.router ? routerAttributes(setup.router.info) : []),
+  ];
   return {
-    agentInfo: {
-      hostname: config.hostname,
-      port,
-      resources: renderResources(resources, { refinedReservations: true }),
-      attributes: [
-        ...config.attributes,
-        ...gpuAttributes(gpus, config.attributes),
-        ...(setup.router ? routerAttributes(setup.router.info) : []),
-      ],
-      domain: config.domain,
-    },
+    agentInfo: setup.devices.describe({ ...info, attributes }),
     ip: config.ip,
     version: MESOS_VERSION,
     capabilities: agentCapabilities,

@@ -165,7 +165,7 @@ function endOf(ended: ContainerTermination): agent.ResponseWaitContainer {
       return {
         ...(ended.waitStatus !== undefined && { exit_status: ended.waitStatus }),
         state: "TASK_FAILED",
-        reason: "REASON_CONTAINER_LIMITATION_MEMORY",
+        reason: `REASON_CONTAINER_LIMITATION${ended.reason === "GPU" ? "" : "_MEMORY"}`,
         message: ended.message,
       };
     case "NOT_STARTED":

@@ -5,6 +5,7 @@ import { availableParallelism, freemem, loadavg, totalmem } from "node:os";
 import { addAgentSeries } from "../../worker/api/metrics/agent-series.ts";
 import { Exposition } from "../../worker/api/metrics/exposition.ts";
 import { quantitiesOf, quantityOf } from "../../worker/resources/quantities.ts";
+import { gpuId } from "../containerizer/devices/spec.ts";
 import { ignoreErrors } from "../containerizer/host/files.ts";
 import { customExecutor, isEnding } from "../core/facts.ts";
 import type { RunRow } from "../core/rows.ts";
@@ -51,6 +52,7 @@ export async function metricsOf(view: AgentView, nowMs: number): Promise<Metrics
     ...taskMetrics(view),
     ...systemMetrics(),
     ...diskMetrics(view),
+    ...gpuMetrics(view),
     ...(await view.router?.metrics()),
     ...counters.imagePulls.DOCKER.metrics("containerizer/docker/image_pull_ms", nowMs),
     ...counters.imagePulls.MESOS.metrics(STORE_PULLS, nowMs),
@@ -132,6 +134,20 @@ function activeStage({
   const { state } = decodeStored("mesos.v1.TaskStatus", status);
   if (state === "TASK_STARTING") return "starting";
   return state === "TASK_KILLING" ? "killing" : "running";
+}
+
+/** Leaves out what a GPU does not report. */
+function gpuMetrics({ devices }: AgentView): Record<string, number> {
+  const metrics: Record<string, number> = {};
+  for (const gpu of devices?.pool.gpus ?? []) {
+    const { model = "", failure, utilization, memory, memoryUsed } = gpu;
+    const prefix = `rimrock/gpu/${gpuId(gpu)}/${model.replaceAll("/", " ")}`;
+    metrics[`${prefix}/healthy`] = failure === undefined ? 1 : 0;
+    if (utilization !== undefined) metrics[`${prefix}/utilization`] = utilization;
+    if (memory !== undefined) metrics[`${prefix}/memory_bytes`] = memory * 2 ** 20;
+    if (memoryUsed !== undefined) metrics[`${prefix}/memory_used_bytes`] = memoryUsed * 2 ** 20;
+  }
+  return metrics;
 }
 
 function systemMetrics(): Record<string, number> {

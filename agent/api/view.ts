@@ -6,6 +6,7 @@ import type { Sight } from "../../worker/api/rights/actions.ts";
 import type { VersionFacts } from "../../worker/protocol/build-facts.ts";
 import type { ComposingContainerizer } from "../containerizer/composing.ts";
 import type { Containerizer } from "../containerizer/containerizer.ts";
+import type { DevicePool } from "../containerizer/devices/pool.ts";
 import type { Isolator } from "../containerizer/isolators.ts";
 import type { AgentState } from "../core/state.ts";
 import type { PortForwards } from "../forward/forward.ts";
@@ -40,6 +41,7 @@ export interface AgentView {
   readonly router?:
     | { readonly info: { readonly port: number }; metrics(): Promise<Record<string, number>> }
     | undefined;
+  readonly devices?: { readonly pool: DevicePool };
   /** Removes old sandboxes. */
   readonly collector: SandboxCollector;
   readonly fetchCache: FetchCache;

@@ -88,7 +88,7 @@ export async function checkFirewall(config: Config, query: Query): Promise<Findi
 }
 
 function needsOf(config: Config): readonly Need[] {
-  const machine = readMachine(config.workDirectory, 0);
+  const machine = readMachine(config.workDirectory);
   const needs = withDiscovered(config.resources, machine, config.defaultRole)
     .flatMap((it) => (it.name === "ports" && it.kind === "RANGES" ? it.ranges : []))
     .map((range): Need => ({ use: "task ports", protocol: "tcp", range }));

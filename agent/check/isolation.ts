@@ -13,7 +13,6 @@ import { captureProgram } from "../containerizer/host/programs.ts";
 import { whyNoImages } from "../containerizer/images/machine.ts";
 import { DEFAULT_REGISTRY } from "../containerizer/images/options.ts";
 import { containerizers } from "../containerizer/index.ts";
-import { discoverGpus } from "../discovery/gpus.ts";
 import type { ContainerizerReason } from "../options/containers.ts";
 import type { Check, Finding } from "./machine.ts";
 
@@ -119,19 +118,6 @@ export const selinuxCheck: Check = {
       advice:
         "if tasks are denied access (see `ausearch -m avc`), run `setenforce 0`, and set SELINUX=permissive in /etc/selinux/config",
     };
-  },
-};
-
-export const gpusCheck: Check = {
-  title: "GPUs",
-  run: async (): Promise<Finding> => {
-    const question = { program: "nvidia-smi", deviceDirectory: "/dev", chosen: undefined };
-    const found = await discoverGpus(question);
-    if (!found.ok) return { state: "LACKING", detail: `tasks cannot use GPUs: ${found.error}` };
-    const { code, stdout } = await captureProgram("nvidia-smi", ["--list-gpus"], PROBE);
-    const gpus = code === 0 ? stdout.split("\n").filter((line) => line.startsWith("GPU ")) : [];
-    if (gpus.length > 0) return { state: "OK", detail: gpus.join("; ") };
-    return { state: "OK", detail: "none (nvidia-smi lists no NVIDIA GPU)" };
   },
 };
 

@@ -2,12 +2,12 @@
 
 import { readIfReadable } from "../containerizer/host/files.ts";
 import { credentialsCheck } from "./credentials.ts";
+import { devicesCheck, gpusCheck } from "./devices.ts";
 import { dnsCheck } from "./dns.ts";
 import { firewallCheck } from "./firewall.ts";
 import {
   cgroupsCheck,
   containerizerChecks,
-  gpusCheck,
   imagesCheck,
   isolationCheck,
   namespacesCheck,
@@ -41,6 +41,7 @@ export const checks: readonly Check[] = [
   seccompCheck,
   selinuxCheck,
   gpusCheck,
+  devicesCheck,
   ...containerizerChecks,
   isolationCheck,
   imagesCheck,

@@ -18,9 +18,9 @@ import {
   type Recovery,
   type ResourceLimits,
 } from "./containerizer.ts";
+import { DevicePool } from "./devices/pool.ts";
 import { DockerRecords } from "./docker/records.ts";
 import { ForwardingContainerizer } from "./forwarding.ts";
-import { GpuPool } from "./gpu-pool.ts";
 import { errnoOf } from "./host/files.ts";
 import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
 import type { ImageOptions, ImageRequest } from "./images/options.ts";
@@ -53,11 +53,9 @@ export async function composeContainerizers(
     /** Caps each container at the CPUs that it requests. */
     readonly capsCpus?: boolean;
   },
-  given: ContainerizerOptions & WithResolvers & WithProjects,
+  options: ContainerizerOptions & WithResolvers & WithProjects & { devices?: DevicePool },
   images?: ImageOptions,
 ): Promise<Result<ComposingContainerizer, string>> {
-  const gpuPool = new GpuPool(given.runtimeDirectory, given.gpus ?? []);
-  const options = { ...given, gpuPool };
   const made: { [N in ContainerizerName]?: Containerizer } = {};
   for (const name of choice.containerizers) {
     const kind = name === "mesos" ? choice.containerizer : name;
@@ -72,7 +70,10 @@ export async function composeContainerizers(
   const imaged =
     mesos === undefined || images === undefined || choice.containerizer !== "cgroups"
       ? undefined
-      : withImages(mesos, { ...images, pulled: (tookMs) => given.imagePulled?.("MESOS", tookMs) });
+      : withImages(mesos, {
+          ...images,
+          pulled: (tookMs) => options.imagePulled?.("MESOS", tookMs),
+        });
   if (imaged?.ok === false) return imaged;
   if (imaged !== undefined) made.mesos = imaged.value;
   const { networks } = options;
@@ -87,7 +88,9 @@ export async function composeContainerizers(
       capsCpus,
       isDocker,
       images: imaged?.value,
-      resolvers: given.resolvers,
+      resolvers: options.resolvers,
+      devices: options.devices ?? new DevicePool(options),
+      isUnisolated: choice.containerizer === "process",
     }),
   );
 }
@@ -113,6 +116,9 @@ export interface Composed {
   readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage">;
   readonly capsCpus?: boolean;
   readonly resolvers?: Resolvers | undefined;
+  readonly devices?: DevicePool;
+  /** Containers of `mesos` see all devices of the machine. */
+  readonly isUnisolated?: boolean;
   /** Whether the container has a Docker record on disk. */
   readonly isDocker: (id: ContainerId) => boolean;
 }
@@ -125,11 +131,14 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   constructor(composed: Composed) {
     super();
     this.#composed = composed;
+    if (composed.devices) composed.devices.onFailure = (id) => void this.destroy(id);
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
     const found = new Map<ContainerId, RecoveredContainer>();
     const orphans: ContainerId[] = [];
+    const { devices } = this.#composed;
+    devices?.recover(known.map((record) => record.containerId));
     for (const record of known) {
       const name = this.#composed.isDocker(record.containerId) ? "docker" : "mesos";
       this.#names.set(record.containerId, name);
@@ -143,7 +152,11 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
         continue;
       }
       const recovery = await containerizer.recover(records);
-      for (const container of recovery.containers) found.set(container.containerId, container);
+      for (const it of recovery.containers) {
+        const isEnded = it.state === "ENDED" && devices?.has(it.containerId);
+        const termination = isEnded && (await devices?.ended(it.containerId, it.termination));
+        found.set(it.containerId, termination ? { ...it, termination } : it);
+      }
       orphans.push(...recovery.orphans);
     }
     const containers = known.flatMap((record) => found.get(record.containerId) ?? []);
@@ -160,10 +173,12 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     if (containerizer === undefined) return err({ code: "CONTAINERIZER_NOT_ENABLED", name });
     this.#names.set(containerId, name);
     const limits = this.#capped(spec.limits);
-    const { resolvers } = this.#composed;
+    const { resolvers, devices, isUnisolated } = this.#composed;
+    const isIsolated = name === "docker" || !isUnisolated;
+    const assigned = (await devices?.assign(spec, { isIsolated })) ?? ok(spec);
     // Docker and the CNI networks ask for a container's resolver when they know its network.
     const isOnHost = docker === undefined && spec.network === undefined;
-    const resolving = (isOnHost && resolvers?.onHost(spec)) || ok(spec);
+    const resolving = (isOnHost && assigned.ok && resolvers?.onHost(assigned.value)) || assigned;
     const launched = resolving.ok
       ? await containerizer.launch({ ...resolving.value, limits })
       : resolving;
@@ -176,6 +191,16 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     return super.update(id, this.#capped(limits));
   }
 
+  override wait(id: ContainerId) {
+    const { devices } = this.#composed;
+    const ended = super.wait(id);
+    return devices?.has(id) ? ended.then((end) => devices.ended(id, end)) : ended;
+  }
+
+  takeGpuUse(id: ContainerId) {
+    return this.#composed.devices?.takeUse(id);
+  }
+
   async remove(id: ContainerId): Promise<void> {
     await this.delegate(id).remove(id);
     this.#forget(id);
@@ -184,6 +209,7 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   #forget(id: ContainerId): void {
     this.#names.delete(id);
     this.#composed.resolvers?.release(id);
+    this.#composed.devices?.forget(id);
   }
 
   close(): void {

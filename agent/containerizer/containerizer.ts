@@ -10,6 +10,7 @@
  * 3. `wait` resolves when the command has ended *and* its leftover processes are killed. After
  *    `terminate` they get time to exit.
  */
+import { GPU_FAILURE } from "../../worker/protocol/gpu-attributes.ts";
 import type { Confinement } from "../../worker/protocol/isolation.ts";
 import type {
   CapabilityInfoCapability,
@@ -18,6 +19,7 @@ import type {
 import { assert, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerId } from "./container-id.ts";
+import type { AssignedDevices, GpuUse } from "./devices/spec.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerOptions, DockerSpec } from "./docker/spec.ts";
 import type { ImageSpec, StopSignal } from "./images/spec.ts";
@@ -205,8 +207,13 @@ export interface ContainerSpec {
   readonly sharedMemory?:
     | { readonly mode: "PRIVATE"; readonly bytes?: number }
     | { readonly mode: "SHARED" };
-  /** Whole NVIDIA GPUs, for its exclusive use. */
+  /** Whole GPUs, for its exclusive use. */
   readonly gpus?: number;
+  /** By CDI kind. */
+  readonly deviceCounts?: Readonly<Record<string, number>>;
+  /** Only `DevicePool` sets these. `groupIds`: further supplementary groups. */
+  readonly devices?: AssignedDevices;
+  readonly groupIds?: readonly number[] | undefined;
   readonly image?: ImageSpec;
   /** Built from `image`. Only `images/` sets it. */
   readonly root?: RootFileSystem;
@@ -260,7 +267,8 @@ export interface ContainerTotals {
   readonly memoryPeakBytes?: number | undefined;
 }
 
-export type LimitReason = "MEMORY" | "DISK";
+/** GPU: not a limit, but one of its GPUs has failed. */
+export type LimitReason = "MEMORY" | "DISK" | "GPU";
 
 export interface Limitation {
   readonly reason: LimitReason;
@@ -302,7 +310,7 @@ export type LaunchError =
   | { readonly code: "IMAGE_FAILED"; readonly image: string; readonly why: string }
   | { readonly code: "VOLUME_REFUSED"; readonly containerPath: string; readonly why: string }
   | { readonly code: "NOT_SUPPORTED"; readonly what: string; readonly why: string }
-  | { readonly code: "FORBIDDEN"; readonly why: string }
+  | { readonly code: "FORBIDDEN" | "GPU_FAILED"; readonly why: string }
   | { readonly code: "CONTAINER_EXISTS"; readonly containerId: ContainerId }
   | { readonly code: "COMMAND_INVALID"; readonly why: string }
   | { readonly code: "SANDBOX_UNUSABLE"; readonly path: string; readonly errno: string }
@@ -337,6 +345,8 @@ export interface Containerizer {
   usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>>;
   /** From the container's end until `remove`. Undefined if they are not known. */
   totals?(id: ContainerId): ContainerTotals | undefined;
+  /** Undefined unless it has a GPU that reports its utilization. */
+  takeGpuUse?(id: ContainerId): GpuUse | undefined;
   /** Any number of callers may wait, even after the end. An unknown container is LOST. */
   wait(id: ContainerId): Promise<ContainerTermination>;
   /** Sends `signal` (like "SIGTERM") to its main process or to all, but to no nested container. */
@@ -355,26 +365,6 @@ export interface Containerizer {
   remove(id: ContainerId): Promise<void>;
   /** Ends the spare supervisors, if any. Containers keep running. */
   close?(): void;
-}
-
-export interface GpuDevice {
-  /** The number in its device file's name. */
-  readonly minor: number;
-  /** Like "GPU-5c2a…", if the driver reports one. */
-  readonly uuid?: string | undefined;
-  readonly model?: string | undefined;
-  /** MiB. */
-  readonly memory?: number | undefined;
-  /** The device files needed to use it; `name` is relative to /dev. */
-  readonly files: readonly { readonly name: string; readonly path: string }[];
-}
-
-/** Assigns each GPU to one container at a time. */
-export interface GpuOwners {
-  take(id: ContainerId, count: number): Result<readonly GpuDevice[], LaunchError>;
-  /** Restores what an earlier agent process assigned. */
-  recover(id: ContainerId): void;
-  release(id: ContainerId): void;
 }
 
 export interface DiskOptions {
@@ -421,9 +411,8 @@ export interface ContainerizerOptions {
   readonly seccomp?: SeccompOptions;
   /** Default: measured every 15 seconds if `isolation` includes disk/du, and not enforced. */
   readonly disk?: DiskOptions;
-  readonly gpus?: readonly GpuDevice[];
-  /** Lets containerizers share `gpus`. Default: each has a pool of its own. */
-  readonly gpuPool?: GpuOwners;
+  /** The machine has GPUs, or may have once its driver works. */
+  readonly hasGpus?: boolean;
   /** Default: containers cannot join networks. */
   readonly networks?: NetworkOptions;
   readonly docker?: DockerOptions;
@@ -467,6 +456,8 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
       return `This agent cannot provide the container with ${error.what}: ${error.why}`;
     case "FORBIDDEN":
       return `Strict isolation does not allow ${error.why}`;
+    case "GPU_FAILED":
+      return GPU_FAILURE + error.why;
     case "SANDBOX_UNUSABLE":
       return `Failed to write to the sandbox ${error.path}: ${error.errno}`;
     case "USER_UNKNOWN":

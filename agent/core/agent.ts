@@ -62,11 +62,9 @@ function take(state: AgentState, context: StepContext, input: Input): void {
       context.effects.push({ type: "REGISTER" });
       return;
     case "REGISTERED":
-      registered(state, context, input.agentId);
-      poll(state, context);
-      return;
     case "REGISTER_AGAIN":
-      registerAgain(state, context);
+    case "INFO_CHANGED":
+      takeRegistration(state, context, input);
       return;
     case "GONE":
       shutDown(state, context, { type: "MASTER_SHUTDOWN", message: input.message });
@@ -111,6 +109,21 @@ function take(state: AgentState, context: StepContext, input: Input): void {
     default:
       unreachable(input);
   }
+}
+
+function takeRegistration(
+  state: AgentState,
+  context: StepContext,
+  input: Input & { readonly type: "REGISTERED" | "REGISTER_AGAIN" | "INFO_CHANGED" },
+): void {
+  const { link } = state;
+  if (input.type === "INFO_CHANGED") {
+    state.facts = { ...state.facts, agentInfo: input.agentInfo };
+    if (link.state === "UNREGISTERED") state.link = { ...link, isOutdated: true };
+  }
+  if (input.type === "REGISTERED") registered(state, context, input.agentId);
+  if (input.type !== "REGISTERED" || "isOutdated" in link) registerAgain(state, context);
+  else poll(state, context);
 }
 
 function takeContainer(

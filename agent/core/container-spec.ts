@@ -82,8 +82,17 @@ export function containerSpec(
       killAfterMs: Number(limit.nanoseconds) / 1e6 + limitGraceMs(task) + WATCHDOG_DELAY_MS,
     }),
     ...(facts.confinement && { confinement: facts.confinement }),
+    ...deviceCounts(task),
     ...partsOf(task, environment, facts),
   };
+}
+
+/** The resource of a device has the name of its CDI kind, like "example.com/fuse". */
+function deviceCounts({ resources = [] }: mesos.TaskInfo): Pick<ContainerSpec, "deviceCounts"> {
+  const counts = resources
+    .filter(({ name }) => name.includes("/"))
+    .map(({ name }) => [name, Math.ceil(amountOf(resources, name))] as const);
+  return counts.length === 0 ? {} : { deviceCounts: Object.fromEntries(counts) };
 }
 
 function dockerParts(

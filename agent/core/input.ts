@@ -93,6 +93,8 @@ export type Input =
    * The master does not offer the agent meanwhile. A repeated value has no effect.
    */
   | { readonly type: "LAUNCH_OBSTACLE"; readonly obstacle: string | undefined }
+  /** A GPU has failed or recovered, or devices were found. */
+  | { readonly type: "INFO_CHANGED"; readonly agentInfo: mesos.AgentInfo }
   /** `why`: a clause, if clients cannot reach the task at its published address. */
   | {
       readonly type: "REACHABILITY";

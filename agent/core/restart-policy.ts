@@ -1,4 +1,5 @@
 /** Decides whether a run's end is held for a restart (semantics.md#restart-policies). */
+import { GPU_FAILURE } from "../../worker/protocol/gpu-attributes.ts";
 import type { RestartPolicy } from "../../worker/protocol/rimrock/checks.ts";
 import { referencesOf } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -82,6 +83,8 @@ export function holdEnd(
 function mayHold(state: AgentState, context: StepContext, run: RunRow, end: RunEnd): boolean {
   const { stage, restart } = run;
   if (end.cause === "MAX_COMPLETION_TIME") return false;
+  // Its framework finds a machine with a healthy GPU.
+  if (describeTermination(end.termination).includes(GPU_FAILURE)) return false;
   // An earlier release kills without setting `isCancelled`.
   if ("cause" in stage && stage.cause !== "UNHEALTHY") return false;
   if (end.termination.kind === "NOT_STARTED" && restart?.count === 0) return false;

@@ -25,7 +25,7 @@ import {
   tableNames,
 } from "./rows.ts";
 
-/** Constant for the life of the process. */
+/** Constant for the life of the process, apart from the devices in `agentInfo`. */
 export interface AgentFacts {
   /** AgentInfo without `id`. */
   readonly agentInfo: mesos.AgentInfo;
@@ -49,7 +49,8 @@ export interface AgentFacts {
 
 /** The agent's side of the link. */
 type LinkState =
-  | { readonly state: "UNREGISTERED" }
+  /** `isOutdated`: the agent's info has changed since the request may have been built. */
+  | { readonly state: "UNREGISTERED"; readonly isOutdated?: true }
   | { readonly state: "IDLE" }
   | {
       readonly state: "REPORTING";
@@ -64,7 +65,7 @@ type LinkState =
 type Tables = { readonly [T in TableName]: Table<Rows[T]> };
 
 export interface AgentState extends Tables {
-  readonly facts: AgentFacts;
+  facts: AgentFacts;
   /** The decoded `info` of the runs that this process launched; read it through `taskInfo`. */
   readonly launchedTasks: Map<ContainerId, mesos.TaskInfo>;
   link: LinkState;

@@ -354,6 +354,7 @@ const LIMITS = {
 
 /** Reports the amount that the task exceeded: its limit, or else its request. */
 function limitation(task: mesos.TaskInfo, limit: LimitReason): Partial<StatusFacts> {
+  if (limit === "GPU") return { reason: "REASON_CONTAINER_LIMITATION" };
   const { name, reason } = LIMITS[limit];
   const scalar = { value: task.limits?.[name]?.value ?? amountWithoutVolumes(task, name) };
   return { reason, limitation: { resources: [{ name, type: "SCALAR", scalar, role: "*" }] } };

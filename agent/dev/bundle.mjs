@@ -169,7 +169,8 @@ export async function bundleInto(folder, { withLibraries }) {
       plugins: [LAZY_STRING_WIDTH],
       define: { ...common.define, "import.meta.url": "RIMROCK_URL" },
     }),
-    build({ ...forNode, entryPoints: NODE_ENTRIES, define }),
+    // An installed agent has no node_modules, and reads CDI specs in YAML.
+    build({ ...forNode, entryPoints: NODE_ENTRIES, define, external: ["esbuild", "miniflare"] }),
     launcher,
     gateway,
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),

@@ -44,6 +44,8 @@ export function localAgentArguments(options: LocalAgentOptions): string[] {
     ...["--work-dir", workDirectory],
     ...["--containerizer", containerizer],
     ...["--resources", resourcesText(options)],
+    // Two agents must not offer the same GPU.
+    ...(options.number > 1 ? ["--nvidia-gpu-devices", "none"] : []),
     ...(options.ports ? ["--port", String(options.ports.api)] : []),
     // An agent's own port must not be a way around the master's credentials.
     ...(isWhollyOpen(options.openRealms) ? ["--insecure-local"] : []),

@@ -13,14 +13,11 @@ export interface Machine {
   readonly memBytes: number;
   /** Size of the work directory's file system. */
   readonly diskBytes: number;
-  /** NVIDIA GPUs available to tasks. */
-  readonly gpus: number;
 }
 
 /** `workDirectory` need not exist yet. */
-export function readMachine(workDirectory: string, gpus: number): Machine {
+export function readMachine(workDirectory: string): Machine {
   return {
-    gpus,
     cpus: availableParallelism(),
     memBytes: totalmem(),
     diskBytes: diskBytes(workDirectory),
@@ -28,7 +25,7 @@ export function readMachine(workDirectory: string, gpus: number): Machine {
 }
 
 /**
- * Adds Mesos' defaults for resources that `given` lacks: all CPUs and GPUs; memory less 1 GB and
+ * Adds Mesos' defaults for resources that `given` lacks: all CPUs; memory less 1 GB and
  * disk less 5 GB, but at least half; ports 31000 to 32000. They are reserved for `defaultRole`,
  * unless that is "*".
  */
@@ -40,8 +37,6 @@ export function withDiscovered(given: Resources, machine: Machine, defaultRole: 
     scalar("cpus", machine.cpus),
     scalar("mem", leave(machine.memBytes, GIGABYTE)),
     scalar("disk", leave(machine.diskBytes, 5 * GIGABYTE)),
-    // Omit zero GPUs: an agent that lists GPUs is offered only to frameworks that ask for them.
-    ...(machine.gpus > 0 ? [scalar("gpus", machine.gpus)] : []),
     { name: "ports", reservations: [], kind: "RANGES", ranges: [[31_000, 32_000]] },
   ];
   const added = discovered.filter((one) => !named.has(one.name));

@@ -132,6 +132,7 @@ export function readIsolationOptions(given: GivenOptions) {
     },
     capsCpus: given.has("cgroups-enable-cfs"),
     gpuDevices: given.value("nvidia-gpu-devices"),
+    deviceKinds: given.value("devices") ?? [],
   };
 }
 

@@ -242,9 +242,15 @@ export const agentOptions = {
   },
   "nvidia-gpu-devices": {
     placeholder: "LIST",
-    help: "NVIDIA GPUs that tasks can use, as device minor numbers like 0,1",
+    help: "NVIDIA GPUs that tasks can use, as device minor numbers like 0,1, or none",
     otherwise: "all that nvidia-smi lists",
     parse: values.gpuDevices,
+  },
+  devices: {
+    placeholder: "KIND[:SHARES],...",
+    help: "CDI device kinds to offer as resources, like amd.com/gpu or example.com/fuse:100. SHARES tasks can use each device at once (default: 1)",
+    otherwise: "none",
+    parse: values.deviceKinds,
   },
   "network-cni-config-dir": {
     placeholder: "DIR",

@@ -17,6 +17,7 @@ import { repeatedKey } from "../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import type { ContainerizerName } from "../containerizer/composing.ts";
+import { AMD_KIND, type DeviceKind, NVIDIA_KIND } from "../containerizer/devices/spec.ts";
 import type { ImageSource } from "../containerizer/images/options.ts";
 import { type LinkMode, linkModes } from "../shell/link/socket-transport.ts";
 import { type ReconfigurationPolicy, reconfigurationPolicies } from "../shell/reconfiguration.ts";
@@ -208,10 +209,26 @@ export function containerizerNames(text: string): Parsed<readonly ContainerizerN
 }
 
 export function gpuDevices(text: string): Parsed<readonly number[]> {
+  if (text === "none") return ok([]);
   const words = commaList(text);
   const valid = new Set(words.filter((word) => /^\d{1,4}$/.test(word)));
   if (valid.size === words.length) return ok(words.map(Number));
   return err(`'${text}' is not a list of GPUs; use distinct device minor numbers, like 0,1`);
+}
+
+export function deviceKinds(text: string): Parsed<readonly DeviceKind[]> {
+  const kinds: DeviceKind[] = [];
+  for (const word of commaList(text)) {
+    const [, kind, shares = "1"] = /^([\w.-]+\/[\w.-]+)(?::([1-9]\d{0,3}))?$/.exec(word) ?? [];
+    if (kind === undefined)
+      return err(`'${word}' is not KIND or KIND:SHARES (1 to 9999), like example.com/fuse:100`);
+    if (kind === NVIDIA_KIND)
+      return err(`must not list ${kind}: NVIDIA GPUs are offered without it`);
+    if (kind === AMD_KIND && shares !== "1") return err(`'${word}': GPUs cannot be shared`);
+    if (kinds.some((it) => it.kind === kind)) return err(`lists ${kind} twice`);
+    kinds.push({ kind, shares: Number(shares) });
+  }
+  return ok(kinds);
 }
 
 /** Returns whether images are enabled. */

@@ -121,7 +121,7 @@ export const mayImport = {
     "worker/resources",
     "agent/containerizer", // its contract: types only
   ],
-  "agent/discovery": ["worker/std", "worker/protocol", "worker/resources", "agent/containerizer"],
+  "agent/discovery": ["worker/resources", "agent/containerizer"],
   "agent/gang-launcher": ["worker/std", "worker/protocol"],
   "agent/task-checks": ["worker/std", "worker/protocol", "agent/containerizer", "agent/core"],
   "agent/shell": [
@@ -190,6 +190,7 @@ export const mayImport = {
     "agent/router",
   ],
   "agent/check": [
+    "worker/std",
     "agent/endpoints",
     "agent/private-network",
     "agent/dns",

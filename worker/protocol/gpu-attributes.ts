@@ -1,6 +1,16 @@
-/** The attributes in which an agent describes its GPUs. */
+/** How an agent describes its GPUs, and their failures. */
 
 /** Text: the name that nvidia-smi prints, like "NVIDIA A100-SXM4-80GB". */
 export const GPU_MODEL_ATTRIBUTE = "gpu.model";
 /** Scalar: MiB per GPU. Absent if unknown. */
 export const GPU_MEMORY_ATTRIBUTE = "gpu.memory";
+/** Text: which GPUs the agent has withdrawn, and why. Absent while all are healthy. */
+export const GPU_FAILURES_ATTRIBUTE = "gpu.failures";
+
+/** Begins the message of a task that a failed GPU has stopped, or kept from starting. */
+export const GPU_FAILURE = "GPU failure: ";
+
+/** False for a launch that failed: its message has another prefix. */
+export function isGpuFailure(message = ""): boolean {
+  return message.startsWith(GPU_FAILURE);
+}

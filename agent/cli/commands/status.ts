@@ -17,8 +17,8 @@ export const status = defineCommand({
   summary: "Show the cluster's problems and resource allocation",
   description: `Lists every service that is down, then other problems up to a total of ${CONCERNS_SHOWN} lines,
 each with a command to investigate it. Below that are counts by state, and the allocated and
-free CPU and memory. "Offered" resources are unused, but a framework is deciding whether to use
-them.`,
+free CPU, memory and GPUs. "Offered" resources are unused, but a framework is deciding whether to
+use them.`,
   flags: { all: { kind: "switch", short: "a", help: "list every problem" }, ...watchFlag },
   examples: ["rimrock status", "rimrock status --all", "rimrock status --watch"],
   run: ({ all, watch }, context) => {
@@ -67,7 +67,7 @@ async function printStatus(
     );
   const counts = countRows(found.counts);
   const levels = resources
-    .filter(({ name }) => name === "cpus" || name === "mem")
+    .filter(({ name, total }) => name === "cpus" || name === "mem" || (name === "gpus" && total))
     .map(({ name, total, allocated, offered, free, unavailable }) => {
       const text = (value?: number): string => formatAmount(name, value);
       const rest = unavailable > 0 ? `, ${text(unavailable)} on unavailable agents` : "";

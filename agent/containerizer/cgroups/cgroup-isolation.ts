@@ -4,7 +4,7 @@
  * nested container gets a cgroup without limits under its parent's, and no new namespaces.
  */
 
-import { chmodSync, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
@@ -12,19 +12,18 @@ import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { megabytes } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
+  Account,
   ContainerId,
   ContainerizerOptions,
   ContainerSpec,
   ContainerTotals,
   FileError,
-  GpuOwners,
   LaunchError,
   Limitation,
   ResourceLimits,
   UserRange,
 } from "../containerizer.ts";
 import { DiskWatch, measureFolder } from "../disk-watch.ts";
-import { GpuPool } from "../gpu-pool.ts";
 import { tryFile } from "../host/files.ts";
 import type { Isolator } from "../isolators.ts";
 import { processLimits } from "../supervisor/command-line.ts";
@@ -42,6 +41,7 @@ import { controllersOf, directoryOf, type Hierarchy, joinFilesOf } from "./hiera
 import { joinedNamespaces } from "./joined-space.ts";
 import { LimitWatch } from "./limit-watch.ts";
 import { filterPath } from "./seccomp/filters.ts";
+import { deviceFilesOf } from "./space/cdi-edits.ts";
 import type { DeviceFile } from "./space/device-folder.ts";
 import { readHostFacts } from "./space/host-facts.ts";
 import {
@@ -87,7 +87,6 @@ export class CgroupIsolation implements Isolation {
   /** Undefined in v2, where the kernel kills the whole container. */
   readonly #memory: OutOfMemoryWatch | undefined;
   readonly #limits: LimitWatch;
-  readonly #gpus: GpuOwners;
   readonly #groups = new GroupMemory();
   readonly #groupProcesses: GroupProcesses;
   readonly #users: UserRange | undefined;
@@ -111,7 +110,6 @@ export class CgroupIsolation implements Isolation {
     };
     this.#users = this.#has("namespaces/user") ? options.users : undefined;
     this.#groupProcesses = new GroupProcesses(runtimeDirectory);
-    this.#gpus = options.gpuPool ?? new GpuPool(runtimeDirectory, options.gpus ?? []);
     const look = (containerId: ContainerId): void => this.#checkForKills({ containerId });
     this.#memory = hierarchy.version === 1 ? new OutOfMemoryWatch(look) : undefined;
     this.#disk = new DiskWatch(options, {
@@ -135,7 +133,6 @@ export class CgroupIsolation implements Isolation {
     this.#memory?.add(containerId);
     this.#limits.keep(this.#name({ containerId }));
     this.#groupProcesses.recover(containerId);
-    this.#gpus.recover(containerId);
     if (this.#has("disk/du")) this.#disk.recover(containerId);
   }
 
@@ -174,7 +171,7 @@ export class CgroupIsolation implements Isolation {
     if (shared?.ok === false) return shared;
     const refused = firstRefusal(this.#space.facts, spec);
     if (refused !== undefined) return err(refused);
-    const files = this.#confine(spec);
+    const files = this.#confine(spec, account);
     if (!files.ok) return files;
     const filter = filterOf(this.#space, { spec, account });
     if (!filter.ok) return filter;
@@ -272,7 +269,6 @@ export class CgroupIsolation implements Isolation {
     this.#disk.delete(containerId);
     this.#memory?.delete(containerId);
     this.#groupProcesses.delete(containerId);
-    this.#gpus.release(containerId);
     await removeCgroup(this.#hierarchy, this.#name(place));
     const former = this.#formerRootOf.get(containerId);
     if (former !== undefined) removeEmptyParents(this.#hierarchy, former);
@@ -282,7 +278,10 @@ export class CgroupIsolation implements Isolation {
   }
 
   /** Creates a top-level container's cgroup and limits. Returns its extra device files. */
-  #confine(spec: ContainerSpec): Result<readonly DeviceFile[], LaunchError> {
+  #confine(
+    spec: ContainerSpec,
+    account: Account | undefined,
+  ): Result<readonly DeviceFile[], LaunchError> {
     const held = checkHeld(directoryOf(this.#hierarchy, "freezer", this.#root));
     if (!held.ok) return held;
     const created = createCgroup(this.#hierarchy, this.#name(spec));
@@ -292,15 +291,19 @@ export class CgroupIsolation implements Isolation {
     const applied = this.#applyLimits(spec, spec.limits);
     if (!applied.ok) return applied;
     if (spec.limits.memoryLimitBytes !== undefined) this.#memory?.add(spec.containerId);
-    const gpus = this.#gpus.take(spec.containerId, spec.gpus ?? 0);
-    if (!gpus.ok) return gpus;
-    const files = new Map(gpus.value.flatMap((gpu) => gpu.files.map((file) => [file.name, file])));
-    const restricted = this.#restrictDevices(spec, [...files.values()]);
+    const hasController =
+      controllersOf(this.#hierarchy).includes("devices") && this.#has("cgroups/devices");
+    const { runtimeDirectory } = this.#space;
+    const owner = ownerIn(this.#users, account);
+    const files = deviceFilesOf(spec, { runtimeDirectory, owner, hasController });
+    if (!files.ok) return files;
+    const directory = (): string => directoryOf(this.#hierarchy, "devices", this.#name(spec));
+    const restricted = hasController ? allowDevices(directory(), files.value) : files;
     if (!restricted.ok) return restricted;
     const leaf = createLeaf(this.#hierarchy, this.#name(spec));
     if (!leaf.ok) return leaf;
     const watched = this.#has("disk/du") ? this.#disk.add(spec) : ok(undefined);
-    return watched.ok ? ok([...files.values()]) : watched;
+    return watched.ok ? files : watched;
   }
 
   /**
@@ -326,17 +329,6 @@ export class CgroupIsolation implements Isolation {
     return this.#groupProcesses.join(group.id, containerId);
   }
 
-  #restrictDevices(place: Place, files: readonly DeviceFile[]): Result<void, FileError> {
-    const hasController = controllersOf(this.#hierarchy).includes("devices");
-    if (!hasController || !this.#has("cgroups/devices")) return ok(undefined);
-    const directory = directoryOf(this.#hierarchy, "devices", this.#name(place));
-    const numbers = files.flatMap(({ path }): (readonly [number, number])[] => {
-      const stat = statSync(path, { throwIfNoEntry: false });
-      return stat?.isCharacterDevice() ? [numbersOf(stat.rdev)] : [];
-    });
-    return allowDevices(directory, numbers);
-  }
-
   #has(isolator: Isolator): boolean {
     return this.#space.facts.isolators.has(isolator);
   }
@@ -349,14 +341,6 @@ export class CgroupIsolation implements Isolation {
   #processDirectory(place: Place): string {
     return directoryOf(this.#hierarchy, "freezer", this.#name(place));
   }
-}
-
-/** Splits a dev_t, in which Linux interleaves the bits of the two numbers. */
-function numbersOf(device: number): readonly [major: number, minor: number] {
-  const bits = BigInt(device);
-  const major = ((bits >> 8n) & 0xfffn) | ((bits >> 32n) & ~0xfffn);
-  const minor = (bits & 0xffn) | ((bits >> 12n) & ~0xffn & 0xffffffffn);
-  return [Number(major), Number(minor)];
 }
 
 /** Each group's directory in the host's /dev/shm, from its first container to its last. */

@@ -125,7 +125,7 @@ async function tryContainer(hierarchy: Hierarchy, options: ContainerizerOptions)
   const directory = mkdtempSync(join(options.runtimeDirectory, "check-"));
   const [runtimeDirectory, sandbox] = [join(directory, "run"), join(directory, "box")];
   for (const path of [runtimeDirectory, sandbox]) mkdirSync(path);
-  const { disk: _disk, gpus: _gpus, gpuPool: _pool, ...rest } = options;
+  const { disk: _disk, ...rest } = options;
   const cgroupRoot = `${options.cgroupRoot}/${trialName()}`;
   const own = { ...rest, runtimeDirectory, cgroupRoot, hiddenDirectory: directory };
   const isolation = new CgroupIsolation(hierarchy, own);

@@ -1,12 +1,8 @@
 /** Translates a container spec into the Engine's create and update requests. */
 import { join } from "node:path";
-import type {
-  ContainerCommand,
-  ContainerSpec,
-  GpuDevice,
-  ResourceLimits,
-} from "../containerizer.ts";
-import { type Json, objectOf } from "./json.ts";
+import type { ContainerCommand, ContainerSpec, ResourceLimits } from "../containerizer.ts";
+import { type AssignedDevices, gpuId, hasCdiGpus, needsLockedMemory } from "../devices/spec.ts";
+import { type Json, listOf, objectOf } from "./json.ts";
 import { resolverConfig } from "./resolver.ts";
 import { DOCKER_SANDBOX, type DockerNetwork, type DockerSpec, type DockerVolume } from "./spec.ts";
 
@@ -30,7 +26,8 @@ const LOG_CONFIG = { Type: "local", Config: { "max-size": "64m", "max-file": "5"
 
 interface CreateFacts {
   readonly owner: string;
-  readonly gpus: readonly GpuDevice[];
+  /** The daemon reads CDI specs. */
+  readonly hasCdi?: boolean;
   /** The mounts that hide the agent's files in the container's volumes. */
   readonly covers?: readonly Json[];
 }
@@ -38,7 +35,7 @@ interface CreateFacts {
 export function createBody(
   spec: ContainerSpec,
   docker: DockerSpec,
-  { owner, gpus, covers = [] }: CreateFacts,
+  { owner, hasCdi = false, covers = [] }: CreateFacts,
 ): Json {
   const { config, hostConfig, endpoint } = docker.overrides;
   const { network } = docker;
@@ -62,7 +59,7 @@ export function createBody(
     HostConfig: {
       ...hostConfigOf(spec, docker, covers),
       ...(spec.confinement && strictConfig(hostConfig)),
-      ...gpuRequest(gpus),
+      ...(spec.devices && deviceConfig(spec.devices, hostConfig, { hasCdi })),
     },
     ...(network.mode === "user" && {
       NetworkingConfig: { EndpointsConfig: { [network.name]: endpoint } },
@@ -189,10 +186,23 @@ function ownMounts({ agentFolders = [], volumes = [] }: ContainerSpec): readonly
 }
 
 /** Names the GPUs: a count would give every container the same ones. */
-function gpuRequest(gpus: readonly GpuDevice[]): Json {
-  if (gpus.length === 0) return {};
-  const ids = gpus.map(({ minor, uuid }) => uuid ?? String(minor));
-  return { DeviceRequests: [{ Driver: "nvidia", DeviceIDs: ids, Capabilities: [["gpu"]] }] };
+function deviceConfig(
+  devices: AssignedDevices,
+  { Ulimits }: Json,
+  { hasCdi }: { hasCdi: boolean },
+): Json {
+  const gpus = hasCdi && hasCdiGpus(devices) ? [] : devices.gpus.map(gpuId);
+  const requests = [
+    { Driver: "nvidia", DeviceIDs: gpus, Capabilities: [["gpu"]] },
+    { Driver: "cdi", DeviceIDs: hasCdi ? devices.cdiNames : [] },
+  ];
+  const limits = listOf(Ulimits);
+  const isRaised =
+    needsLockedMemory(devices) && !limits.some((it) => objectOf(it).Name === "memlock");
+  return {
+    DeviceRequests: requests.filter(({ DeviceIDs }) => DeviceIDs.length > 0),
+    ...(isRaised && { Ulimits: [...limits, { Name: "memlock", Soft: -1, Hard: -1 }] }),
+  };
 }
 
 /** Like `docker run --volume`, this creates a missing host path. */

@@ -33,7 +33,6 @@ import {
   type UsageError,
 } from "../containerizer.ts";
 import { DiskWatch, measureFolder } from "../disk-watch.ts";
-import { GpuPool } from "../gpu-pool.ts";
 import { makePrivateDirectory } from "../host/files.ts";
 import type { WithResolvers } from "../resolvers.ts";
 import { lost } from "../supervisor/ends.ts";
@@ -77,7 +76,7 @@ export class DockerContainerizer implements Containerizer {
   #isRecovered = false;
 
   constructor(given: ContainerizerOptions & WithResolvers, options: DockerOptions) {
-    const { runtimeDirectory, log, gpus = [], gpuPool } = given;
+    const { runtimeDirectory, log } = given;
     this.#options = options;
     this.#log = log ?? (() => {});
     this.#engine = new Engine(options.socketPath);
@@ -106,7 +105,6 @@ export class DockerContainerizer implements Containerizer {
       resolvers: given.resolvers,
       socketPath: options.socketPath,
       guard: { hidden: given.hiddenDirectory ?? runtimeDirectory, ownFiles: given.ownFiles ?? [] },
-      gpus: gpuPool ?? new GpuPool(runtimeDirectory, gpus),
     };
   }
 
@@ -273,7 +271,6 @@ export class DockerContainerizer implements Containerizer {
     const { containerId: id, dockerId } = container;
     this.#containers.delete(id);
     if (dockerId !== "") await this.#removeFromDocker(dockerId);
-    this.#tools.gpus.release(id);
     this.#records.remove(id);
     this.#stopWatchIfIdle();
   }
@@ -290,7 +287,6 @@ export class DockerContainerizer implements Containerizer {
     container.dockerId = found.dockerId;
     container.launch.resolve();
     this.#containers.set(id, container);
-    this.#tools.gpus.recover(id);
     container.limitation = this.#records.read(id)?.limitation;
     if (found.status === "RUNNING") this.#disk?.recover(id);
     this.#watchEvents();
@@ -356,7 +352,6 @@ export class DockerContainerizer implements Containerizer {
     // Not fatal: Docker reports the termination again while it has the container.
     if (!written.ok) this.#log(describeLaunchError(written.error));
     this.#records.endLimit(id);
-    this.#tools.gpus.release(id);
     this.#disk?.delete(id);
     container.end(termination);
   }

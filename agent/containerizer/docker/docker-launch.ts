@@ -17,12 +17,12 @@ import {
   type ContainerSpec,
   type ContainerTermination,
   describeLaunchError,
-  type GpuOwners,
   type LaunchError,
   type Launched,
   type Limitation,
   type RecoveredContainer,
 } from "../containerizer.ts";
+import { NVIDIA_KIND } from "../devices/spec.ts";
 import { handOver } from "../hand-over.ts";
 import { errnoOf } from "../host/files.ts";
 import { deferred } from "../host/waiting.ts";
@@ -49,7 +49,6 @@ export interface LaunchTools {
   readonly calls: EngineCalls;
   readonly images: Images;
   readonly records: DockerRecords;
-  readonly gpus: GpuOwners;
   /** The operator's registry credentials. */
   readonly config: string | undefined;
   readonly allowPrivileged: boolean;
@@ -95,13 +94,21 @@ export async function makeAndStart(
   const { containerId, sandboxDirectory } = spec;
   const covers = guardMounts(spec, docker, tools.guard);
   if (!covers.ok) return covers;
-  const gpus = tools.gpus.take(containerId, docker.gpus);
-  if (!gpus.ok) return gpus;
+  const { cdiNames = [] } = spec.devices ?? {};
+  const hasCdi = cdiNames.length > 0 ? await calls.hasCdi() : ok(false);
+  if (!hasCdi.ok) return hasCdi;
+  // Without CDI, Docker's own NVIDIA support provides the GPUs.
+  const other = cdiNames.find((name) => !name.startsWith(`${NVIDIA_KIND}=`));
+  if (other !== undefined && !hasCdi.value) {
+    const why =
+      "its Docker daemon has no CDI support; enable the feature `cdi` in Docker 25 or later, or use `container: {type: MESOS}`";
+    return err({ code: "NOT_SUPPORTED", what: other, why });
+  }
   const resolving = await withResolver(spec, docker, tools);
   if (!resolving.ok) return resolving;
   const body = createBody(resolving.value, docker, {
     owner,
-    gpus: gpus.value,
+    hasCdi: hasCdi.value,
     covers: covers.value,
   });
   const created = await create(container, body, { spec, docker }, tools);

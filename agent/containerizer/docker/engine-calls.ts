@@ -40,6 +40,12 @@ export class EngineCalls {
     }
   }
 
+  async hasCdi(): Promise<Result<boolean, DockerError>> {
+    const operation = "report its features";
+    const info = await this.#engine.json({ method: "GET", path: "/info", operation });
+    return info.ok ? ok(listOf(info.value.CDISpecDirs).length > 0) : info;
+  }
+
   /** Returns Docker's id. */
   async create(
     id: ContainerId,

@@ -116,7 +116,7 @@ export class DockerRecords {
   }
 
   remove(id: ContainerId): void {
-    // `gpu-pool.ts` and `disk-watch.ts` write `.gpus` and `.disk`.
+    // `devices/pool.ts` and `disk-watch.ts` write `.gpus` and `.disk`.
     for (const suffix of [POSITION, ".gpus", ".disk", LIMIT, RECORD])
       rmSync(join(this.directory, id + suffix), { force: true });
   }

@@ -102,8 +102,7 @@ function isolationAskedBy(spec: ContainerSpec): string | undefined {
   if (spec.capabilities !== undefined) return "capabilities";
   if (spec.seccomp?.kind === "PROFILE") return `the seccomp profile '${spec.seccomp.name}'`;
   if (spec.sharedMemory?.mode === "PRIVATE") return "a private IPC namespace";
-  if ((spec.gpus ?? 0) > 0) return "dedicated GPUs";
-  return undefined;
+  return spec.devices?.cdiNames[0];
 }
 
 export const processContainerizer: ContainerizerModule = {

@@ -7,10 +7,12 @@
  * user or privileges change. The command shell starts under setsid, so that a task's `kill 0`
  * cannot reach its supervisor. Containers with an image take another route: see `root-change.ts`.
  */
+import { spawnSync } from "node:child_process";
 import { basename } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../containerizer.ts";
-import { SYSTEM_PATH } from "../host/programs.ts";
+import { needsLockedMemory } from "../devices/spec.ts";
+import { BARE_ENVIRONMENT, SYSTEM_PATH } from "../host/programs.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
 import type { Entry } from "./isolation.ts";
 import { CONTAINER_MARK } from "./process-table.ts";
@@ -48,7 +50,6 @@ const WORD_BYTES_MAX = 131_072;
 const WORDS_BYTES_MAX = 2 * 1_024 * 1_024;
 const POINTER_BYTES = 8;
 
-/** Pure. */
 export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError> {
   const { spec, tools } = plan;
   const invalid = spec.command.value === "" ? EMPTY_COMMAND : invalidText(spec);
@@ -194,7 +195,7 @@ function joinNamespaces({ spec, entry, tools }: CommandPlan): readonly string[] 
   return [...entry.space.enter, tools.sh, "-c", INSIDE_SCRIPT, "sh", spec.sandboxDirectory];
 }
 
-function changePrivileges({ account, entry, tools }: CommandPlan): readonly string[] {
+function changePrivileges({ spec, account, entry, tools }: CommandPlan): readonly string[] {
   const { privileges = [], seccompFilter, userNamespace } = entry;
   const setpriv = tools.setpriv ?? "setpriv";
   // A separate call, because setpriv(1) would load the filter before it changes the user. It runs
@@ -204,11 +205,9 @@ function changePrivileges({ account, entry, tools }: CommandPlan): readonly stri
   const root = ["--setuid", "0", "--setgid", "0"];
   const users =
     userNamespace === undefined ? [] : [findNsenter(), `--user=${userNamespace}`, ...root];
-  if (account === undefined && privileges.length === 0) return [...users, ...filter];
-  const user =
-    account === undefined
-      ? []
-      : [`--reuid=${account.userId}`, `--regid=${account.groupId}`, groupsOption(account)];
+  const ids = account ? [`--reuid=${account.userId}`, `--regid=${account.groupId}`] : [];
+  const user = [...ids, ...groupsOption(account, spec.groupIds)];
+  if (user.length === 0 && privileges.length === 0) return [...users, ...filter];
   return [...users, setpriv, ...user, ...privileges, ...filter];
 }
 
@@ -216,14 +215,27 @@ function findNsenter(): string {
   return findProgram("nsenter") ?? "nsenter";
 }
 
-function groupsOption({ supplementaryGroupIds: ids }: Account): string {
-  if (ids === undefined) return "--init-groups";
-  return ids.length === 0 ? "--clear-groups" : `--groups=${ids.join(",")}`;
+function groupsOption(account: Account | undefined, more: readonly number[] = []): string[] {
+  const own = account?.supplementaryGroupIds;
+  if (more.length === 0 && own === undefined) return account ? ["--init-groups"] : [];
+  const ids = [...new Set([...(own ?? hostGroupsOf(account)), ...more])];
+  return [ids.length === 0 ? "--clear-groups" : `--groups=${ids.join(",")}`];
+}
+
+/** What `--init-groups` would set, which setpriv(1) cannot combine with others. */
+function hostGroupsOf(account: Account | undefined): readonly number[] {
+  if (account === undefined) return [];
+  const options = { env: BARE_ENVIRONMENT, encoding: "utf8", timeout: 5_000 } as const;
+  const listed = spawnSync("id", ["-G", String(account.userId)], options).stdout ?? "";
+  return (listed.match(/\d+/g) ?? []).map(Number);
 }
 
 /** A prlimit(1) command line without `--pid`. */
-export function processLimits({ processLimits: limits }: ContainerSpec): string | undefined {
-  if (limits === undefined || limits.length === 0) return undefined;
+export function processLimits(spec: ContainerSpec): string | undefined {
+  const limits = [...(spec.processLimits ?? [])];
+  if (needsLockedMemory(spec.devices) && !limits.some(({ name }) => name === "memlock"))
+    limits.push({ name: "memlock" });
+  if (limits.length === 0) return undefined;
   const options = limits.map(({ name, amounts }) => {
     const amount = amounts === undefined ? "unlimited" : `${amounts.soft}:${amounts.hard}`;
     return `--${name}=${amount}`;

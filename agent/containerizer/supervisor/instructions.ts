@@ -65,7 +65,7 @@ function compound(lines: readonly string[]): string {
 }
 
 function setUp(setup: Setup, mountsFile: string | undefined): readonly string[] {
-  const { hostname, baseDirectory, mountProgram, statProgram, expected, users } = setup;
+  const { hostname, baseDirectory, mountProgram, statProgram, expected, users, hooks = [] } = setup;
   return [
     ...(hostname === undefined ? [] : [`name_host ${shellQuoted(hostname)}`]),
     ...(mountsFile === undefined
@@ -73,6 +73,7 @@ function setUp(setup: Setup, mountsFile: string | undefined): readonly string[] 
       : [`mount_all ${quotedAll([mountProgram, baseDirectory, mountsFile])}`]),
     ...(users === undefined ? [] : [ownUsers(users, mountProgram)]),
     ...expected.map(({ path, identity }) => `expect ${quotedAll([statProgram, path, identity])}`),
+    ...hooks.map(({ name, state, argv }) => `hook ${quotedAll([name, state, ...argv])}`),
   ];
 }
 

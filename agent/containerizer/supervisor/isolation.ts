@@ -77,6 +77,16 @@ export interface Setup {
   readonly users?: UserRange & { readonly file: string; readonly unshareProgram: string };
   /** Mount targets, with the device and inode that their sources had when checked. */
   readonly expected: readonly { readonly path: string; readonly identity: string }[];
+  /** They run after the mounts, with the agent's privileges, before the root changes. */
+  readonly hooks?: readonly Hook[];
+}
+
+export interface Hook {
+  /** The subject of the message if it fails. */
+  readonly name: string;
+  /** A JSON object. The hook reads it on stdin, with a `pid` added. */
+  readonly state: string;
+  readonly argv: readonly string[];
 }
 
 /** The namespaces of another container. */

@@ -6,7 +6,7 @@
  *   <id>.group     the group whose IPC namespace it shares
  *   <id>.mounts    its table for mount(8)
  *   <id>.limited   the limit that ended it; written before its cgroup is removed
- *   <id>.disk, .gpus, .seccomp, .processes, .users   state that its isolation recovers
+ *   <id>.disk, .seccomp, .processes, .users   state that its isolation recovers
  *
  * A spare supervisor keeps its two files in `.spares`, and they are renamed while it has them open.
  * PIDs are reused, so a process is always identified by boot id, PID and start time.

@@ -89,6 +89,18 @@ expect() {
   found=$("$1" -c %d:%i "$2" 2>&1)
   [ "$found" = "$3" ] || refuse "$2 was replaced while it was being mounted"
 }
+hook() {
+  name=$1 state=\${2%?}
+  shift 2
+  read -r self rest </proc/self/stat
+  why=$(printf '%s,"pid":%s}' "$state" "$self" |
+    "$@" 2>&1 3>&- 4<&- 5<&- 6<&- 7<&- 8<&- 9<&-) || {
+    status=$?
+    set -f
+    set -- $why
+    refuse "$name failed with status $status: $*"
+  }
+}
 name_host() {
   echo "$1" 2>/dev/null >"$machine/proc/sys/kernel/hostname" ||
     refuse "Failed to set the host name"

@@ -5,6 +5,7 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerId,
   type Containerizer,
+  type ContainerSpec,
   type ContainerTermination,
   describeLaunchError,
   describeTermination,
@@ -61,7 +62,7 @@ export async function checkSupervisor(runtimeDirectory: string, shell?: string):
 export async function runTrial(
   containerizer: Containerizer,
   id: ContainerId,
-  { command, sandbox }: { readonly command: string; readonly sandbox: string },
+  { command, sandbox, more }: { command: string; sandbox: string; more?: Partial<ContainerSpec> },
 ): Promise<Result<ContainerTermination, { readonly why: string }>> {
   // Supervisors do not keep the event loop alive, and this early nothing else may.
   const hold = setInterval(() => {}, 1_000);
@@ -72,6 +73,7 @@ export async function runTrial(
       environment: {},
       sandboxDirectory: sandbox,
       limits: { cpusRequest: 1_000 },
+      ...more,
     });
     if (!launched.ok) return err({ why: describeLaunchError(launched.error) });
     return ok(await containerizer.wait(id));

@@ -2,6 +2,7 @@
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { measuredAmount, SAMPLES_MAX, taskUseOf } from "../../../worker/protocol/link/usage.ts";
 import type { ContainerTotals } from "../../containerizer/containerizer.ts";
+import type { GpuUse } from "../../containerizer/devices/spec.ts";
 
 export const MEGABYTE = 1_024 ** 2;
 
@@ -15,6 +16,8 @@ export interface Meter {
   /** Where the next sample's interval begins. */
   sampledMs: number;
   sampledCpuSeconds: number;
+  sampledGpuSeconds?: number | undefined;
+  idleGpus?: number | undefined;
   /** The samples that the master has not confirmed. */
   unsent: readonly link.UsageSample[];
   /** Whether the master may have some. */
@@ -34,12 +37,19 @@ export function addReading(
 ): void {
   const { cpu_seconds = 0, mem_seconds = 0, mem_peak = 0 } = meter.used ?? {};
   meter.used = {
+    ...meter.used,
     cpu_seconds: cpu_seconds + cpuSeconds,
     mem_seconds: mem_seconds + (mem * Math.max(0, nowMs - meter.readMs)) / 1_000,
     mem_peak: Math.max(mem_peak, mem),
   };
   meter.readMs = nowMs;
   meter.mem = mem;
+}
+
+export function addGpuUse(meter: Meter, { seconds, idle }: GpuUse): void {
+  const { cpu_seconds = 0, gpu_seconds = 0 } = meter.used ?? {};
+  meter.used = { ...meter.used, cpu_seconds, gpu_seconds: gpu_seconds + seconds };
+  meter.idleGpus = idle || undefined;
 }
 
 /** CPU time comes in ticks of 10 ms, so a rate over a shorter time would be noise. */
@@ -50,14 +60,24 @@ export function takeSample(meter: Meter): void {
   const { used, readMs, mem = 0 } = meter;
   const intervalMs = readMs - meter.sampledMs;
   // The clock was set back, so begin a new interval.
-  if (used !== undefined && intervalMs < 0)
-    [meter.sampledMs, meter.sampledCpuSeconds] = [readMs, used.cpu_seconds];
+  if (used !== undefined && intervalMs < 0) beginInterval(meter, used);
   if (used === undefined || intervalMs < INTERVAL_MIN_MS) return;
   const cpus = measuredAmount(((used.cpu_seconds - meter.sampledCpuSeconds) * 1_000) / intervalMs);
   const sample = { clock_ms: readMs, cpus, mem: measuredAmount(mem), used: taskUseOf(used) };
-  meter.unsent = [...meter.unsent, sample].slice(-SAMPLES_MAX);
-  meter.sampledMs = readMs;
+  const gpus = used.gpu_seconds !== undefined && {
+    gpus: measuredAmount(
+      ((used.gpu_seconds - (meter.sampledGpuSeconds ?? 0)) * 1_000) / intervalMs,
+    ),
+    idle_gpus: meter.idleGpus,
+  };
+  meter.unsent = [...meter.unsent, { ...sample, ...gpus }].slice(-SAMPLES_MAX);
+  beginInterval(meter, used);
+}
+
+function beginInterval(meter: Meter, used: link.Used): void {
+  meter.sampledMs = meter.readMs;
   meter.sampledCpuSeconds = used.cpu_seconds;
+  meter.sampledGpuSeconds = used.gpu_seconds;
 }
 
 /** `endMs`: undefined if the task ended at an unknown time. */

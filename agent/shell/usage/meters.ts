@@ -5,9 +5,9 @@ import { taskUseOf } from "../../../worker/protocol/link/usage.ts";
 import type { ContainerId, Containerizer } from "../../containerizer/containerizer.ts";
 import { ignoreErrors } from "../../containerizer/host/files.ts";
 import { executorContainer, isLive, isRestarting, type RunRow } from "../../core/rows.ts";
-import { addReading, closeMeter, MEGABYTE, type Meter, newMeter } from "./meter.ts";
+import { addGpuUse, addReading, closeMeter, MEGABYTE, type Meter, newMeter } from "./meter.ts";
 
-export type Measurer = Pick<Containerizer, "usage" | "totals">;
+export type Measurer = Pick<Containerizer, "usage" | "totals" | "takeGpuUse">;
 
 /** Each reading blocks for a moment, or takes a connection to Docker. */
 const READINGS_AT_ONCE = 32;
@@ -83,7 +83,10 @@ export class Meters {
     this.#runs.set(nameOf(run), { run, meter });
     if (isLive(run)) return known === undefined;
     const endMs = this.#unseen.has(meter) ? undefined : this.#nowMs();
-    if (!meter.hasEnded) closeMeter(meter, this.#containerizer.totals?.(containerId), endMs);
+    if (meter.hasEnded) return false;
+    const gpus = this.#containerizer.takeGpuUse?.(containerId);
+    if (gpus) addGpuUse(meter, gpus);
+    closeMeter(meter, this.#containerizer.totals?.(containerId), endMs);
     return false;
   }
 
@@ -138,8 +141,11 @@ export class Meters {
       cpuSeconds: (total - before) / sharing.length,
       mem: Number(mem_rss_bytes) / MEGABYTE / sharing.length,
     };
-    for (const meter of sharing) {
+    const gpus = this.#containerizer.takeGpuUse?.(id);
+    for (const [at, meter] of sharing.entries()) {
       addReading(meter, share, this.#nowMs());
+      if (gpus)
+        addGpuUse(meter, { seconds: gpus.seconds / sharing.length, idle: at ? 0 : gpus.idle });
       this.#unseen.delete(meter);
     }
   }

@@ -4,11 +4,13 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, test } from "vitest";
+import { ComposingContainerizer } from "../../../agent/containerizer/composing.ts";
 import {
   type Containerizer,
   type ContainerSpec,
   describeLaunchError,
 } from "../../../agent/containerizer/containerizer.ts";
+import { DevicePool } from "../../../agent/containerizer/devices/pool.ts";
 import { createBody } from "../../../agent/containerizer/docker/create-body.ts";
 import { DOCKER_DEFAULTS } from "../../../agent/containerizer/docker/docker.ts";
 import { DockerContainerizer } from "../../../agent/containerizer/docker/docker-containerizer.ts";
@@ -18,7 +20,6 @@ import {
   OWNER_FILE,
 } from "../../../agent/containerizer/docker/records.ts";
 import type { DockerSpec } from "../../../agent/containerizer/docker/spec.ts";
-import { GpuPool } from "../../../agent/containerizer/gpu-pool.ts";
 import { freePort } from "../../e2e/harness.ts";
 import { type DockerDaemon, startDockerDaemon } from "../../support/docker-daemon.ts";
 import {
@@ -295,19 +296,22 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
         { minor: 0, uuid: "GPU-a", files: [] },
         { minor: 1, files: [] },
       ];
-      const pool = new GpuPool(lab.options.runtimeDirectory, gpus);
+      const devices = new DevicePool({ ...lab.options, cdiDirectories: [] });
+      devices.setGpus(gpus);
       const more = specOf(lab, "true", dockerOf({ gpus: 3 }));
       const options = { ...DOCKER_DEFAULTS, socketPath: daemon.socketPath };
-      const agent = new DockerContainerizer({ ...lab.options, gpuPool: pool }, options);
+      const docker = new DockerContainerizer(lab.options, options);
+      const agent = new ComposingContainerizer({ docker, devices, isDocker: () => true });
       assert.match(await refusal({ containerizer: agent }, more), /3 GPUs.*2 of 2 GPUs are free/);
       const one = specOf(lab, "true", dockerOf({ gpus: 1 }));
       const why = await refusal({ containerizer: agent }, one);
       // This machine has no GPU driver, but the GPU was still requested.
       assert.match(why, /could not select device driver "nvidia".*container toolkit/);
-      assert.equal(pool.take(one.containerId, 2).ok, true, "a launch that failed has none");
+      const both = specOf(lab, "true", dockerOf({ gpus: 2 }));
+      const assigned = await devices.assign(both, { isIsolated: true });
+      assert.ok(assigned.ok, "a launch that failed has none");
       assert.match(await refusal({ containerizer: agent }, one), /1 GPUs.*0 of 2 GPUs are free/);
-      const docker = dockerSpec({ gpus: 2 });
-      const body = createBody(specOf(lab, ""), docker, { owner: "o", gpus });
+      const body = createBody(assigned.value, dockerSpec({ gpus: 2 }), { owner: "o" });
       const request = { Driver: "nvidia", DeviceIDs: ["GPU-a", "1"], Capabilities: [["gpu"]] };
       // The body of a create call.
       const { DeviceRequests } = body.HostConfig as { DeviceRequests: unknown };
@@ -345,7 +349,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       const left = async (state: "CREATING" | "STARTING") => {
         const spec = specOf(lab, "sleep 60");
         const docker = spec.docker ?? dockerSpec();
-        const body = JSON.stringify(createBody(spec, docker, { owner, gpus: [] }));
+        const body = JSON.stringify(createBody(spec, docker, { owner }));
         const path = `/containers/create?name=mesos-${spec.containerId}`;
         // The Engine's own answer.
         const { Id: dockerId } = (await daemon.call("POST", path, body)) as { Id: string };

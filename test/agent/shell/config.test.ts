@@ -257,6 +257,7 @@ describe("isolation", () => {
 
   test("without options the machine decides, and nothing is enforced on disks", () => {
     expect(isolationOf()).toEqual({
+      deviceKinds: [],
       isolation: undefined,
       users: undefined,
       seccomp: undefined,
@@ -321,6 +322,11 @@ describe("isolation", () => {
     [["--container-disk-watch-interval", "0secs"], /not a duration above 0/],
     [["--nvidia-gpu-devices", "0,0"], /distinct device minor numbers/],
     [["--nvidia-gpu-devices", "GPU-1"], /minor numbers/],
+    [["--devices", "fuse"], /'fuse' is not KIND or KIND:SHARES/],
+    [["--devices", "example.com/fuse:0"], /is not KIND or KIND:SHARES \(1 to 9999\)/],
+    [["--devices", "a.com/b,a.com/b:2"], /lists a.com\/b twice/],
+    [["--devices", "nvidia.com/gpu"], /NVIDIA GPUs are offered without it/],
+    [["--devices", "amd.com/gpu:2"], /GPUs cannot be shared/],
   ])("%j is refused", (args, sentence) => {
     const read = readCommandLine(["--master", "http://x", ...args], {});
     assert(!read.ok, "it is refused");
@@ -330,17 +336,12 @@ describe("isolation", () => {
 });
 
 describe("discovered resources", () => {
-  const machine = { cpus: 8, memBytes: 16 * 2 ** 30, diskBytes: 100 * 2 ** 30, gpus: 0 };
+  const machine = { cpus: 8, memBytes: 16 * 2 ** 30, diskBytes: 100 * 2 ** 30 };
   const text = (given: string, more = {}, defaultRole = "*") => {
     const parsed = parseResourcesText(given, { defaultRole });
     assert(parsed.ok, "the text is in order");
     return formatResources(withDiscovered(parsed.value, { ...machine, ...more }, defaultRole));
   };
-
-  test("GPUs, if present and no count was given", () => {
-    expect(text("", { gpus: 2 })).toContain("gpus:2;");
-    expect(text("gpus:1", { gpus: 2 })).toContain("gpus:1;");
-  });
 
   test("all processors, memory less 1 GB, disk less 5 GB, ports 31000 to 32000", () => {
     expect(text("")).toBe("cpus:8; disk:97280; mem:15360; ports:[31000-32000]");

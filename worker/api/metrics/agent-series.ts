@@ -127,6 +127,18 @@ const table = new Map<string, Series>([
   ),
 ]);
 
+/** By the last part of `rimrock/gpu/UUID/MODEL/FIGURE`. */
+const gpuTable = new Map([
+  [
+    "healthy",
+    gauge("gpu_healthy", "Whether the agent offers the GPU (1) or has withdrawn it (0)."),
+  ],
+  ["utilization", gauge("gpu_utilization_ratio", "Share of time in which the GPU computes.")],
+  ["memory_used_bytes", gauge("gpu_memory_used_bytes", "Memory in use on the GPU.")],
+  ["memory_bytes", gauge("gpu_memory_bytes", "Total memory of the GPU.")],
+]);
+const GPU_SERIES_MAX = 256;
+
 /** Without `metrics`, the agent is reported as down. */
 export function addAgentSeries(
   into: Exposition,
@@ -135,5 +147,12 @@ export function addAgentSeries(
 ): void {
   const labels = { agent_id: agent.id, hostname: agent.hostname };
   into.add(up, metrics ? 1 : 0, labels);
-  translate(into, table, metrics ?? [], labels);
+  const all = [...(metrics ?? [])];
+  translate(into, table, all, labels);
+  const ofGpus = all.filter(([name]) => name.startsWith("rimrock/gpu/"));
+  for (const [name, value] of ofGpus.slice(0, GPU_SERIES_MAX)) {
+    const [, , uuid = "", model = "", figure = ""] = name.split("/");
+    const family = gpuTable.get(figure);
+    if (family) into.add(family, value, { ...labels, uuid, model });
+  }
 }

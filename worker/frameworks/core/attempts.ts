@@ -2,6 +2,7 @@
 
 import { type Backoff, DEFAULT_BACKOFF } from "../../protocol/batch.ts";
 import { busyPortsOf } from "../../protocol/busy-ports.ts";
+import { GPU_FAILURE, isGpuFailure } from "../../protocol/gpu-attributes.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatCount } from "../../std/readable.ts";
 
@@ -21,6 +22,7 @@ export type Cause =
   | "NOT_STARTED"
   /** It was lost before it reported a start. It has probably not run. */
   | "FALSE_START"
+  | "GPU_FAILED"
   | "REBOOTED"
   /** Its machine is gone, or no longer has the task. */
   | "LOST"
@@ -47,6 +49,7 @@ const POLICY: Readonly<Record<Cause, Record<Kind, Action> & { noRequeue?: Action
   NOT_STARTED: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
   FALSE_START: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
   UNREACHABLE: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
+  GPU_FAILED: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
   REBOOTED: { run: "RETRY", gang: "RELOCATE", job: "RETRY", noRequeue: "RETRY" },
   LOST: { run: "RETRY", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
 };
@@ -65,6 +68,7 @@ const MACHINE_FAULTS = [
   /Failed to write to the sandbox/,
   /before it (started|sent) the command/,
   / cannot reach each other \(/,
+  new RegExp(GPU_FAILURE),
 ];
 /** Docker may have started the container before it stopped responding. */
 const DOCKER_SILENT = /The Docker daemon at .* is not responding/;
@@ -86,6 +90,7 @@ export function causeOf(status: LastStatus): Cause {
 
 function causeOfFailure({ message = "" }: LastStatus): Cause {
   if (message.startsWith("The machine was restarted")) return "REBOOTED";
+  if (isGpuFailure(message)) return "GPU_FAILED";
   if (!message.startsWith("Failed to launch container: ")) return "FAILED";
   if (DOCKER_SILENT.test(message)) return "FALSE_START";
   if (busyPortsOf({ message }) !== undefined) return "NOT_STARTED";

@@ -377,6 +377,7 @@ export interface Used {
   readonly cpu_seconds: number;
   readonly mem_seconds?: number;
   readonly mem_peak?: number;
+  readonly gpu_seconds?: number;
 }
 
 /** `rimrock.link.UsageReport` */
@@ -397,6 +398,8 @@ export interface UsageSample {
   readonly cpus: number;
   readonly mem: number;
   readonly used: Used;
+  readonly gpus?: number;
+  readonly idle_gpus?: number;
 }
 
 /** `rimrock.link.ExecutorMessage` */

@@ -42,6 +42,8 @@ export interface TaskUse {
   readonly mem_seconds?: number | undefined;
   /** Megabytes. */
   readonly mem_peak?: number | undefined;
+  /** The time in which its GPUs computed, summed. Absent if they do not report it. */
+  readonly gpu_seconds?: number | undefined;
 }
 
 export interface TaskRecord {

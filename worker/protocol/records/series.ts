@@ -47,6 +47,8 @@ export interface TaskSeries {
   readonly time: readonly number[];
   readonly cpus: readonly number[];
   readonly mem: readonly number[];
+  /** 1 is one GPU that computes all the time. Absent if none was measured. */
+  readonly gpus?: readonly number[] | undefined;
 }
 
 /** Which tasks to add up. `framework` and `agent` take an ID or a name. */
@@ -79,4 +81,8 @@ export interface Measured {
   readonly time: Time;
   readonly cpus: number;
   readonly mem: number;
+  /** 1 is one GPU that computes all the time. Absent if none was measured. */
+  readonly gpus?: number | undefined;
+  /** Only for an agent: how many allocated GPUs have computed nothing for an hour. */
+  readonly idle_gpus?: number | undefined;
 }

@@ -6,7 +6,7 @@ export type UsageMeasure = (typeof usageMeasures)[number];
 
 /**
  * Amounts times seconds. `offered`: in outstanding offers. `allocated`: held by tasks and
- * executors. `used`: the `cpus` and `mem` that agents have measured. An absent resource is 0.
+ * executors. `used`: the `cpus`, `mem` and `gpus` that agents measured. An absent resource is 0.
  */
 export type Usage = { readonly [M in UsageMeasure]: Amounts };
 

@@ -22,6 +22,7 @@ import {
   runConcerns,
   taskConcerns,
 } from "./concerns.ts";
+import { GPUS_ALLOCATED_METRIC, surveyGpus } from "./gpus.ts";
 import { surveyJobs } from "./jobs.ts";
 import { surveyRuns } from "./runs.ts";
 import { surveyServices } from "./services.ts";
@@ -41,7 +42,9 @@ const FAILING_MS = 600_000;
 /** Each explanation looks at every agent. */
 const EXPLAINED = 2;
 const FIELDS = ["id", "run", "name", "state", "framework", "status"] as const;
-const OUTBOXES = { prefix: "rimrock/history/,rimrock/hooks/,rimrock/tokens/" };
+const METRICS = {
+  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,${GPUS_ALLOCATED_METRIC}`,
+};
 
 export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
   const unchecked: string[] = [];
@@ -56,16 +59,17 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
       limit: 300,
     }),
     get("GET /roles", {}),
-    get("GET /metrics/snapshot", OUTBOXES).catch(note("history and webhooks")),
+    get("GET /metrics/snapshot", METRICS).catch(note("history and webhooks")),
     surveyClaims(get).catch(note("the queue of claims")),
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
-  const [services, jobs, access = [], stuckRuns = []] = await Promise.all([
+  const [services, jobs, access = [], stuckRuns = [], gpus = []] = await Promise.all([
     surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
     surveyJobs(get, frameworks).catch(note("jobs")),
     surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
     agents.count > 0 ? surveyRuns(get, frameworks).catch(note("runs")) : [],
+    surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
   ]);
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
@@ -83,7 +87,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     (task) => !serviceOf(task) && !jobOf(task) && !runOf(task) && !isBackupTask(task.id),
   );
   const concerns = [
-    ...agentConcerns(agents.agents, agents.count),
+    ...agentConcerns(agents.agents, agents.count).concat(gpus),
     ...known,
     ...stuckRuns,
     ...runConcerns(

@@ -107,7 +107,8 @@ export function measuredOn(
   { measured }: Pick<HeatAgent, "measured">,
   resource: string,
 ): number | undefined {
-  return resource === "cpus" || resource === "mem" ? measured?.[resource] : undefined;
+  const isMeasured = resource === "cpus" || resource === "mem" || resource === "gpus";
+  return isMeasured ? measured?.[resource] : undefined;
 }
 
 /** What is free, and kept for work in the queue. */

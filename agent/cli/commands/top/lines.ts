@@ -112,7 +112,8 @@ function tableLines(
     ];
     return { ...column, texts, width: Math.max(...texts.map(widthOf)) };
   });
-  const columns = fitted(all, width, query);
+  const filled = all.filter(({ isOptional, texts }) => !isOptional || texts.slice(1).some(Boolean));
+  const columns = fitted(filled, width, query);
   return Array.from({ length: height + 1 }, (_, line) => {
     if (line > shown.length) return "";
     const isPlain = line === 0 || line === selected + 1;

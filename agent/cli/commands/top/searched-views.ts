@@ -45,9 +45,10 @@ type Task = Pick<ListedTask, (typeof TASK_FIELDS)[number] | "measured">;
 /** For each resource, the amount in the sort map `map`, and then what is measured of it. */
 function resourceColumns<Item extends { readonly measured?: Measured | undefined }>(
   map: string,
+  hasGpus: (item: Item) => boolean,
   cell: (item: Item, name: string) => string,
 ): ItemColumn<Item>[] {
-  return RESOURCES.flatMap(({ name, head, key, usedKey }): ItemColumn<Item>[] => [
+  const usual = RESOURCES.flatMap(({ name, head, key, usedKey }): ItemColumn<Item>[] => [
     { head, key, sort: `-${map}.${name}`, isNumber: true, cell: (item) => cell(item, name) },
     {
       head: "USED",
@@ -57,6 +58,13 @@ function resourceColumns<Item extends { readonly measured?: Measured | undefined
       cell: ({ measured }) => usedText(name, measured?.[name]),
     },
   ]);
+  const ofGpus = { isNumber: true, isOptional: true } as const;
+  const used = (item: Item): string => usedText("gpus", item.measured?.gpus);
+  return [
+    ...usual,
+    { ...ofGpus, head: "GPUS", cell: (item) => (hasGpus(item) ? cell(item, "gpus") : "") },
+    { ...ofGpus, head: "USED", cell: (item) => (hasGpus(item) ? used(item) : "") },
+  ];
 }
 
 function searchOf({ text, sort, offset }: Query, limit: number) {
@@ -86,8 +94,10 @@ const taskColumns: readonly ItemColumn<Task>[] = [
     spare: 1,
     cell: ({ agent }) => agent.hostname ?? agent.id,
   },
-  ...resourceColumns<Task>("resources", ({ resources }, name) =>
-    formatAmount(name, resources[name]),
+  ...resourceColumns<Task>(
+    "resources",
+    ({ resources }) => Boolean(resources.gpus),
+    ({ resources }, name) => formatAmount(name, resources[name]),
   ),
   {
     head: "AGE",
@@ -142,6 +152,7 @@ const agentColumns: readonly ItemColumn<ListedAgent>[] = [
   { head: "TASKS", key: "T", sort: "-tasks", isNumber: true, cell: (agent) => String(agent.tasks) },
   ...resourceColumns<ListedAgent>(
     "allocated",
+    ({ total }) => Boolean(total.gpus),
     ({ allocated, total }, name) =>
       `${formatAmount(name, allocated[name])} of ${formatAmount(name, total[name])}`,
   ),

@@ -52,6 +52,8 @@ export interface Column {
   readonly isNumber?: true;
   /** A narrow screen drops the columns that have this, the highest first. */
   readonly spare?: number;
+  /** It is shown only if a row on the screen has a value in it. */
+  readonly isOptional?: true;
 }
 
 export interface ItemColumn<Item> extends Column {
@@ -97,5 +99,5 @@ export const RESOURCES = [
 
 export function usedText(name: string, value: number | undefined): string {
   if (value === undefined) return "-";
-  return name === "cpus" ? value.toFixed(2) : formatAmount(name, value);
+  return name === "mem" ? formatAmount(name, value) : value.toFixed(2);
 }

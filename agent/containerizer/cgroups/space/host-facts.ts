@@ -55,7 +55,7 @@ function isWanted(name: Isolator, options: ContainerizerOptions): boolean {
 export function readHostFacts(options: ContainerizerOptions, version: CgroupVersion): HostFacts {
   const asked = isolatorNames.filter((name) => isWanted(name, options));
   const lacking = new Map([...missingPrograms(), ...forbiddenNamespaces(asked)]);
-  if ((options.gpus ?? []).length === 0) lacking.set("gpu/nvidia", "nvidia-smi lists no GPU");
+  if (!options.hasGpus) lacking.set("gpu/nvidia", "nvidia-smi lists no GPU");
   if (version === 2) {
     const why =
       "on cgroup v2 this requires eBPF, which the agent does not use; a private /dev hides the host's devices instead";

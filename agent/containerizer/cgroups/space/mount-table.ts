@@ -24,6 +24,8 @@ export interface Bind {
   readonly readOnly: boolean;
   /** The agent's files that the bind would show, by their paths below `target`. */
   readonly covers?: readonly OwnFile[];
+  /** A mount that a device spec describes in full. */
+  readonly as?: { readonly type: string; readonly options: string };
 }
 
 export interface MountPlan {
@@ -140,7 +142,8 @@ function cover({ path, isFolder }: OwnFile): string {
 const HIDING = "size=4k,nr_inodes=256,mode=755,nosuid,nodev,X-mount.mkdir";
 
 /** Includes submounts, except in a read-only bind, where they would stay writable. */
-export function bind({ source, target, readOnly, covers = [] }: Bind, option?: string): string {
+export function bind({ source, target, readOnly, covers = [], as }: Bind, option?: string): string {
+  if (as !== undefined) return line(source, target, as.type, as.options);
   const options = [readOnly ? "bind,ro" : "rbind", ...(option === undefined ? [] : [option])];
   const path = source.startsWith("/") ? source : `./${source}`;
   return line(path, target, "none", options.join(",")) + covers.map(cover).join("");

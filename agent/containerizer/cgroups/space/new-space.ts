@@ -180,6 +180,7 @@ function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] 
     }
   }
   if ((spec.gpus ?? 0) > 0) needs.push(["gpu/nvidia", "GPUs"]);
+  for (const name of spec.devices?.cdiNames ?? []) needs.push(["filesystem/linux", name]);
   return needs;
 }
 
@@ -302,7 +303,9 @@ function setupInRoot(
   root: RootFileSystem,
 ): Result<Setup, LaunchError> {
   const { facts, runtimeDirectory, hidden } = context;
-  const devices = deviceFolder(runtimeDirectory, more);
+  // Hooks may create links in /dev.
+  const own = spec.devices?.edits.hooks.length ? join(root.folder, "dev") : undefined;
+  const devices = deviceFolder(runtimeDirectory, more, own);
   if (!devices.ok) return devices;
   const sharedMemory = sharedMemoryOf(facts, spec);
   return makeRootSetup({

@@ -19,6 +19,7 @@ import { LayeredTree, makeMountPoint } from "../../images/layered-tree.ts";
 import { foldersAbove, type OwnFile } from "../../own-files.ts";
 import type { Setup } from "../../supervisor/isolation.ts";
 import { BOX_FOLDERS, boxOf, rootOf, systemFolders } from "../../supervisor/root-change.ts";
+import { deviceHooks, deviceMounts } from "./cdi-edits.ts";
 import type { DeviceFolder } from "./device-folder.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { type Bind, bind, line, mountTables } from "./mount-table.ts";
@@ -41,6 +42,7 @@ export interface RootPlan {
 
 /** The limit on mount options: one page, less what mount(8) adds. */
 const OPTIONS_BYTES_MAX = 4_000;
+const READ_ONLY = "remount,bind,ro,nodev";
 
 export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
   const { facts, spec, root } = space;
@@ -59,6 +61,10 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
       "the layer paths exceed the length limit for mount options; use a shorter --docker-store-dir";
     return err({ code: "NOT_SUPPORTED", what: `${root.layers.length} layers`, why });
   }
+  const hooks = deviceHooks(spec, root);
+  if (!hooks.ok) return hooks;
+  const hasHooks = hooks.value.length > 0;
+  const isReadOnly = spec.image?.overrides?.isReadOnly === true;
   const box = boxOf(root);
   const at = rootOf(root);
   const inBox = (path: string): string => join(box, path);
@@ -71,8 +77,12 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
     ...["/proc", "/dev", "/sys"].map((path) => both(path, join(at, path))),
     ...temporary.value,
     ...mounted.value.binds.map((each) => bind(each)),
-    spec.image?.overrides?.isReadOnly ? line("rimrock", at, "none", "remount,bind,ro,nodev") : "",
+    hasHooks ? line("rimrock", join(at, "dev"), "none", "remount,bind,rw,nosuid,nodev,noexec") : "",
+    isReadOnly && !hasHooks ? line("rimrock", at, "none", READ_ONLY) : "",
   ];
+  // Hooks write to the root file system.
+  const argv = [facts.mount, "-n", "-o", READ_ONLY, "rimrock", at];
+  const last = isReadOnly && hasHooks ? [{ name: "Making / read-only", state: "{}", argv }] : [];
   return ok({
     mountProgram: facts.mount,
     statProgram: facts.stat,
@@ -82,6 +92,7 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
     baseDirectory: layers.base,
     directory: spec.sandboxDirectory,
     expected: mounted.value.expected,
+    hooks: [...hooks.value, ...last],
   });
 }
 
@@ -173,6 +184,8 @@ function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
     const made = make(path, "FOLDER", path === "/tmp" ? 0o1777 : 0o755);
     if (!made.ok) return err(refused(path, made.error));
   }
+  const forDevices = deviceMounts(spec, make);
+  if (!forDevices.ok) return forDevices;
   const files = hostFiles(spec, root.folder);
   if (!files.ok) return files;
   const wanted: (readonly [Bind, "FOLDER" | "FILE"])[] = [];
@@ -210,7 +223,11 @@ function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
     if (!("why" in resolved) && resolved.found === undefined) make(path, "FOLDER");
   }
   const expected = volumes.value.map(({ bind, identity }) => ({ path: bind.target, identity }));
-  return ok({ binds: [...binds, ...volumes.value.map((volume) => volume.bind)], expected });
+  // Those of devices come first, so that no link in a task's volume can redirect them.
+  return ok({
+    binds: [...forDevices.value, ...binds, ...volumes.value.map((volume) => volume.bind)],
+    expected,
+  });
 }
 
 function refused(containerPath: string, why: string): LaunchError {

@@ -7,11 +7,13 @@ import {
   detectHierarchy,
   directoryOf,
 } from "../../../../agent/containerizer/cgroups/hierarchy.ts";
+import { ComposingContainerizer } from "../../../../agent/containerizer/composing.ts";
 import {
   type ContainerizerOptions,
   describeLaunchError,
   describeTermination,
 } from "../../../../agent/containerizer/containerizer.ts";
+import { DevicePool } from "../../../../agent/containerizer/devices/pool.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import type { Isolator } from "../../../../agent/containerizer/isolators.ts";
 import {
@@ -53,8 +55,8 @@ const bounded = { limits: { cpusRequest: 100, diskLimitBytes: 2 * MEGABYTE } };
 const FILL = "i=0; while :; do head -c 1048576 /dev/zero >f$i; i=$((i+1)); sleep 0.05; done";
 
 /** Files stand in for devices: only their visibility matters. */
-function gpus(lab: Lab): NonNullable<ContainerizerOptions["gpus"]> {
-  return [0, 1, 2].map((minor) => {
+function labWithGpus(lab: Lab): Lab {
+  const gpus = [0, 1, 2].map((minor) => {
     const files = [`nvidia${minor}`, "nvidiactl"].map((name) => ({
       name,
       path: join(lab.directory, name),
@@ -62,6 +64,11 @@ function gpus(lab: Lab): NonNullable<ContainerizerOptions["gpus"]> {
     for (const { path } of files) writeFileSync(path, path);
     return { minor, files };
   });
+  const devices = new DevicePool({ ...lab.options, cdiDirectories: [] });
+  devices.setGpus(gpus);
+  const { containerizer: mesos } = labWith(lab, { hasGpus: true });
+  const containerizer = new ComposingContainerizer({ mesos, devices, isDocker: () => false });
+  return { ...lab, containerizer };
 }
 
 export const resourceChecks: Checks = {
@@ -160,7 +167,7 @@ export const resourceChecks: Checks = {
 
   "each container sees only its own GPUs, and never gets another's": (kind) =>
     inLab(kind, async (lab) => {
-      const own = labWith(lab, { gpus: gpus(lab) });
+      const own = labWithGpus(lab);
       const list = "cd /dev; echo nvidia*; cat nvidia*";
       const first = await start(own, `${list}; while [ ! -e $MESOS/go ]; do sleep 0.02; done`, {
         gpus: 2,
@@ -182,7 +189,7 @@ export const resourceChecks: Checks = {
       assert.ok(!more.ok);
       assert.match(describeLaunchError(more.error), /2 GPUs: only 1 of 3 GPUs are free/);
       // A restarted agent knows which containers hold them.
-      const next = labWith(own, {});
+      const next = labWithGpus(own);
       await next.containerizer.recover([{ containerId: first.containerId }]);
       const again = await run(next, list, { gpus: 1 });
       assert.match(again.stdout, /^nvidia2 nvidiactl\n/);

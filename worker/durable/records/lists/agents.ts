@@ -59,7 +59,13 @@ export function* searchAgents(
     batches: inBatches(rows, AGENTS_AT_ONCE, (row) => entryOf(row, heldOn(row.id), sees)),
     tests: testsOf(state, query.filter, sees),
     groups: { ...groups, held: ({ id }) => state.index.holdsOfAgent(id).length > 0 },
-    sorts: { ...sortsOf(sees), measured: (entry, name) => measuredKey(measuredOf(entry), name) },
+    sorts: {
+      ...sortsOf(sees),
+      measured: (entry, name) => {
+        const mayHave = !name.endsWith("gpus") || entry.row?.total.some((it) => it.name === "gpus");
+        return measuredKey(mayHave ? measuredOf(entry) : undefined, name);
+      },
+    },
     hasWord,
     recorder: (entry) => () =>
       Object.assign(

@@ -106,5 +106,6 @@ export function pairsTest(wanted: readonly string[]): (pairs: Pairs | undefined)
 
 /** What has no sample sorts below what uses nothing. */
 export function measuredKey(measured: Measured | undefined, name: string): number {
-  return measured && (name === "cpus" || name === "mem") ? measured[name] : -1;
+  const isKnown = name === "cpus" || name === "mem" || name === "gpus" || name === "idle_gpus";
+  return (isKnown ? measured?.[name] : undefined) ?? -1;
 }

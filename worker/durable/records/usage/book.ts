@@ -50,11 +50,12 @@ interface Head {
   readonly sinceMs?: number | undefined;
 }
 
-type Counted = Map<number, readonly [cpuSeconds: number, memSeconds: number]>;
+type Totals = readonly [cpuSeconds: number, memSeconds: number, gpuSeconds?: number];
+type Counted = Map<number, Totals>;
 
 interface Body extends PackedCells {
   /** By run. */
-  readonly counted: readonly (readonly [number, readonly [number, number]])[];
+  readonly counted: readonly (readonly [number, Totals])[];
 }
 
 export class Book {
@@ -187,12 +188,14 @@ function hourEndMs(timeMs: number): number {
 
 function count(measurement: Measurement, sheet: Sheet, counted: Counted): void {
   const { run, timeMs, isInherited, isFinal } = measurement;
-  const { cpu_seconds, mem_seconds = 0 } = measurement.used;
-  const [cpuBefore, memBefore] =
-    counted.get(run) ?? (isInherited ? [cpu_seconds, mem_seconds] : [0, 0]);
+  const { cpu_seconds, mem_seconds = 0, gpu_seconds = 0 } = measurement.used;
+  const [cpuBefore, memBefore, gpuBefore = 0] =
+    counted.get(run) ?? (isInherited ? [cpu_seconds, mem_seconds, gpu_seconds] : [0, 0]);
   const [cpu, mem] = [Math.max(cpu_seconds, cpuBefore), Math.max(mem_seconds, memBefore)];
-  const added = ratesOf("used", { cpus: cpu - cpuBefore, mem: mem - memBefore });
+  const gpu = Math.max(gpu_seconds, gpuBefore);
+  const gpus = gpu > 0 && { gpus: gpu - gpuBefore };
+  const added = ratesOf("used", { cpus: cpu - cpuBefore, mem: mem - memBefore, ...gpus });
   addRates(sheet.tally(measurement, periodStartMs(timeMs, HOUR_MS)), added, 1_000);
   if (isFinal) counted.delete(run);
-  else counted.set(run, [cpu, mem]);
+  else counted.set(run, gpu > 0 ? [cpu, mem, gpu] : [cpu, mem]);
 }

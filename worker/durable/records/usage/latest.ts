@@ -21,10 +21,10 @@ export class Latest {
   readonly #sums = new Map<number, Tally>();
 
   count(measured: Measured, sign: 1 | -1, nowMs: number): void {
-    const { time, ...amounts } = measured;
+    const { time, cpus, mem } = measured;
     const fromMs = periodStartMs(Date.parse(time), 1_000);
     const tally = this.#sums.get(fromMs) ?? {};
-    addRates(tally, ratesOf("measured", amounts), sign);
+    addRates(tally, ratesOf("measured", { cpus, mem }), sign);
     this.#sums.set(fromMs, tally);
     this.#expire(nowMs);
   }

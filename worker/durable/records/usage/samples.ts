@@ -66,7 +66,12 @@ export class Samples implements Follower {
       const points = byAgent.get(seq) ?? new AgentText(cold, seq).latestPoints();
       byAgent.set(seq, points);
       const point = points.get(task.seq);
-      const measured = point && { time: timeOf(point[0]), cpus: point[1], mem: point[2] };
+      const measured = point && {
+        time: timeOf(point[0]),
+        cpus: point[1],
+        mem: point[2],
+        gpus: point[3],
+      };
       return measured && isCurrent(measured, nowMs) ? measured : undefined;
     };
   }
@@ -149,7 +154,7 @@ export class Samples implements Follower {
   }
 
   /** A rate after a long silence says little about that time, so only its end is charted. */
-  #chart(amounts: Omit<Measured, "time">, { fromMs, toMs }: Span, nowMs: number): void {
+  #chart(amounts: Pick<Measured, "cpus" | "mem">, { fromMs, toMs }: Span, nowMs: number): void {
     const span = { fromMs: Math.max(fromMs, toMs - SAMPLE_DELAY_MS), toMs };
     this.#series.accrue(ratesOf("measured", amounts), span, nowMs);
   }
@@ -210,14 +215,18 @@ export class Samples implements Follower {
   }
 
   #sumOf(tracks: readonly Track[]): Measured | undefined {
-    let [timeMs, cpus, mem] = [0, 0, 0];
+    let [timeMs, cpus, mem, idle] = [0, 0, 0, 0];
+    let gpus: number | undefined;
     for (const track of tracks) {
       const [task, last] = [this.#taskOf(track), track.points.at(-1)];
       if (!last || !task || !holdsResources(task)) continue;
       [timeMs, cpus, mem] = [Math.max(timeMs, last[0]), cpus + last[1], mem + last[2]];
+      if (last[3] !== undefined) gpus = measuredAmount((gpus ?? 0) + last[3]);
+      idle += track.idleGpus ?? 0;
     }
     if (timeMs === 0) return undefined;
-    return { time: timeOf(timeMs), cpus: measuredAmount(cpus), mem: measuredAmount(mem) };
+    const sums = { cpus: measuredAmount(cpus), mem: measuredAmount(mem), gpus };
+    return { time: timeOf(timeMs), ...sums, idle_gpus: idle || undefined };
   }
 
   #taskOf({ id, run, framework }: Track): TaskRow | undefined {

@@ -47,6 +47,7 @@ export function* readTaskSeries(context: QueryContext, asked: AskedTask): Queryi
     time: points.map(([timeMs]) => timeMs / 1_000),
     cpus: points.map(([, cpus]) => cpus),
     mem: points.map(([, , mem]) => mem),
+    gpus: track.used?.gpu_seconds === undefined ? undefined : points.map((it) => it[3] ?? 0),
   });
 }
 

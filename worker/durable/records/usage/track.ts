@@ -14,7 +14,8 @@ import type { TaskRecord, TaskUse } from "../../../protocol/records/records.ts";
 import { defined } from "../../../std/assert.ts";
 import { DAY_MS } from "../../../std/periods.ts";
 
-export type TrackPoint = readonly [timeMs: number, cpus: number, mem: number];
+/** `gpus` has one entry at most. */
+export type TrackPoint = readonly [timeMs: number, cpus: number, mem: number, ...gpus: number[]];
 
 export interface Track
   extends Pick<TaskRecord, "id" | "role" | "framework" | "agent" | "user" | "resources"> {
@@ -25,6 +26,8 @@ export interface Track
   /** The agent's clock at the latest sample. Samples up to then are repeats. */
   clockMs: number;
   used?: TaskUse | undefined;
+  /** At the latest sample. */
+  idleGpus?: number | undefined;
 }
 
 export function newTrack({ tables }: MasterState, task: TaskRow, nowMs: number): Track {
@@ -63,10 +66,12 @@ export function addSample(
   const ageMs = sentMs - sample.clock_ms;
   if (!(sample.clock_ms > track.clockMs && ageMs >= 0 && ageMs < DAY_MS)) return undefined;
   const timeMs = Math.max(Math.floor(nowMs - ageMs), trackEndMs(track) + 1);
-  const point = [timeMs, measuredAmount(sample.cpus), measuredAmount(sample.mem)] as const;
+  const gpus = sample.gpus === undefined ? [] : [measuredAmount(sample.gpus)];
+  const point = [timeMs, measuredAmount(sample.cpus), measuredAmount(sample.mem), ...gpus] as const;
   track.points.push(point);
   track.clockMs = sample.clock_ms;
   track.used = taskUseOf(sample.used);
+  track.idleGpus = Math.min(sample.idle_gpus ?? 0, track.resources.gpus ?? 0) || undefined;
   return point;
 }
 
@@ -81,10 +86,11 @@ export function thin(track: Track, most: number): void {
     let best = 0;
     for (let at = 1; at < points.length - 2; at++) if (loss(at) < loss(best)) best = at;
     const share = (timeAt(best) - timeAt(best - 1)) / (timeAt(best + 1) - timeAt(best - 1));
-    const mean = (column: 1 | 2): number =>
+    const mean = (column: 1 | 2 | 3): number =>
       measuredAmount(
         (points[best]?.[column] ?? 0) * share + (points[best + 1]?.[column] ?? 0) * (1 - share),
       );
-    points.splice(best, 2, [timeAt(best + 1), mean(1), mean(2)]);
+    const gpus = points[best + 1]?.[3] === undefined ? [] : [mean(3)];
+    points.splice(best, 2, [timeAt(best + 1), mean(1), mean(2), ...gpus]);
   }
 }

@@ -178,7 +178,7 @@ export function causeOfTask({ state, message, reason, isDrained }: TaskEntry): C
 export function causeOfLaunch({ tasks }: Launch): Cause {
   const causes = tasks.map(causeOfTask);
   return (
-    causes.find((cause) => cause === "PREEMPTED" || cause === "REQUEUED") ??
+    causes.find((cause) => ["PREEMPTED", "REQUEUED", "GPU_FAILED"].includes(cause)) ??
     causes.find((cause) => cause !== "FINISHED" && cause !== "KILLED") ??
     (causes.includes("KILLED") ? "KILLED" : "FINISHED")
   );

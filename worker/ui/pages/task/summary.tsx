@@ -98,12 +98,13 @@ function Use({ task }: OfTask) {
     );
   };
   const read = useRead(load, { everyMs: isTerminal(state) ? undefined : 5_000 });
-  const { cpu_seconds, mem_peak } = task.used ?? read.data?.used ?? {};
+  const { cpu_seconds, mem_peak, gpu_seconds } = task.used ?? read.data?.used ?? {};
   const notes = {
     cpus: cpu_seconds === undefined ? "" : `${formatSpan(cpu_seconds * 1_000)} of CPU time`,
     mem: mem_peak ? `${formatAmount("mem", mem_peak)} of memory at the peak` : "",
+    gpus: gpu_seconds === undefined ? "" : `${formatSpan(gpu_seconds * 1_000)} of GPU time`,
   };
-  const chart = (series: TaskSeries, name: "cpus" | "mem") => (
+  const chart = (series: TaskSeries, name: keyof typeof notes) => (
     <Chart
       key={name}
       resource={name}
@@ -111,12 +112,12 @@ function Use({ task }: OfTask) {
       title={resourceTitle(name)}
       note={notes[name]}
       lines={[
-        { label: "used", colour: "--heat-3", isFilled: true, values: series[name] },
+        { label: "used", colour: "--heat-3", isFilled: true, values: series[name] ?? [] },
         mark("requested", series.time, resources[name]),
       ]}
     />
   );
-  const used = [notes.cpus, notes.mem].filter(Boolean).join(" and ");
+  const used = Object.values(notes).filter(Boolean).join(" and ");
   const none = (
     <p class="muted">
       {isTerminal(state)
@@ -135,6 +136,7 @@ function Use({ task }: OfTask) {
             <div class="charts">
               {chart(series, "cpus")}
               {chart(series, "mem")}
+              {series.gpus && chart(series, "gpus")}
             </div>
           ) : (
             none

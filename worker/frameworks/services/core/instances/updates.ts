@@ -1,5 +1,6 @@
 /** Status updates. Handling one twice changes nothing. */
 
+import { isGpuFailure } from "../../../../protocol/gpu-attributes.ts";
 import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { neverRan } from "../../../../sdk/never-ran.ts";
@@ -162,7 +163,7 @@ function wasKilledUnhealthy({ tasks, stop }: Launch, status: mesos.TaskStatus): 
   return tasks.some((task) => task.state === "TASK_KILLED" && taskHealth(task) === false);
 }
 
-/** The task that ended the launch by itself. Kills and lost launches do not count. */
+/** The task that ended the launch by itself. Kills, lost launches and failed GPUs do not count. */
 function failedTask({ tasks, stop }: Launch, status: mesos.TaskStatus): Task | undefined {
   const mayHaveRun = tasks.some(({ startedMs }) => startedMs !== undefined);
   // A launch that an agent drops is a failure, so that the next one waits for the back-off.
@@ -171,6 +172,7 @@ function failedTask({ tasks, stop }: Launch, status: mesos.TaskStatus): Task | u
     stop ||
     wasLost ||
     isPreempted(status) ||
+    tasks.some(({ message }) => isGpuFailure(message)) ||
     takesAgentAway(status) ||
     status.state === "TASK_GONE_BY_OPERATOR"
   )

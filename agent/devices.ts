@@ -1,0 +1,176 @@
+/** Finds the machine's GPUs and other devices, and keeps the agent's offer in line with them. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import {
+  GPU_FAILURES_ATTRIBUTE,
+  GPU_MEMORY_ATTRIBUTE,
+  GPU_MODEL_ATTRIBUTE,
+} from "../worker/protocol/gpu-attributes.ts";
+import type * as mesos from "../worker/protocol/v1/mesos.ts";
+import { err, ok, type Result } from "../worker/std/result.ts";
+import { DevicePool } from "./containerizer/devices/pool.ts";
+import { AMD_KIND, gpuId } from "./containerizer/devices/spec.ts";
+import { GpuMonitor } from "./discovery/gpu-monitor.ts";
+import { NvidiaSmi } from "./discovery/nvidia-smi.ts";
+import type { Config } from "./options/config.ts";
+import type { Log } from "./shell/log.ts";
+import type { WorkDirectory } from "./shell/work-directory.ts";
+
+const POLL_MS = 10_000;
+const FAILURES_LENGTH_MAX = 2_000;
+
+export class AgentDevices {
+  readonly pool: DevicePool;
+  readonly #config: Config;
+  readonly #monitor: GpuMonitor;
+  readonly #log: Log;
+  /** Otherwise it may have tasks to recover, which no missing device must prevent. */
+  readonly #isFirstStart: boolean;
+  #missingKinds: readonly string[] = [];
+  #polls: Promise<void> = Promise.resolve();
+  #nextPoll: Promise<void> | undefined;
+  #base: mesos.AgentInfo = { hostname: "" };
+  #described: mesos.AgentInfo | undefined;
+  #onChange: ((info: mesos.AgentInfo) => void) | undefined;
+
+  constructor(config: Config, { metaDirectory, runtimeDirectory }: WorkDirectory, log: Log) {
+    const { gpuDevices: chosen, deviceKinds: kinds } = config.isolation;
+    const [smi, file] = [new NvidiaSmi(), join(metaDirectory, "gpus.json")];
+    const checkGpus = (): Promise<void> => this.#poll({ counts: false });
+    this.pool = new DevicePool({ runtimeDirectory, kinds, checkGpus, log });
+    this.#monitor = new GpuMonitor({ smi, deviceDirectory: "/dev", chosen, file, log });
+    this.#config = config;
+    this.#log = log;
+    this.#isFirstStart = !existsSync(join(metaDirectory, "agent-info.json"));
+  }
+
+  get mayHaveGpus(): boolean {
+    const hasAmd = this.#config.isolation.deviceKinds.some(({ kind }) => kind === AMD_KIND);
+    return hasAmd || this.#monitor.gpus.length > 0 || this.#monitor.problem !== undefined;
+  }
+
+  /** The error is a clause. */
+  async find(): Promise<Result<void, string>> {
+    const { containerizer, containerizers, isolation } = this.#config;
+    const isIsolating = containerizer === "cgroups" || containerizers.includes("docker");
+    if (isolation.deviceKinds.length > 0 && !isIsolating)
+      return err("--devices needs --containerizer cgroups or Docker; run the agent as root");
+    if (isolation.gpuDevices?.length !== 0) await this.#poll({ counts: true });
+    this.#missingKinds = await this.pool.findDevices();
+    const { gpus, problem, listed = [] } = this.#monitor;
+    const lacks = this.#missingKinds.map(
+      (kind) => `no CDI spec in /etc/cdi or /var/run/cdi has a device of the kind ${kind}`,
+    );
+    const absent = isolation.gpuDevices?.find((minor) => !gpus.some((it) => it.minor === minor));
+    if (problem !== undefined && gpus.length === 0) {
+      const failure = `${problem}; check the NVIDIA driver`;
+      // A machine may have the program, and neither a GPU nor its driver.
+      if (this.#wantsGpus && this.#isFirstStart) return err(failure);
+      this.#log(`${failure}; this agent is starting without GPUs`);
+    } else if (absent !== undefined) {
+      const has = listed.join(", ") || "none";
+      lacks.push(`GPU ${absent} was not found on this machine (nvidia-smi lists ${has})`);
+    }
+    if (this.#isFirstStart && lacks.length > 0) return err(lacks.join("; "));
+    for (const lack of lacks) this.#log(lack);
+    const models = [...new Set(gpus.flatMap(({ model }) => model ?? []))];
+    if (models.length > 1) {
+      this.#log(
+        `this machine has different GPUs (${models.join(", ")}), and reports all as the one with the least memory; choose one model with --nvidia-gpu-devices`,
+      );
+    }
+    return ok(undefined);
+  }
+
+  /** Adds the devices to the agent's info. */
+  describe(base: mesos.AgentInfo): mesos.AgentInfo {
+    const given = base.attributes ?? [];
+    const found = this.#attributes().filter(({ name }) => !given.some((it) => it.name === name));
+    const resources = this.#resources(base.resources ?? []);
+    const info = { ...base, resources, attributes: [...given, ...found] };
+    [this.#base, this.#described] = [base, info];
+    return info;
+  }
+
+  /** Call it after recovery. It sets no timer on a machine without devices. */
+  watch(onChange: (info: mesos.AgentInfo) => void): void {
+    this.#onChange = onChange;
+    const tick = async (): Promise<void> => {
+      const hasNvidia = this.#monitor.gpus.length > 0 || this.#monitor.problem !== undefined;
+      if (this.#missingKinds.length > 0) this.#missingKinds = await this.pool.findDevices();
+      if (hasNvidia) await this.#poll({ counts: true });
+      else this.#announce();
+      if (hasNvidia || this.#missingKinds.length > 0) setTimeout(tick, POLL_MS).unref();
+    };
+    void tick();
+  }
+
+  get #wantsGpus(): boolean {
+    const { isolation, resources } = this.#config;
+    return (
+      isolation.gpuDevices !== undefined ||
+      isolation.isolation?.has("gpu/nvidia") === true ||
+      resources.some(({ name }) => name === "gpus")
+    );
+  }
+
+  /** Polls run one at a time. Callers that arrive during one share the next. */
+  #poll(options: { counts: boolean }): Promise<void> {
+    this.#nextPoll ??= this.#polls.then(async () => {
+      this.#nextPoll = undefined;
+      await this.#monitor.poll(options);
+      this.pool.setGpus(this.#monitor.gpus);
+      this.#announce();
+    });
+    this.#polls = this.#nextPoll;
+    return this.#nextPoll;
+  }
+
+  #announce(): void {
+    if (this.#onChange === undefined) return;
+    const before = this.#described;
+    const info = this.describe(this.#base);
+    if (!isDeepStrictEqual(info, before)) this.#onChange(info);
+  }
+
+  /** An amount in `--resources` replaces the detected one, up to the number of healthy GPUs. */
+  #resources(given: readonly mesos.Resource[]): readonly mesos.Resource[] {
+    const { gpus, problem } = this.#monitor;
+    const { defaultRole: role } = this.#config;
+    const reservations = role === "*" ? [] : [{ type: "STATIC", role } as const];
+    const counts = this.pool.counts();
+    const found = [...counts].flatMap(([name, value]): mesos.Resource[] =>
+      given.some((it) => it.name === name)
+        ? []
+        : [{ name, type: "SCALAR", scalar: { value }, reservations }],
+    );
+    const failed = gpus.filter(({ failure }) => failure !== undefined).length;
+    let left = failed > 0 || problem !== undefined ? (counts.get("gpus") ?? 0) - failed : Infinity;
+    return [...given, ...found].flatMap((resource) => {
+      if (resource.name !== "gpus") return [resource];
+      const value = Math.min(left, resource.scalar?.value ?? 0);
+      left -= value;
+      return value > 0 ? [{ ...resource, scalar: { value } }] : [];
+    });
+  }
+
+  #attributes(): readonly mesos.Attribute[] {
+    const { gpus, problem } = this.#monitor;
+    const text = (name: string, value: string | undefined): mesos.Attribute[] =>
+      value ? [{ name, type: "TEXT", text: { value } }] : [];
+    // A machine with mixed GPUs reports its smallest, since a task may get any of them.
+    const named = gpus.filter(({ model }) => model !== undefined);
+    const { model, memory } = named.sort((a, b) => (a.memory ?? 0) - (b.memory ?? 0))[0] ?? {};
+    const failures = gpus.flatMap((gpu) => (gpu.failure ? `${gpuId(gpu)}: ${gpu.failure}` : []));
+    const isExpected = gpus.length > 0 || this.#wantsGpus || existsSync("/dev/nvidiactl");
+    const failure = failures.join("; ") || (isExpected ? problem : undefined);
+    return [
+      ...text(GPU_MODEL_ATTRIBUTE, model),
+      ...(memory
+        ? [{ name: GPU_MEMORY_ATTRIBUTE, type: "SCALAR", scalar: { value: memory } } as const]
+        : []),
+      ...text(GPU_FAILURES_ATTRIBUTE, failure?.slice(0, FAILURES_LENGTH_MAX)),
+    ];
+  }
+}
