@@ -2,7 +2,7 @@
 
 import type { Backoff, UnreachableAttempt } from "./batch.ts";
 import type { CommonFields } from "./common-fields.ts";
-import type { HostPort, Network } from "./services/task-fields.ts";
+import type { Artifact, HostPort, Network } from "./services/task-fields.ts";
 import type { TaskSignal } from "./signals.ts";
 import type * as mesos from "./v1/mesos.ts";
 
@@ -37,6 +37,8 @@ export interface RunTask extends CommonFields {
   readonly imageSecret?: string;
   readonly ports?: readonly RunPort[];
   readonly volumes?: readonly RunVolume[];
+  /** Files to download into the sandbox, before `files`. */
+  readonly fetch?: readonly (Pick<Artifact, "uri"> & Partial<Artifact>)[];
   /** Files to create in the sandbox. Their content is deleted when the run succeeds. */
   readonly files?: readonly RunFile[];
   /** The working directory. Default: the sandbox, or the image's own. */

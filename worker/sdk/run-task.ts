@@ -1,6 +1,6 @@
 /** What a run's task becomes on the wire, whether `rimrock run` or the cluster launches it. */
 
-import type { RunDefinition, RunFile, RunTask } from "../protocol/runs.ts";
+import type { RunDefinition, RunTask } from "../protocol/runs.ts";
 import { SECRET_NAME } from "../protocol/secrets.ts";
 import { artifactOf } from "../protocol/task-files.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
@@ -69,7 +69,8 @@ export function runVariables(
 }
 
 export function commandInfo(task: RunTask, user: string | undefined): mesos.CommandInfo {
-  const { env = {}, secrets = {}, files = [] } = task;
+  const { env = {}, secrets = {} } = task;
+  const uris = urisOf(task);
   const variables: mesos.EnvironmentVariable[] = [
     ...Object.entries(env).map(([name, value]) => ({ name, value })),
     ...Object.entries(secrets).map(([name, text]) => ({
@@ -82,7 +83,7 @@ export function commandInfo(task: RunTask, user: string | undefined): mesos.Comm
     ...programOf(task),
     ...(variables.length > 0 && { environment: { variables } }),
     ...(user !== undefined && { user }),
-    ...(files.length > 0 && { uris: urisOf(files) }),
+    ...(uris.length > 0 && { uris }),
   };
 }
 
@@ -125,10 +126,17 @@ function programOf({ command, workdir }: RunTask): mesos.CommandInfo {
 }
 
 /** Files travel inside the task, so no server is needed. */
-function urisOf(files: readonly RunFile[]): readonly mesos.CommandInfoURI[] {
+function urisOf({ fetch = [], files = [] }: RunTask): readonly mesos.CommandInfoURI[] {
   return [
     // An old agent quotes the first URI in its error, so keep that one short.
-    { value: FIRST_URI, output_file: files[0]?.name, extract: false },
+    ...files
+      .slice(0, 1)
+      .map(({ name }) => ({ value: FIRST_URI, output_file: name, extract: false })),
+    ...fetch.map(({ uri, destPath, ...flags }) => ({
+      value: uri,
+      output_file: destPath,
+      ...flags,
+    })),
     ...files.map(artifactOf).map(({ uri, destPath, executable, extract }) => ({
       value: uri,
       output_file: destPath,

@@ -148,8 +148,8 @@ close the terminal. Start one with "rimrock run --detach" or "rimrock runs submi
 const show = defineCommand({
   name: "runs show",
   summary: "Show a detached run's tasks, or why it is pending",
-  description: `RUN is a run ID, ID prefix or name. A name selects the active run with that name, or else the
-most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
+  description: `RUN is a run ID, ID prefix, number or name. A name selects the active run with that name, or else
+the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
   operands,
   examples: ["rimrock runs show backup", "rimrock runs show backup-5f3a9c1e --json"],
   run: async (_values, context) => {
@@ -159,12 +159,15 @@ most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
       labeledRows(nameOf(task), scriptLines(commandText(task))),
     );
     const facts = {
+      number: run.number?.toString(),
       state: runStateText(run),
+      "waits for": run.after?.join(", "),
       why,
       message,
       instances: stateCounts(run.counts),
       resources: definition && tasksOf(definition).map((task) => runRequestText(task, definition)),
       settings: definition && settingsText(definition),
+      labels: Object.entries(run.labels ?? {}).map(([name, value]) => `${name}=${value}`),
       role,
       owner,
       created,

@@ -60,7 +60,7 @@ import {
   whole,
 } from "../task/schema.ts";
 import * as short from "../task/short-fields.ts";
-import { isOnHost, networkProblems } from "../task/task-rules.ts";
+import { artifactProblems, deviceProblems, isOnHost, networkProblems } from "../task/task-rules.ts";
 import { gangProblems } from "./gang.ts";
 import { idPart, withoutContents } from "./launch.ts";
 
@@ -94,6 +94,7 @@ const task = {
   imageSecret: v.optional(secret),
   ports: v.optional(short.ports),
   volumes: v.optional(short.volumes),
+  fetch: taskEntries.fetch,
   files: v.optional(files),
   workdir: v.optional(filledText),
 };
@@ -305,5 +306,7 @@ function* taskProblems(given: RunTask): Problems {
   }
   if ("" in secretFiles) yield ["/secretFiles", "paths must not be empty"];
   if (given.imageSecret && !given.image) yield ["/imageSecret", "needs an image"];
+  yield* deviceProblems(given);
+  yield* eachBelow("/fetch", given.fetch ?? [], artifactProblems);
   yield* fileProblems(given.files ?? [], []);
 }

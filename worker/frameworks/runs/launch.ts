@@ -1,6 +1,6 @@
 /** From a run's definition to its needs and its launches. Pure. */
 
-import { containerAbilities } from "../../protocol/abilities.ts";
+import { containerAbilities, uriAbilities } from "../../protocol/abilities.ts";
 import { GRACE_SECONDS } from "../../protocol/batch.ts";
 import { networkAbilities } from "../../protocol/networks.ts";
 import {
@@ -11,6 +11,7 @@ import {
 } from "../../protocol/runs.ts";
 import { WARNING_SECONDS } from "../../protocol/signals.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { gpuConstraints } from "../../sdk/placement/gpus.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
 import {
@@ -79,16 +80,18 @@ export function needsOf(definition: RunDefinition): Needs {
   const needs: Needs = {
     role,
     parts: "tasks" in definition ? [...parts, EXECUTOR_NEEDS] : parts,
-    constraints: Object.entries(attributes).map(([field, value]) => ({
-      field,
-      operator: "HAS",
-      value,
-    })),
+    constraints: [
+      ...Object.entries(attributes).map(
+        ([field, value]) => ({ field, operator: "HAS", value }) as const,
+      ),
+      ...tasksOf(definition).flatMap(gpuConstraints),
+    ],
     abilities: [
       ...new Set(tasksOf(definition).flatMap((task) => containerAbilities(containerInfo(task)))),
       ...networkAbilities(withNetworks(undefined, definition, bindAnyPorts(allPorts))),
       ...(secretsOf(definition).length > 0 ? (["secrets"] as const) : []),
       ...(definition.signal ? (["signals"] as const) : []),
+      ...uriAbilities(tasksOf(definition).flatMap(({ fetch = [] }) => fetch)),
       ...(hasUploads ? (["blobs"] as const) : []),
     ],
     ...(definition.placement && { placement: definition.placement }),

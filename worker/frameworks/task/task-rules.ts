@@ -84,7 +84,7 @@ function* limitProblems(limits: ResourceLimits | undefined, sizes: Sizes): Probl
   }
 }
 
-export function* artifactProblems({ uri, destPath }: Artifact): Problems {
+export function* artifactProblems({ uri, destPath }: Pick<Artifact, "uri" | "destPath">): Problems {
   if (/^https?:/i.test(uri) && !/^https?:\/\/[^\s/]\S*$/i.test(uri)) {
     yield ["/uri", "URI has invalid syntax."];
   }

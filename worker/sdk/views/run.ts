@@ -21,7 +21,11 @@ export const runTable = {
     INSTANCES: ({ counts }) => stateCounts(counts),
     ROLE: ({ role }) => role,
   },
-  wide: { OWNER: ({ owner = "-" }) => owner, MESSAGE: ({ message = "-" }) => message },
+  wide: {
+    NUMBER: ({ number }) => String(number ?? "-"),
+    OWNER: ({ owner = "-" }) => owner,
+    MESSAGE: ({ message = "-" }) => message,
+  },
 } satisfies TableView<ListedRun>;
 
 export function runSteps(run: Run): readonly Next[] {

@@ -82,9 +82,10 @@ Each instance finds its number, from 1, in $RIMROCK_RUN_INSTANCE, and its line o
 $RIMROCK_RUN_PARAMETER. Blank lines and trailing spaces are dropped.
 
 With --each, --parallel, --priority, --limit, --retries, --backoff, --max-failed, --unreachable,
---kill-grace, --no-requeue, --network, --gang, --pack, --forward, --output, -i, -t, files over 1 MB
-or more than 1,000 instances, the run waits in the cluster's queue and appears in "rimrock runs
-list" even without --detach. It then continues if this command dies, except with -i or -t.
+--kill-grace, --no-requeue, --requeue-exit-code, --signal, --after, --network, --gang, --pack,
+--forward, --output, -i, -t, files over 1 MB or more than 1,000 instances, the run waits in the
+cluster's queue and appears in "rimrock runs list" even without --detach. It then continues if this
+command dies, except with -i or -t.
 
 With -i or -t, the command runs as in "rimrock exec", so its output is not kept in the logs.
 With --forward, the command must listen on $PORT (and $PORT1, ...), because the cluster allocates
@@ -97,9 +98,9 @@ retry starts all again. With --launcher, the run ends with member 0 and has its 
 
 --file copies a file or folder into the task's sandbox, $MESOS_SANDBOX, which is the working
 directory unless --workdir or the image sets another. "--file ." copies the current folder's
-contents. In a folder, what git ignores is skipped. --image and --volume need agents started with
---containerizer cgroups. With --json, each line of stdout is one event: STATE, OUTPUT and
-finally EXIT.
+contents. In a folder, what git ignores is skipped. Files over 1 MB go through the cluster's image
+store, up to 1 GB. --image and --volume need agents started with --containerizer cgroups. With
+--json, each line of stdout is one event: STATE, OUTPUT and finally EXIT.
 
 Exits with the command's exit code (with several instances, the first nonzero one), or with:
 

@@ -125,7 +125,8 @@ export async function idOf({ operator }: CommandContext, word: string): Promise<
   // An empty filter would match every run.
   if (word === "") fail("the run name must not be empty");
   const { runs } = await operator.runs.list({ run: word, limit: 1_000 });
-  if (runs.some(({ id }) => id === word)) return word;
+  const exact = runs.find(({ id, number }) => id === word || number?.toString() === word);
+  if (exact !== undefined) return exact.id;
   const live = runs.filter(({ ended }) => ended === undefined);
   if (live.length > 1)
     fail(`${live.length} active runs are named "${word}"; specify an ID from "rimrock runs list"`);

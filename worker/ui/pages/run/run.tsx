@@ -97,6 +97,7 @@ function propertiesOf(run: Run) {
   const { id, role, owner, created, deadline, ended } = run;
   return {
     ID: <Id id={id} />,
+    Number: run.number?.toString(),
     Type: kindOf(run),
     Role: role === "*" ? role : <a href={roleLink(role)}>{role}</a>,
     Owner: owner,
