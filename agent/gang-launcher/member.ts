@@ -6,6 +6,7 @@ import { networkInterfaces } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LAUNCHER_PATH, type LauncherPlan } from "../../worker/protocol/launcher.ts";
+import { TASK_SIGNALS } from "../../worker/protocol/signals.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { shellQuoted } from "../../worker/std/shell-words.ts";
 import { HANDSHAKE_MS, keyOf, openChannel } from "./channel.ts";
@@ -21,6 +22,10 @@ const NOTICE_MS = 10_000;
 const RETRY_MS = { first: 50, most: 1_000 };
 const NAMED_MAX = 5;
 const STOP_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
+/** The agent sends these only to this process, but they are meant for the command. */
+const PASSED_SIGNALS = TASK_SIGNALS.map((name) => `SIG${name}` as const).filter(
+  (name) => !STOP_SIGNALS.some((stop) => stop === name),
+);
 
 export interface Member {
   readonly plan: LauncherPlan;
@@ -34,6 +39,7 @@ export interface Member {
 /** Returns the exit code. The error is a clause. */
 export async function runMember(member: Member): Promise<Result<number, string>> {
   const { plan, sandbox, rsh } = member;
+  for (const name of PASSED_SIGNALS) process.on(name, () => undefined);
   writeFileSync(join(sandbox, ENTER_PATH), ENTER_SCRIPT, { mode: 0o755 });
   const words = rsh.map(shellQuoted).join(" ");
   writeFileSync(join(sandbox, FOLDER, "rsh"), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
@@ -109,10 +115,11 @@ function runCommand({ plan, sandbox, command }: Member): Promise<Result<number, 
     writeFileSync(join(folder, name), text);
   // The task's own variables win.
   const env = { ...mpiVariables(members, { folder, own }), ...process.env };
-  // The agent signals every process of a task, so the command decides what a signal means.
-  for (const name of [...STOP_SIGNALS, "SIGUSR1", "SIGUSR2"]) process.on(name, () => undefined);
+  // The agent stops every process of a task, so the command decides what such a signal means.
+  for (const name of STOP_SIGNALS) process.on(name, () => undefined);
   const [program = "", argv0, ...rest] = command;
   const child = spawn(program, rest, { argv0, env, stdio: "inherit" });
+  for (const name of PASSED_SIGNALS) process.on(name, () => child.kill(name));
   return new Promise((resolve) => {
     child.once("exit", (code, signal) => resolve(ok(exitCodeOf(code, signal))));
     child.once("error", ({ code }: NodeJS.ErrnoException) => {

@@ -12,6 +12,11 @@ export const TASK_SIGNALS = [
   "CONT",
   "URG",
   "XCPU",
+  "XFSZ",
+  "VTALRM",
+  "PROF",
+  "PWR",
+  "IO",
 ] as const;
 
 export type TaskSignal = (typeof TASK_SIGNALS)[number];
