@@ -15,6 +15,7 @@ export const LOADERS: ReadonlyMap<string, Loader> = new Map<string, Loader>([
   ["job", async () => (await import("./commands/job/index.ts")).jobCommands],
   ["secret", async () => (await import("./commands/secret.ts")).secretCommands],
   ["service", async () => (await import("./commands/service/index.ts")).serviceCommands],
+  ["slurm", async () => (await import("./commands/slurm/slurm.ts")).slurmCommands],
   ["status", async () => [(await import("./commands/status.ts")).status]],
   ["volume", async () => (await import("./commands/volume.ts")).volumeCommands],
 ]);

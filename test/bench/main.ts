@@ -52,6 +52,7 @@ import { sharingPreemption } from "./sharing/preemption.ts";
 import { sharingQueue } from "./sharing/queue.ts";
 import { realGangs } from "./sharing/real-gangs.ts";
 import { simulatedGangs } from "./sharing/simulated-gangs.ts";
+import { slurm } from "./slurm/slurm.ts";
 import { strictRestarts } from "./strict-restarts.ts";
 import { supervisor } from "./supervisor.ts";
 import { supervisorMemory } from "./supervisor-memory.ts";
@@ -105,6 +106,7 @@ const benchmarks: readonly Benchmark[] = [
   ...limitHeaps,
   ...scaleParts,
   peers,
+  slurm,
   unattended,
 ];
 

@@ -42,6 +42,7 @@ export type RequirementName =
   | "chromium"
   | "python"
   | "python-marathon"
+  | "slurm-clients"
   | "prometheus"
   | "archivers"
   | "image-tools";
@@ -165,6 +166,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/lib/python3/dist-packages/marathon")
       ? undefined
       : "Marathon's client missing; apt-get install python3-marathon",
+  "slurm-clients": () =>
+    existsSync(`${process.env.RIMROCK_SLURM_CLIENTS}/bin/snakemake`)
+      ? undefined
+      : "submitit, Dask and Snakemake missing; set RIMROCK_SLURM_CLIENTS to a venv, as .ci/run does",
   prometheus: () =>
     onPath("prometheus") && onPath("promtool")
       ? undefined

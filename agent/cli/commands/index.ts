@@ -35,6 +35,7 @@ import { run } from "./run/run.ts";
 import { runsCommands } from "./runs.ts";
 import { secretCommands } from "./secret.ts";
 import { serviceCommands } from "./service/index.ts";
+import { slurmCommands } from "./slurm/slurm.ts";
 import { start } from "./start/start.ts";
 import { status } from "./status.ts";
 import { taskCommands } from "./task/task.ts";
@@ -55,6 +56,7 @@ export const commands: readonly Command[] = [
   apply,
   run,
   ...runsCommands,
+  ...slurmCommands,
   status,
   top,
   ui,

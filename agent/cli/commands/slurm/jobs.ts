@@ -1,0 +1,207 @@
+/** Runs as Slurm's jobs: finding them by ID, and their states. */
+
+import type { LaunchedTask, ListedRun, RunInstance } from "../../../../worker/protocol/runs.ts";
+import { type CommandContext, fail } from "../../toolkit/command.ts";
+import type { Line } from "./arguments.ts";
+import { ALL_PARTITION, type JobLabels, labelsOf, runNameOf } from "./labels.ts";
+import { indexesText, parseIndexes } from "./values.ts";
+
+const PAGE = 1_000;
+const REQUESTS_AT_ONCE = 8;
+
+export const STATE_CODES = {
+  PENDING: "PD",
+  RUNNING: "R",
+  COMPLETING: "CG",
+  COMPLETED: "CD",
+  FAILED: "F",
+  CANCELLED: "CA",
+  TIMEOUT: "TO",
+  OUT_OF_MEMORY: "OOM",
+  NODE_FAIL: "NF",
+  PREEMPTED: "PR",
+} as const;
+export type JobState = keyof typeof STATE_CODES;
+
+/** A run, one task of an array, or the tasks of an array that have not started. */
+export interface Job {
+  readonly run: ListedRun;
+  readonly labels: JobLabels;
+  readonly state: JobState;
+  /** Empty unless it is part of an array. */
+  readonly indexes: readonly number[];
+  /** The latest attempt: one task for each node, with the one that ended the job first. */
+  readonly tasks: readonly LaunchedTask[];
+  readonly restarts: number;
+}
+
+/** `7`, `7_3` or `7_[1-3]`. */
+export interface JobId {
+  readonly number: string;
+  readonly indexes: ReadonlySet<number> | undefined;
+}
+
+export function parseJobId(text: string): JobId {
+  const [, number, one, many = one] =
+    /^(\d+)(?:_(?:(\d+)|\[([^%]+)(?:%\d+)?\]))?$/.exec(text) ?? [];
+  if (number === undefined) fail(`Invalid job id ${text}; use a form such as 7, 7_3 or 7_[1-3]`);
+  return { number, indexes: many === undefined ? undefined : new Set(parseIndexes(many)) };
+}
+
+export function idOf({ run, labels, indexes, tasks }: Job): string {
+  if (indexes.length === 0) return `${run.number}`;
+  if (indexes.length === 1 && (tasks.length > 0 || run.instances > 1))
+    return `${run.number}_${indexes[0]}`;
+  return `${run.number}_[${indexesText(indexes)}${/%\d+$/.exec(labels.array ?? "") ?? ""}]`;
+}
+
+export const nameOf = (run: ListedRun): string => labelsOf(run).name ?? run.name;
+export const userOf = (run: ListedRun): string => run.user ?? run.owner ?? "";
+export const accountOf = ({ role }: ListedRun): string => (role === "*" ? "" : role);
+export const partitionOf = (run: ListedRun): string => labelsOf(run).partition ?? ALL_PARTITION;
+
+/** The array's indexes in the order of the run's instances. Empty for other runs. */
+export function indexesOf(run: ListedRun): readonly number[] {
+  const { array } = labelsOf(run);
+  if (array !== undefined) return parseIndexes(array.replace(/%.*/, ""));
+  return run.gang || run.instances === 1 ? [] : parseIndexes(`1-${run.instances}`);
+}
+
+interface Search {
+  readonly ids?: readonly JobId[] | undefined;
+  readonly names?: readonly string[] | undefined;
+  readonly isLive?: boolean;
+}
+
+/** Oldest first. With `names`, it may find more than those. */
+export async function findRuns(
+  { operator }: CommandContext,
+  { ids, names, isLive }: Search,
+): Promise<readonly ListedRun[]> {
+  const numbers = ids && new Set(ids.map(({ number }) => number));
+  const wanted = numbers ? [...numbers] : (names?.map(runNameOf) ?? []);
+  const found = new Map<number, ListedRun>();
+  for (const run of wanted.length > 0 && wanted.length <= REQUESTS_AT_ONCE ? wanted : [undefined]) {
+    let cursor: string | undefined;
+    do {
+      const page = await operator.runs.list({
+        run,
+        state: isLive ? "live" : undefined,
+        limit: PAGE,
+        cursor,
+      });
+      for (const each of page.runs)
+        if (each.number && (!numbers || numbers.has(`${each.number}`)))
+          found.set(each.number, each);
+      cursor = page.next;
+    } while (cursor !== undefined);
+  }
+  return [...found].sort(([a], [b]) => a - b).map(([, run]) => run);
+}
+
+/** Applies the options --name, --user, --account and --partition. */
+export function matches(run: ListedRun, { items }: Line): boolean {
+  const filters = { name: nameOf, user: userOf, account: accountOf, partition: partitionOf };
+  return Object.entries(filters).every(([name, of]) => items(name)?.includes(of(run)) ?? true);
+}
+
+/** Reads the states of `--states`, by name or code. Undefined means all. */
+export function parseStates(words: readonly string[] | undefined): readonly string[] | undefined {
+  const upper = words?.map((word) => word.toUpperCase());
+  if (upper?.includes("ALL")) return undefined;
+  // No job is ever in these, but scripts ask for them.
+  const never = /^(?:S|SUSPENDED|CF|CONFIGURING|RQ|REQUEUED|BF|BOOT_FAIL|DL|DEADLINE)$/;
+  return upper?.map((word) => {
+    const [state] =
+      Object.entries(STATE_CODES).find((names) => names.some((it) => it === word)) ?? [];
+    return state ?? (never.test(word) ? word : fail(`Invalid job state specified: ${word}`));
+  });
+}
+
+interface Detail {
+  /** Keeps only these tasks of arrays. */
+  readonly ids?: readonly JobId[] | undefined;
+  /** Without it, `tasks` may be empty, which saves a request for each job. */
+  readonly needsTasks: boolean;
+  /** Gives each pending task of an array its own row. */
+  readonly isExpanded?: boolean;
+}
+
+export async function jobsOf(
+  context: CommandContext,
+  runs: readonly ListedRun[],
+  detail: Detail,
+): Promise<readonly Job[]> {
+  const jobs: (readonly Job[])[] = [];
+  for (let at = 0; at < runs.length; at += REQUESTS_AT_ONCE) {
+    const batch = runs.slice(at, at + REQUESTS_AT_ONCE);
+    jobs.push(...(await Promise.all(batch.map((run) => jobsOfRun(context, run, detail)))));
+  }
+  return jobs.flat();
+}
+
+async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail): Promise<Job[]> {
+  const indexes = indexesOf(run);
+  const base = { run, labels: labelsOf(run), indexes: [], tasks: [], restarts: 0 };
+  const jobOf = (instances: readonly RunInstance[], state: string): Job => {
+    const all = instances.flatMap(({ tasks }) => tasks);
+    const cause = all.find(
+      ({ reason, exitCode }) => reason !== "GANG_ENDED" && (reason ?? exitCode),
+    );
+    const tasks = cause ? [cause, ...all.filter((task) => task !== cause)] : all;
+    return {
+      ...base,
+      state: stateOf(state, tasks[0]),
+      tasks,
+      restarts: instances[0]?.earlierTasks.length ?? 0,
+    };
+  };
+  if (indexes.length === 0) {
+    const needsTasks = run.state === "FAILED" || detail.needsTasks;
+    return [jobOf(needsTasks ? await instancesOf(context, run) : [], run.state)];
+  }
+  const asked = detail.ids?.filter(({ number }) => number === `${run.number}`);
+  const instances = await instancesOf(context, run);
+  const isStopped = run.state === "KILLING" || run.ended !== undefined;
+  const jobs: Job[] = [];
+  const unstarted = new Map<JobState, number[]>();
+  for (const [at, index] of indexes.entries()) {
+    if (asked?.every((id) => id.indexes?.has(index) === false)) continue;
+    const instance = instances[at];
+    const state = instance?.state ?? (isStopped ? "KILLED" : "WAITING");
+    const job = jobOf(
+      instance ? [instance] : [],
+      isStopped && state === "RUNNING" ? "KILLING" : state,
+    );
+    if (job.tasks.length > 0 || detail.isExpanded) jobs.push({ ...job, indexes: [index] });
+    else if (!unstarted.get(job.state)?.push(index)) unstarted.set(job.state, [index]);
+  }
+  return [...jobs, ...[...unstarted].map(([state, indexes]) => ({ ...base, state, indexes }))];
+}
+
+/** Leaves out the end of a large array if nothing has happened there. */
+async function instancesOf({ operator }: CommandContext, run: ListedRun): Promise<RunInstance[]> {
+  const instances: RunInstance[] = [];
+  let killed = 0;
+  for (let cursor: string | undefined; ; ) {
+    const page = await operator.runs.instances(run.id, { limit: PAGE, cursor });
+    instances.push(...page.instances);
+    killed += page.instances.filter(({ state }) => state === "KILLED").length;
+    const isRestAlike = run.ended !== undefined || killed >= run.counts.KILLED;
+    cursor = page.next;
+    if (cursor === undefined || (instances.length >= page.started && isRestAlike)) return instances;
+  }
+}
+
+/** `state`: of a run or an instance. */
+function stateOf(state: string, task: LaunchedTask | undefined): JobState {
+  if (state === "WAITING") return "PENDING";
+  if (state === "RUNNING") return "RUNNING";
+  if (state === "KILLING") return "COMPLETING";
+  if (state === "FINISHED") return "COMPLETED";
+  if (state === "TIMED_OUT" || task?.reason === "TIME_LIMIT") return "TIMEOUT";
+  if (task?.reason === "PREEMPTED") return "PREEMPTED";
+  if (state === "KILLED") return "CANCELLED";
+  if (task?.message?.includes("Memory limit exceeded")) return "OUT_OF_MEMORY";
+  return /LOST|GONE|UNREACHABLE|UNKNOWN|DROPPED/.test(task?.state ?? "") ? "NODE_FAIL" : "FAILED";
+}

@@ -1,0 +1,30 @@
+/** What a job has that a run lacks. It is stored in the run's labels, as `slurm.NAME`. */
+
+import type { ListedRun } from "../../../../worker/protocol/runs.ts";
+
+const PREFIX = "slurm.";
+/** The default partition, which has every agent. */
+export const ALL_PARTITION = "all";
+
+type Name = "name" | "partition" | "workdir" | "output" | "error" | "comment" | "array";
+/** `tasks` and `cpus` count the whole job, `mem` and `gpus` one node. */
+export type JobLabels = {
+  readonly [Key in Name | "tasks" | "cpus" | "mem" | "gpus"]?: string | undefined;
+};
+
+export function storedLabels(labels: JobLabels): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(labels).flatMap(([name, value]) => (value ? [[PREFIX + name, value]] : [])),
+  );
+}
+
+/** Empty for a run that was not submitted as a job. */
+export function labelsOf({ labels = {} }: ListedRun): JobLabels {
+  const own = Object.entries(labels).filter(([name]) => name.startsWith(PREFIX));
+  return Object.fromEntries(own.map(([name, value]) => [name.slice(PREFIX.length), value]));
+}
+
+/** A job's name may be any text, but a run's becomes part of IDs. */
+export function runNameOf(jobName: string): string {
+  return jobName.slice(0, 100).replace(/[^\w.-]|^\.|^$/g, "_");
+}

@@ -1,0 +1,91 @@
+/** `rimrock slurm`: Slurm's commands as a front for runs. They keep no state of their own. */
+
+import { resolve } from "node:path";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { shellLine } from "../../../../worker/std/shell-words.ts";
+import {
+  type Command,
+  CommandExit,
+  defineCommand,
+  EXIT_FAILED,
+  failUsage,
+  oneOperand,
+} from "../../toolkit/command.ts";
+import { errorText } from "../../toolkit/error-line.ts";
+import { printable, printJson } from "../../toolkit/print.ts";
+import { optionLines, parseLine } from "./arguments.ts";
+import { accounts, sinfo } from "./cluster.ts";
+import { scancel, scontrol } from "./control.ts";
+import { installCommands } from "./install.ts";
+import { sacct, squeue } from "./lists.ts";
+import { sbatch, srun } from "./submit.ts";
+import { printLines, type Tool } from "./tool.ts";
+
+/** The release of Slurm whose behavior is compared. Programs choose their options by it. */
+const VERSION = "slurm 22.05.8 (rimrock)";
+
+const TOOLS: ReadonlyMap<string, Tool> = new Map(
+  Object.entries({
+    sbatch,
+    srun,
+    squeue,
+    sacct,
+    scancel,
+    scontrol,
+    sinfo,
+    sacctmgr: accounts,
+    sshare: accounts,
+  }),
+);
+
+const install = defineCommand({
+  name: "slurm install",
+  summary: "Install sbatch, squeue and other Slurm commands that use this cluster",
+  description: `Writes one small script for each command into DIRECTORY. They use the login that is current
+when they run. Run this again after moving Node or Rimrock.`,
+  operands: { kind: "words", placeholder: "DIRECTORY" },
+  examples: ["rimrock slurm install ~/.local/bin"],
+  isLocal: true,
+  run: async (_, context) => {
+    const directory = resolve(oneOperand(context, "specify one directory, such as ~/.local/bin"));
+    const commands = [...TOOLS.keys()];
+    installCommands(directory, commands);
+    if (context.json) return printJson(context, { directory, commands });
+    const isOnPath = context.environment.PATH?.split(":").includes(directory);
+    return printLines(context, [
+      `Installed ${commands.join(", ")} in ${directory}.`,
+      ...(isOnPath ? [] : [`To use them, run: export PATH=${shellLine([directory])}:"$PATH"`]),
+    ]);
+  },
+});
+
+const exec = defineCommand({
+  name: "slurm exec",
+  summary: "Run a Slurm command without installing it",
+  operands: { kind: "argv", placeholder: "COMMAND [ARGUMENT...]" },
+  examples: ["rimrock slurm exec -- sbatch --wrap hostname", "rimrock slurm exec -- sbatch --help"],
+  run: async (_, context) => {
+    const [name = "", ...words] = context.operands.words;
+    const tool =
+      TOOLS.get(name) ??
+      failUsage(`unknown Slurm command "${name}"; use ${[...TOOLS.keys()].join(", ")}`);
+    const syntax = { ...tool.syntax, options: `${tool.syntax.options} help|h version|V` };
+    try {
+      const line = parseLine(words, syntax);
+      if (line.given.has("version")) return printLines(context, [VERSION]);
+      if (!line.given.has("help")) return await tool.run(line, context, words);
+      const usage = `Usage: ${name} [OPTION...] ${tool.operands}`.trim();
+      return printLines(context, [
+        usage,
+        "Rimrock supports these options of Slurm:",
+        ...optionLines(tool.syntax),
+      ]);
+    } catch (error) {
+      if (!(error instanceof CommandExit || SchedulerError.is(error))) throw error;
+      context.terminal.err(`${name}: error: ${printable(errorText(error))}\n`);
+      return EXIT_FAILED;
+    }
+  },
+});
+
+export const slurmCommands: readonly Command[] = [install, exec];

@@ -1,0 +1,177 @@
+/** `sbatch`, and `srun` outside a job. */
+
+import { readFileSync } from "node:fs";
+import { userInfo } from "node:os";
+import { basename } from "node:path";
+import { buffer } from "node:stream/consumers";
+import type { Dependency, RunDefinition } from "../../../../worker/protocol/runs.ts";
+import { shellQuoted } from "../../../../worker/std/shell-words.ts";
+import { errnoOf } from "../../../containerizer/host/files.ts";
+import { type CommandContext, fail } from "../../toolkit/command.ts";
+import { knownAgents } from "../../toolkit/known-agents.ts";
+import { printable, scalarIn } from "../../toolkit/print.ts";
+import { runQueued } from "../run/queued.ts";
+import { createRun, exitCodeOf, pollRun } from "../runs/status.ts";
+import { directivesOf, type Line, parseLine, withUnixLines } from "./arguments.ts";
+import { hasAttributes } from "./cluster.ts";
+import { attributesOf, definitionOf, type Submission } from "./definition.ts";
+import { optionsFrom, SBATCH, SRUN } from "./job-options.ts";
+import { findRuns, nameOf, userOf } from "./jobs.ts";
+import { type Machine, needsMachine, shapeOf } from "./shape.ts";
+import { printLines, type Tool } from "./tool.ts";
+import { invalid } from "./values.ts";
+
+const OUTCOMES: ReadonlyMap<string, Dependency["outcome"]> = new Map([
+  ["afterok", "success"],
+  ["afternotok", "failure"],
+  ["afterany", "any"],
+] as const);
+const UNAVAILABLE = "Requested node configuration is not available.";
+/** The options that srun outside a job passes on to its step. */
+const STEP_OPTIONS = ["output", "error", "input", "label", "kill-on-bad-exit"];
+
+export const sbatch: Tool = {
+  operands: "[SCRIPT [ARGUMENT...]]",
+  syntax: SBATCH,
+  async run(typed, context, words) {
+    const { operator, terminal, environment } = context;
+    const [path, ...scriptArguments] = typed.operands;
+    const script = await readScript(typed, context);
+    const directives = typed.given.has("wrap") ? [] : directivesOf(script.toString());
+    const [stray] = parseLine(directives, SBATCH).operands;
+    if (stray !== undefined)
+      fail(`'${stray}' in an #SBATCH line is not an option; remove or quote it`);
+    const line = parseLine([...directives, ...optionsFrom(environment), ...words], SBATCH);
+    const { given } = line;
+    if (given.get("kill-on-invalid-dep") === "no")
+      fail("--kill-on-invalid-dep=no is not supported: a job that can never start is canceled");
+    if (given.has("mail-type") && given.get("mail-type")?.toUpperCase() !== "NONE")
+      terminal.err(
+        'sbatch: warning: no mail is sent; for notifications, see "rimrock hook --help"\n',
+      );
+    const name = given.get("job-name") || (given.has("wrap") ? "wrap" : basename(path ?? "sbatch"));
+    const definition = await prepare(context, {
+      line,
+      name,
+      script,
+      scriptArguments,
+      isBatch: true,
+    });
+    if (definition === undefined) return 0;
+    const { id, number } = await createRun(context, definition);
+    if (given.has("parsable")) printLines(context, [`${number}`]);
+    else if (!given.has("quiet")) printLines(context, [`Submitted batch job ${number}`]);
+    if (!given.has("wait")) return 0;
+    await pollRun(context, id, new AbortController().signal, () => {});
+    const run = await operator.runs.get(id);
+    // As in Slurm, an array exits with the highest code.
+    const codes = run.gang ? [] : run.tasks.map(({ exitCode = 0 }) => exitCode);
+    return Math.max(exitCodeOf(run), ...codes);
+  },
+};
+
+export const srun: Tool = {
+  operands: "COMMAND [ARGUMENT...]",
+  syntax: SRUN,
+  async run(line, context) {
+    const { given, operands } = line;
+    const name = given.get("job-name") || basename(operands[0] ?? fail("no command given"));
+    const step = STEP_OPTIONS.filter((it) => given.has(it)).map((it) => `--${it}=${given.get(it)}`);
+    const start = given.has("pty") ? "" : `srun ${step.map(shellQuoted).join(" ")} -- `;
+    const script = Buffer.from(`#!/bin/sh\nexec ${start}"$@"\n`);
+    const submission = { line, name, script, scriptArguments: operands, isBatch: false };
+    const definition = await prepare(context, submission);
+    if (definition === undefined) return 0;
+    const tty = given.has("pty");
+    if (tty && definition.gang) fail("--pty supports only one node");
+    const isPiped = context.keyboard.isRedirected === true && !given.has("input");
+    if (isPiped && definition.gang)
+      context.terminal.err("srun: warning: several nodes get no piped input; use --input=FILE\n");
+    const interactive = tty || (isPiped && !definition.gang);
+    return await runQueued(context, definition, { interactive, tty });
+  },
+};
+
+async function readScript(
+  { given, operands }: Line,
+  { keyboard }: CommandContext,
+): Promise<Buffer> {
+  const [path] = operands;
+  const wrapped = given.get("wrap");
+  if (wrapped !== undefined) {
+    if (path !== undefined) fail(`--wrap takes no script, but got '${path}'; quote the command`);
+    return Buffer.from(`#!/bin/sh\n${wrapped}\n`);
+  }
+  let bytes: Buffer;
+  try {
+    bytes =
+      path === undefined || path === "/dev/stdin"
+        ? await buffer(keyboard.bytes())
+        : readFileSync(path);
+  } catch (error) {
+    return fail(`Unable to open file ${path ?? "on stdin"} (${errnoOf(error)})`);
+  }
+  const script = withUnixLines(bytes);
+  if (script.length === 0) fail("Batch script is empty!");
+  if (script.toString("latin1", 0, 2) !== "#!")
+    fail("This does not look like a batch script. Start it with a line such as #!/bin/sh");
+  return script;
+}
+
+/** Like Slurm, it rejects a job that no machine could run. Undefined with --test-only. */
+async function prepare(
+  context: CommandContext,
+  submission: Submission,
+): Promise<RunDefinition | undefined> {
+  const { operator, terminal, environment } = context;
+  const { line } = submission;
+  if (line.given.get("exclusive")) fail("--exclusive supports no value; remove it");
+  const shape = shapeOf(line, needsMachine(line) ? await largestMachine(context, line) : undefined);
+  const after = await dependenciesOf(context, submission);
+  const definition = definitionOf(submission, { shape, after, environment });
+  const { starts, sentence } = await operator.runs.plan(definition);
+  if (starts === "NEVER") fail(`${UNAVAILABLE} ${sentence}`);
+  if (!line.given.has("test-only")) return definition;
+  const size = `${shape.nodes * shape.cpus} processors on ${shape.nodes} nodes`;
+  terminal.err(
+    `${submission.isBatch ? "sbatch" : "srun"}: Job would use ${size}. ${printable(sentence)}\n`,
+  );
+  return undefined;
+}
+
+async function largestMachine({ operator }: CommandContext, line: Line): Promise<Machine> {
+  const wanted = attributesOf(line);
+  const [largest] = (await knownAgents(operator))
+    .filter((agent) => agent.state === "ACTIVE" && hasAttributes(agent, wanted))
+    .map(({ resources }) => ({
+      cpus: Math.floor(scalarIn(resources, "cpus")),
+      mem: Math.floor(scalarIn(resources, "mem")),
+    }))
+    .sort((a, b) => b.cpus - a.cpus || a.mem - b.mem);
+  return largest ?? fail(`${UNAVAILABLE} No active agent matches; see sinfo`);
+}
+
+async function dependenciesOf(
+  context: CommandContext,
+  { line, name }: Submission,
+): Promise<readonly Dependency[]> {
+  const after: Dependency[] = [];
+  for (const item of line.given.get("dependency")?.split(",").filter(Boolean) ?? []) {
+    if (item === "singleton") {
+      const runs = await findRuns(context, { names: [name], isLive: true });
+      const own = runs.filter((run) => nameOf(run) === name && userOf(run) === userInfo().username);
+      after.push(...own.map(({ id }) => ({ run: id, outcome: "any" as const })));
+      continue;
+    }
+    const [kind = "", ...ids] = /^\d+$/.test(item) ? ["afterany", item] : item.split(":");
+    const outcome = OUTCOMES.get(kind);
+    if (outcome === undefined || ids.length === 0 || ids.some((id) => !/^\d+$/.test(id)))
+      invalid(
+        "dependency",
+        item,
+        "afterok, afternotok or afterany with IDs of whole jobs, or singleton",
+      );
+    after.push(...ids.map((run) => ({ run, outcome })));
+  }
+  return after;
+}

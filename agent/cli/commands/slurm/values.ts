@@ -1,0 +1,95 @@
+/** Slurm's notations for counts, sizes, times, arrays and hosts. Bad input ends the command. */
+
+import { RUN_INSTANCES_MAX } from "../../../../worker/protocol/runs.ts";
+import { fail } from "../../toolkit/command.ts";
+
+export function invalid(option: string, text: string, form: string): never {
+  return fail(`invalid --${option} '${text}'; use ${form}`);
+}
+
+export function parseCount(option: string, text: string): number {
+  return /^0*[1-9]\d{0,8}$/.test(text) ? Number(text) : invalid(option, text, "a number above 0");
+}
+
+export function parseMegabytes(option: string, text: string): number {
+  const [, amount, unit = "M"] = /^(\d+)(?:([KMGT])B?)?$/.exec(text.toUpperCase()) ?? [];
+  if (!Number(amount)) invalid(option, text, "a size above 0, such as 500M or 4G");
+  return Math.ceil(Number(amount) * 1024 ** ("KMGT".indexOf(unit) - 1));
+}
+
+/** In seconds. Undefined means no limit. */
+export function parseTimeLimit(text: string): number | undefined {
+  if (/^(?:infinite|unlimited|-1)$/i.test(text)) return undefined;
+  const [, days, clock] = /^(?:(\d+)-)?(\d+(?::\d+){0,2})$/.exec(text) ?? [];
+  if (clock === undefined) invalid("time", text, "MINUTES, H:M:S or DAYS-H:M:S");
+  const parts = clock.split(":").map(Number);
+  const startsWithHours = days !== undefined || parts.length === 3;
+  const [hours = 0, minutes = 0, seconds = 0] = startsWithHours ? parts : [0, ...parts];
+  return ((Number(days ?? 0) * 24 + hours) * 60 + minutes) * 60 + seconds || undefined;
+}
+
+/** `[D-]HH:MM:SS`. The short form, which squeue uses, leaves out leading zeros. */
+export function durationText(seconds: number, form: "short" | "long"): string {
+  const clock = new Date(seconds * 1_000).toISOString().slice(11, 19);
+  if (seconds >= 86_400) return `${Math.floor(seconds / 86_400)}-${clock}`;
+  return form === "long" ? clock : clock.replace(/^(?:00:)?0?/, "");
+}
+
+/** In the local time zone, as in Slurm. */
+export function timeText(ms: number): string {
+  return new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+}
+
+/** Reads `now[-N UNIT]`, `today`, `HH:MM[:SS]` and `YYYY-MM-DD[THH:MM[:SS]]`. */
+export function parseTimeMs(option: string, text: string, nowMs: number): number {
+  const units: Record<string, number> = { s: 1, m: 60, h: 3_600, d: 86_400, w: 604_800 };
+  const [isNow, count = 0, unit = "s"] = /^now(?:([+-]\d+)(?:([smhdw])[a-z]*)?)?$/.exec(text) ?? [];
+  if (isNow) return nowMs + Number(count) * (units[unit] ?? 1) * 1_000;
+  const form = /^(?:today|midnight|(\d{4}-\d\d-\d\d)?T?(\d\d:\d\d(?::\d\d)?)?)$/;
+  const [isValid, day = timeText(nowMs).slice(0, 10), clock = "00:00"] = form.exec(text) ?? [];
+  const ms = isValid ? Date.parse(`${day}T${clock}`) : Number.NaN;
+  return Number.isNaN(ms) ? invalid(option, text, "YYYY-MM-DD[THH:MM[:SS]] or now-2days") : ms;
+}
+
+/** The indexes of `1,5-9:2`, in ascending order. */
+export function parseIndexes(text: string): readonly number[] {
+  const indexes = new Set<number>();
+  for (const part of text.split(",")) {
+    const [, first, last = first, step = 1] =
+      /^(\d{1,9})(?:-(\d{1,9})(?::(\d+))?)?$/.exec(part) ?? [];
+    if (!(Number(first) <= Number(last) && Number(step) > 0))
+      invalid("array", text, "indexes such as 0-9, 1,3,7 or 0-99:5");
+    for (let index = Number(first); index <= Number(last); index += Number(step)) {
+      if (indexes.add(index).size > RUN_INSTANCES_MAX)
+        fail(`the array '${text}' has more than ${RUN_INSTANCES_MAX} tasks; split it`);
+    }
+  }
+  return [...indexes].sort((a, b) => a - b);
+}
+
+/** Joins ascending indexes into ranges. */
+export function indexesText(indexes: readonly number[]): string {
+  const parts = indexes.map((index, at) => {
+    if (indexes[at - 1] !== index - 1) return `,${index}`;
+    return indexes[at + 1] === index + 1 ? "" : `-${index}`;
+  });
+  return parts.join("").slice(1);
+}
+
+/** Splits at the commas outside brackets. */
+export function splitList(text: string): readonly string[] {
+  return text.match(/(?:\[[^\]]*\]|[^,\s])+/g) ?? [];
+}
+
+/** Expands `node[01-03],login`. */
+export function expandHosts(text: string): readonly string[] {
+  return splitList(text).flatMap((host) => {
+    const [, before, ranges, after] = /^(.*?)\[([\d,-]+)\](.*)$/.exec(host) ?? [];
+    if (ranges === undefined) return [host];
+    return ranges.split(",").flatMap((range) => {
+      const width = range.split("-")[0]?.length ?? 0;
+      const numbers = parseIndexes(range).map((number) => String(number).padStart(width, "0"));
+      return numbers.flatMap((number) => expandHosts(`${before}${number}${after}`));
+    });
+  });
+}

@@ -1,0 +1,55 @@
+/** Shell sessions with their expected output, and a cluster with Slurm's commands for them. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { newFolder, ROOT, rimrock, says, startAgent, startProcess, succeed } from "../harness.ts";
+
+export type Variables = Readonly<Record<string, string>>;
+
+export interface Session {
+  readonly title: string;
+  readonly commands: string;
+  readonly output: string;
+}
+
+export const NODE = { cpus: 8, mem: 16_000 };
+
+const PRELUDE = `run() { sbatch --parsable --wait "$@"; }
+soon() { for _ in $(seq 400); do eval "$1" && return; sleep 0.2; done; echo "never: $1"; exit; }
+`;
+
+export function sessionsOf(file: "shared" | "own"): readonly Session[] {
+  const text = readFileSync(join(ROOT, `test/e2e/slurm/${file}.txt`), "utf8");
+  const [, ...parts] = text.split(/^== /m);
+  return parts.map((part) => {
+    const [, title = "", commands = "", output = ""] =
+      /^(.*?)\n(.*?)^----\n(.*)/ms.exec(part) ?? [];
+    return { title, commands, output: output.trimEnd() };
+  });
+}
+
+/** Runs it in a new directory, and returns both streams. */
+export async function play(
+  { commands }: Pick<Session, "commands">,
+  env: Variables,
+): Promise<string> {
+  const script = `exec 2>&1\n${PRELUDE}${commands}`;
+  const shell = startProcess("bash", ["-c", script], { cwd: newFolder(), env });
+  await shell.ended;
+  return shell.out.join("\n");
+}
+
+/** Adds agents to a cluster, and returns the variables with which a shell uses it. */
+export async function joinSlurmNodes(url: string, count: number): Promise<Variables> {
+  const resources = `cpus:${NODE.cpus};mem:${NODE.mem}`;
+  const agents = Array.from({ length: count }, (_, at) => {
+    // Members of two gangs on this machine must not get the same port.
+    const ports = `ports:[${21_000 + 200 * at}-${21_199 + 200 * at}]`;
+    return startAgent(url, newFolder(), ["--resources", `${resources};${ports}`]);
+  });
+  const bin = newFolder();
+  await succeed(rimrock(["slurm", "install", bin]));
+  const cli = `#!/bin/sh\nexec '${process.execPath}' '${ROOT}agent/bin/rimrock.mjs' "$@"\n`;
+  writeFileSync(join(bin, "rimrock"), cli, { mode: 0o755 });
+  for (const agent of agents) await says(agent, /registered as/);
+  return { RIMROCK_MASTER: url, PATH: `${bin}:${process.env.PATH}` };
+}
