@@ -7,6 +7,7 @@ import { homedir, hostname } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import type { Resources } from "../../worker/resources/resource.ts";
 import { describeTextError, parseResourcesText } from "../../worker/resources/text.ts";
+import { isWithin } from "../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { installedFolderOf } from "../containerizer/cgroups/space/host-facts.ts";
 import { realPath } from "../containerizer/cgroups/space/volumes.ts";
@@ -108,6 +109,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
     tasks: {
       switchUser: isRoot && !given.has("no-switch-user"),
       environment: given.value("executor-environment-variables") ?? {},
+      sharedDirectories: readSharedDirectories(given, sources),
       frameworksHome: given.value("frameworks-home"),
       hadoopHome: given.value("hadoop-home"),
       ownFiles: ownFilesOf(given),
@@ -160,6 +162,20 @@ function ownFilesOf(given: GivenOptions): readonly string[] {
     ...[...given.files, ...headers.map((option) => option.slice(1))].map((path) => resolve(path)),
     ...[given.text("docker-config") ?? ""].filter((text) => isAbsolute(text)),
   ];
+}
+
+function readSharedDirectories(given: GivenOptions, { env }: OptionSources): readonly string[] {
+  const directories = given.value("shared-dirs") ?? [];
+  for (const own of [workDirectoryOf(given, env), ...INSTALLED]) {
+    const overlapping = directories.find((it) => isWithin(own, it) || isWithin(it, own));
+    if (overlapping === undefined) continue;
+    given.refuse(
+      "shared-dirs",
+      `${overlapping} overlaps the agent's own ${own}; share another directory`,
+    );
+    break;
+  }
+  return directories;
 }
 
 function readMaster(given: GivenOptions): URL | undefined {

@@ -180,6 +180,11 @@ export const agentOptions = {
     parse: values.environment,
   },
   "no-switch-user": { help: "Run all tasks as the agent's own user, even if that is root" },
+  "shared-dirs": {
+    placeholder: "DIR,...",
+    help: "Directories of a shared file system, such as /home,/data. Runs and jobs get them at the same paths, also in images",
+    parse: values.sharedDirectories,
+  },
   "frameworks-home": {
     placeholder: "DIR",
     help: "Base directory for relative paths in the URIs that tasks download",

@@ -13,6 +13,7 @@ import {
 } from "../../worker/resources/text.ts";
 import { BYTES_FORM, parseBytes } from "../../worker/std/bytes.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
+import { isWithin } from "../../worker/std/paths.ts";
 import { repeatedKey } from "../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
@@ -144,6 +145,14 @@ export function searchPath(text: string): Parsed<readonly string[]> {
 export function absolutePath(text: string): Parsed<string | undefined> {
   if (text === "") return ok(undefined);
   return isAbsolute(text) ? path(text) : err(`'${text}' is a relative path; make it absolute`);
+}
+
+export function sharedDirectories(text: string): Parsed<readonly string[]> {
+  const given = commaList(text);
+  const relative = given.find((each) => !isAbsolute(each));
+  if (relative !== undefined) return err(`'${relative}' is a relative path; make it absolute`);
+  const all = [...new Set(given.map((each) => resolve(each)))];
+  return ok(all.filter((each) => !all.some((outer) => outer !== each && isWithin(each, outer))));
 }
 
 export function certificates(file: string, readFile: ReadFile): Parsed<string> {

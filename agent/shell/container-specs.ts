@@ -43,6 +43,7 @@ import { ipAddressOf, namedNetworks } from "../core/networks.ts";
 import type { AgentState } from "../core/state.ts";
 import { volumesOf, volumesOfTask } from "../core/volumes.ts";
 import { type SandboxPlace, sandboxPath, taskSandboxPath } from "./sandbox.ts";
+import { sharedMounts } from "./shared-directories.ts";
 import { volumeMounts } from "./volumes.ts";
 
 interface ContainerSpecsOptions {
@@ -132,7 +133,11 @@ export class ContainerSpecs {
     const { workDirectory } = this.#options;
     const { own, group } = volumesFor(launch);
     const { executor } = launch;
-    if (executor === undefined) return volumeMounts(workDirectory, own);
+    if (executor === undefined) {
+      const mounts = volumeMounts(workDirectory, own);
+      const shared = sharedMounts(launch, this.#options.taskDefaults.sharedDirectories ?? []);
+      return { ...mounts, volumes: [...(mounts.volumes ?? []), ...shared] };
+    }
     const sandboxDirectory = sandboxPath(workDirectory, placeOf(launch));
     return {
       ...volumeMounts(workDirectory, [...group, ...own]),
@@ -275,6 +280,8 @@ export interface TaskDefaults {
   readonly switchUser: boolean;
   /** Default variables for tasks and executors. */
   readonly environment: Readonly<Record<string, string>>;
+  /** Absolute paths of a file system that all machines have. */
+  readonly sharedDirectories?: readonly string[];
   /** The base directory for relative URIs, if any. */
   readonly frameworksHome: string | undefined;
   /** The Hadoop client fetches the schemes that the agent cannot. Undefined: it is on the PATH. */

@@ -10,7 +10,7 @@ const timeout = 900_000;
 describe.skipIf(programs.missing)(programs.title("the example"), { timeout }, () => {
   afterAll(endEverything);
 
-  test.each(["etcd", "hpcc", "mpich"])(
+  test.each(["etcd", "hpcc", "mpich", "torchrun"])(
     "%s works before and after a machine is lost",
     async (name) => {
       const run = startProcess(process.execPath, ["test/support/run.mjs", "workloads", name]);

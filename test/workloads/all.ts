@@ -19,6 +19,7 @@ import { slurm } from "./programs/slurm.ts";
 import { spark } from "./programs/spark.ts";
 import { sparkMesos } from "./programs/spark-mesos.ts";
 import { storm } from "./programs/storm.ts";
+import { torchrun } from "./programs/torchrun.ts";
 import { yarn } from "./programs/yarn.ts";
 import { zookeeper } from "./programs/zookeeper.ts";
 import type { Workload } from "./workload.ts";
@@ -42,6 +43,7 @@ export const workloads: readonly Workload[] = [
   elasticsearch,
   hpcc,
   mpich,
+  torchrun,
   buildbot,
   slurm,
   dpark,

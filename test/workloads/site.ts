@@ -40,6 +40,7 @@ export class Site {
   readonly #network: string;
   readonly #patienceMs: number;
   readonly #folder = newFolder();
+  readonly #shared = newFolder();
   readonly #agents = new Map<string, TestProcess>();
   readonly #startMs = performance.now();
   #cluster: TestCluster | undefined;
@@ -218,7 +219,14 @@ export class Site {
   }
 
   async #boot(machine: Machine): Promise<void> {
-    await machine.boot(this.#folder, { opt: INSTALLED });
+    const { sharedDirectory } = this.#workload;
+    await machine.boot(this.#folder, {
+      opt: INSTALLED,
+      kept: sharedDirectory ? [this.#shared] : [],
+    });
+    if (sharedDirectory)
+      await machine.sh(`chmod 755 ${this.#shared}; mkdir -p ${sharedDirectory}
+        mount --bind ${this.#shared} ${sharedDirectory}`);
     machine.plugInto(process.pid);
     const nodes = Array.from({ length: 20 }, (_, n) => `${this.#network}.${11 + n} node${n + 1}\n`);
     machine.write(
@@ -234,9 +242,10 @@ export class Site {
   }
 
   #startAgent(machine: Machine, ...more: readonly string[]): TestProcess {
-    const { resources = "cpus:4;mem:4096", agentFlags = [] } = this.#workload;
+    const { resources = "cpus:4;mem:4096", agentFlags = [], sharedDirectory } = this.#workload;
     const flags = ["--master", this.master, "--ip", machine.address, "--dns", machine.address];
     flags.push("--resources", resources, "--containerizers", "mesos", ...agentFlags, ...more);
+    if (sharedDirectory) flags.push("--shared-dirs", sharedDirectory);
     flags.push("--executor-environment-variables", JSON.stringify({ JAVA_TOOL_OPTIONS }));
     const script = '. /etc/rimrock.sh; echo $$ >/run/agent.pid; exec "$@"';
     const argv = ["sh", "-c", script, "agent", process.execPath, AGENT, ...flags];

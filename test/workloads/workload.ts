@@ -12,6 +12,8 @@ export interface Workload {
   readonly network?: string;
   /** How long one command or wait may take. Default: 10 minutes. */
   readonly patienceMs?: number;
+  /** A directory that the client and all machines have in common, and agents share with tasks. */
+  readonly sharedDirectory?: string;
   readonly agentFlags?: readonly string[];
   /** Runs on the host after the installation, which has the package registries. */
   readonly build?: () => void | Promise<void>;

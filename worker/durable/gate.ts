@@ -68,7 +68,9 @@ export class Gate {
   /** Returns the caller as the core must see it. */
   enter(claimed: Principal, passage: Passage): Result<Principal, CallError> {
     const state = this.#ports.state();
-    const caller = admitCaller(state, withAcls(state, claimed), this.#ports.runtime.nowMs());
+    const admitted = admitCaller(state, claimed, this.#ports.runtime.nowMs());
+    // The lists depend on the caller's kind, which only its stored credential tells.
+    const caller = admitted.ok ? ok(withAcls(state, admitted.value)) : admitted;
     const error = caller.ok ? this.#check(caller.value, passage) : caller.error;
     if (error === undefined) return caller;
     this.refused(claimed, passage.call, error);

@@ -513,9 +513,10 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.operator.NewHook": [["url",1,"string","required","",false], ["name",2,"string","optional","",false], ["types",3,"string","repeated","",false], ["role",4,"string","optional","",false], ["framework",5,"string","optional","",false], ["agent",6,"string","optional","",false], ["task",7,"string","optional","",false], ["format",8,"string","optional","",false], ["routing_key",9,"string","optional","",false]],
   "rimrock.operator.AddHook": [["name",1,"string","required","",false], ["origin",2,"string","required","",false], ["sealed",3,"string","required","",false], ["types",4,"string","repeated","",false], ["role",5,"string","optional","",false], ["framework",6,"string","optional","",false], ["agent",7,"string","optional","",false], ["task",8,"string","optional","",false], ["format",9,"string","optional","",false]],
   "rimrock.operator.NamedHook": [["name",1,"string","required","",false], ["skip",2,"bool","optional","",false], ["take_over",3,"bool","optional","",false]],
-  "rimrock.operator.SetIsolation": [["mode",1,"string","required","",false], ["allow",2,"message:rimrock.operator.AllowList","optional","",false]],
+  "rimrock.operator.SetIsolation": [["mode",1,"string","required","",false], ["allow",2,"message:rimrock.operator.AllowList","optional","",false], ["share",3,"message:rimrock.operator.SharingRoles","optional","",false]],
+  "rimrock.operator.SharingRoles": [["roles",1,"string","repeated","",false]],
   "rimrock.operator.AllowList": [["host_paths",1,"string","repeated","",false]],
-  "rimrock.operator.Isolation": [["mode",1,"string","required","",false], ["is_set",2,"bool","required","",false], ["host_paths",3,"string","repeated","",false], ["unable_agent_count",4,"uint32","required","",false], ["unable_agents",5,"string","repeated","",false]],
+  "rimrock.operator.Isolation": [["mode",1,"string","required","",false], ["is_set",2,"bool","required","",false], ["host_paths",3,"string","repeated","",false], ["unable_agent_count",4,"uint32","required","",false], ["unable_agents",5,"string","repeated","",false], ["sharing_roles",6,"string","repeated","",false]],
   "rimrock.operator.AclFile": [["json",1,"string","required","",false]],
   "rimrock.operator.AccessQuestion": [["action",1,"string","required","",false], ["object",2,"string","optional","",false], ["principal",3,"string","optional","",false], ["kind",4,"string","optional","",false], ["roles",5,"string","repeated","",false], ["acls",6,"message:rimrock.operator.AclFile","optional","",false]],
   "rimrock.operator.AccessAnswer": [["allowed",1,"bool","required","",false], ["verdicts",2,"message:rimrock.operator.AccessVerdict","repeated","",false]],
@@ -1099,6 +1100,7 @@ export interface Messages {
   "rimrock.operator.AddHook": operator.AddHook;
   "rimrock.operator.NamedHook": operator.NamedHook;
   "rimrock.operator.SetIsolation": operator.SetIsolation;
+  "rimrock.operator.SharingRoles": operator.SharingRoles;
   "rimrock.operator.AllowList": operator.AllowList;
   "rimrock.operator.Isolation": operator.Isolation;
   "rimrock.operator.AclFile": operator.AclFile;

@@ -16,6 +16,8 @@ export type IsolationMode = (typeof ISOLATION_MODES)[number];
 export interface Confinement {
   /** The allow list: absolute paths, each with `:ro` behind it if it is read-only. */
   readonly hostPaths: readonly string[];
+  /** Its role may write to the agent's `--shared-dirs`. */
+  readonly isSharing?: true;
 }
 
 /** Runs a confined container that has neither an image nor a user. */
@@ -49,19 +51,25 @@ export const PRIORITY_LIMITS: readonly string[] = ["rtprio", "nice"];
 // checkpoint. Setting it oneself only takes rights away, because the master replaces a tenant's.
 
 const LABEL = "rimrock.strict_isolation";
+/** An entry of the label. Agents without `--shared-dirs` skip it, because it is not a path. */
+const SHARING = "shared-dirs";
 
 type Labelled = Pick<mesos.TaskInfo, "labels">;
 
 /** Undefined removes the label. */
 export function withConfinement<T extends Labelled>(info: T, to: Confinement | undefined): T {
   const labels = (info.labels?.labels ?? []).filter(({ key }) => key !== LABEL);
-  if (to !== undefined) labels.push({ key: LABEL, value: to.hostPaths.join(",") });
+  const entries = to && [...to.hostPaths, ...(to.isSharing ? [SHARING] : [])];
+  if (entries !== undefined) labels.push({ key: LABEL, value: entries.join(",") });
   return { ...info, labels: labels.length === 0 ? undefined : { labels } };
 }
 
 export function confinementOf(info: Labelled | undefined): Confinement | undefined {
   const label = info?.labels?.labels?.find(({ key }) => key === LABEL);
-  return label && { hostPaths: (label.value ?? "").split(",").filter((it) => it.startsWith("/")) };
+  if (label === undefined) return undefined;
+  const entries = (label.value ?? "").split(",");
+  const hostPaths = entries.filter((it) => it.startsWith("/"));
+  return entries.includes(SHARING) ? { hostPaths, isSharing: true } : { hostPaths };
 }
 
 export interface AllowedPath {

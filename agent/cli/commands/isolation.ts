@@ -62,7 +62,9 @@ const allow = defineCommand({
   examples: ["rimrock isolation allow /srv/data /srv/models:ro"],
   run: (_values, context) => {
     const added = someOperands(context, "host path");
-    return changeList(context, (known) => [...without(known, added), ...added]);
+    return change(context, ({ host_paths = [] }) => ({
+      allow: { host_paths: [...without(host_paths, added), ...added] },
+    }));
   },
 });
 
@@ -74,41 +76,76 @@ const disallow = defineCommand({
   examples: ["rimrock isolation disallow /srv/data"],
   run: (_values, context) => {
     const removed = someOperands(context, "host path");
-    return changeList(context, (known) => {
+    return change(context, ({ host_paths: known = [] }) => {
       const [unknown] = without(removed, known);
       if (unknown) fail(`${unknown} is not in the allow list; see: rimrock isolation show`);
-      return without(known, removed);
+      return { allow: { host_paths: without(known, removed) } };
     });
   },
 });
 
-export const isolationCommands = [show, set, allow, disallow];
+const share = defineCommand({
+  name: "isolation share",
+  summary: "Let roles write to the agents' shared directories under strict isolation",
+  description: `Runs and jobs without an image in these roles can write to each agent's --shared-dirs. While any
+role can, every non-operator may run tasks only as the Unix user with the name of their principal,
+as "nobody", or as the users that the access list run_tasks allows. PARENT/% stands for all roles
+below PARENT.`,
+  operands: { kind: "words", placeholder: "ROLE..." },
+  examples: ["rimrock isolation share physics biology"],
+  run: (_values, context) => {
+    const added = someOperands(context, "role");
+    return change(context, ({ sharing_roles = [] }) => ({
+      share: { roles: [...sharing_roles, ...added] },
+    }));
+  },
+});
+
+const unshare = defineCommand({
+  name: "isolation unshare",
+  summary: "Stop roles from writing to the agents' shared directories",
+  description: "Running tasks keep their mounts until they end.",
+  operands: { kind: "words", placeholder: "ROLE..." },
+  examples: ["rimrock isolation unshare biology"],
+  run: (_values, context) => {
+    const removed = someOperands(context, "role");
+    return change(context, ({ sharing_roles: known = [] }) => {
+      const unknown = removed.find((role) => !known.includes(role));
+      if (unknown) fail(`${unknown} has no shared directories; see: rimrock isolation show`);
+      return { share: { roles: known.filter((role) => !removed.includes(role)) } };
+    });
+  },
+});
+
+export const isolationCommands = [show, set, allow, disallow, share, unshare];
 
 function without(entries: readonly string[], others: readonly string[]): readonly string[] {
   const pathOf = (entry: string): string => entry.replace(/:ro$/, "");
   return entries.filter((entry) => !others.map(pathOf).includes(pathOf(entry)));
 }
 
-async function changeList(
+async function change(
   context: CommandContext,
-  change: (known: readonly string[]) => readonly string[],
+  listsAfter: (before: rimrock.Isolation) => Omit<rimrock.SetIsolation, "mode">,
 ): Promise<number> {
   const { isolation } = context.operator;
-  const { mode, is_set, host_paths = [] } = await isolation.get();
-  if (!is_set) fail("no isolation mode is set; set one first with: rimrock isolation set strict");
-  await isolation.set({ mode, allow: { host_paths: change(host_paths) } });
+  const before = await isolation.get();
+  if (!before.is_set)
+    fail("no isolation mode is set; set one first with: rimrock isolation set strict");
+  await isolation.set({ mode: before.mode, ...listsAfter(before) });
   return printIsolation(context);
 }
 
 async function printIsolation(context: CommandContext): Promise<number> {
   const isolation = await context.operator.isolation.get();
-  const { host_paths = [], unable_agents = [] } = isolation;
+  const { host_paths = [], sharing_roles = [], unable_agents = [] } = isolation;
   const rows = [
     ["mode", modeText(isolation)],
     ["allowed host paths", printable(host_paths.join(", ")) || "none"],
+    ["roles with shared directories", printable(sharing_roles.join(", ")) || "none"],
     ["agents", printable(agentsText(isolation))],
   ];
-  const value = { ...isolation, host_paths, unable_agents };
+  const value = { ...isolation, host_paths, sharing_roles, unable_agents };
   return printDone(context, alignColumns(rows).join("\n"), value);
 }
 

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { withConfinement } from "../../../worker/protocol/isolation.ts";
+import { type Confinement, withConfinement } from "../../../worker/protocol/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { type DockerDaemon, startDockerDaemon, TEST_IMAGE } from "../../support/docker-daemon.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
@@ -33,6 +33,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
 
   beforeAll(async () => {
     machine = await plantMachine();
+    machine.shell("mkdir -m 1777 /srv/home");
     daemon = await startDockerDaemon(["--bridge=none"], machine.through);
     registry = await startImageRegistry();
     registry.push("public/shell:1", { layers: [daemon.files], config: { Env: ["PATH=/bin"] } });
@@ -42,6 +43,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       [
         ...["--config", "/srv/agent.json", "--master", master.url, "--work-dir", workDirectory],
         ...["--containerizers", "mesos,docker", "--docker-socket", daemon.socketPath],
+        ...["--shared-dirs", "/srv/home"],
         // What an operator allows its own tasks does not extend to tenants.
         ...["--docker-allow-privileged", "--allowed-capabilities", "CHOWN,DAC_OVERRIDE,NET_RAW"],
       ],
@@ -118,6 +120,38 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
   const linkTo = (name: string, target: string): mesos.CommandInfoURI => ({
     value: `data:;base64,${tarOf([{ name, type: "2", link: target }]).toString("base64")}`,
     output_file: "link.tar",
+  });
+
+  describe("a shared directory", () => {
+    /** Returns the owner of the file that the task tried to write. */
+    async function ownerAfter(kind: Kind, principal: string, to?: Confinement): Promise<string> {
+      const file = `/srv/home/${tasks}`;
+      const given = { isTrusted: true, command: { user: "nobody" } } as const;
+      const task = withConfinement(taskIn(kind, `touch ${file}`, given), to);
+      master.send({
+        type: "RUN_TASK",
+        run_task: {
+          framework: { ...FRAMEWORK, id: { value: principal.slice(8) }, principal },
+          task,
+        },
+      });
+      await master.state(task.task_id.value, "TASK_FINISHED");
+      return machine.shell(`stat -c %u ${file} 2>/dev/null || echo none`).trim();
+    }
+
+    test.each([
+      ["host", "65534", "65534"],
+      ["image", "65534", "none"],
+      ["docker", "65534", "none"],
+    ] as const)("is writable for runs (%s) as the mode allows", async (kind, trusted, sharing) => {
+      expect(await ownerAfter(kind, "rimrock:runs")).toBe(trusted);
+      expect(await ownerAfter(kind, "rimrock:runs", STRICT)).toBe("none");
+      expect(await ownerAfter(kind, "rimrock:runs", { ...STRICT, isSharing: true })).toBe(sharing);
+    });
+
+    test("is not mounted in services", async () => {
+      expect(await ownerAfter("image", "rimrock:marathon")).toBe("none");
+    });
   });
 
   describe("in any mode", () => {

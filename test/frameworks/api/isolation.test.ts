@@ -179,3 +179,56 @@ test("only an agent with a key can report to the private network", async () => {
   expect((await post("/services/network/report", {})).status).toBe(403);
   expect((await cluster.request("POST", "/services/network/report", {})).status).toBe(403);
 });
+
+test("shared directories go to the roles that an operator names, and only to their own users", async () => {
+  const { post, beStrict, start, cluster, operator } = await withTenant([NEW]);
+  const run = (line: string, how?: object) => start(line, how).end();
+  const runAs = async (user?: string) => (await post("/runs", { command: "x", user })).status;
+  const labels = async () => {
+    await cluster.advance(10_000);
+    const tasks = cluster.tasks();
+    for (const task of tasks) task.end("TASK_FINISHED");
+    return tasks.map(({ info }) => confinementOf(info)?.isSharing ?? false);
+  };
+  await beStrict();
+  expect([await runAs("alice"), await labels()]).toEqual([201, [false]]);
+
+  expect((await run("isolation share other")).out).toMatch(/shared directories +other\n/);
+  expect([await runAs("alice"), await runAs("team"), await labels()]).toEqual([403, 201, [false]]);
+  await run("isolation share *");
+  const statuses = [await runAs("team"), await runAs(), await runAs("1000"), await runAs("alice")];
+  expect([statuses, await labels()]).toEqual([
+    [201, 201, 403, 403],
+    [true, true],
+  ]);
+  expect((await run("acl check run_tasks alice --principal team")).out).toContain("their own user");
+  await operator.runs.create({ command: "x", user: "alice" });
+  expect(await labels()).toEqual([false]);
+
+  const run_tasks = [{ principals: { values: ["team"] }, users: { values: ["alice"] } }];
+  expect((await run("acl set -", { input: { run_tasks } })).code).toBe(0);
+  expect([await runAs("bob"), await runAs("alice"), await labels()]).toEqual([403, 201, [true]]);
+
+  await run("isolation allow /srv/more");
+  expect((await run("isolation unshare other")).out).toMatch(/shared directories +\*\n/);
+  expect((await run("isolation unshare other")).err).toContain("has no shared directories");
+  expect((await run("isolation share /bad")).err).toContain("The role '/bad' must not");
+  expect((await run("audit")).out).toContain("shared directories for other");
+  await run("isolation unshare *");
+  expect([await runAs("bob"), await labels()]).toEqual([201, [false]]);
+});
+
+test("a queued run of another person's user does not start once directories are shared", async () => {
+  const { post, beStrict, start, cluster, operator } = await withTenant([NEW]);
+  const run = (line: string, how?: object) => start(line, how).end();
+  await beStrict();
+  const first = JSON.parse((await post("/runs", { command: "first" })).text);
+  const after = [{ run: first.id }];
+  const { id } = JSON.parse((await post("/runs", { command: "x", user: "alice", after })).text);
+  await cluster.advance(10_000);
+  await run("isolation share *");
+  cluster.tasks()[0]?.end("TASK_FINISHED");
+  await cluster.advance(10_000);
+  expect(cluster.tasks()).toEqual([]);
+  expect(JSON.stringify(await operator.runs.instances(id))).toContain("as user 'alice'");
+});

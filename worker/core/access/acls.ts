@@ -5,6 +5,7 @@ import type { Identity } from "../../api/identity.ts";
 import { type Acls, NO_ACLS } from "../../api/rights/acls.ts";
 import { EVENT_LISTS } from "../../api/rights/table.ts";
 import { defined } from "../../std/assert.ts";
+import { aclsOf } from "../facts/isolation.ts";
 import { builtInOfStream } from "../framework/built-in.ts";
 import { cutStream } from "../framework/connection.ts";
 import type { Principal } from "../state/input.ts";
@@ -12,7 +13,7 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 
 export function withAcls({ tables }: MasterState, caller: Principal): Principal {
-  const acls = tables.acl.get("acl");
+  const acls = aclsOf(tables, caller);
   return acls === undefined ? caller : { ...caller, acls };
 }
 

@@ -20,6 +20,7 @@ import { err, ok, type Result } from "../../std/result.ts";
 import type { AuthorLimitRow } from "../state/built-in-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { aclsOf } from "./isolation.ts";
 
 /** The kinds of stored credentials that may run tasks, strongest first. */
 const KINDS: readonly CallerKind[] = ["operator", "mesos", "framework"];
@@ -41,14 +42,14 @@ export function authorInRole(
     );
   if (limit && limit.kind === undefined)
     return refuse("no longer has access to the cluster (it was revoked)");
-  const saved = { ...author, acls: tables.acl.get("acl") };
+  const saved = { ...author, acls: aclsOf(tables, author) };
   const mayUseRole =
     isAuthorized(saved, { type: "REGISTER_FRAMEWORK", roles: [role] }) &&
     (limit?.kind !== "framework" || coversRole(limit.roles, role));
   if (!mayUseRole) return refuse(`may no longer use the role '${role}'`);
   if (limit === undefined) return ok(saved);
   const kind = KINDS.findLast((each) => each === author.kind || each === limit.kind);
-  return ok({ ...saved, kind, roles: [role] });
+  return ok({ ...saved, kind, roles: [role], acls: aclsOf(tables, { kind, value }) });
 }
 
 /** Call it after an operator has revoked these credentials. */

@@ -1,8 +1,9 @@
 /** Whom the cluster's isolation mode confines (security.md#isolating-tenants). */
 
 import { type Identity, isTenant } from "../../api/identity.ts";
+import { type AclEntry, type Acls, coversRole, NO_ACLS } from "../../api/rights/acls.ts";
 import type { AgentFeature } from "../../protocol/abilities.ts";
-import type { Confinement } from "../../protocol/isolation.ts";
+import { type Confinement, UNPRIVILEGED_USER } from "../../protocol/isolation.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { Tables } from "../state/tables.ts";
 import { lacksOf } from "./agent.ts";
@@ -24,6 +25,34 @@ export function confinementOfLaunch(
   tables: Tables,
   framework: FrameworkRow,
   caller: Identity,
+  role: string,
 ): Confinement | undefined {
-  return framework.isTenant || isTenant(caller) ? strictIsolation(tables) : undefined;
+  const strict = framework.isTenant || isTenant(caller) ? strictIsolation(tables) : undefined;
+  return strict && coversRole(sharingRoles(tables), role) ? { ...strict, isSharing: true } : strict;
+}
+
+function sharingRoles({ cluster }: Tables): readonly string[] {
+  const isolation = cluster.get("cluster")?.isolation;
+  return (isolation?.mode === "strict" && isolation.sharingRoles) || [];
+}
+
+/**
+ * The access lists that bind the caller. Only Unix users separate people in shared directories, so
+ * while any role has them, a tenant may use no other person's name unless `run_tasks` allows it.
+ * This holds in all roles, because every task without an image can read the host's files.
+ */
+export function aclsOf(
+  tables: Tables,
+  { kind, value }: Identity,
+  stored: Acls | undefined = tables.acl.get("acl"),
+): Acls | undefined {
+  const { permissive, lists } = stored ?? NO_ACLS;
+  if (!permissive || !isTenant({ kind }) || sharingRoles(tables).length === 0) return stored;
+  // Strict isolation allows root only in images, which get no shared directories.
+  const users = ["", "root", UNPRIVILEGED_USER, ...(value ? [value] : [])];
+  const own: AclEntry[] = [
+    { principals: "ANY", objects: users },
+    { principals: "NONE", objects: "ANY" },
+  ];
+  return { permissive, lists: { ...lists, run_tasks: [...(lists.run_tasks ?? []), ...own] } };
 }

@@ -62,7 +62,10 @@ const auditedTables: {
       policy,
       isolation: isolation?.mode,
       ...Object.fromEntries(
-        (isolation?.hostPaths ?? []).map((it) => [`host path ${it}`, "allowed"]),
+        [
+          ...(isolation?.hostPaths ?? []).map((it) => `host path ${it}`),
+          ...(isolation?.sharingRoles ?? []).map((it) => `shared directories for ${it}`),
+        ].map((fact) => [fact, "allowed"]),
       ),
     }),
     whenDeleted: false,

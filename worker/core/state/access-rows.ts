@@ -9,9 +9,11 @@ import type { Row } from "../../std/table.ts";
 /** The cluster's access lists: one row, or none. */
 export interface AclRow extends Row, Acls {}
 
-/** The allow list stays while the mode is trusted. */
-export interface IsolationSetting extends Confinement {
+/** The lists stay while the mode is trusted. */
+export interface IsolationSetting extends Pick<Confinement, "hostPaths"> {
   readonly mode: IsolationMode;
+  /** Whose runs and jobs get the agents' shared directories. `eng/%` stands for roles below eng. */
+  readonly sharingRoles?: readonly string[];
 }
 
 /** A token, a password or a machine's key. It is valid only while its row exists. */

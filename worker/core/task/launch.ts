@@ -66,7 +66,7 @@ export function launchTasks(
   pool: Pool,
 ): Pool {
   let left = pool;
-  const confinement = confinementOfLaunch(turn.state.tables, framework, turn.principal);
+  const confinement = confinementOfLaunch(turn.state.tables, framework, turn.principal, pool.role);
   for (const task of operation.launch?.task_infos ?? []) {
     left = launchTask(turn, framework, confined(task, confinement), left);
   }
@@ -168,7 +168,7 @@ function unauthorized(
 ): string | undefined {
   const user = forbiddenUser(turn, framework, group ? { ...task, executor: group } : task);
   if (user !== undefined) return userRefusal(user);
-  const confinement = confinementOfLaunch(turn.state.tables, framework, turn.principal);
+  const confinement = confinementOfLaunch(turn.state.tables, framework, turn.principal, pool.role);
   const message = confinement && confinementRefusal(confinement, pool.agent, task, group);
   if (message) auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: "RUN_TASK" });
   return message;
@@ -321,7 +321,7 @@ export function launchGroup(
   const { launch_group: asked } = operation;
   const tasks = asked?.task_group.tasks ?? [];
   if (asked === undefined || tasks.length === 0) return pool;
-  const to = confinementOfLaunch(turn.state.tables, framework, turn.principal);
+  const to = confinementOfLaunch(turn.state.tables, framework, turn.principal, pool.role);
   const executor = to ? withConfinement(asked.executor, to) : asked.executor;
   const task_group = { tasks: tasks.map((task) => confined(task, to)) };
   const group = validateGroup(turn, framework, { executor, task_group }, pool);

@@ -601,6 +601,12 @@ export interface NamedHook {
 export interface SetIsolation {
   readonly mode: string;
   readonly allow?: AllowList;
+  readonly share?: SharingRoles;
+}
+
+/** `rimrock.operator.SharingRoles` */
+export interface SharingRoles {
+  readonly roles?: readonly string[];
 }
 
 /** `rimrock.operator.AllowList` */
@@ -615,6 +621,7 @@ export interface Isolation {
   readonly host_paths?: readonly string[];
   readonly unable_agent_count: number;
   readonly unable_agents?: readonly string[];
+  readonly sharing_roles?: readonly string[];
 }
 
 /** `rimrock.operator.AclFile` */

@@ -11,6 +11,7 @@ import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { nearest } from "../../../std/nearest.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { replaceAcls } from "../../access/acls.ts";
+import { aclsOf } from "../../facts/isolation.ts";
 import type { MasterState } from "../../state/state.ts";
 import { carryOut, refuse, type Turn } from "../../state/turn.ts";
 import type { RimrockReading } from "./reads.ts";
@@ -63,7 +64,11 @@ export function* explainAccess(
   const verdicts = callers.value.map((caller) => ({
     kind: caller.kind,
     roles: caller.roles,
-    ...verdictOn({ ...caller, acls: acls.value }, question.value),
+    ...verdictOn(
+      { ...caller, acls: aclsOf(state.tables, caller, acls.value) },
+      question.value,
+      acls.value,
+    ),
   }));
   return ok({ access: { allowed: verdicts.some(({ allowed }) => allowed), verdicts } });
 }
@@ -113,7 +118,12 @@ function callersIn(
   return ok(callers.size > 0 ? [...callers.values()] : [{ value }]);
 }
 
-function verdictOn(caller: Identity, question: Question): rimrock.AccessVerdict {
+/** `written`: the lists without the entries that shared directories add. */
+function verdictOn(
+  caller: Identity,
+  question: Question,
+  written: Acls | undefined,
+): rimrock.AccessVerdict {
   if (!isGranted(caller, question)) {
     return {
       allowed: false,
@@ -126,6 +136,8 @@ function verdictOn(caller: Identity, question: Question): rimrock.AccessVerdict 
   const ruling = rulings.find(({ isAllowed }) => !isAllowed) ?? rulings[0];
   if (ruling === undefined) return { allowed: true, reason: "no access list applies" };
   const { list, entry, isAllowed: allowed } = ruling;
+  if (entry >= (written?.lists[list]?.length ?? 0))
+    return { allowed, reason: "with shared directories, tenants may run only as their own user" };
   const reason =
     entry < 0
       ? `no entry of ${list} matches, so it is ${allowed ? "allowed" : "denied"} by default ('permissive' is ${allowed})`

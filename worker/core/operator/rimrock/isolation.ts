@@ -3,6 +3,7 @@
 import type { CallError } from "../../../api/master-errors.ts";
 import { allowListProblem, ISOLATION_MODES } from "../../../protocol/isolation.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { checkRole } from "../../../resources/roles.ts";
 import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { isRegistered } from "../../facts/agent.ts";
@@ -14,6 +15,8 @@ import { carryOut, type Turn } from "../../state/turn.ts";
 import type { RimrockReading } from "./reads.ts";
 
 const AGENTS_NAMED = 10;
+/** Every launch of a tenant searches the list. */
+const SHARING_ROLES_MAX = 256;
 
 export function* getIsolation({ tables }: MasterState): RimrockReading {
   const setting = tables.cluster.get("cluster")?.isolation;
@@ -26,6 +29,7 @@ export function* getIsolation({ tables }: MasterState): RimrockReading {
       mode: setting?.mode ?? "trusted",
       is_set: setting !== undefined,
       host_paths: setting?.hostPaths ?? [],
+      sharing_roles: setting?.sharingRoles ?? [],
       unable_agent_count: unable.length,
       unable_agents: unable.slice(0, AGENTS_NAMED).map(({ hostname }) => hostname),
     },
@@ -53,9 +57,18 @@ function checkIsolation(
 ): Result<IsolationSetting, CallError> {
   const mode = ISOLATION_MODES.find((known) => known === asked.mode);
   const hostPaths = asked.allow ? (asked.allow.host_paths ?? []) : (before?.hostPaths ?? []);
+  const sharingRoles = [...new Set((asked.share ? asked.share.roles : before?.sharingRoles) ?? [])];
   const problem = mode
-    ? allowListProblem(hostPaths)
+    ? (allowListProblem(hostPaths) ?? rolesProblem(sharingRoles))
     : "The isolation mode must be strict or trusted.";
-  if (mode !== undefined && problem === undefined) return ok({ mode, hostPaths });
+  if (mode !== undefined && problem === undefined)
+    return ok({ mode, hostPaths, ...(sharingRoles.length > 0 && { sharingRoles }) });
   return err({ code: "ISOLATION_INVALID", problem: problem ?? "" });
+}
+
+function rolesProblem(roles: readonly string[]): string | undefined {
+  if (roles.length > SHARING_ROLES_MAX)
+    return `At most ${SHARING_ROLES_MAX} roles can have shared directories. Write PARENT/% for all roles below one.`;
+  const invalid = roles.find((role) => checkRole(role) !== undefined);
+  return invalid === undefined ? undefined : `The role '${invalid}' ${checkRole(invalid)}.`;
 }
