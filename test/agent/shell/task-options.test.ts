@@ -38,6 +38,20 @@ describe("settings shared by all tasks", () => {
     expect(tasksOf().environment).toEqual({});
   });
 
+  test("shared directories are absolute, and apart from the agent's own", () => {
+    const { sharedDirectories } = tasksOf("--shared-dirs", "/srv/team/, /data,/data/sets,/data");
+    expect(sharedDirectories).toEqual(["/srv/team", "/data"]);
+    for (const [text, why] of [
+      ["/data,home", /'home' is a relative path/],
+      ["/", /\/ overlaps the agent's own/],
+      ["/work/volumes", /overlaps the agent's own \/work;/],
+      ["/etc", /overlaps the agent's own \/etc\/rimrock/],
+    ] as const)
+      expect(optionsOf("--work-dir", "/work", "--shared-dirs", text)).toMatchObject({
+        error: [expect.stringMatching(why)],
+      });
+  });
+
   test.each([
     ["{", /is not JSON; write an object like/],
     ["/no/file", /\/no\/file: the file cannot be read/],

@@ -33,7 +33,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
 
   beforeAll(async () => {
     machine = await plantMachine();
-    machine.shell("mkdir -m 1777 /srv/home");
+    machine.shell("mkdir -m 1777 /srv/team");
     daemon = await startDockerDaemon(["--bridge=none"], machine.through);
     registry = await startImageRegistry();
     registry.push("public/shell:1", { layers: [daemon.files], config: { Env: ["PATH=/bin"] } });
@@ -43,7 +43,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       [
         ...["--config", "/srv/agent.json", "--master", master.url, "--work-dir", workDirectory],
         ...["--containerizers", "mesos,docker", "--docker-socket", daemon.socketPath],
-        ...["--shared-dirs", "/srv/home"],
+        ...["--shared-dirs", "/srv/team"],
         // What an operator allows its own tasks does not extend to tenants.
         ...["--docker-allow-privileged", "--allowed-capabilities", "CHOWN,DAC_OVERRIDE,NET_RAW"],
       ],
@@ -125,8 +125,9 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
   describe("a shared directory", () => {
     /** Returns the owner of the file that the task tried to write. */
     async function ownerAfter(kind: Kind, principal: string, to?: Confinement): Promise<string> {
-      const file = `/srv/home/${tasks}`;
-      const given = { isTrusted: true, command: { user: "nobody" } } as const;
+      const file = `/srv/team/${tasks}`;
+      const docker = { parameters: [{ key: "user", value: "65534" }] };
+      const given = { isTrusted: true, command: { user: "nobody" }, docker } as const;
       const task = withConfinement(taskIn(kind, `touch ${file}`, given), to);
       master.send({
         type: "RUN_TASK",
