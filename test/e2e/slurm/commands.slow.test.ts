@@ -7,7 +7,10 @@ import { joinSlurmNodes, play, sessionsOf, type Variables } from "./sessions.ts"
 let variables: Variables = {};
 
 beforeAll(async () => {
-  variables = await joinSlurmNodes((await createCluster()).url, 2);
+  variables = await joinSlurmNodes((await createCluster()).url, 2, [
+    "partition:fast;avx512:true;ssd:true",
+    "ssd:true",
+  ]);
 });
 afterAll(endEverything);
 

@@ -39,12 +39,17 @@ export async function play(
 }
 
 /** Adds agents to a cluster, and returns the variables with which a shell uses it. */
-export async function joinSlurmNodes(url: string, count: number): Promise<Variables> {
+export async function joinSlurmNodes(
+  url: string,
+  count: number,
+  attributes: readonly string[] = [],
+): Promise<Variables> {
   const resources = `cpus:${NODE.cpus};mem:${NODE.mem}`;
   const agents = Array.from({ length: count }, (_, at) => {
     // Members of two gangs on this machine must not get the same port.
     const ports = `ports:[${21_000 + 200 * at}-${21_199 + 200 * at}]`;
-    return startAgent(url, newFolder(), ["--resources", `${resources};${ports}`]);
+    const labels = attributes[at] ? ["--attributes", attributes[at]] : [];
+    return startAgent(url, newFolder(), ["--resources", `${resources};${ports}`, ...labels]);
   });
   const bin = newFolder();
   await succeed(rimrock(["slurm", "install", bin]));

@@ -4,7 +4,7 @@ import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { type KnownAgent, knownAgents } from "../../toolkit/known-agents.ts";
 import { scalarIn, warn } from "../../toolkit/print.ts";
 import { type Field, namedFormat, percentFormat } from "./columns.ts";
-import { ALL_PARTITION } from "./labels.ts";
+import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
 import { printLines, type Tool } from "./tool.ts";
 import { expandHosts } from "./values.ts";
 
@@ -42,7 +42,15 @@ const SHARED: readonly Field<Nodes>[] = [
   ofAgent("NodeHost", "n", "HOSTNAMES", ({ hostname }) => hostname),
   ofAgent("CPUs", "c", "CPUS", ({ resources }) => `${Math.floor(scalarIn(resources, "cpus"))}`),
   ofAgent("Memory", "m", "MEMORY", ({ resources }) => `${Math.floor(scalarIn(resources, "mem"))}`),
-  ofAgent("Features", "f", "AVAIL_FEATURES", ({ attributes }) => attributes.feature ?? "(null)"),
+  ofAgent(
+    "Features",
+    "f",
+    "AVAIL_FEATURES",
+    ({ attributes }) =>
+      Object.keys(attributes)
+        .filter((name) => attributes[name] === HAS_FEATURE)
+        .join() || "(null)",
+  ),
   ofAgent("Gres", "G", "GRES", ({ resources }) =>
     scalarIn(resources, "gpus") ? `gpu:${scalarIn(resources, "gpus")}` : "(null)",
   ),
@@ -129,19 +137,13 @@ export function hasAttributes(
   wanted: Readonly<Record<string, string>>,
 ): boolean {
   const attributes: KnownAgent["attributes"] = { ...agent.attributes, hostname: agent.hostname };
-  return Object.entries(wanted).every(([name, value]) =>
-    valuesOf(attributes[name]).includes(value),
-  );
-}
-
-function valuesOf(attribute = ""): readonly string[] {
-  return attribute.match(/[^{},\s]+/g) ?? [];
+  return Object.entries(wanted).every(([name, value]) => attributes[name] === value);
 }
 
 async function partitionsOf(context: CommandContext): Promise<readonly Nodes[]> {
   const known = await knownAgents(context.operator, (problem) => warn(context, problem));
   const all = known.toSorted((a, b) => a.hostname.localeCompare(b.hostname));
-  const names = all.flatMap(({ attributes }) => valuesOf(attributes.partition)).sort();
+  const names = all.flatMap(({ attributes }) => attributes.partition ?? []).sort();
   return [...new Set([ALL_PARTITION, ...names])].map((partition) => ({
     partition,
     agents: all.filter(

@@ -9,7 +9,7 @@ import type { Line } from "./arguments.ts";
 import { exportedVariables } from "./environment.ts";
 import { cliLine } from "./install.ts";
 import * as scripts from "./job-scripts.ts";
-import { ALL_PARTITION, type JobLabels, runNameOf, storedLabels } from "./labels.ts";
+import { ALL_PARTITION, HAS_FEATURE, type JobLabels, runNameOf, storedLabels } from "./labels.ts";
 import { type Shape, shapeVariables } from "./shape.ts";
 import { carrierOf } from "./signals.ts";
 import { SRUN } from "./step-script.ts";
@@ -92,15 +92,18 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
   };
 }
 
-/** The attributes that an agent needs for the job. */
+/** The attributes that an agent needs for the job. An attribute has one value, never a set. */
 export function attributesOf({ given }: Line): Record<string, string> {
-  const options = { partition: "partition", constraint: "feature", nodelist: "hostname" };
   const attributes: Record<string, string> = {};
-  for (const [option, attribute] of Object.entries(options)) {
+  for (const feature of given.get("constraint")?.split(/[&,]/).filter(Boolean) ?? []) {
+    if (!/^[\w./-]+$/.test(feature)) invalid("constraint", feature, "names joined by &");
+    attributes[feature] = HAS_FEATURE;
+  }
+  for (const [option, name] of Object.entries({ partition: "partition", nodelist: "hostname" })) {
     const value = given.get(option);
     if (!value || (option === "partition" && value === ALL_PARTITION)) continue;
-    if (/[,|&[*]/.test(value)) fail(`--${option} supports only one name, not '${value}'`);
-    attributes[attribute] = value;
+    if (/[,[]/.test(value)) fail(`--${option} supports only one name, not '${value}'`);
+    attributes[name] = value;
   }
   return attributes;
 }

@@ -5,6 +5,8 @@ import type { ListedRun } from "../../../../worker/protocol/runs.ts";
 const PREFIX = "slurm.";
 /** The default partition, which has every agent. */
 export const ALL_PARTITION = "all";
+/** A feature is an agent attribute with this value. */
+export const HAS_FEATURE = "true";
 
 type Name = "name" | "partition" | "workdir" | "output" | "error" | "comment" | "array";
 /** `tasks` and `cpus` count the whole job, `mem` and `gpus` one node. */
