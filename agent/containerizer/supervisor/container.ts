@@ -86,8 +86,8 @@ export function signalCommands(
   container: Confined,
   { name = "SIGTERM", sparesChildren, isMainOnly }: StopSignal,
 ): void {
-  const pids = isMainOnly ? firstOf(all) : all;
   const gateway = gatewayOf(container);
+  const pids = isMainOnly ? firstOf(all.filter((pid) => pid !== gateway)) : all;
   const others = pids.filter((pid) => pid !== gateway && (!sparesChildren || isMain(pid, pids)));
   for (const pid of others.length === 0 ? pids : others) signalProcess(pid, name);
 }

@@ -31,6 +31,17 @@ export const insideChecks: Checks = {
       assert.match(where.stdout, new RegExp(`${sandboxDirectory}\n$`));
     }),
 
+  "a signal for the main process reaches a nested command": (kind) =>
+    inLab(kind, async (lab) => {
+      const { containerId: inside, sandboxDirectory } = await start(lab, "sleep 60");
+      const script = "trap 'exit 7' USR1; touch ready; while :; do sleep 0.05; done";
+      const { containerId } = await start(lab, script, { inside, sandboxDirectory });
+      await until("it has set its handler", () => existsSync(`${sandboxDirectory}/ready`));
+      assert.ok((await lab.containerizer.kill(containerId, "SIGUSR1", "MAIN")).ok);
+      const ended = await within(20_000, lab.containerizer.wait(containerId));
+      assert.deepEqual(ended, { kind: "EXITED", code: 7, waitStatus: 7 << 8 });
+    }),
+
   "nothing is started inside a container that is not running": (kind) =>
     inLab(kind, async (lab) => {
       const ended = await start(lab, "true");
