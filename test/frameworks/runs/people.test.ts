@@ -79,3 +79,13 @@ test("a large run keeps its held resources while its colleague's use falls below
   await cluster.advance("300s");
   expect(await waitOf(id)).toBeLessThanOrEqual(100);
 });
+
+test("a colleague who already runs something waits for one task of a larger array", async () => {
+  const { cluster, submit, waitOf } = await startCluster(8, 60);
+  await submit("bob", { command: "forever" });
+  await submit("alice", { instances: 10_000 });
+  await cluster.advance("130s");
+  const { id } = await submit("bob");
+  await cluster.advance("300s");
+  expect(await waitOf(id)).toBeLessThanOrEqual(60);
+});

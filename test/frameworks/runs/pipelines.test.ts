@@ -166,3 +166,33 @@ test("instances of a large array can be killed before they start, and retried", 
   expect(new Set(started).size).toBe(120);
   expect(started).toHaveLength(120);
 });
+
+test("a run whose only instance is killed stops waiting for its dependency", async () => {
+  const { api, end, stateOf } = await start();
+  const first = await api.create(WORK);
+  const { id } = await api.create({ ...WORK, after: [{ run: first.id }] });
+  await api.killInstance(id, 1);
+  const killed = await api.get(id);
+  await end(first.id, "TASK_FAILED");
+  expect(await stateOf(id)).toBe("KILLED");
+  expect(await api.get(id)).toEqual(killed);
+  expect(killed.after).toBeUndefined();
+});
+
+test("the instances' page counts a retried instance that was killed before its start", async () => {
+  const { api, cluster, stateOf } = await start();
+  cluster.onLaunch = (task) => task.end("TASK_FINISHED");
+  const gate = await api.create({ ...WORK, cpus: 1_000 });
+  const after = [{ run: gate.id, outcome: "any" }];
+  const { id } = await api.create({ ...WORK, instances: 101, after });
+  await api.killInstance(id, 101);
+  await api.kill(gate.id);
+  expect(await stateOf(id, 60_000)).toBe("KILLED");
+  await api.retry(id);
+  expect(await stateOf(id)).toBe("FINISHED");
+  // The CLI shows no output of instances beyond `started`.
+  expect(await api.instances(id, { cursor: "100" })).toMatchObject({
+    started: 101,
+    instances: [{ number: 101, state: "FINISHED" }],
+  });
+});

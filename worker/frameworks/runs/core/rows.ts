@@ -205,3 +205,8 @@ export function holderOf({ owner, author, role }: RunRow): Holder {
   if (role === RUN_DEFAULTS.role || (owner !== undefined && isTenant(author))) return owner;
   return `${owner ?? "anonymous"} in the role ${role}`;
 }
+
+/** The IDs of the runs that it still waits for. One that has ended keeps `after` for a retry. */
+export function waitsFor({ after, stop, endedMs }: RunRow): readonly string[] | undefined {
+  return stop || endedMs !== undefined ? undefined : after?.map((it) => it.run);
+}

@@ -22,7 +22,14 @@ import { withoutContents } from "../launch.ts";
 import type { RunRefusal } from "./kinds.ts";
 import { instancesIn } from "./listing.ts";
 import { unreachableOf } from "./outlook.ts";
-import { hasFailed, type Instance, type Launch, type RunRow, tasksPerInstance } from "./rows.ts";
+import {
+  hasFailed,
+  type Instance,
+  type Launch,
+  type RunRow,
+  tasksPerInstance,
+  waitsFor,
+} from "./rows.ts";
 import type { State } from "./state.ts";
 
 const PAGE_LENGTH = 100;
@@ -73,7 +80,7 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     user: run.user,
     labels: run.labels,
     timeLimitSeconds: run.timeLimitSeconds,
-    after: run.stop ? undefined : run.after?.map((it) => it.run),
+    after: waitsFor(run),
     instances,
     counts: { ...state.countsOf(run) },
     created: new Date(createdMs).toISOString(),
@@ -148,7 +155,7 @@ export function listInstances(
   }
   return {
     instances,
-    started: state.arrays.get(run.id)?.started ?? run.instances,
+    started: highestStarted(state, run),
     frameworkId: frameworkIdOf(state, found),
     next: found.length > instances.length ? String(instances.at(-1)?.number) : undefined,
   };
@@ -168,6 +175,12 @@ function tasksOf(instance: number, { site, tasks }: Launch): readonly LaunchedTa
     started: timeOf(startedMs),
     ended: timeOf(endedMs),
   }));
+}
+
+/** A retry also launches the instances that were killed before their start. */
+function highestStarted(state: State, { id, instances }: RunRow): number {
+  const { started = instances, skipped = [], repeating } = state.arrays.get(id) ?? {};
+  return repeating ? Math.max(started, ...skipped) : started;
 }
 
 function timeOf(ms: number | undefined): string | undefined {

@@ -23,6 +23,7 @@ import {
   type RunRow,
   tasksPerInstance,
   waitSecondsOf,
+  waitsFor,
 } from "./rows.ts";
 import { Turns } from "./turns.ts";
 
@@ -93,8 +94,8 @@ export class State {
       dueTimes(this.deadlines, (run) =>
         run.stop || run.endedMs !== undefined ? undefined : run.deadlineMs,
       ),
-      dueTimes(this.unmet, (run) => (run.unmet && !run.stop ? 0 : undefined)),
-      this.dependents.follower(({ after = [], stop }) => (stop ? [] : after.map((it) => it.run))),
+      dueTimes(this.unmet, (run) => (run.unmet && waitsFor(run) ? 0 : undefined)),
+      this.dependents.follower((run) => waitsFor(run) ?? []),
       (_, before, after) => this.#followRun(before, after),
     ]);
     this.instances = this.tables.open<InstanceRow>("instance", instanceKey, [
