@@ -2,6 +2,7 @@
 
 import { formatCount, formatNumber, formatSpan } from "../std/readable.ts";
 import { shellText } from "../std/shell-words.ts";
+import { interactiveCommand } from "./interactive-run.ts";
 import type { LaunchedTask, ListedRun, RunSettings, RunTask } from "./runs.ts";
 import { isFinal } from "./task-state.ts";
 
@@ -66,6 +67,8 @@ export function failuresFirst(tasks: readonly LaunchedTask[]): readonly Launched
 }
 
 export function commandText({ command, image }: RunTask): string {
+  const typed = interactiveCommand({ command });
+  if (typed) return `${shellText(typed)} (interactive)`;
   if (command.length === 0) return `the default command of ${image}`;
   return typeof command === "string" ? command : shellText(command);
 }

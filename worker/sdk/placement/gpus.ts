@@ -41,8 +41,9 @@ export function gpuMismatch(
   if (operator === "GPU_MODEL")
     return `${EXCLUDED} requested GPU model '${value}' (found ${found ?? "none"})`;
   if (operator !== "GPU_MEMORY") return undefined;
-  const has = found === undefined ? "none" : gpuMemoryText(Number(found));
-  return `${EXCLUDED} requested GPU memory of ${formatAmount("mem", Number(value))} (found ${has})`;
+  // Any other size than whole GB is compared exactly, so rounding would hide the difference.
+  const text = (size = "") => (Number(value) % 1_024 ? `${size} MB` : gpuMemoryText(Number(size)));
+  return `${EXCLUDED} requested GPU memory of ${text(value)} (found ${found ? text(found) : "none"})`;
 }
 
 export function gpuMemoryText(megabytes: number): string {

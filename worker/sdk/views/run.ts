@@ -1,5 +1,6 @@
 /** How people see a detached run. */
 
+import { interactiveCommand } from "../../protocol/interactive-run.ts";
 import type { ListedRun, Run, RunState } from "../../protocol/runs.ts";
 import { filterWord, stateCounts } from "./states.ts";
 import { applicable, type Next, type TableView } from "./view.ts";
@@ -41,7 +42,9 @@ export function runSteps(run: Run): readonly Next[] {
   ];
 }
 
-export function afterFailure({ id, ended, counts }: ListedRun): readonly Next[] {
+export function afterFailure(run: ListedRun & Pick<Run, "definition">): readonly Next[] {
+  const { id, ended, counts, definition } = run;
+  if (interactiveCommand(definition)) return [];
   const canRetry = ended && counts.FAILED + counts.KILLED > 0;
   return applicable([
     [counts.FAILED > 0, `runs logs --failed ${id}`, "show the output of the failures"],

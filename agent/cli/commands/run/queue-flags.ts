@@ -27,6 +27,7 @@ import {
   type FlagValues,
   failUsage,
 } from "../../toolkit/command.ts";
+import { idOf } from "../runs/status.ts";
 
 export const queueFlags = {
   instances: {
@@ -113,7 +114,7 @@ export const queueFlags = {
   after: {
     kind: "texts",
     placeholder: "RUN[:OUTCOME]",
-    help: "start after this run (ID or number) ends with success (default), failure or any",
+    help: "start after this run ends with success (default), failure or any",
   },
   network: {
     kind: "texts",
@@ -127,12 +128,18 @@ export async function queueSettings(
   values: FlagValues<typeof queueFlags>,
   context: CommandContext,
 ): Promise<RunSettings> {
+  if (values["no-requeue"] && values["requeue-exit-code"] !== undefined)
+    failUsage("--requeue-exit-code conflicts with --no-requeue; use only one");
+  const signal = values.signal === undefined ? undefined : warningOf(values.signal);
+  const after: Dependency[] = [];
+  for (const { run, outcome } of values.after.map(dependencyOf))
+    after.push({ run: await idOf(context, run), outcome });
   return {
     ...(await batchSettings(values, context)),
     networks: values.network.length === 0 ? undefined : values.network.map(networkOf),
     requeueExitCode: values["requeue-exit-code"],
-    signal: values.signal === undefined ? undefined : warningOf(values.signal),
-    after: values.after.length === 0 ? undefined : values.after.map(dependencyOf),
+    signal,
+    after: after.length === 0 ? undefined : after,
   };
 }
 

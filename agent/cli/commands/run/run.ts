@@ -211,7 +211,7 @@ Exits with the command's exit code (with several instances, the first nonzero on
         archive = large;
       }),
     };
-    checkInput(context, [values.each, ...values.file], interactive);
+    if (!values.detach) checkInput(context, [values.each, ...values.file], interactive);
     const gang = gangSettings(values);
     const { instances = 1, ...queue } = { ...(await queueSettings(values, context)), ...gang };
     const needsQueue =

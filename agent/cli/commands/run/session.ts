@@ -1,18 +1,11 @@
-/**
- * `rimrock run -i` and `-t`. The run's task only holds the resources, and the user's command runs
- * inside it as in `rimrock exec`.
- *
- * A second session, the lease, keeps a FIFO open that the task reads. At the end it passes on the
- * command's exit code, so that the run gets it too. If the CLI dies, the agent ends its sessions,
- * the FIFO closes, and the task exits.
- */
+/** `rimrock run -i` and `-t`. See protocol/interactive-run.ts for how they work. */
 
 import { randomUUID } from "node:crypto";
+import { holderOf, LEASE } from "../../../../worker/protocol/interactive-run.ts";
 import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { commandInfo, nameOf } from "../../../../worker/sdk/run-task.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
-import { EXIT_NO_STATUS } from "../../toolkit/exit-code.ts";
 import { dataPart, ExecSession, placeOf, terminalOf } from "../exec.ts";
 
 export interface SessionFlags {
@@ -20,18 +13,7 @@ export interface SessionFlags {
   readonly tty?: boolean | undefined;
 }
 
-/** How long a task waits for a CLI that may have died while the run was pending. */
-const ATTACH_SECONDS = 60;
 const RELEASE_MS = 10_000;
-/** Either side may come first. */
-const MAKE_FIFO = 'f="$MESOS_SANDBOX/.rimrock-session"; mkfifo "$f" 2>/dev/null';
-const LEASE = `${MAKE_FIFO}; exec >"$f"; read c; echo "$c"`;
-const HOLD = [
-  MAKE_FIFO,
-  '[ -p "$f" ] || { echo "an interactive run needs mkfifo" >&2; exit 127; }',
-  `(sleep ${ATTACH_SECONDS} && : >"$f") & read c <"$f"`,
-  `exit "\${c:-${EXIT_NO_STATUS}}"`,
-].join("; ");
 
 export interface Session {
   /** What to submit in place of the user's definition. */
@@ -48,7 +30,10 @@ export function planSession(
   const flag = flags.interactive ? "--interactive" : "--tty";
   if ("tasks" in definition || (definition.instances ?? 1) > 1 || definition.gang)
     failUsage(`${flag} needs a single task; to enter one of several, use: rimrock exec -it TASK`);
-  if (definition.retries) failUsage(`${flag} conflicts with --retries: input cannot be repeated`);
+  const again = definition.retries ? "retries" : definition.requeueExitCode && "requeue-exit-code";
+  if (again) failUsage(`${flag} conflicts with --${again}: input cannot be repeated`);
+  // The signal would reach the holder, and so end the task.
+  if (definition.signal) failUsage(`${flag} conflicts with --signal; use only one`);
   if (context.json) failUsage(`${flag} conflicts with --json; use only one`);
   const { size, variables } = terminalOf(context, flags);
   const { command, workdir } = definition;
@@ -58,8 +43,7 @@ export function planSession(
     definition: {
       ...definition,
       name: nameOf(definition),
-      // The shell ignores these arguments, which show in `runs show`.
-      command: ["sh", "-c", HOLD, "interactive:", ...[command].flat()],
+      command: holderOf(command),
       workdir: undefined,
       requeue: false,
     },

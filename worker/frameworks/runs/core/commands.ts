@@ -1,6 +1,7 @@
 /** Creating, killing and retrying runs, and who may. */
 
 import type { Author, Identity } from "../../../api/identity.ts";
+import { interactiveCommand } from "../../../protocol/interactive-run.ts";
 import { RUN_DEFAULTS, type RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { containerInfo, tasksOf } from "../../../sdk/run-task.ts";
@@ -149,6 +150,8 @@ export function retryRun(turn: RunsTurn, caller: Caller, given: string): RunsKin
   const count = before.gang ? before.instances : failed;
   if (failed === 0)
     return conflict(`Run '${id}' has no failed instances, so there is nothing to retry.`);
+  if (interactiveCommand(definition))
+    return conflict(`Run '${id}' was interactive. Start a new one with: rimrock run -it`);
   if (hasFiles(definition) && !keepsFiles)
     return conflict(`The files of run '${id}' are no longer stored. Start a new run instead.`);
   const waiting = dependenciesOf(state, caller, before.after);
