@@ -12,6 +12,7 @@ export type RequirementName =
   | "root"
   | "cgroups"
   | "docker"
+  | "podman"
   | "compose"
   | "pebble"
   | "newer-caddy"
@@ -77,6 +78,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     }
     return probes.cgroups();
   },
+  podman: () => (onPath("podman") ? probes.docker() : "Podman missing; apt-get install podman"),
   compose: () =>
     onPath("docker-compose") ? undefined : "Compose missing; conda-forge has it as docker-compose",
   "newer-caddy": () =>

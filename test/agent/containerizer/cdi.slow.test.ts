@@ -1,7 +1,8 @@
 /** Real devices in real containers, through CDI specs. */
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ComposingContainerizer } from "../../../agent/containerizer/composing.ts";
 import {
@@ -16,6 +17,7 @@ import { type Lab, output, run, specOf, start, until } from "./harness.ts";
 import { busyboxLayer, inImageLab } from "./images/image-lab.ts";
 
 const docker = requirement("docker");
+const podman = requirement("podman");
 const KIND = "example.com/test";
 const ONE = { deviceCounts: { [KIND]: 1 } };
 
@@ -160,6 +162,30 @@ describe.skipIf(docker.missing)(docker.title("a container with a CDI device"), (
       }
     }),
   );
+
+  test.skipIf(podman.missing)(podman.title("gets what Podman gives the same image"), () => {
+    // Without `fileMode`, Podman 4 uses 666, and the agent the mode of the host's node.
+    const containerEdits = { ...library(), env: ["COMMON=a=b"] };
+    const spec = { ...disks({ fileMode: 0o640 }), containerEdits };
+    return withSpec({ ...spec, cdiVersion: "0.5.0" }, async (lab) => {
+      const command = `stat -c '%F %t:%T %a %u:%g' /dev/disks/*; head -c 5 /dev/disks/mine
+        echo " $DISK $COMMON"; cat /usr/lib/libtest.so; readlink /dev/by-name/link
+        grep -e libtest -e /scratch /proc/mounts | busybox cut -d ' ' -f 2-4 | busybox sort`;
+      const ours = await run(lab, command, { ...ONE, ...image });
+      expect(ours.stdout).toMatch(/^block special file .*\nfirst 0 a=b\nlibrary\n..\/zero\n/);
+      // Podman reads specs only in the usual directories, and keeps state in /run.
+      const script = `mount -t tmpfs run /run; mkdir /run/cdi; cp "$1"/cdi/* /run/cdi; shift; exec "$@"`;
+      const store = ["--root", join(lab.directory, "podman"), "--storage-driver=vfs"];
+      const engine = ["--runtime=runc", "--cgroup-manager=cgroupfs", "--events-backend=none"];
+      const flags = ["--rm", "--network=host", "--tls-verify=false", `--device=${KIND}=0`];
+      const limits = ["--ulimit=nofile=1024:1024", "--ulimit=nproc=1024:1024"];
+      const theirs = await promisify(execFile)("unshare", [
+        ...["--mount", "sh", "-ec", script, "sh", folder, "podman", ...store, ...engine],
+        ...["run", ...flags, ...limits, image.image.name, "sh", "-c", command],
+      ]);
+      expect(ours.stdout).toBe(theirs.stdout);
+    });
+  });
 
   test("runs no hook against the host's files", () => {
     const marker = join(folder, "marker");

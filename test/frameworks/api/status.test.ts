@@ -52,6 +52,21 @@ test("status lists an outage first, and says how to see what it leaves out", asy
   expect((await rimrock("status --all")).out.match(/^ {2}\S/gm)).toHaveLength(14);
 });
 
+test("status reports a GPU that is allocated but idle, until it is used", async () => {
+  const { cluster, deploy, rimrock } = await openCluster();
+  const agent = await cluster.addAgent({ resources: "cpus:4;mem:1024;gpus:2;ports:[31000-31009]" });
+  await deploy(app("model", { gpus: 1 }));
+  const statusAfter = async (sample: object) => {
+    void agent.measure(sample);
+    await cluster.advance(10_000);
+    return (await rimrock("status")).out;
+  };
+  expect(await statusAfter({ gpus: 0, idle_gpus: 1 })).toContain(
+    `Agent ${agent.hostname} has 1 idle GPU: Allocated, but unused for over an hour`,
+  );
+  expect(await statusAfter({ gpus: 0.5 })).not.toContain("idle");
+});
+
 test("status never leaves out an outage", async () => {
   const { cluster, deploy, rimrock } = await openCluster({ agents: 0 });
   await deploy(

@@ -317,6 +317,21 @@ export class TestAgent {
     });
   }
 
+  /** Reports one sample for each of its tasks. */
+  async measure(figures: Partial<link.UsageSample>): Promise<void> {
+    const { cluster, clock } = this.#site.plane;
+    const clock_ms = clock.nowMs;
+    const samples = [{ clock_ms, cpus: 0, mem: 0, used: { cpu_seconds: 0 }, ...figures }];
+    const tasks = [...this.tasks.values()].map(({ launch }) => {
+      const { task, run_number } = launch;
+      const key = { framework_id: frameworkIdOf(launch), task_id: task.task_id, run_number };
+      return { task: key, samples };
+    });
+    const report = { ...this.#sender(), report_number: ++this.#number, usage: { clock_ms, tasks } };
+    const { relayId } = this.#registered;
+    await cluster.relay(relayId).report(relayId, report, 0);
+  }
+
   #sender() {
     return { agent_id: { value: this.id }, session_id: this.#registered?.session_id ?? "" };
   }

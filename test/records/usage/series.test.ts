@@ -120,6 +120,20 @@ test("samples and totals count once and in their hour, whatever is repeated or r
   expect(seriesOf(world, task)).toMatchObject({ live: false, used, cpus: Array(40).fill(0.25) });
 });
 
+test("GPU time counts once, and is charted only for a task that reports it", () => {
+  const { world, task } = worldWithTask();
+  sample(world, task);
+  expect(seriesOf(world, task).gpus).toBeUndefined();
+  sample(world, task, { gpus: 0.5, used: { cpu_seconds: 300, gpu_seconds: 300 } });
+  world.wait(1);
+  world.restart();
+  world.subscribe("web");
+  world.finish(task, { cpu_seconds: 300, gpu_seconds: 330 });
+  world.wait(1);
+  expect(world.usage().total.used).toMatchObject({ gpus: 330 });
+  expect(seriesOf(world, task).gpus).toEqual([...Array(10).fill(0), ...Array(10).fill(0.5)]);
+});
+
 test("the latest sample stands in until the next batch, and not for ever", () => {
   const { world, task } = worldWithTask();
   const onAgent = () =>

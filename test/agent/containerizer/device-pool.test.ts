@@ -1,0 +1,149 @@
+/** Which devices a container gets, by the CDI specs and the state of the GPUs. */
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { describeLaunchError } from "../../../agent/containerizer/containerizer.ts";
+import { distinctDevices, readCdi } from "../../../agent/containerizer/devices/cdi.ts";
+import { DevicePool, type GpuState } from "../../../agent/containerizer/devices/pool.ts";
+import { createBody } from "../../../agent/containerizer/docker/create-body.ts";
+import { dockerSpec, newContainerId, specOf } from "./harness.ts";
+
+const A: GpuState = { uuid: "GPU-a", minor: 1, files: [], utilization: 0 };
+const B: GpuState = { uuid: "GPU-b", minor: 0, files: [], utilization: 0.5 };
+const BROKEN = { ...A, failure: "GPU requires reset", isBroken: true };
+const CRASH = { kind: "EXITED", code: 1 } as const;
+
+function machine(gpus = [A, B], options = {}) {
+  const directory = mkdtempSync(join(tmpdir(), "rimrock-pool-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [runtimeDirectory, ...cdiDirectories] = ["run", "etc", "var"].map((name) => {
+    mkdirSync(join(directory, name));
+    return join(directory, name);
+  });
+  const restart = (now = gpus) => {
+    const pool = new DevicePool({ runtimeDirectory, cdiDirectories, ...options });
+    pool.setGpus(now);
+    return pool;
+  };
+  const pool = restart();
+  const assign = (over: object, from = pool) =>
+    from.assign(specOf({ directory }, "", over), { isIsolated: true });
+  const take = async (over: object, from = pool) => {
+    const assigned = await assign(over, from);
+    assert.ok(assigned.ok, assigned.ok ? "" : describeLaunchError(assigned.error));
+    return assigned.value;
+  };
+  /** `nodes`: the device files of each name. */
+  const write = (file: string, kind: string, nodes: Record<string, string[]>) => {
+    const devices = Object.entries(nodes).map(([name, paths]) => {
+      return { name, containerEdits: { deviceNodes: paths.map((it) => ({ path: `/dev/${it}` })) } };
+    });
+    writeFileSync(join(directory, file), JSON.stringify({ kind, devices }));
+  };
+  return { directory, runtimeDirectory, cdiDirectories, pool, restart, assign, take, write };
+}
+
+test("the second directory wins; a bad file or a repeated name hides nothing else", async () => {
+  const { write, directory, cdiDirectories } = machine();
+  write("etc/a.json", "a.com/x", { one: ["old"], twice: ["t"], kept: ["k"] });
+  write("etc/b.yaml", "a.com/x", { twice: ["t"] });
+  write("etc/c.json", "no-slash", {});
+  writeFileSync(join(directory, "etc/d.yaml"), "kind: [");
+  write("var/a.json", "a.com/x", { one: ["new"] });
+  const { devices, problems } = await readCdi([...cdiDirectories, "/no/such"]);
+  expect(devices.map(({ edits }) => edits.deviceNodes[0].path)).toEqual(["/dev/new", "/dev/k"]);
+  expect(problems).toEqual([
+    expect.stringMatching(/^a.com\/x=twice is defined in both .*a.json and .*b.yaml$/),
+    expect.stringMatching(/c.json is not a valid CDI spec: kind: must be like/),
+    expect.stringMatching(/d.yaml is not a valid CDI spec: /),
+  ]);
+});
+
+test("a GPU with several names counts once, and is found by its node", async () => {
+  const { write, cdiDirectories, take } = machine();
+  const [first, second] = [["nvidia1"], ["nvidia0"]];
+  const names = { all: [...first, ...second], 0: first, 1: second, "GPU-a": first };
+  write("etc/n.json", "nvidia.com/gpu", names);
+  expect(distinctDevices(await readCdi(cdiDirectories), "nvidia.com/gpu")).toHaveLength(2);
+  expect(await take({ gpus: 1 })).toMatchObject({
+    environment: { RIMROCK_GPUS: "GPU-a" },
+    devices: { cdiNames: ["nvidia.com/gpu=0"] },
+  });
+});
+
+test("a spec that lacks the assigned GPU fails the launch", async () => {
+  const { write, assign } = machine();
+  write("etc/n.json", "nvidia.com/gpu", { 0: ["nvidia0"] });
+  expect(await assign({ gpus: 1 })).toMatchObject({
+    error: { what: "the device GPU-a", why: expect.stringContaining("nvidia-ctk cdi generate") },
+  });
+});
+
+test("AMD's devices count as GPUs, and Docker gets their CDI names", async () => {
+  const { write, pool, take } = machine([], { kinds: [{ kind: "amd.com/gpu", shares: 1 }] });
+  expect(await pool.findDevices()).toEqual(["amd.com/gpu"]);
+  write("etc/a.json", "amd.com/gpu", { 0: ["kfd", "dri/card0"], 1: ["kfd", "dri/card1"] });
+  expect(await pool.findDevices()).toEqual([]);
+  expect([...pool.counts()]).toEqual([["gpus", 2]]);
+  const docker = dockerSpec({ gpus: 2 });
+  const body = createBody(await take({ docker }), docker, { owner: "o", hasCdi: true });
+  const DeviceIDs = ["amd.com/gpu=0", "amd.com/gpu=1"];
+  expect(body.HostConfig).toMatchObject({ DeviceRequests: [{ Driver: "cdi", DeviceIDs }] });
+});
+
+test("an assignment follows the UUID after a restart, and the records go with it", async () => {
+  const { take, restart, runtimeDirectory } = machine();
+  const { containerId } = await take({ gpus: 1 });
+  await take({ gpus: 1 });
+  const next = restart([
+    { ...B, minor: 1 },
+    { ...A, minor: 0 },
+  ]);
+  next.recover([containerId]);
+  const other = await take({ gpus: 1 }, next);
+  expect(other.environment.RIMROCK_GPUS).toBe("GPU-b");
+  for (const id of [containerId, other.containerId]) next.forget(id);
+  expect(readdirSync(runtimeDirectory)).toEqual([]);
+});
+
+test("an earlier release's record of minor numbers is read", async () => {
+  const { take, pool, runtimeDirectory } = machine();
+  const id = newContainerId();
+  writeFileSync(join(runtimeDirectory, `${id}.gpus`), "1");
+  pool.recover([id]);
+  expect((await take({ gpus: 1 })).environment.RIMROCK_GPUS).toBe("GPU-b");
+});
+
+test("a broken GPU stops only its own container, and explains its end after a restart", async () => {
+  const { take, assign, pool, restart } = machine();
+  const [first, second] = [await take({ gpus: 1 }), await take({ gpus: 1 })];
+  const stopped = [];
+  pool.onFailure = (id) => stopped.push(id);
+  pool.setGpus([{ ...BROKEN, isBroken: false }, B]);
+  expect(stopped).toEqual([]);
+  pool.setGpus([BROKEN, B]);
+  expect(stopped).toEqual([first.containerId]);
+  expect(await assign({ gpus: 1 })).toMatchObject({ error: { code: "GPU_FAILED" } });
+  const next = restart();
+  next.recover([first.containerId, second.containerId]);
+  expect(await next.ended(first.containerId, CRASH)).toMatchObject({
+    message: "GPU failure: GPU-a: GPU requires reset",
+  });
+  expect(await next.ended(second.containerId, CRASH)).toEqual(CRASH);
+});
+
+test("a GPU is idle after an hour with one container and without any use", async () => {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { take, pool } = machine();
+  vi.advanceTimersByTime(7_200_000);
+  const { containerId } = await take({ gpus: 2 });
+  vi.advanceTimersByTime(3_599_000);
+  expect(pool.takeUse(containerId)).toEqual({ seconds: 1_799.5, idle: 0 });
+  vi.advanceTimersByTime(1_000);
+  expect(pool.takeUse(containerId)).toEqual({ seconds: 0.5, idle: 1 });
+  pool.setGpus([{ ...A, utilization: 0.1 }, B]);
+  expect(pool.takeUse(containerId)?.idle).toBe(0);
+});
