@@ -64,14 +64,8 @@ async function machineOf(name: string, count: number, ...args: string[]) {
   const machine = new GpuMachine(folder, gpus);
   const port = await freePort();
   const options = ["--master", cluster.url, "--work-dir", work, "--hostname", name];
-  options.push(
-    "--resources",
-    "cpus:2;mem:1024",
-    "--port",
-    String(port),
-    "--insecure-local",
-    ...args,
-  );
+  if (!args.includes("--resources")) options.push("--resources", "cpus:2;mem:1024");
+  options.push("--port", String(port), "--insecure-local", ...args);
   const agents: TestProcess[] = [];
   const start = (...verb: string[]) => {
     const program = [process.execPath, join(ROOT, "agent/bin/rimrock-agent.mjs"), ...verb];
@@ -110,7 +104,10 @@ async function machineOf(name: string, count: number, ...args: string[]) {
         driver,
       );
     },
-    /** Waits for `count` running tasks, and returns their IDs and run numbers by GPU. */
+    /**
+     * Waits for `count` running tasks, and returns their IDs and run numbers by GPU. Call `offers`
+     * first: the agent registers again when a GPU changes, which drops the calls under way.
+     */
     holders: (count: number, without = "") =>
       until(
         async () => {
@@ -170,6 +167,7 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     const first = await it.holders(2);
     it.set({ "GPU-beta-0": "reset" });
     writeFileSync(`${crash}-GPU-beta-0`, "");
+    await it.offers(2);
     const second = await it.holders(2, "GPU-beta-0");
     expect(second["GPU-beta-1"]).not.toBe(first["GPU-beta-1"]);
 
@@ -179,6 +177,7 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     await post("/v2/apps", { ...SMALL, id: "/beta", cmd: HOLD, gpus: 1, gpuModel: "beta" });
     expect(await it.holders(1)).toHaveProperty("GPU-beta-1");
     it.set({ "GPU-beta-0": "reset", "GPU-beta-1": "reset" });
+    await it.offers(1);
     expect(await it.holders(1, "GPU-beta-1")).toHaveProperty("GPU-beta-2");
     expect((await get("/v2/apps/beta")).app.lastTaskFailure).toBeUndefined();
   });
@@ -208,6 +207,7 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     await cli("job", "run", "kappa");
     expect(await it.holders(1)).toHaveProperty("GPU-kappa-0");
     it.set({ "GPU-kappa-0": "reset" });
+    await it.offers(1);
     expect(await it.holders(1, "GPU-kappa-0")).toHaveProperty("GPU-kappa-1");
   });
 
@@ -260,17 +260,11 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     expect(await run()).toBe("nvidia* unset");
   });
 
-  test("a process agent offers GPUs too, and sets CUDA_VISIBLE_DEVICES", async () => {
-    const it = await machineOf(
-      "omega",
-      3,
-      "--containerizer",
-      "process",
-      "--attributes",
-      "name:omega",
-    );
+  test("a process agent offers the count in --resources, and sets CUDA_VISIBLE_DEVICES", async () => {
+    const options = ["--attributes", "name:omega", "--resources", "cpus:2;mem:1024;gpus:2"];
+    const it = await machineOf("omega", 3, "--containerizer", "process", ...options);
     it.start();
-    await it.offers(3);
+    await it.offers(2);
     const show = ["--", "sh", "-c", `echo "[\${CUDA_VISIBLE_DEVICES-unset}]"`];
     expect(await cli("run", "--gpu-model", "omega", ...show)).toBe("[GPU-omega-0]");
     expect(await cli("run", "--agent-attribute", "name=omega", ...show)).toBe("[]");

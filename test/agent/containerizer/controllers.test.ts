@@ -319,11 +319,11 @@ describe("hierarchies", () => {
 describe("devices", () => {
   test("everything is denied, then the harmless ones and those of the container are allowed", () => {
     give({ "devices.deny": "", "devices.allow": "" });
-    assert.ok(allowDevices(cgroup, [[195, 0]]).ok);
+    assert.ok(allowDevices(cgroup, [{ path: "/dev/zero", access: "r" }, { path: "/dev/full" }]).ok);
     const [denied, allowed] = written("devices.deny", "devices.allow");
     assert.equal(denied, "a");
     // Each rule is a separate write, so the plain file holds them in sequence.
-    assert.match(allowed ?? "", /^c \*:\* mb \*:\* mc 1:3 rwm.*c 195:0 rwm$/);
+    assert.match(allowed ?? "", /^c \*:\* mb \*:\* mc 1:3 rwm.*c 1:5 rc 1:7 rwm$/);
     assert.equal(allowDevices(join(cgroup, "gone"), []).ok, false);
   });
 });
