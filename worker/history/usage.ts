@@ -31,8 +31,8 @@ export function insertUsage(
     )
     insert into rimrock.usage
     select time, sum(offered), sum(allocated), sum(used), cluster, ${NAMES},
-      sha256(convert_to(row(${NAMES})::text, 'UTF8'))
-    from added group by cluster, time, ${NAMES}
+      sha256(convert_to(row(${NAMES}, author)::text, 'UTF8')), author
+    from added group by cluster, time, ${NAMES}, author
     on conflict (cluster, time, digest) do update set
       offered = usage.offered + excluded.offered,
       allocated = usage.allocated + excluded.allocated,
@@ -41,7 +41,7 @@ export function insertUsage(
 
 /** One for each resource. */
 function rowsOf(cluster: string, row: UsageRow): readonly object[] {
-  const { hour, role, framework, agent } = row;
+  const { hour, role, framework, agent, author } = row;
   const resources = new Set(usageMeasures.flatMap((measure) => Object.keys(row[measure])));
   return [...resources].map((resource) => ({
     time: hour,
@@ -58,6 +58,7 @@ function rowsOf(cluster: string, row: UsageRow): readonly object[] {
     framework_name: framework.name,
     framework_user: framework.user,
     principal: framework.principal,
+    author,
     agent_id: agent && keyOf(agent.id),
     hostname: agent?.hostname && keyOf(agent.hostname),
   }));
@@ -75,6 +76,7 @@ const dimensions: { readonly [D in UsageDimension]: Dimension } = {
   day: { key: sql`date_bin('1 day', time, 'epoch')`, shown: isoTime(sql`day`) },
   hour: { key: sql`time`, shown: isoTime(sql`hour`) },
   role: { key: sql`role`, shown: sql`role` },
+  user: { key: sql`coalesce(author, principal)`, shown: sql`"user"` },
   framework: {
     key: sql`framework_id`,
     carried: ["framework_name", "framework_user", "principal"],

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../../../agent/testing/test-cluster.ts";
+import { openShell } from "../api/shell.ts";
 
 /** Every task takes `seconds`, except those of the command `forever`. */
 async function startCluster(cpus: number, seconds: number) {
@@ -88,4 +89,23 @@ test("a colleague who already runs something waits for one task of a larger arra
   const { id } = await submit("bob");
   await cluster.advance("300s");
   expect(await waitOf(id)).toBeLessThanOrEqual(60);
+});
+
+test("usage is reported by the person who submitted, across a restart and the hour's end", async () => {
+  const agents = [{ hostname: "a", resources: "cpus:8;mem:8192;gpus:4" }];
+  const { cluster, start } = await openShell({ secure: true, agents });
+  for (const [principal, cpus, gpus] of [
+    ["ann", 1, 2],
+    ["bo", 3, 0],
+  ] as const) {
+    const token = await cluster.token({ kind: "framework", principal });
+    await cluster.request("POST", "/runs", { command: "x", cpus, gpus }, { token });
+  }
+  await cluster.advance(1_800_000);
+  await cluster.restartMaster();
+  await cluster.advance(5_400_000);
+  const { out } = await start("usage --by user", {}).end();
+  expect(out).toMatch(/^USER +CPUS-H +MEM GB-H +GPUS-H /);
+  expect(out).toMatch(/^ann +2\.00 +0\.06\d +4\.00 /m);
+  expect(out).toMatch(/^bo +6\.00 +0\.06\d +0 /m);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { ENDED_MAX } from "../../../worker/frameworks/runs/core/endings.ts";
+import { openShell } from "../api/shell.ts";
 import { startRuns } from "./cluster.ts";
 
 const WORK = { command: "work" };
@@ -195,4 +196,23 @@ test("the instances' page counts a retried instance that was killed before its s
     started: 101,
     instances: [{ number: 101, state: "FINISHED" }],
   });
+});
+
+test("only those who may kill a run may signal or requeue it, and strangers cannot depend on it", async () => {
+  const { cluster } = await openShell({ secure: true });
+  const as = async (kind: string, principal: string) => {
+    const token = await cluster.token({ kind, principal });
+    return (path: string, body = {}) => cluster.request("POST", path, body, { token });
+  };
+  const [ann, bo, viewer] = [
+    await as("framework", "ann"),
+    await as("framework", "bo"),
+    await as("viewer", "vi"),
+  ];
+  const { id, number } = JSON.parse((await ann("/runs", WORK)).text);
+  await cluster.advance(3_000);
+  for (const path of [`/runs/${number}/signal?name=USR1`, `/runs/${id}/requeue`])
+    expect([(await bo(path)).status, (await viewer(path)).status]).toEqual([404, 403]);
+  expect((await bo("/runs", { ...WORK, after: [id] })).text).toContain("There is no detached run");
+  expect((await ann(`/runs/${id}/requeue`)).status).toBeLessThan(300);
 });

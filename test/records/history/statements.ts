@@ -122,6 +122,20 @@ export function statementTests(fresh: () => Promise<Fresh>): void {
       );
   });
 
+  test("a user's usage is that of the author, or else of the framework's principal", async () => {
+    const { database } = await fresh();
+    const of = (principal: string) => ({ framework: { ...framework, id: principal, principal } });
+    const [runs, spark] = [of("rimrock:runs"), of("ann")];
+    const rows = [{ ...runs, author: "ann" }, { ...runs, author: "bo" }, spark];
+    await append(database, "c", [recorded(1, ...rows), recorded(2, ...rows.slice(1, 2))]);
+    const each = { offered: {}, allocated: { cpus: 20 }, used: {} };
+    const groups = ["ann", "bo"].map((user) => ({ user, ...each }));
+    for (const agent of [undefined, "host"])
+      expect(await database.usage("c", { ...ever, by: ["user"], agent })).toMatchObject(
+        ok({ groups }),
+      );
+  });
+
   test("a search goes on where a bounded scan has ended", async () => {
     const { database, rows } = await fresh();
     await append(database, "c", [

@@ -76,6 +76,30 @@ test("an empty cluster needs no turn, and a steady one writes five rows an hour"
   expect(world.store.rowsWritten - before).toBe(50);
 });
 
+test("the hour of an upgrade stays exact, although its launches were entered without authors", () => {
+  const world = new World();
+  world.agent();
+  world.subscribe("web");
+  world.wait(10 * MINUTE_MS);
+  const task = world.launch("task");
+  world.tables.task.put({ ...task, author: "ann" });
+  world.nowMs += 50 * MINUTE_MS;
+  const allocated = () =>
+    world
+      .usage({ by: ["hour", "user"] })
+      .usage.map(({ user, allocated }) => [user, allocated.cpus]);
+  expect(allocated()).toEqual([
+    [undefined, 0.5 * 1_200],
+    ["ann", 0.5 * 1_800],
+  ]);
+  world.wait(0);
+  expect(world.batches()).toHaveLength(1);
+  expect(allocated()).toEqual([
+    [undefined, 0.5 * 1_200],
+    ["ann", 0.5 * 1_800],
+  ]);
+});
+
 test("an offer counts in each hour that it is outstanding", () => {
   const world = new World();
   world.agent();

@@ -51,7 +51,7 @@ test("watchers of a task send its agent one command, of a type that every releas
 test("wrong parameters are refused", async () => {
   const site = await TestDeployment.start();
   for (const path of [
-    "/history/usage?by=user",
+    "/history/usage?by=colour",
     "/history/usage?since=1d&until=2d",
     "/series/resources?step=day",
     "/series/resources?since=1d&until=2d",

@@ -41,6 +41,7 @@ export function holdsResources(task: Pick<TaskRow, "state">): boolean {
 export interface Holder extends Client {
   readonly agentId: AgentId;
   readonly resources: Resources;
+  readonly author?: string;
 }
 
 export function holdersIn({ task, offer, executor }: Tables): readonly Holder[] {

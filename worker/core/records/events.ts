@@ -114,7 +114,7 @@ function executorEvents(
   view: TurnView,
 ): readonly EventBody[] {
   if (before && after) return NONE;
-  const { id, frameworkId, agentId, role, resources, info } = defined(
+  const { id, frameworkId, agentId, role, resources, info, author } = defined(
     after ?? before,
     "a change has a row",
   );
@@ -124,6 +124,7 @@ function executorEvents(
     agent: view.agent(agentId),
     role,
     user: decodeStored("mesos.v1.ExecutorInfo", info).command?.user,
+    author,
     resources: amountsIn(resources),
   };
   return [{ type: after ? "executor.added" : "executor.removed", executor }];

@@ -182,6 +182,8 @@ interface Bodies {
       readonly agent: AgentRef;
       readonly role: string;
       readonly user?: string | undefined;
+      /** The principal for which a built-in framework has started it. */
+      readonly author?: string | undefined;
       readonly resources: Amounts;
     };
   };

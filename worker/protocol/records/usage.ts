@@ -1,4 +1,4 @@
-/** Resource-seconds by hour, role, framework and agent: as recorded, and as queried. */
+/** Resource-seconds by hour, role, user, framework and agent: as recorded, and as queried. */
 import type { AgentRef, Amounts, FrameworkRef, Time } from "./records.ts";
 
 export const usageMeasures = ["offered", "allocated", "used"] as const;
@@ -10,12 +10,14 @@ export type UsageMeasure = (typeof usageMeasures)[number];
  */
 export type Usage = { readonly [M in UsageMeasure]: Amounts };
 
-/** Rows add up: several may have the same hour, role, framework and agent. */
+/** Rows add up: several may have the same hour, role, framework, author and agent. */
 export interface UsageRow extends Usage {
   /** Its start. */
   readonly hour: Time;
   readonly role: string;
   readonly framework: FrameworkRef;
+  /** The principal for which a built-in framework has launched the tasks. */
+  readonly author?: string | undefined;
   /** Absent for offers on more agents than the master tells apart. */
   readonly agent?: AgentRef | undefined;
 }
@@ -28,8 +30,8 @@ export interface UsageBatch {
   readonly rows: readonly UsageRow[];
 }
 
-/** Days are those of UTC. */
-export const usageDimensions = ["day", "hour", "role", "framework", "agent"] as const;
+/** Days are those of UTC. A user is a principal: a row's author, or else its framework's. */
+export const usageDimensions = ["day", "hour", "role", "user", "framework", "agent"] as const;
 export type UsageDimension = (typeof usageDimensions)[number];
 
 export interface UsageFilter {
@@ -52,6 +54,7 @@ export interface UsageGroup extends Usage {
   readonly day?: Time | undefined;
   readonly hour?: Time | undefined;
   readonly role?: string | undefined;
+  readonly user?: string | undefined;
   readonly framework?: FrameworkRef | undefined;
   readonly agent?: AgentRef | undefined;
 }

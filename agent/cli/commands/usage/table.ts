@@ -17,6 +17,7 @@ const labels: { readonly [D in UsageDimension]: readonly Column<string | undefin
   day: [["day", ({ day }) => day?.slice(0, 10)]],
   hour: [["hour", ({ hour }) => hour && `${hour.slice(0, 16)}Z`]],
   role: [["role", ({ role }) => role]],
+  user: [["user", ({ user }) => user]],
   framework: [
     ["framework", ({ framework }) => framework?.name],
     ["framework_id", ({ framework }) => framework?.id],

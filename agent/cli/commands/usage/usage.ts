@@ -17,10 +17,11 @@ import { usageColumns, usageCsv, usageLines } from "./table.ts";
 export const usage = defineList({
   name: "usage",
   changedBy: ["usage"],
-  summary: "Report resource usage and cost by role, framework or agent",
+  summary: "Report resource usage and cost by role, user, framework or agent",
   description: `Shows the resources allocated to tasks and executors, and their measured usage (the USED
-columns), in CPU-hours and GB-hours. The time range is rounded outward to whole hours, and days
-are in UTC. If RIMROCK_PRICES is set on the master, each row also shows the cost of the
+columns), in CPU-hours, GB-hours and GPU-hours. The time range is rounded outward to whole
+hours, and days are in UTC. A user is the principal that saved a service, job or run, or that of
+a framework. If RIMROCK_PRICES is set on the master, each row also shows the cost of the
 allocated resources.
 
 --csv adds the resources that were offered to frameworks. --json reports seconds and MB instead
@@ -50,6 +51,7 @@ of hours and GB.`,
   },
   examples: [
     "rimrock usage --by role --since 7d --csv",
+    "rimrock usage --by user --role physics",
     "rimrock usage --by day,framework --role web",
     "rimrock usage --since 2026-03-01 --until 2026-04-01",
   ],

@@ -23,6 +23,7 @@ import {
   packCells,
   Sheet,
   unpackCells,
+  withoutDebts,
 } from "./sheet.ts";
 import { isAway } from "./stranded.ts";
 import { addRates, allocatedRates, offeredRates, type Rates, ratesOf } from "./tally.ts";
@@ -116,7 +117,7 @@ export class Book {
   cellsAt(nowMs: number): readonly Cell[] {
     const { sheet } = this.#read();
     this.#addHolders(sheet, nowMs);
-    return sheet.cells().filter(hasUsage);
+    return withoutDebts(sheet.cells()).filter(hasUsage);
   }
 
   /** Returns the text that the caller must store. `event`: the last that the book has followed. */
@@ -134,7 +135,7 @@ export class Book {
     const untilMs = Math.min(endMs, nowMs);
     const { sheet, counted } = this.#read();
     this.#addHolders(sheet, untilMs);
-    const settled = sheet.cells().filter((cell) => cell.hourMs < endMs && hasUsage(cell));
+    const settled = withoutDebts(sheet.cells().filter((it) => it.hourMs < endMs)).filter(hasUsage);
     const rest = sheet.cells().filter((cell) => cell.hourMs >= endMs);
     this.sinceMs = rest.length + this.agents.size > 0 ? untilMs : undefined;
     return { settled, text: this.#textOf(rest, counted, event) };
@@ -153,12 +154,13 @@ export class Book {
   #addHolders(sheet: Sheet, toMs: number): void {
     const { index, tables } = this.#state;
     const { sinceMs = toMs } = this;
-    const add = ({ role, frameworkId, agentId }: Holder, rates: Rates, fromMs: number): void => {
+    const add = (holder: Holder, rates: Rates, fromMs: number): void => {
+      const { role, frameworkId, agentId, author } = holder;
       const framework = frameworkRef(
         defined(tables.framework.get(frameworkId), "a holder has its framework"),
       );
       const agent = { id: agentId, hostname: tables.agent.get(agentId)?.hostname };
-      sheet.accrue({ role, framework, agent }, rates, { fromMs, toMs });
+      sheet.accrue({ role, framework, agent, author }, rates, { fromMs, toMs });
     };
     for (const id of this.agents) {
       const held = [

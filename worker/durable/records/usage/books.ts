@@ -51,12 +51,13 @@ export class Books {
   /** Whether the event has changed a book. `number`: its place, if it comes from the log. */
   enter(event: EventBody, timeMs: number, number = Number.POSITIVE_INFINITY): boolean {
     if (!("task" in event || "executor" in event)) return false;
-    const { role, framework, agent, resources } = "task" in event ? event.task : event.executor;
+    const holder = "task" in event ? event.task : event.executor;
+    const { role, framework, agent, author, resources } = holder;
     const gained = holdersGained(event);
     const completed = event.type === "task.completed" ? event.task : undefined;
     if (gained === 0 && !completed?.used) return false;
     if (number <= (this.#books.get(bookNumber(agent.id))?.savedEvent ?? 0)) return false;
-    const account = { role, framework, agent };
+    const account = { role, framework, agent, author };
     if (gained !== 0) {
       this.#change(agent.id, timeMs, ({ unsaved, sinceMs = timeMs }) =>
         unsaved.accrue(
@@ -77,18 +78,24 @@ export class Books {
 
   measure(measurement: TaskMeasurement, nowMs: number): void {
     // Thousands wait for a save, and a spread would give each a hidden class of its own.
-    const { role, framework, agent, run, timeMs, used, isFinal, launchedMs = 0 } = measurement;
-    const isInherited = launchedMs < this.#beganMs;
+    const { role, framework, agent, author, run, timeMs, used, isFinal } = measurement;
+    const isInherited = (measurement.launchedMs ?? 0) < this.#beganMs;
     this.#change(agent?.id, nowMs, (book) =>
-      book.measure({ role, framework, agent, run, timeMs, used, isFinal, isInherited }),
+      book.measure({ role, framework, agent, author, run, timeMs, used, isFinal, isInherited }),
     );
   }
 
   /** Returns the executor's book. */
-  strand([{ agentId, frameworkId, role, resources }, sign]: Stranding, view: TurnView): Book {
+  strand([executor, sign]: Stranding, view: TurnView): Book {
+    const { agentId, frameworkId, role, resources, author } = executor;
     const toMs = view.stamped.nowMs;
     const book = this.#open(agentId, toMs);
-    const account = { role, framework: view.framework(frameworkId), agent: view.agent(agentId) };
+    const account = {
+      role,
+      framework: view.framework(frameworkId),
+      agent: view.agent(agentId),
+      author,
+    };
     book.unsaved.accrue(
       account,
       allocatedRates(resources),

@@ -14,7 +14,7 @@ import { type Cell, RESOURCE_SECOND, usageIn } from "./sheet.ts";
 import { addRates, type Tally } from "./tally.ts";
 
 /** A cell, or a sum of cells that lacks what it is not grouped by. */
-type Part = Partial<Cell> & Pick<Cell, "hourMs" | "tally">;
+type Part = Partial<Cell> & Pick<Cell, "hourMs" | "tally"> & Pick<UsageGroup, "user">;
 
 export interface Group {
   /** Orders the groups, and is the cursor after this one. */
@@ -32,6 +32,7 @@ const dimensions: { readonly [D in UsageDimension]: Dimension<D> } = {
   day: { key: dayMs, field: (part) => timeOf(dayMs(part)) },
   hour: { key: ({ hourMs }) => hourMs, field: ({ hourMs }) => timeOf(hourMs) },
   role: { key: ({ role }) => role, field: ({ role }) => role },
+  user: { key: userOf, field: userOf },
   framework: { key: ({ framework }) => framework?.id, field: ({ framework }) => framework },
   agent: { key: ({ agent }) => agent?.id, field: ({ agent }) => agent },
 };
@@ -87,6 +88,10 @@ export function pricedUsage(tally: Tally, prices: Amounts | undefined): Usage & 
   for (const [name, seconds] of Object.entries(usage.allocated))
     cost += (quantityOf(prices, name) * seconds) / 3_600;
   return { ...usage, cost: Number(cost.toFixed(9)) };
+}
+
+function userOf({ user, author, framework }: Part): string | undefined {
+  return user ?? author ?? framework?.principal;
 }
 
 function dayMs({ hourMs }: Part): number {

@@ -205,6 +205,7 @@ export class Samples implements Follower {
         const facts = {
           timeMs: Math.min(toMs, nowMs) - 1,
           launchedMs: task.launchedMs,
+          author: task.author,
           isFinal: false,
         };
         tracks.set(run, track);

@@ -10,7 +10,7 @@ import { defined } from "../../../std/assert.ts";
 import { forPeriods, HOUR_MS, type Span } from "../../../std/periods.ts";
 import { addRates, type Rates, resourceIn, type Tally } from "./tally.ts";
 
-export type Account = Pick<UsageRow, "role" | "framework" | "agent">;
+export type Account = Pick<UsageRow, "role" | "framework" | "agent" | "author">;
 
 export interface Cell extends Account {
   readonly hourMs: number;
@@ -31,11 +31,12 @@ export class Sheet {
     return [...this.#cells.values()];
   }
 
-  tally({ role, framework, agent }: Account, hourMs: number): Tally {
-    const key = `${hourMs / HOUR_MS}/${framework.id}/${agent?.id ?? ""}/${role}`;
+  tally(account: Account, hourMs: number): Tally {
+    const { role, framework, agent, author } = account;
+    const key = `${keyWithoutAuthor(account, hourMs)} ${author ?? ""}`;
     let cell = this.#cells.get(key);
     if (cell === undefined) {
-      cell = { hourMs, role, framework, agent, tally: {} };
+      cell = { hourMs, role, framework, agent, author, tally: {} };
       this.#cells.set(key, cell);
     }
     return cell.tally;
@@ -53,6 +54,25 @@ export class Sheet {
       addRates(this.tally(cell, cell.hourMs), Object.entries(cell.tally), 1);
     return this;
   }
+}
+
+function keyWithoutAuthor({ role, framework, agent }: Account, hourMs: number): string {
+  return `${hourMs / HOUR_MS}/${framework.id}/${agent?.id ?? ""}/${role}`;
+}
+
+/**
+ * Format 11 has no authors, so in the hour of an upgrade, a launch has taken its time back from
+ * another cell than its task adds to. Merging the two keeps the sum exact.
+ */
+export function withoutDebts(cells: readonly Cell[]): readonly Cell[] {
+  const keyOf = (cell: Cell): string => keyWithoutAuthor(cell, cell.hourMs);
+  const owing = cells.filter(({ tally }) => Object.values(tally).some((value) => value <= -1));
+  if (owing.length === 0) return cells;
+  const keys = new Set(owing.map(keyOf));
+  const merged = cells.map((cell) =>
+    keys.has(keyOf(cell)) ? { ...cell, author: undefined } : cell,
+  );
+  return new Sheet().add(merged).cells();
 }
 
 export function hasUsage({ tally }: Cell): boolean {
@@ -83,6 +103,7 @@ export interface PackedCells {
     framework: number,
     agent: number,
     tally: Tally,
+    author?: string,
   ])[];
 }
 
@@ -90,25 +111,21 @@ export function packCells(given: readonly Cell[]): PackedCells {
   const frameworks: FrameworkRef[] = [];
   const agents: AgentRef[] = [];
   const [placeFramework, placeAgent] = [placerIn(frameworks), placerIn(agents)];
-  const cells = given.map(
-    ({ hourMs, role, framework, agent, tally }) =>
-      [
-        hourMs / HOUR_MS,
-        role,
-        placeFramework(framework),
-        agent ? placeAgent(agent) : -1,
-        tally,
-      ] as const,
-  );
+  const cells = given.map(({ hourMs, role, framework, agent, tally, author }) => {
+    const places = [placeFramework(framework), agent ? placeAgent(agent) : -1] as const;
+    const cell = [hourMs / HOUR_MS, role, ...places, tally] as const;
+    return author === undefined ? cell : ([...cell, author] as const);
+  });
   return { frameworks, agents, cells };
 }
 
 export function unpackCells({ frameworks, agents, cells }: PackedCells): readonly Cell[] {
-  return cells.map(([hour, role, framework, agent, tally]) => ({
+  return cells.map(([hour, role, framework, agent, tally, author]) => ({
     hourMs: hour * HOUR_MS,
     role,
     framework: defined(frameworks[framework], "a cell's framework is listed"),
     agent: agents[agent],
+    author,
     tally,
   }));
 }

@@ -29,7 +29,7 @@ export function UsagePage() {
     keys: [asked],
   });
   const { total, reaches_back_to } = read.data ?? {};
-  const tabs = { "": "Role", framework: "Framework", agent: "Agent", day: "Day" };
+  const tabs = { "": "Role", user: "User", framework: "Framework", agent: "Agent", day: "Day" };
   return (
     <Page
       title="Usage"
@@ -65,13 +65,13 @@ function hours(line: Line, measure: UsageMeasure, name: string): string {
   return formatNumber((line[measure][name] ?? 0) / 3_600 / (isSize(name) ? 1_024 : 1));
 }
 
-function nameOf({ role, framework, agent, day, hour }: Line) {
+function nameOf({ role, user, framework, agent, day, hour }: Line) {
   if (role) return <a href={roleLink(role)}>{role}</a>;
   if (framework) return <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a>;
   return agent ? (
     <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>
   ) : (
-    (day?.slice(0, 10) ?? hour ?? "others")
+    (user ?? day?.slice(0, 10) ?? hour ?? "others")
   );
 }
 
