@@ -320,6 +320,25 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
+    "a daemon that cannot provide a CDI device does not start the container without it",
+    inDocker(async (lab) => {
+      const kind = "example.com/null";
+      const containerEdits = { deviceNodes: [{ path: "/dev/null" }] };
+      const spec = JSON.stringify({ kind, devices: [{ name: "0", containerEdits }] });
+      writeFileSync(join(lab.directory, "null.json"), spec);
+      const [kinds, cdiDirectories] = [[{ kind, shares: 1 }], [lab.directory]];
+      const devices = new DevicePool({ ...lab.options, kinds, cdiDirectories });
+      await devices.findDevices();
+      const options = { ...DOCKER_DEFAULTS, socketPath: daemon.socketPath };
+      const docker = new DockerContainerizer(lab.options, options);
+      const containerizer = new ComposingContainerizer({ docker, devices, isDocker: () => true });
+      const one = specOf(lab, "true", { deviceCounts: { [kind]: 1 } });
+      // A daemon with CDI does not read this directory.
+      assert.match(await refusal({ containerizer }, one), /has no CDI support|unresolvable CDI/);
+    }),
+  );
+
+  test(
     "a foreign container is left alone, even if it has our name",
     inDocker(async (lab) => {
       const spec = specOf(lab, "true");
