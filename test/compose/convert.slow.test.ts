@@ -65,6 +65,20 @@ secrets: {key: {file: key}}`,
     expect((await cli("secret list")).out + (await cli("service list")).out).toBe("");
   });
 
+  test("GPUs are requested by count, and other devices are rejected", async () => {
+    const reserving = (device) => `deploy: {resources: {reservations: {devices: [${device}]}}}`;
+    const { apply, printed, write } = await open(
+      web(
+        `${reserving("{capabilities: [gpu], count: 2}")}, x-rimrock: {gpuModel: a100}`,
+        `  all: {image: all, ${reserving("{capabilities: [gpu], count: all}")}}`,
+      ),
+    );
+    expect(await printed()).toMatchObject({ web: { gpus: 2, gpuModel: "a100" }, all: { gpus: 1 } });
+    expect((await apply("--print")).err).toContain("it gets 1 free GPU");
+    write("compose.yaml", web(reserving("{capabilities: [tpu], count: 1}")));
+    expect((await apply()).err).toContain("asks for devices other than GPUs");
+  });
+
   test("keys without an effect, and data that would be lost, get a warning", async () => {
     const { apply, cluster } = await open(
       web(

@@ -1,5 +1,6 @@
 /** Runs, jobs and services that ask for GPUs and other devices. */
 import { expect, test } from "vitest";
+import { GPU_MODEL_LENGTH } from "../../worker/protocol/claim-limits.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { gpusText } from "../../worker/sdk/views/resources.ts";
@@ -13,11 +14,13 @@ const withGpus = (hostname: string, model: string, memory: number) => ({
   attributes: `gpu.model:${model};gpu.memory:${memory}`,
 });
 
-async function start() {
+const LONG_NAME = "H100".padEnd(GPU_MODEL_LENGTH, ".K-");
+
+async function start(model = "H100") {
   const cluster = await startCluster({
     agents: [
       withGpus("t4", "Tesla-T4", 15_360),
-      withGpus("h100", "H100", 81_559),
+      withGpus("h100", model, 81_559),
       { hostname: "plain", resources: `${BASE};example.com/fuse:1` },
     ],
   });
@@ -50,7 +53,7 @@ async function start() {
     await cli.run(...line.split(" "));
     return cli.out + cli.err;
   };
-  return { cluster, hosts, submit, rimrock };
+  return { cluster, operator, hosts, submit, rimrock };
 }
 
 const REQUESTS = [
@@ -93,6 +96,20 @@ test.each([
   await cluster.advance(10_000);
   expect(await rimrock("why work")).toContain(text);
 });
+
+test.each([{ gpuModel: "h100" }, { gpuMemory: "80G" }, { gpuModel: LONG_NAME.toLowerCase() }])(
+  "a pending run with %j holds the matching GPUs, not those that are free sooner",
+  async (fields) => {
+    const { cluster, operator, submit } = await start(LONG_NAME);
+    await submit.run({ gpus: 2, gpuModel: "t4", timeLimitSeconds: 100 });
+    await submit.run({ gpus: 2, gpuModel: "h100", timeLimitSeconds: 1_000 });
+    await cluster.advance(5_000);
+    await submit.run({ gpus: 2, ...fields });
+    await cluster.advance(15_000);
+    const [{ expectedStart }] = (await operator.runs.queue()).runs;
+    expect(Math.round((Date.parse(expectedStart) - cluster.nowMs()) / 100_000)).toBe(10);
+  },
+);
 
 test("work without GPUs uses agents with GPUs once the others are full", async () => {
   const { cluster, hosts, submit } = await start();

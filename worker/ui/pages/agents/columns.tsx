@@ -65,16 +65,16 @@ export const gpuAgentColumns = agentColumns.map(
     column.head !== "Disk"
       ? column
       : {
-          head: "GPUs",
+          head: "GPUs (allocated)",
           kind: "text",
-          width: "4fr",
+          width: "5fr",
           sort: "-allocated.gpus",
           cell: ({ total, allocated, attributes }) => {
             const text = gpusText(total.gpus, attributes);
             return (
               text && (
                 <span>
-                  {text} <small>{allocated.gpus ?? 0} allocated</small>
+                  {text} <small>({allocated.gpus ?? 0})</small>
                 </span>
               )
             );
