@@ -4,6 +4,7 @@ import { mismatchOf, strip } from "../../../worker/core/allocator/capabilities.t
 import { infoTexts } from "../../../worker/core/facts/agent.ts";
 import type { AgentRow, FrameworkRow } from "../../../worker/core/state/rows.ts";
 import { defaultSettings } from "../../../worker/core/state/settings.ts";
+import type { AgentFeature } from "../../../worker/protocol/abilities.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { normalize } from "../../../worker/resources/algebra.ts";
 import type { Resource } from "../../../worker/resources/resource.ts";
@@ -50,6 +51,18 @@ test("an agent with GPUs, also used ones, is for those that want GPUs", () => {
   const withGpu = agent({ total: [scalar("cpus"), scalar("gpus")] });
   expect(mismatchOf(settings, framework(), "web", withGpu)).toBe("FRAMEWORK_NOT_GPU_AWARE");
   expect(mismatchOf(settings, framework("GPU_RESOURCES"), "web", withGpu)).toBeUndefined();
+});
+
+test("GPUs that a process agent has detected do not take it away from earlier frameworks", () => {
+  const attributes = [{ name: "gpu.model", type: "TEXT", text: { value: "T4" } }] as const;
+  const declared = agent({ total: [scalar("cpus"), scalar("gpus")] });
+  const detected = { ...declared, ...infoTexts({ hostname: "a1", attributes }) };
+  const reasonOf = (row: AgentRow, ...lacks: AgentFeature[]) =>
+    mismatchOf(settings, framework(), "web", { ...row, lacks });
+  expect(reasonOf(detected, "cgroups", "docker")).toBeUndefined();
+  expect(reasonOf(detected, "cgroups")).toBe("FRAMEWORK_NOT_GPU_AWARE");
+  expect(reasonOf(detected, "docker")).toBe("FRAMEWORK_NOT_GPU_AWARE");
+  expect(reasonOf(declared, "cgroups", "docker")).toBe("FRAMEWORK_NOT_GPU_AWARE");
 });
 
 test("another region is for those that know regions, as long as the master has one itself", () => {

@@ -9,9 +9,10 @@
  * An agent needs MULTI_ROLE to serve a MULTI_ROLE framework, and HIERARCHICAL_ROLE to serve a
  * nested role.
  */
+import { GPU_MODEL_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import { withoutRefinements } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
-import { agentDomain } from "../facts/agent.ts";
+import { agentAttributes, agentDomain } from "../facts/agent.ts";
 import { hasCapability } from "../facts/framework.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
@@ -49,7 +50,7 @@ const mismatches: readonly Mismatch[] = [
   },
   {
     reason: "FRAMEWORK_NOT_GPU_AWARE",
-    agent: ({ total }) => total.some(({ name }) => name === "gpus"),
+    agent: isKeptForGpus,
     client: (framework) => !hasCapability(framework, "GPU_RESOURCES"),
   },
   {
@@ -76,6 +77,14 @@ export function mismatchBits(holds: (mismatch: Mismatch) => boolean): number {
   return mismatches.reduce((bits, each, at) => (holds(each) ? bits | (1 << at) : bits), 0);
 }
 export const MISMATCH_COMBINATIONS = 2 ** mismatches.length;
+
+/** Earlier releases detected no GPUs on `process` agents, so all frameworks could use those. */
+function isKeptForGpus(agent: AgentRow): boolean {
+  const { total, lacks = [] } = agent;
+  if (!total.some(({ name }) => name === "gpus")) return false;
+  const isPlain = lacks.includes("cgroups") && lacks.includes("docker");
+  return !(isPlain && agentAttributes(agent)?.some(({ name }) => name === GPU_MODEL_ATTRIBUTE));
+}
 
 /** An agent without a fault domain counts as local. */
 function isRemote(agent: AgentRow, master: MasterDomain): boolean {
