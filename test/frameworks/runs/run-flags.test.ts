@@ -135,7 +135,7 @@ test("without an image store, a large file is refused with the ways out", async 
   const cli = new FakeCli();
   cli.master.other = async (request) =>
     request.url.includes("/blobs") ? new Response("", { status: 404 }) : cluster.fetch(request);
-  expect(await cli.run("run", "--file", join(folder, "data"), "work")).toBe(1);
+  expect(await cli.run("run", "--file", join(folder, "data"), "work")).toBe(2);
   expect(cli.err).toMatch(/the limit for a run is 1 MB.*'fetch'.*--images/s);
   expect((await api.list()).count).toBe(0);
 });

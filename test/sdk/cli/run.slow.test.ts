@@ -294,6 +294,8 @@ describe("what a task brings along", () => {
     [["--image", ""], "--image must not be empty"],
   ])("%j is refused before anything starts", async (flags, message) => {
     const cli = new FakeCli();
+    // This cluster has no image store for large files.
+    cli.master.other = () => new Response("", { status: 404 });
     expect(await cli.run("run", ...flags, "--", "x")).toBe(2);
     expect(cli.err).toContain(message);
     expect(cli.master.calls).toEqual([]);

@@ -268,7 +268,13 @@ async function uploadFiles(
 ): Promise<void> {
   if (archive === undefined) return;
   const { publish } = await import("../../toolkit/build/publish.ts");
-  const origin = { folder: undefined, kind: "run", role, refuse: fail, warn: () => {} } as const;
+  const origin = {
+    folder: undefined,
+    kind: "run",
+    role,
+    refuse: failUsage,
+    warn: () => {},
+  } as const;
   await publish(context, [{ task: {}, origin, archive }], {}, async () => []);
 }
 

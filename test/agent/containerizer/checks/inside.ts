@@ -34,9 +34,10 @@ export const insideChecks: Checks = {
   "a signal for the main process reaches a nested command": (kind) =>
     inLab(kind, async (lab) => {
       const { containerId: inside, sandboxDirectory } = await start(lab, "sleep 60");
-      const script = "trap 'exit 7' USR1; touch ready; while :; do sleep 0.05; done";
-      const { containerId } = await start(lab, script, { inside, sandboxDirectory });
-      await until("it has set its handler", () => existsSync(`${sandboxDirectory}/ready`));
+      const script = "trap 'exit 7' USR1; echo up; while :; do sleep 0.05; done";
+      const inner = await start(lab, script, { inside, sandboxDirectory });
+      const { containerId } = inner;
+      await until("it has set its handler", () => output(inner, "stdout").includes("up"));
       assert.ok((await lab.containerizer.kill(containerId, "SIGUSR1", "MAIN")).ok);
       const ended = await within(20_000, lab.containerizer.wait(containerId));
       assert.deepEqual(ended, { kind: "EXITED", code: 7, waitStatus: 7 << 8 });
