@@ -6,7 +6,7 @@ import { networkInterfaces } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LAUNCHER_PATH, type LauncherPlan } from "../../worker/protocol/launcher.ts";
-import { TASK_SIGNALS } from "../../worker/protocol/signals.ts";
+import { STOP_SIGNAL_NAMES, TASK_SIGNALS } from "../../worker/protocol/signals.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { shellQuoted } from "../../worker/std/shell-words.ts";
 import { HANDSHAKE_MS, keyOf, openChannel } from "./channel.ts";
@@ -21,7 +21,7 @@ const WAIT_SECONDS = 600;
 const NOTICE_MS = 10_000;
 const RETRY_MS = { first: 50, most: 1_000 };
 const NAMED_MAX = 5;
-const STOP_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
+const STOP_SIGNALS = STOP_SIGNAL_NAMES.map((name) => `SIG${name}` as const);
 /** The agent sends these only to this process, but they are meant for the command. */
 const PASSED_SIGNALS = TASK_SIGNALS.map((name) => `SIG${name}` as const).filter(
   (name) => !STOP_SIGNALS.some((stop) => stop === name),

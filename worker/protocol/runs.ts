@@ -320,8 +320,9 @@ export interface InstancePage {
 export interface RunFilter {
   /** `live`: all that have not ended. `stuck`: those that wait for an agent without a limit. */
   readonly state?: RunState | "live" | "stuck";
-  /** An ID, a number or a name. */
+  /** An ID or a name. */
   readonly run?: string;
+  readonly number?: number;
   readonly limit?: number;
   readonly cursor?: string;
 }

@@ -31,3 +31,6 @@ export function taskSignalOf(text: string): TaskSignal | undefined {
 
 /** Starts the data of a MESSAGE call, which continues with `SIGNAL TASK_ID`. */
 export const SIGNAL_MESSAGE = "rimrock.signal ";
+
+/** A stop sends these to every process of a task, so a gang's launcher does not pass them on. */
+export const STOP_SIGNAL_NAMES = ["TERM", "INT", "HUP", "QUIT"] as const;

@@ -29,7 +29,7 @@ test("a run's number stands for its ID", async () => {
   expect(number).toBe(2);
   expect(await api.get("2")).toMatchObject({ id, labels: { a: "b c" }, user: "alice" });
   expect((await api.get("2")).started).toBe((await api.get("2")).tasks[0].started ?? "none");
-  expect((await api.list({ run: "2" })).runs.map((it) => it.id)).toEqual([id]);
+  expect((await api.list({ number: 2 })).runs.map((it) => it.id)).toEqual([id]);
   expect((await api.kill("2")).id).toBe(id);
   await cluster.advance(3_000);
   expect((await api.retry("2")).id).toBe(id);
@@ -104,6 +104,7 @@ test.each([
   [{ after: ["9"] }, "Unknown dependency. There is no detached run '9'"],
   [{ after: [{ run: "1", outcome: "ok" }] }, "outcome"],
   [{ signal: { name: "KILL" } }, "USR1"],
+  [{ signal: { name: "TERM" }, gang: { launcher: true } }, "use another, such as USR1"],
   [{ requeueExitCode: 0 }, "requeueExitCode"],
   [{ requeueExitCode: 3, requeue: false }, "conflicts with 'requeue: false'"],
   [{ labels: { a: "x".repeat(5_000) } }, "labels: must not exceed 4"],

@@ -91,8 +91,7 @@ test("--after takes a name, a number or an ID, and runs show says what is awaite
   const { api, rimrock, submit } = await startCommands();
   const build = await api.create({ command: "build", labels: { team: "a b" } });
   const lint = await api.create({ command: "lint" });
-  // A number goes before a name.
-  const named = await api.create({ command: "work", name: "2" });
+  const named = await api.create({ command: "work" });
   const { id, definition } = await submit(
     `--after build --after 2:failure --after ${named.id}:any`,
   );
@@ -105,6 +104,14 @@ test("--after takes a name, a number or an ID, and runs show says what is awaite
   expect(out).toMatch(new RegExp(`^${id}\n +number +4\n`));
   expect(out).toMatch(new RegExp(`waits for +${build.id}, ${lint.id}, ${named.id}\n`));
   expect((await rimrock("runs show build")).out).toMatch(/labels +team=a b\n/);
+});
+
+test("a name of digits selects the named run, as it did before runs had numbers", async () => {
+  const { api, rimrock } = await startCommands();
+  await api.create({ command: "other" });
+  const { id } = await api.create({ command: "build", name: "1" });
+  expect((await api.list({ run: "1" })).runs.map((it) => it.id)).toEqual([id]);
+  expect((await rimrock("runs show 1")).out).toMatch(new RegExp(`^${id}\n`));
 });
 
 test("an attached run whose dependency has failed says so, and exits with 125", async () => {

@@ -14,7 +14,7 @@ import {
   type RunSettings,
   type RunTask,
 } from "../../protocol/runs.ts";
-import { TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
+import { STOP_SIGNAL_NAMES, TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
 import { bytesOfFiles } from "../../protocol/task-files.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
@@ -259,6 +259,8 @@ function* runProblems(definition: RunDefinition): Problems {
   }
   if (utf8Length(JSON.stringify(labels)) > LABELS_BYTES)
     yield ["/labels", `must not exceed ${formatBytes(LABELS_BYTES)}`];
+  if (definition.gang?.launcher && STOP_SIGNAL_NAMES.some((it) => it === definition.signal?.name))
+    yield ["/signal/name", "is ignored by a gang's launcher; use another, such as USR1"];
   if (definition.requeueExitCode && definition.requeue === false)
     yield ["/requeueExitCode", "conflicts with 'requeue: false'"];
   if (utf8Length(JSON.stringify(withoutContents(definition))) > DEFINITION_BYTES) {

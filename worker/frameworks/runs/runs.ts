@@ -47,6 +47,7 @@ import { explainRun, listQueue } from "./queue.ts";
 const filters = {
   state: oneOf([...runStates, "live", "stuck"]),
   run: anyText,
+  number: wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   limit: pageSize,
   cursor: single("the 'next' of a page", (text) => /^\d+$/.exec(text)?.[0]),
 };

@@ -125,13 +125,17 @@ export async function idOf({ operator }: CommandContext, word: string): Promise<
   // An empty filter would match every run.
   if (word === "") fail("the run name must not be empty");
   const { runs } = await operator.runs.list({ run: word, limit: 1_000 });
-  const exact = runs.find(({ id, number }) => id === word || number?.toString() === word);
-  if (exact !== undefined) return exact.id;
+  if (runs.some(({ id }) => id === word)) return word;
   const live = runs.filter(({ ended }) => ended === undefined);
   if (live.length > 1)
     fail(`${live.length} active runs are named "${word}"; specify an ID from "rimrock runs list"`);
   const named = live[0] ?? runs[0];
   if (named !== undefined) return named.id;
+  // A name goes first, because scripts name runs by their build numbers.
+  if (/^\d{1,15}$/.test(word)) {
+    const [numbered] = (await operator.runs.list({ number: Number(word) })).runs;
+    if (numbered?.number === Number(word)) return numbered.id;
+  }
   const { runs: latest } = await operator.runs.list({ limit: 1_000 });
   return orFail(onlyOne(word, orFail(matching(word, latest, runNoun)), runNoun)).id;
 }

@@ -85,7 +85,7 @@ export async function findRuns(
     let cursor: string | undefined;
     do {
       const page = await operator.runs.list({
-        run,
+        ...(numbers && run ? { number: Number(run) } : { run }),
         state: isLive ? "live" : undefined,
         limit: PAGE,
         cursor,

@@ -51,9 +51,9 @@ export function findRun(state: State, caller: Identity, id: string): Result<RunR
 
 export function listRuns(state: State, caller: Identity, filter: RunFilter): RunPage {
   const { limit = PAGE_LENGTH, cursor = Infinity } = filter;
-  const named = state.find(filter.run ?? "");
   const matching = state.runs.rows().filter((run) => {
-    if (filter.run !== undefined && run !== named && filter.run !== run.name) return false;
+    if (filter.run !== undefined && filter.run !== run.id && filter.run !== run.name) return false;
+    if (filter.number !== undefined && filter.number !== run.number) return false;
     if (!maySee(caller, run)) return false;
     if (filter.state === "stuck") return unreachableOf(state, run)?.command !== undefined;
     if (filter.state === "live") return run.endedMs === undefined;
