@@ -133,16 +133,12 @@ export class ContainerSpecs {
     const { workDirectory } = this.#options;
     const { own, group } = volumesFor(launch);
     const { executor } = launch;
-    if (executor === undefined) {
-      const mounts = volumeMounts(workDirectory, own);
-      const shared = sharedMounts(launch, this.#options.taskDefaults.sharedDirectories ?? []);
-      return { ...mounts, volumes: [...(mounts.volumes ?? []), ...shared] };
-    }
+    const mounts = volumeMounts(workDirectory, [...group, ...own]);
+    const shared = sharedMounts(launch, this.#options.taskDefaults.sharedDirectories ?? []);
+    const all = { ...mounts, volumes: [...(mounts.volumes ?? []), ...shared] };
+    if (executor === undefined) return all;
     const sandboxDirectory = sandboxPath(workDirectory, placeOf(launch));
-    return {
-      ...volumeMounts(workDirectory, [...group, ...own]),
-      group: { id: executor.containerId, sandboxDirectory },
-    };
+    return { ...all, group: { id: executor.containerId, sandboxDirectory } };
   }
 
   sandboxPath(launch: Launch): string {

@@ -1,6 +1,6 @@
 /** The mounts of `--shared-dirs` (security.md#shared-directories). */
 
-import { builtInOfPrincipal } from "../../worker/api/built-ins.ts";
+import { builtInOfPrincipal, DIRECT_RUN_PREFIX } from "../../worker/api/built-ins.ts";
 import { confinementOf } from "../../worker/protocol/isolation.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import type { VolumeMount } from "../containerizer/containerizer.ts";
@@ -13,7 +13,9 @@ export function sharedMounts(
   directories: readonly string[],
 ): readonly VolumeMount[] {
   const builtIn = builtInOfPrincipal(framework.principal);
-  if (directories.length === 0 || (builtIn !== "runs" && builtIn !== "jobs")) return [];
+  // Any framework can take such a name, but only the master grants a tenant `isSharing`.
+  const isRun = builtIn === "runs" || framework.name.startsWith(DIRECT_RUN_PREFIX);
+  if (directories.length === 0 || (!isRun && builtIn !== "jobs")) return [];
   const confinement = confinementOf(task);
   // Without an image, only a confined task lacks write access to the host. With one, a tenant
   // could be root, or any user of the image's own /etc/passwd.

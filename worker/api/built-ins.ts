@@ -6,6 +6,9 @@ import { builtInPrincipal } from "../protocol/built-in-principal.ts";
 export const builtInNames = ["services", "runs", "jobs"] as const;
 export type BuiltInName = (typeof builtInNames)[number];
 
+/** Starts the name of the framework that `rimrock run` registers when it needs no queue. */
+export const DIRECT_RUN_PREFIX = "rimrock run ";
+
 const frameworkNames: Readonly<Record<BuiltInName, string>> = {
   services: "marathon",
   runs: "runs",

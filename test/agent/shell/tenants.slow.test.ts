@@ -150,6 +150,33 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
       expect(await ownerAfter(kind, "rimrock:runs", { ...STRICT, isSharing: true })).toBe(sharing);
     });
 
+    test("is writable for the tasks of a run's group", async () => {
+      const to = { ...STRICT, isSharing: true } as const;
+      const task = withConfinement(taskIn("host", "touch /srv/team/grouped"), to);
+      const info: mesos.ExecutorInfo = { type: "DEFAULT", executor_id: { value: "run" } };
+      const run_task_group = {
+        framework: { ...FRAMEWORK, id: { value: "runs" }, principal: "rimrock:runs" },
+        executor: withConfinement(info, to),
+        task_group: { tasks: [task] },
+      };
+      master.send({ type: "RUN_TASK_GROUP", run_task_group });
+      await master.state(task.task_id.value, "TASK_FINISHED");
+      expect(machine.shell("ls /srv/team")).toContain("grouped");
+    });
+
+    test.each([
+      ["rimrock run touch", true],
+      ["spark", false],
+    ])("is writable for the framework '%s': %s", async (name, isWritable) => {
+      const id = `own${tasks}`;
+      const to = { ...STRICT, isSharing: true } as const;
+      const task = withConfinement(taskIn("host", `touch /srv/team/${id}`), to);
+      const framework = { ...FRAMEWORK, id: { value: id }, name };
+      master.send({ type: "RUN_TASK", run_task: { framework, task } });
+      await master.state(task.task_id.value, "TASK_FINISHED");
+      expect(machine.shell("ls /srv/team").includes(id)).toBe(isWritable);
+    });
+
     test("is not mounted in services", async () => {
       expect(await ownerAfter("image", "rimrock:marathon")).toBe("none");
     });

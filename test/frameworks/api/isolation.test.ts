@@ -232,3 +232,19 @@ test("a queued run of another person's user does not start once directories are 
   expect(cluster.tasks()).toEqual([]);
   expect(JSON.stringify(await operator.runs.instances(id))).toContain("as user 'alice'");
 });
+
+test.each(["launch_nested_containers_as_user", "launch_nested_container_sessions_as_user"])(
+  "with shared directories, a list %s opens only the users that it names",
+  async (list) => {
+    const { beStrict, start } = await withTenant([NEW]);
+    const run = (line: string, how?: object) => start(line, how).end();
+    await beStrict();
+    await run("isolation share *");
+    const allow = (user: string) => [{ principals: { type: "ANY" }, users: { values: [user] } }];
+    await run("acl set -", { input: { [list]: allow("guest"), run_tasks: allow("batch") } });
+    const codes = [];
+    for (const user of ["team", "guest", "batch", "alice"])
+      codes.push((await run(`acl check ${list} ${user} --principal team`)).code);
+    expect(codes).toEqual([0, 0, 0, 1]);
+  },
+);

@@ -36,6 +36,11 @@ function sharingRoles({ cluster }: Tables): readonly string[] {
   return (isolation?.mode === "strict" && isolation.sharingRoles) || [];
 }
 
+const NESTED_USER_LISTS = [
+  "launch_nested_containers_as_user",
+  "launch_nested_container_sessions_as_user",
+] as const;
+
 /**
  * The access lists that bind the caller. Only Unix users separate people in shared directories, so
  * while any role has them, a tenant may use no other person's name unless `run_tasks` allows it.
@@ -54,5 +59,9 @@ export function aclsOf(
     { principals: "ANY", objects: users },
     { principals: "NONE", objects: "ANY" },
   ];
-  return { permissive, lists: { ...lists, run_tasks: [...(lists.run_tasks ?? []), ...own] } };
+  const limited = { ...lists, run_tasks: [...(lists.run_tasks ?? []), ...own] };
+  // Where these lists exist, they decide in place of `run_tasks`.
+  for (const name of NESTED_USER_LISTS)
+    if (lists[name]) limited[name] = [...lists[name], ...limited.run_tasks];
+  return { permissive, lists: limited };
 }

@@ -1,3 +1,4 @@
+import { DIRECT_RUN_PREFIX } from "../../../../worker/api/built-ins.ts";
 import {
   type Ability,
   containerAbilities,
@@ -307,7 +308,7 @@ async function runAttached(
     framework: longLived({
       // An empty user means the agent's own.
       user: user ?? "",
-      name: `rimrock run ${name}`,
+      name: DIRECT_RUN_PREFIX + name,
       roles: [role],
       failover_timeout: FAILOVER_SECONDS,
       checkpoint: true,
