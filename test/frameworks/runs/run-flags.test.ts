@@ -103,6 +103,7 @@ test("--after takes a name, a number or an ID, and runs show says what is awaite
   const { out } = await rimrock("runs show 4");
   expect(out).toMatch(new RegExp(`^${id}\n +number +4\n`));
   expect(out).toMatch(new RegExp(`waits for +${build.id}, ${lint.id}, ${named.id}\n`));
+  expect((await rimrock("why 4")).out).toContain(id);
   expect((await rimrock("runs show build")).out).toMatch(/labels +team=a b\n/);
 });
 

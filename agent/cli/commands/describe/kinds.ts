@@ -16,6 +16,7 @@ import { runStateText } from "../../../../worker/sdk/views/run.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { knownAgents } from "../../toolkit/known-agents.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
+import { runsNamed } from "../../toolkit/named-runs.ts";
 import { aliasesOf } from "../../toolkit/task-aliases.ts";
 import { candidatesFor } from "../../toolkit/task-lookup.ts";
 import { longName } from "../../toolkit/task-place.ts";
@@ -64,10 +65,11 @@ export const KINDS = {
     const all = await allPages<"jobs", ListedJob>("jobs", (page) => jobs.list({ text, ...page }));
     return all.map(({ name, state }) => ({ id: name, state, word: stateWord(state) }));
   },
-  run: async ({ runs }, run) =>
-    (await runs.list({ run, limit: 1_000 })).runs.map((it) => {
-      const { id, name, state, ended } = it;
-      return { id, names: [[name]], state, word: runStateText(it), isPast: ended !== undefined };
+  run: async (operator, word) =>
+    (await runsNamed(operator, word)).map((it) => {
+      const { id, name, number, state, ended } = it;
+      const names = [[name], number ? [`${number}`] : []];
+      return { id, names, state, word: runStateText(it), isPast: ended !== undefined };
     }),
   task: async (operator, word = "") => {
     const { all, alias } = await candidatesFor(operator, word);

@@ -15,6 +15,7 @@ import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { type CommandContext, fail, oneOperand, orFail } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_NO_STATUS, EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
+import { runsNamed } from "../../toolkit/named-runs.ts";
 import { matching, type Noun, onlyOne } from "../../toolkit/names.ts";
 import { printable, warn } from "../../toolkit/print.ts";
 import { lookUpTask } from "../../toolkit/task-lookup.ts";
@@ -124,18 +125,13 @@ const runNoun: Noun<ListedRun> = {
 export async function idOf({ operator }: CommandContext, word: string): Promise<string> {
   // An empty filter would match every run.
   if (word === "") fail("the run name must not be empty");
-  const { runs } = await operator.runs.list({ run: word, limit: 1_000 });
+  const runs = await runsNamed(operator, word);
   if (runs.some(({ id }) => id === word)) return word;
   const live = runs.filter(({ ended }) => ended === undefined);
   if (live.length > 1)
     fail(`${live.length} active runs are named "${word}"; specify an ID from "rimrock runs list"`);
   const named = live[0] ?? runs[0];
   if (named !== undefined) return named.id;
-  // A name goes first, because scripts name runs by their build numbers.
-  if (/^\d{1,15}$/.test(word)) {
-    const [numbered] = (await operator.runs.list({ number: Number(word) })).runs;
-    if (numbered?.number === Number(word)) return numbered.id;
-  }
   const { runs: latest } = await operator.runs.list({ limit: 1_000 });
   return orFail(onlyOne(word, orFail(matching(word, latest, runNoun)), runNoun)).id;
 }

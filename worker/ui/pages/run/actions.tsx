@@ -1,5 +1,6 @@
 /** What can be done to a run. Each change asks first. */
 
+import { interactiveCommand } from "../../../protocol/interactive-run.ts";
 import { retryText } from "../../../protocol/run-text.ts";
 import type { Run } from "../../../protocol/runs.ts";
 import { stateCounts } from "../../../sdk/views/states.ts";
@@ -34,6 +35,8 @@ export function actionsOf(run: Run, refresh: () => void): readonly PageAction[] 
     keys: ["R"],
     run: () => confirmRetry(run, refresh),
   };
+  // Only a terminal can start an interactive run.
+  if (interactiveCommand(definition)) return ended ? [] : [kill];
   if (!ended) return [again, kill];
   return run.counts.FINISHED < run.instances ? [retry, again] : [again];
 }
