@@ -84,6 +84,10 @@ const disallow = defineCommand({
   },
 });
 
+const OWN_USERS =
+  "in all roles, non-operators' tasks that name another user will no longer start; allow such " +
+  'users in the access list run_tasks (see "rimrock acl")';
+
 const share = defineCommand({
   name: "isolation share",
   summary: "Let roles write to the agents' shared directories under strict isolation",
@@ -95,9 +99,10 @@ below PARENT.`,
   examples: ["rimrock isolation share physics biology"],
   run: (_values, context) => {
     const added = someOperands(context, "role");
-    return change(context, ({ sharing_roles = [] }) => ({
-      share: { roles: [...sharing_roles, ...added] },
-    }));
+    return change(context, ({ sharing_roles = [] }) => {
+      if (sharing_roles.length === 0) warn(context, OWN_USERS);
+      return { share: { roles: [...sharing_roles, ...added] } };
+    });
   },
 });
 

@@ -193,7 +193,9 @@ test("shared directories go to the roles that an operator names, and only to the
   await beStrict();
   expect([await runAs("alice"), await labels()]).toEqual([201, [false]]);
 
-  expect((await run("isolation share other")).out).toMatch(/shared directories +other\n/);
+  const shared = await run("isolation share other");
+  expect(shared.out).toMatch(/shared directories +other\n/);
+  expect(shared.err).toContain("name another user will no longer start");
   expect([await runAs("alice"), await runAs("team"), await labels()]).toEqual([403, 201, [false]]);
   await run("isolation share *");
   const statuses = [await runAs("team"), await runAs(), await runAs("1000"), await runAs("alice")];
