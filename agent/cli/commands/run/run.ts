@@ -212,7 +212,10 @@ Exits with the command's exit code (with several instances, the first nonzero on
         archive = large;
       }),
     };
-    if (!values.detach) checkInput(context, [values.each, ...values.file], interactive);
+    checkInput(context, [values.each, ...values.file], {
+      isPassed: interactive,
+      isDetached: values.detach,
+    });
     const gang = gangSettings(values);
     const { instances = 1, ...queue } = { ...(await queueSettings(values, context)), ...gang };
     const needsQueue =
@@ -249,15 +252,16 @@ Exits with the command's exit code (with several instances, the first nonzero on
 function checkInput(
   context: CommandContext,
   paths: readonly (string | undefined)[],
-  isPassed: boolean,
+  { isPassed, isDetached }: { readonly isPassed: boolean; readonly isDetached: boolean },
 ): void {
   const isRead = paths.some((path = "") => /^-$|\/dev\/(?:stdin|fd\/0)\b/.test(path));
   if (isRead && isPassed)
     failUsage("--interactive conflicts with a flag that reads standard input");
   if (isRead || isPassed || !context.keyboard.isRedirected) return;
+  const advice = isDetached ? "send the data with --file" : "add -i to pass it";
   warn(
     context,
-    "standard input is not passed to the task; add -i to pass it, or silence this with </dev/null",
+    `standard input is not passed to the task; ${advice}, or silence this with </dev/null`,
   );
 }
 
