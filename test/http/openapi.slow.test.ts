@@ -212,6 +212,10 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   await runs.killInstance(waiting.id, 1);
   await runs.retry(waiting.id);
   await runs.kill(waiting.id);
+  const { id: running } = await runs.create({ command: "x" });
+  await cluster.advance(5_000);
+  await runs.signal(running, "USR1");
+  await runs.requeue(running, { instance: 1 });
   await runs.list({ limit: 1 });
   await readRecords();
 }

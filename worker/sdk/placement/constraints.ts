@@ -7,7 +7,7 @@ import { compileExpression, expressionErrors } from "../../protocol/expression.t
 import { unreachable } from "../../std/assert.ts";
 import { describeError } from "../../std/error-table.ts";
 import { Recent } from "../../std/recent.ts";
-import { leastGpuMemory } from "./gpus.ts";
+import { gpuAdmits } from "./gpus.ts";
 import type { Constraint } from "./needs.ts";
 import { fieldOf, hasValue, isValue, type Site } from "./site.ts";
 import type { Spread } from "./spread.ts";
@@ -73,7 +73,7 @@ export function meets(site: Site, constraint: Constraint, peers: Peers): boolean
 
 /** The part of a constraint that does not depend on other instances. */
 export function admits(
-  { operator, value = "", byMember }: Constraint,
+  { field, operator, value = "", byMember }: Constraint,
   text: string | undefined,
 ): boolean {
   if (text === undefined) return operator === "UNLIKE" && !byMember;
@@ -84,9 +84,8 @@ export function admits(
     case "HAS":
       return hasValue(text, value);
     case "GPU_MODEL":
-      return text.toLowerCase().includes(value.toLowerCase());
     case "GPU_MEMORY":
-      return Number(text) >= leastGpuMemory(Number(value));
+      return gpuAdmits({ field, operator, value }, text);
     case "CLUSTER":
       return value === "" || text === value;
     case "LIKE":

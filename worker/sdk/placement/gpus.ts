@@ -33,6 +33,12 @@ export function leastGpuMemory(wanted: number): number {
   return wanted % 1_024 === 0 ? wanted - 512 : wanted;
 }
 
+/** For a constraint of `gpuConstraints`. Unlike `admits`, it loads no regular expression engine. */
+export function gpuAdmits({ operator, value = "" }: Constraint, found: string): boolean {
+  if (operator === "GPU_MODEL") return found.toLowerCase().includes(value.toLowerCase());
+  return Number(found) >= leastGpuMemory(Number(value));
+}
+
 /** For an agent that fails a constraint of `gpuConstraints`. Undefined for any other constraint. */
 export function gpuMismatch(
   { operator, value }: Constraint,

@@ -5,8 +5,7 @@
 import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { admits } from "../../../../worker/sdk/placement/constraints.ts";
-import { gpuMismatch } from "../../../../worker/sdk/placement/gpus.ts";
+import { gpuAdmits, gpuMismatch } from "../../../../worker/sdk/placement/gpus.ts";
 import type { Constraint } from "../../../../worker/sdk/placement/needs.ts";
 import {
   comparedText,
@@ -49,7 +48,7 @@ export function fitTasks(
   }
   for (const constraint of demand.gpuConstraints ?? []) {
     const found = fieldOf(siteOf(offer), constraint.field);
-    if (admits(constraint, found)) continue;
+    if (found !== undefined && gpuAdmits(constraint, found)) continue;
     return err({ isPermanent: true, sentence: `${where} is ${gpuMismatch(constraint, found)}` });
   }
   const fitting: (readonly mesos.Resource[])[] = [];
