@@ -5,12 +5,10 @@ import type { CommandContext } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
 import { warn } from "../../toolkit/print.ts";
-import { pathInSandbox } from "../files/files.ts";
-import { downloadResults } from "../runs/get.ts";
 import { printOutput, runningTask } from "../runs/output.ts";
 import { createRun, exitCodeOf, failureHints, outcomeLine } from "../runs/status.ts";
-import { type Forward, keepForwarding, planForward } from "./forward.ts";
-import { planSession, type Session, type SessionFlags } from "./session.ts";
+import type { Forward } from "./forward.ts";
+import type { Session, SessionFlags } from "./session.ts";
 
 /** How long to wait for killed tasks; longer than an agent's grace period. */
 export const STOP_MS = 10_000;
@@ -31,10 +29,18 @@ export async function runQueued(
 ): Promise<number> {
   const { terminal, json } = context;
   const { interactive, tty, forward: ports = [], output = [], upload } = attachment;
-  const paths = output.map(pathInSandbox);
-  const forward = ports.length > 0 ? planForward(context, given, ports) : undefined;
+  // Every `rimrock run` loads this file, so the parts that few need are loaded on demand.
+  const paths =
+    output.length > 0 ? output.map((await import("../files/files.ts")).pathInSandbox) : [];
+  const forward =
+    ports.length > 0
+      ? (await import("./forward.ts")).planForward(context, given, ports)
+      : undefined;
   const withPorts = forward?.definition ?? given;
-  const session = interactive || tty ? planSession(context, withPorts, attachment) : undefined;
+  const session =
+    interactive || tty
+      ? (await import("./session.ts")).planSession(context, withPorts, attachment)
+      : undefined;
   await upload?.();
   const created = createRun(context, session?.definition ?? withPorts);
   const run = await follow(context, created, { forward, session });
@@ -44,6 +50,7 @@ export async function runQueued(
   }
   let code = run ? exitCodeOf(run) : EXIT_INTERRUPTED;
   if (run && paths.length > 0) {
+    const { downloadResults } = await import("../runs/get.ts");
     const { problems } = await downloadResults(context, run, { paths, force: true });
     if (problems.length > 0) code ||= 1;
   }
@@ -87,7 +94,10 @@ async function follow(
   });
   try {
     const { id } = await created;
-    if (forward) keepForwarding(context, id, forward, leave.signal).catch(stopFor);
+    if (forward)
+      (await import("./forward.ts"))
+        .keepForwarding(context, id, forward, leave.signal)
+        .catch(stopFor);
     const task = session && (await runningTask(context, id, leave.signal, { explains: true }));
     if (task && !killed) {
       isInSession = true;
