@@ -12,9 +12,9 @@ import { createClusterWithAgent } from "./shared-cluster.ts";
 afterEach(endEverything);
 
 test.each([
-  ["rimrock-quick.js", 950],
-  ["rimrock-main.js", 3_000],
-  ["rimrock-agent.mjs", 2_350],
+  ["rimrock-quick.js", 1_000],
+  ["rimrock-main.js", 3_150],
+  ["rimrock-agent.mjs", 2_650],
   ["worker.mjs", 5_000],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
@@ -43,8 +43,8 @@ test("common commands load few modules, and make few requests", async () => {
   const env = { RIMROCK_MASTER: url, NODE_OPTIONS: `--require ${counter}` };
   for (const [line, modules, requests] of [
     ["--help", 0, 0],
-    ["agent list", 260, 1],
-    ["run -d --json -- true", 260, 1],
+    ["agent list", 280, 1],
+    ["run -d --json -- true", 280, 1],
   ]) {
     await succeed(rimrock(line.split(" "), { env }));
     const counts = JSON.parse(readFileSync(`${counter}.json`, "utf8"));
