@@ -85,8 +85,8 @@ const disallow = defineCommand({
 });
 
 const OWN_USERS =
-  "in all roles, non-operators' tasks that name another user will no longer start; allow such " +
-  'users in the access list run_tasks (see "rimrock acl")';
+  "under strict isolation, non-operators' tasks in any role that name another user will no longer " +
+  'start; allow such users in the access list run_tasks (see "rimrock acl")';
 
 const share = defineCommand({
   name: "isolation share",
@@ -97,12 +97,13 @@ as "nobody", or as the users that the access list run_tasks allows. PARENT/% sta
 below PARENT.`,
   operands: { kind: "words", placeholder: "ROLE..." },
   examples: ["rimrock isolation share physics biology"],
-  run: (_values, context) => {
+  run: async (_values, context) => {
     const added = someOperands(context, "role");
-    return change(context, ({ sharing_roles = [] }) => {
-      if (sharing_roles.length === 0) warn(context, OWN_USERS);
-      return { share: { roles: [...sharing_roles, ...added] } };
-    });
+    const code = await change(context, ({ sharing_roles = [] }) => ({
+      share: { roles: [...sharing_roles, ...added] },
+    }));
+    warn(context, OWN_USERS);
+    return code;
   },
 });
 
