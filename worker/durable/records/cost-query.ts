@@ -10,8 +10,8 @@ import type { QueryContext } from "./query.ts";
 
 export interface CostParties {
   readonly relays: readonly RelayId[];
-  /** The names of those that the caller may see, by id. */
-  readonly frameworks: ReadonlyMap<string, string>;
+  /** The names of those that the caller may see, as pairs: objects exchange only plain data. */
+  readonly frameworks: readonly (readonly [id: string, name: string])[];
 }
 
 export function listCostParties({ state, principal }: QueryContext): Checked<CostParties> {
@@ -19,6 +19,6 @@ export function listCostParties({ state, principal }: QueryContext): Checked<Cos
   const frameworks = [...tables.completedFramework.rows(), ...tables.framework.rows()];
   return ok({
     relays: state.tables.relay.rows().map(({ id }) => id),
-    frameworks: new Map(frameworks.map((row) => [row.id, frameworkRef(row).name])),
+    frameworks: frameworks.map((row) => [row.id, frameworkRef(row).name]),
   });
 }

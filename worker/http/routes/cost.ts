@@ -18,7 +18,8 @@ export async function costRoute(context: ContextOf<"GET /cost">): Promise<Reply<
   if (!given.ok) return given.error;
   const parties = await queryMaster(context, "COST_PARTIES", undefined);
   if (!parties.ok) return parties.error;
-  const { relays, frameworks } = parties.value.found;
+  const { relays } = parties.value.found;
+  const frameworks = new Map(parties.value.found.frameworks);
   const { cluster } = context.var;
   const { hours = COST_HOURS_MAX } = given.value;
   const fromMs = (Math.floor(Date.now() / HOUR_MS) - hours) * HOUR_MS;
