@@ -384,6 +384,15 @@ test.each(["disabled", "demoted"])(
       return await response;
     });
     const timers = vi.spyOn(globalThis, "setTimeout");
+    const takeRenewals = () => {
+      const due = timers.mock.calls.flatMap(([renew, , id], at) => {
+        if (id !== machine.agentId) return [];
+        clearTimeout(timers.mock.results[at].value);
+        return [() => renew(id)];
+      });
+      timers.mockClear();
+      return due;
+    };
     const transport = withSignOn(edge, { url: SITE }, tokenFile);
     await new Operator({ master: SITE, transport }).openAgentStream(
       machine.agentId,
@@ -396,13 +405,7 @@ test.each(["disabled", "demoted"])(
         passMinutes(0.25);
         await site.clock.runUntil(Date.now());
         await machine.report();
-        const due = timers.mock.calls.flatMap(([renew, , id], at) => {
-          if (id !== machine.agentId) return [];
-          clearTimeout(timers.mock.results[at].value);
-          return [() => renew(id)];
-        });
-        timers.mockClear();
-        for (const renew of due) await renew();
+        for (const renew of takeRenewals()) await renew();
         if (!(await reply(calls[0], { sequence: sequence++ }))) return false;
       }
       return true;
@@ -411,5 +414,7 @@ test.each(["disabled", "demoted"])(
     if (how === "disabled") provider.refreshTokens.clear();
     else provider.claims = { sub: "u1" };
     expect(await lasts(6)).toBe(false);
+    // Renewals repeat until the process ends, so later files would count one among their timers.
+    takeRenewals();
   },
 );
