@@ -48,7 +48,10 @@ test("a lone task costs a row for each call or report that changes it", async ()
     const offer = (await framework.next("OFFERS")).offers?.offers[0];
     if (offer === undefined) throw new Error("an offer is expected");
     await framework.launch(offer, `t${task}`);
-    const run = (await agent.commands()).find(({ type }) => type === "RUN_TASK")?.number ?? 0;
+    // A poll may bring only the acknowledgements of the task before.
+    let run: number | undefined;
+    while (run === undefined)
+      run = (await agent.commands()).find(({ type }) => type === "RUN_TASK")?.number;
     // A command task starts and runs in one report, as the agent sends it.
     for (const states of [["TASK_STARTING", "TASK_RUNNING"], ["TASK_FINISHED"]]) {
       await agent.reportStates(framework.id, `t${task}`, { states, run });
