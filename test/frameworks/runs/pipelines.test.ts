@@ -36,6 +36,20 @@ test("a run's number stands for its ID", async () => {
   await expect(api.get("3")).rejects.toThrow("There is no detached run '3'");
 });
 
+test.each([
+  [{ timeLimitSeconds: 600 }, 540],
+  [{ timeLimitSeconds: 8 }, 4],
+  [{ timeoutSeconds: 600 }, 540],
+  [{ timeoutSeconds: 8 }, 4],
+  [{ timeoutSeconds: 60, timeLimitSeconds: 65 }, 30],
+])("a task with %j is warned after %i seconds", async (limits, seconds) => {
+  const { api, cluster } = await start();
+  await api.create({ ...WORK, ...limits, signal: { name: "USR1" } });
+  await cluster.advance(3_000);
+  const { max_completion_time: limit, rimrock_terms: terms } = cluster.tasks()[0].info;
+  expect(Number(limit.nanoseconds) / 1e9 - terms.warning_seconds).toBeCloseTo(seconds, 0);
+});
+
 test("the number of a forgotten run is not given again, even after a restart", async () => {
   const { api, cluster } = await start({ agents: 0 });
   const { runs } = ENDED_MAX;

@@ -129,15 +129,14 @@ export function launchOf(
     (definition.timeLimitSeconds ?? Infinity) * 1_000,
   );
   const { signal } = definition;
-  // The margin after a run's timeout must not shorten the warning.
+  // The agent counts back from `limitMs`, which includes the margin after a run's timeout.
   const endMs = Math.min(leftMs ?? Infinity, limitMs);
+  const askedMs = (signal?.seconds ?? WARNING_SECONDS) * 1_000;
+  const leadMs = askedMs < endMs ? askedMs : endMs / 2;
   const terms = withoutUndefined({
     limit_grace_seconds: limitMs < Infinity ? (grace ?? GRACE_SECONDS) : undefined,
     warning_signal: signal?.name,
-    warning_seconds:
-      signal && limitMs < Infinity
-        ? (signal.seconds ?? WARNING_SECONDS) + (limitMs - endMs) / 1_000
-        : undefined,
+    warning_seconds: signal && limitMs < Infinity ? (leadMs + limitMs - endMs) / 1_000 : undefined,
   });
   // The tasks of a group share a network, so their ports are numbered together.
   const bound = bindPorts(
