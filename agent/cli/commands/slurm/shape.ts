@@ -98,7 +98,10 @@ export function shapeVariables(shape: Shape, { given }: Line): Record<string, st
   const { nodes, tasks, cpus, gpus } = shape;
   const times = (value: number, count: number): string[] =>
     count === 0 ? [] : [count === 1 ? `${value}` : `${value}(x${count})`];
-  const hasTasks = [...given.keys()].some((name) => /^n?tasks(?:-per-(?:node|gpu))?$/.test(name));
+  // A step sets these itself, but the command of `srun --pty` runs without one.
+  const hasTasks =
+    given.has("pty") ||
+    [...given.keys()].some((name) => /^n?tasks(?:-per-(?:node|gpu))?$/.test(name));
   const perCpu = given.get("mem-per-cpu");
   return {
     SLURM_JOB_NUM_NODES: `${nodes}`,
