@@ -27,6 +27,8 @@ interface Answered {
 
 /** Turns of the event loop after which an answer that is not there waits for something. */
 const TICKS = 30;
+/** Its route imports a module, which takes real time and so any number of turns. */
+const IMPORTING_PATH = /^(?:\/master)*\/openapi\.json$/;
 /** The limit for one request, which blocks all others. */
 const SLOW_MS = 5_000;
 /** Of the virtual clock between two requests: what is held is answered after some hundred. */
@@ -118,7 +120,8 @@ export class Episode {
     plane.changes = [];
     const startMs = performance.now();
     const answered = this.#logging(() => this.#answer(request));
-    const outcome = await this.#withoutWaiting(answered);
+    const limit = IMPORTING_PATH.test(new URL(request.url).pathname) ? Infinity : TICKS;
+    const outcome = await this.#withoutWaiting(answered, limit);
     const tookMs = performance.now() - startMs;
     this.slowestMs = Math.max(this.slowestMs, tookMs);
     if (tookMs > SLOW_MS) plane.broken ??= `it took ${Math.round(tookMs)} ms`;
@@ -128,8 +131,8 @@ export class Episode {
   }
 
   /** The answer, unless it needs virtual time to pass. */
-  async #withoutWaiting(answered: Promise<Answered>): Promise<Answered | undefined> {
-    for (let tick = 0; tick < TICKS; tick++) {
+  async #withoutWaiting(answered: Promise<Answered>, limit: number): Promise<Answered | undefined> {
+    for (let tick = 0; tick < limit; tick++) {
       const outcome = await Promise.race([answered, ticks(1)]);
       await this.#plane.advance(0);
       if (outcome !== undefined) return outcome;

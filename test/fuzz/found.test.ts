@@ -7,6 +7,7 @@ import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { openApp } from "../control-plane/deployment.ts";
 import { MasterHost } from "../support/master-host.ts";
+import { Episode } from "./episode.ts";
 
 const cpus: mesos.Resource = { name: "cpus", type: "SCALAR", scalar: { value: 4 } };
 
@@ -136,4 +137,11 @@ test("the share of a role with the smallest weight is valid JSON", async () => {
   const response = await post("/api/v1", { type: "GET_ROLES" });
   const { roles } = JSON.parse(await response.text()).get_roles;
   expect(roles.at(-1).rimrock.share).toBeGreaterThan(1e308);
+});
+
+test("a route that loads a module is not taken for one that never answers", async () => {
+  const request = { method: "GET", headers: [], advanceMs: 0, seed: 1, isChunked: false };
+  const episode = new Episode();
+  expect(await episode.repeat([{ ...request, path: "/master/openapi.json?a=b" }])).toBeUndefined();
+  expect([...episode.statuses]).toEqual([[200, 1]]);
 });
