@@ -154,7 +154,7 @@ export interface RunSettings {
   readonly after?: readonly Dependency[];
   /** Warns each task before its time limit, and replaces SIGTERM at a preemption. */
   readonly signal?: Warning;
-  /** An attempt that exits with this code returns to the queue without using a retry. */
+  /** An attempt that exits with this code before its time limit is requeued, and uses no retry. */
   readonly requeueExitCode?: number;
   /** Notes for other programs, up to 4 KB in total. Everyone who may see the run can read them. */
   readonly labels?: Readonly<Record<string, string>>;

@@ -85,8 +85,8 @@ const disallow = defineCommand({
 });
 
 const OWN_USERS =
-  "under strict isolation, non-operators' tasks in any role that name another user will no longer " +
-  'start; allow such users in the access list run_tasks (see "rimrock acl")';
+  "under strict isolation, non-operators' tasks in any role can run only as their principal's " +
+  'Unix user or nobody; allow other users in the access list run_tasks (see "rimrock acl")';
 
 const share = defineCommand({
   name: "isolation share",
