@@ -7,13 +7,17 @@ import { db, inside, soon, spreadShop, web } from "./spread-shop.ts";
 
 const needs = requirement("wireguard");
 const GANG = "rimrock run --gang 3 --per-agent 1 --cpus 1 --mem 256 --network rimrock-private";
+/** No rank may enter MPI_Finalize before all have their sum: see e2e/allreduce.c. */
 const SUM = `#include <mpi.h>
 #include <stdio.h>
+#include <unistd.h>
 int main() {
   int one = 1, sum;
   MPI_Init(0, 0);
   MPI_Allreduce(&one, &sum, 1, MPI_INT, MPI_SUM, MPI_COMM_WORLD);
   printf("sum %d\\n", sum);
+  fclose(fopen("/opt/summed", "w"));
+  while (access("/opt/summed", F_OK) == 0) usleep(20000);
   return MPI_Finalize();
 }`;
 const RANK = `http.createServer((_, it) => it.end(process.env.RIMROCK_MEMBER_INDEX)).listen(process.env.PORT);
@@ -68,9 +72,15 @@ describe.skipIf(needs.missing)(needs.title("WireGuard with a relay"), () => {
         node.write("/opt/sum.c", SUM);
         await node.sh(`mpicc.${kind} -o /opt/sum /opt/sum.c`);
       }
-      expect(
-        await bed.sh(`${GANG} --launcher --limit 60s -- mpirun.${kind} -n 3 /opt/sum`),
-      ).toContain("sum 3");
+      const releaseRanks = async () => {
+        for (const node of bed.nodes) await soon(() => node.sh("ls /opt")).toContain("summed");
+        for (const node of bed.nodes) await node.sh("rm /opt/summed");
+      };
+      const [output] = await Promise.all([
+        bed.sh(`${GANG} --launcher --limit 60s -- mpirun.${kind} -n 3 /opt/sum`),
+        releaseRanks(),
+      ]);
+      expect(output).toContain("sum 3");
     },
   );
 
